@@ -93,6 +93,11 @@ export const VFS_INLINE_BYTES_PER_CHUNK_MAX = 64 * KIB;
  */
 export const VFS_INLINE_MOVE_DELAY_MS = 250;
 export const VFS_INLINE_BURST_FACTOR = 4;
+/**
+ * Beyond so many extents in a chunk, windows are joined while the writer is still busy. A longer
+ * row needs fewer joins. The room up to EXTENTS_PER_CHUNK_MAX is for the writes during a join.
+ */
+export const VFS_EXTENTS_PER_ROW_MAX = 3072;
 /** Windows for which the number of extents is known. */
 export const VFS_COMPACTION_COUNTERS_MAX = 65_536;
 /** Ranges per commit after a chunk row was full. Each range may add two extents to the row. */

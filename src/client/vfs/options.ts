@@ -3,6 +3,7 @@ import {
   VFS_CLOSE_TIMEOUT_MS,
   VFS_COMMIT_BYTES_MIN,
   VFS_DIRTY_BYTES_MAX,
+  VFS_EXTENTS_PER_ROW_MAX,
   VFS_INLINE_BYTES_PER_CHUNK_MAX,
   VFS_PUTS_PER_INODE_MAX,
   VFS_READ_AHEAD_BLOCKS_MAX,
@@ -19,6 +20,7 @@ export interface VfsOptions {
   readonly inlineBytesMax: number;
   readonly inlineBytesPerChunkMax: number;
   readonly extentsPerWindowMax: number;
+  readonly extentsPerRowMax: number;
   readonly dirtyBytesMax: number;
   readonly commitBytesMin: number;
   readonly putsPerInodeMax: number;
@@ -33,6 +35,7 @@ export const DEFAULT_VFS_OPTIONS: VfsOptions = {
   inlineBytesMax: INLINE_BYTES_MAX,
   inlineBytesPerChunkMax: VFS_INLINE_BYTES_PER_CHUNK_MAX,
   extentsPerWindowMax: EXTENTS_PER_WINDOW_MAX,
+  extentsPerRowMax: VFS_EXTENTS_PER_ROW_MAX,
   dirtyBytesMax: VFS_DIRTY_BYTES_MAX,
   commitBytesMin: VFS_COMMIT_BYTES_MIN,
   putsPerInodeMax: VFS_PUTS_PER_INODE_MAX,

@@ -132,6 +132,7 @@ export const SMALL: Partial<VfsOptions> = {
   inlineBytesMax: 24,
   inlineBytesPerChunkMax: 48,
   extentsPerWindowMax: 8,
+  extentsPerRowMax: 8,
   dirtyBytesMax: 1024,
   commitBytesMin: 256,
   putsPerInodeMax: 2,

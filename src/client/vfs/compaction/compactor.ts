@@ -2,6 +2,7 @@ import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { chunkOf } from '../../../core/namespace/extents.ts';
+import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
 import { PreconditionFailed } from '../../../ports/meta-service.ts';
 import type { VfsCore } from '../core.ts';
@@ -15,13 +16,17 @@ import {
 } from '../limits.ts';
 import type { WriteSlice } from '../write-slice.ts';
 import { BlockTrimmer } from './block-trimmer.ts';
+import { type DueChunk, QuietChunks } from './quiet-chunks.ts';
 import { joinWindow, storeInline } from './rewrite-extents.ts';
 
 /** A part of a file that small writes have left in many pieces. */
 interface Part {
   readonly ino: Ino;
-  /** `extents`: a window with too many extents. `inline`: a chunk with too many inline bytes. */
-  readonly what: 'extents' | 'inline';
+  /**
+   * `window`: a window with too many extents. `inline`: a chunk with too many inline bytes. `row`:
+   * a chunk with too many extents.
+   */
+  readonly what: 'window' | 'inline' | 'row';
   /** Index of the window or of the chunk. */
   readonly index: number;
 }
@@ -29,8 +34,8 @@ interface Part {
 const keyOf = ({ ino, what, index }: Part): string => `${ino}:${what}:${index}`;
 
 /**
- * Rewrites parts of files that small writes have left in many pieces, one at a time. It counts what
- * is written, and so needs no request to find them.
+ * Rewrites parts of files that small writes have left in many pieces. It counts what is written,
+ * and so needs no request to find them. See docs/internals/mount.md.
  */
 export class Compactor {
   readonly #core: VfsCore;
@@ -43,6 +48,7 @@ export class Compactor {
   /** Chunks whose inline bytes are moved when `#timer` fires. */
   readonly #delayed = new Map<string, Part>();
   #timer: TimerHandle | undefined;
+  readonly #quiet: QuietChunks;
   readonly #trimmer: BlockTrimmer;
   #worker: Promise<void> | undefined;
   #closed = false;
@@ -50,67 +56,75 @@ export class Compactor {
 
   constructor(core: VfsCore) {
     this.#core = core;
-    this.#trimmer = new BlockTrimmer(core);
+    this.#quiet = new QuietChunks(core, (chunk) => this.#quietStep(chunk));
+    this.#trimmer = new BlockTrimmer(core, this.#quiet);
     core.onCommitted = (ops, before, after) => this.#trimmer.committed(ops, before, after);
   }
 
   /** Counts what committed slices have written, and requests compactions. */
   wrote(state: InodeState, group: readonly WriteSlice[]): void {
-    const { blockSizeBytes, extentsPerWindowMax, inlineBytesMax, inlineBytesPerChunkMax } =
-      this.#core.options;
-    const { ino } = state;
-    const small = state.attr.size <= inlineBytesMax;
-    const extentsMax = small ? VFS_INLINE_EXTENTS_MAX : extentsPerWindowMax;
+    const { ino, attr } = state;
+    const { blockSizeBytes, inlineBytesMax } = this.#core.options;
     for (const slice of group) {
       if (slice.storage.state === 'packable') continue;
-      const base = slice.kind === 'append' ? Math.max(0, state.attr.size - slice.bytes) : 0;
+      const base = slice.kind === 'append' ? Math.max(0, attr.size - slice.bytes) : 0;
       for (const { offset, length } of slice.buffer.runs()) {
-        const at = base + offset;
-        const window: Part = { ino, what: 'extents', index: Math.floor(at / blockSizeBytes) };
-        this.#count(window, length === blockSizeBytes ? undefined : 1, extentsMax);
-        if (small || slice.storage.state !== 'inline') continue;
-        this.#count({ ino, what: 'inline', index: chunkOf(at) }, length, inlineBytesPerChunkMax);
+        const chunk = chunkOf(base + offset);
+        const window: Part = { ino, what: 'window', index: Math.floor((base + offset) / blockSizeBytes) };
+        if (length === blockSizeBytes) {
+          this.#written.delete(keyOf(window));
+        } else if (attr.size > inlineBytesMax) {
+          this.#wroteExtent(window, chunk);
+          if (slice.storage.state === 'inline')
+            this.#wroteInline({ ino, what: 'inline', index: chunk }, length);
+        } else if (this.#count(window, 1) > VFS_INLINE_EXTENTS_MAX) {
+          this.#request(window);
+        }
       }
     }
   }
 
-  /** `more` is undefined if the part was replaced as a whole. */
-  #count(part: Part, more: number | undefined, max: number): void {
-    const key = keyOf(part);
-    const count = more === undefined ? 0 : (this.#written.peek(key) ?? 0) + more;
-    const mayWait = part.what === 'inline' && this.#delayed.size < VFS_COMPACTIONS_MAX;
-    if (count === 0) this.#written.delete(key);
-    else if (count > (mayWait ? max * VFS_INLINE_BURST_FACTOR : max)) this.#request(key, part);
-    else {
-      this.#written.set(key, count);
-      if (count > max) this.#delay(key, part);
+  /** A join costs a whole block. So it waits for a pause, unless the row gets too long. */
+  #wroteExtent(window: Part, chunk: number): void {
+    const { ino } = window;
+    const { extentsPerWindowMax } = this.#core.options;
+    if (this.#count(window, 1) > extentsPerWindowMax) {
+      const due = this.#quiet.add(ino, chunk);
+      if (due?.windows.includes(window.index) === false) due.windows.push(window.index);
+    } else {
+      this.#quiet.postpone(ino, chunk);
     }
+    const row: Part = { ino, what: 'row', index: chunk };
+    if (this.#count(row, 1) > extentsPerWindowMax) this.#request(row);
   }
 
-  #delay(key: string, part: Part): void {
+  #wroteInline(part: Part, length: number): void {
+    const bytesMax = this.#core.options.inlineBytesPerChunkMax;
+    const bytes = this.#count(part, length);
+    const factor = this.#delayed.size < VFS_COMPACTIONS_MAX ? VFS_INLINE_BURST_FACTOR : 1;
+    if (bytes > bytesMax * factor) this.#request(part);
+    else if (bytes > bytesMax) this.#delay(part);
+  }
+
+  #count(part: Part, more: number): number {
+    const key = keyOf(part);
+    const count = (this.#written.peek(key) ?? 0) + more;
+    this.#written.set(key, count);
+    return count;
+  }
+
+  #delay(part: Part): void {
     if (this.#closed) return;
-    this.#delayed.set(key, part);
+    this.#delayed.set(keyOf(part), part);
     this.#timer ??= this.#core.timers.after(VFS_INLINE_MOVE_DELAY_MS, () => this.#requestDelayed());
   }
 
   #requestDelayed(): void {
-    for (const [key, part] of this.#delayed) this.#request(key, part);
+    for (const part of this.#delayed.values()) this.#request(part);
   }
 
-  /**
-   * Rewrites all fragmented parts of a chunk whose row is full, and makes more room than usual. The
-   * caller must hold the inode's commit lock. Throws PreconditionFailed if another mount has
-   * changed the chunk in between.
-   */
-  async compactChunk(ino: Ino, index: number): Promise<void> {
-    const { blockSizeBytes } = this.#core.options;
-    await this.#compact({ ino, what: 'inline', index }, true);
-    const { chunks: rows } = await this.#core.meta.getChunks(ino, index, 1);
-    const windows = new Set(rows[0]?.extents.map(({ offset }) => Math.floor(offset / blockSizeBytes)));
-    for (const window of windows) await this.#compact({ ino, what: 'extents', index: window }, true);
-  }
-
-  #request(key: string, part: Part): void {
+  #request(part: Part): void {
+    const key = keyOf(part);
     this.#written.delete(key);
     if (this.#delayed.delete(key) && this.#delayed.size === 0) {
       this.#timer?.cancel();
@@ -118,16 +132,25 @@ export class Compactor {
     }
     if (this.#closed || this.#queue.size >= VFS_COMPACTIONS_MAX || this.#queue.has(key)) return;
     this.#queue.set(key, part);
-    this.#worker ??= this.#work().finally(() => {
-      this.#worker = undefined;
-    });
+    this.#worker ??= this.#work();
   }
 
-  /** Resolves when no compaction is delayed, queued or running. */
+  /**
+   * Rewrites all fragmented parts of a chunk whose row is full, and makes more room than usual. The
+   * caller must hold the inode's commit lock. Throws PreconditionFailed if other mounts keep
+   * changing the chunk.
+   */
+  async compactChunk(ino: Ino, index: number): Promise<void> {
+    await this.#compact({ ino, what: 'inline', index }, true);
+    const windows = windowsOf(await this.#extentsOf(ino, index), this.#core.options.blockSizeBytes);
+    for (const window of windows) await this.#compact({ ino, what: 'window', index: window }, true);
+  }
+
+  /** Resolves when no compaction is queued or running. Some may still wait for a pause. */
   async idle(): Promise<void> {
     this.#requestDelayed();
     while (this.#worker) await this.#worker;
-    await this.#trimmer.idle();
+    await this.#quiet.idle();
   }
 
   async close(): Promise<void> {
@@ -135,40 +158,77 @@ export class Compactor {
     this.#timer?.cancel();
     this.#queue.clear();
     await this.#worker;
-    await this.#trimmer.close();
+    await this.#quiet.close();
   }
 
   async #work(): Promise<void> {
-    for (;;) {
-      const next = this.#queue.entries().next().value;
-      if (!next) return;
-      const [key, part] = next;
+    for (const [key, part] of this.#queue) {
       this.#queue.delete(key);
-      try {
-        await this.#compact(part, false);
-      } catch (thrown) {
-        this.#logFailure(part, thrown);
-      }
+      await this.#attempt(part);
     }
+    this.#worker = undefined;
   }
 
-  #logFailure({ ino }: Part, thrown: unknown): void {
-    if (thrown instanceof PreconditionFailed) return;
-    const error = asFsError(thrown);
-    if (error.code === 'ESTALE') return;
-    this.#core.logger.warn({ ino, errno: error.code, err: error }, 'compaction failed');
+  /** Joins the window with the most extents. A row that is still too long gets another turn. */
+  async #shorten(row: Part): Promise<void> {
+    const { ino } = row;
+    const { blockSizeBytes, extentsPerRowMax } = this.#core.options;
+    const extents = await this.#extentsOf(ino, row.index);
+    if (extents.length <= extentsPerRowMax) return;
+    const index = windowsOf(extents, blockSizeBytes)[0]!;
+    if (await this.#compact({ ino, what: 'window', index }, false)) this.#request(row);
+  }
+
+  /** Joins come first, because they leave fewer blocks to trim. */
+  async #quietStep(due: DueChunk): Promise<boolean> {
+    const index = due.windows.shift();
+    if (index === undefined) return await this.#trimmer.step(due);
+    const window: Part = { ino: due.ino, what: 'window', index };
+    // It may have been joined for its row meanwhile.
+    const written = this.#written.peek(keyOf(window)) ?? 0;
+    if (written > this.#core.options.extentsPerWindowMax) await this.#attempt(window);
+    return true;
+  }
+
+  async #extentsOf(ino: Ino, chunk: number): Promise<readonly Extent[]> {
+    return (await this.#core.meta.getChunks(ino, chunk, 1)).chunks[0]?.extents ?? [];
+  }
+
+  /** Never rejects. After a failure, further writes request the part again. */
+  async #attempt(part: Part): Promise<void> {
+    try {
+      await (part.what === 'row' ? this.#shorten(part) : this.#compact(part, false));
+    } catch (thrown) {
+      if (thrown instanceof PreconditionFailed) return;
+      const error = asFsError(thrown);
+      if (error.code === 'ESTALE') return;
+      this.#core.logger.warn({ ino: part.ino, errno: error.code, err: error }, 'compaction failed');
+    }
   }
 
   /**
    * Compacts a part that is above its limit. `isFull`: its row has no room, so a quarter is enough.
    */
-  async #compact({ ino, what, index }: Part, isFull: boolean): Promise<void> {
+  async #compact(part: Part, isFull: boolean): Promise<boolean> {
+    const { ino, what, index } = part;
+    if (what === 'window') this.#written.delete(keyOf(part));
     const divisor = isFull ? 4 : 1;
     const { extentsPerWindowMax, inlineBytesPerChunkMax } = this.#core.options;
     const done =
-      what === 'extents'
+      what === 'window'
         ? await joinWindow(this.#core, ino, index, Math.floor(extentsPerWindowMax / divisor), isFull)
         : await storeInline(this.#core, ino, index, Math.floor(inlineBytesPerChunkMax / divisor), isFull);
     if (done) this.compacted++;
+    return done;
   }
+}
+
+/** The windows in which extents begin, the one with the most first. */
+function windowsOf(extents: readonly Extent[], blockSizeBytes: number): number[] {
+  const counts = new Map<number, number>();
+  for (const { offset } of extents) {
+    const window = Math.floor(offset / blockSizeBytes);
+    counts.set(window, (counts.get(window) ?? 0) + 1);
+  }
+  return [...counts].sort((a, b) => b[1] - a[1]).map(([window]) => window);
 }

@@ -1,0 +1,110 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { seededRandom } from '../../../../../src/base/random.ts';
+import { DELAY_MS_MAX, QUIET_MS } from '../../../../../src/client/vfs/compaction/quiet-chunks.ts';
+import { Cluster, createFile, gate, ROOT, readPath, settle } from '../../../../support/mount/vfs-fixture.ts';
+
+const [BLOCK, WINDOWS, ROW] = [4096, 4, 200];
+const OPTIONS = { blockSizeBytes: BLOCK, inlineBytesMax: 0, extentsPerWindowMax: 8, extentsPerRowMax: ROW };
+
+async function setUp() {
+  const cluster = new Cluster();
+  const mount = cluster.mount(OPTIONS);
+  const { vfs, meta, blocks, timers } = mount;
+  const { ino, handle } = await createFile(vfs, 'f');
+  const random = seededRandom(1);
+  const model = new Uint8Array(WINDOWS * BLOCK);
+  const write = async (offset: number, length: number): Promise<void> => {
+    const data = random.bytes(length);
+    model.set(data, offset);
+    await vfs.write(ROOT, ino, handle, offset, data);
+    await vfs.fsync(ROOT, ino, handle, false);
+  };
+  await write(0, model.length);
+  const joins = { begun: 0, wait: async (): Promise<void> => undefined };
+  blocks.hooks.beforePut = async ({ length }) => {
+    if (length < BLOCK) return;
+    joins.begun++;
+    await joins.wait();
+  };
+  return {
+    ...mount,
+    joins,
+    write,
+    scatter: async (writes: number, windows = WINDOWS): Promise<void> => {
+      for (let i = 0; i < writes; i++) await write(2 * random.below((windows * BLOCK) / 2), 1);
+    },
+    pass: async (ms: number): Promise<void> => {
+      timers.advance(ms);
+      await settle();
+    },
+    extents: async () => (await meta.getChunks(ino, 0, 1)).chunks[0]!.extents.length,
+    check: async () => assert.deepEqual(await readPath(cluster.mount(OPTIONS).vfs, 'f'), model),
+  };
+}
+
+describe('windows with scattered writes', () => {
+  it('are joined once, when the writer pauses', async () => {
+    const { joins, scatter, pass, extents, check } = await setUp();
+    for (let i = 0; i < 8; i++) {
+      await scatter(10);
+      await pass(QUIET_MS / 2);
+    }
+    assert.equal(joins.begun, 0);
+    await pass(QUIET_MS);
+    assert.deepEqual([joins.begun, await extents()], [WINDOWS, WINDOWS]);
+    await check();
+  });
+
+  it('are joined before an unmount', async () => {
+    const { vfs, scatter, extents } = await setUp();
+    await scatter(80);
+    await vfs.close();
+    assert.equal(await extents(), WINDOWS);
+  });
+
+  it('are joined once in the longest delay, if the writer never pauses', async () => {
+    const { joins, scatter, pass, check } = await setUp();
+    await scatter(10, 1);
+    joins.wait = () => scatter(10, 1);
+    for (let ms = 0; ms < 1.5 * DELAY_MS_MAX; ms += QUIET_MS / 2) {
+      await scatter(1, 1);
+      await pass(QUIET_MS / 2);
+    }
+    assert.equal(joins.begun, 1);
+    await check();
+  });
+
+  it('keep their row short with few joins, of which none is in vain', async () => {
+    const { vfs, joins, scatter, extents, check } = await setUp();
+    joins.wait = () => scatter(2);
+    for (let i = 0; i < 100; i++) {
+      await scatter(10);
+      await vfs.quiesce();
+      assert.ok((await extents()) <= ROW + 2 * OPTIONS.extentsPerWindowMax);
+    }
+    assert.equal(vfs.stats().windowsCompacted, joins.begun);
+    // The fullest window has more than its share of the row, and a write adds two extents.
+    assert.ok(joins.begun < 1000 / (ROW / WINDOWS / 2), `${joins.begun} joins`);
+    await check();
+  });
+
+  for (const [what, length, joined] of [
+    ['a part', 100, 1],
+    ['most', BLOCK - 100, 0],
+  ] as const) {
+    it(`take an fsync that overwrites ${what} while their copy is stored`, async () => {
+      const { vfs, joins, write, scatter, pass, check } = await setUp();
+      const put = gate();
+      joins.wait = put.wait;
+      await scatter(20, 1);
+      await pass(QUIET_MS);
+      assert.equal(joins.begun, 1);
+      await write(50, length);
+      put.open();
+      await vfs.quiesce();
+      assert.equal(vfs.stats().windowsCompacted, joined);
+      await check();
+    });
+  }
+});
