@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../../src/base/limits.ts';
 import { O_RDWR } from '../../../src/base/posix.ts';
+import { QUIET_MS } from '../../../src/client/vfs/compaction/quiet-chunks.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { type QuotaLimits, Quotas } from '../../../src/library/quotas.ts';
 import { failureOf } from '../../../src/protocols/http/errors.ts';
@@ -85,6 +86,7 @@ describe('a quota of a directory', () => {
       const ino = attr.ino as Ino;
       for (let i = 0; i < 200; i++) await a.vfs.write(ROOT, ino, handle, i * 1000, bytes('0123456789'));
       await a.vfs.fsync(ROOT, ino, handle, false);
+      await a.pause(2 * QUIET_MS);
       await a.vfs.quiesce();
       assert.equal((await a.meta.usage([q], true)).usages[0]?.bytes, 2000);
     }),

@@ -130,8 +130,9 @@ export class WriteBehind {
     const { preconditions = [] } = options;
     for (const { body } of preconditions) {
       if (body?.$case !== 'chunk') continue;
-      if (!(await route.deadline().race(log.confirmsVersion(body.value.ino))))
+      if (!(await route.deadline().race(log.confirmsVersion(body.value.ino)))) {
         throw new PreconditionFailed([]);
+      }
     }
     const [first] = ops;
     const isLocal = first !== undefined && preconditions.length === 0;

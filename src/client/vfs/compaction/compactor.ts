@@ -75,8 +75,9 @@ export class Compactor {
           this.#written.delete(keyOf(window));
         } else if (attr.size > inlineBytesMax) {
           this.#wroteExtent(window, chunk);
-          if (slice.storage.state === 'inline')
+          if (slice.storage.state === 'inline') {
             this.#wroteInline({ ino, what: 'inline', index: chunk }, length);
+          }
         } else if (this.#count(window, 1) > VFS_INLINE_EXTENTS_MAX) {
           this.#request(window);
         }
