@@ -50,8 +50,10 @@ export const BLOCK_LEAF_BYTES = 64 * KIB;
 export const BLOCK_LEAVES_MAX = BLOCK_SIZE_BYTES_MAX / BLOCK_LEAF_BYTES;
 /** Keeps every offset and size an exact JavaScript integer, with room for sums. */
 export const FILE_SIZE_BYTES_MAX = 2 ** 50;
-/** If a flushed window of 4 MiB has more extents than this, the client rewrites it as one block. */
+/** A window of 4 MiB with more extents than this is rewritten as one block once writes pause. */
 export const EXTENTS_PER_WINDOW_MAX = 64;
+/** Extents that leader and client each keep, to exchange only changes of them: 16 full rows. */
+export const KNOWN_ROWS_WEIGHT_MAX = 65_536;
 
 // Commits -----------------------------------------------------------------------------------------
 /** Encoded size of one command. Clients split larger writes. */

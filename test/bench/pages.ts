@@ -2,13 +2,14 @@
  * Overwrites random pages of a large file with fsync, as a database or a virtual machine does.
  * Needs root. DIR and SECOND are separate mounts of one tree (RingFS: `-o nosharecache`).
  *
- *     node dist/test/bench/pages.js [--rounds N] [--mib N] [--syncs N] [--pages N] NAME=DIR,SECOND
+ *     node dist/test/bench/pages.js [OPTION...] NAME=DIR,SECOND ...
  */
 import assert from 'node:assert/strict';
 import { randomBytes, randomFillSync, randomInt } from 'node:crypto';
 import { fdatasyncSync, readFileSync, rmSync, writeFileSync, writeSync } from 'node:fs';
 import { setTimeout } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
+import { Worker } from 'node:worker_threads';
 import { KIB, MIB } from '../../src/base/limits.ts';
 import { dropKernelCaches, median, printRow, type System, systemsOf, withFile } from './systems.ts';
 
@@ -20,12 +21,14 @@ const { values, positionals } = parseArgs({
     syncs: { type: 'string', default: '600' },
     /** For each fsync. */
     pages: { type: 'string', default: '20' },
+    /** The other mount reads random pages meanwhile. */
+    reader: { type: 'boolean', default: false },
   },
 });
 const systems = systemsOf(
   positionals,
   2,
-  'pages.js [--rounds N] [--mib N] [--syncs N] [--pages N] NAME=DIR,SECOND ...',
+  'pages.js [--rounds N] [--mib N] [--syncs N] [--pages N] [--reader] NAME=DIR,SECOND ...',
 );
 const [mib, syncs, pages] = [Number(values.mib), Number(values.syncs), Number(values.pages)];
 const PAGE = 4 * KIB;
@@ -40,11 +43,25 @@ async function settledDiskBytes(): Promise<number> {
   }
 }
 
+/** Reads in another thread. The result stops it, and returns the number of reads. */
+function readPages(path: string): () => Promise<number> {
+  const reads = new Int32Array(new SharedArrayBuffer(4));
+  const program = `
+    const fs = require('node:fs');
+    const { path, reads } = require('node:worker_threads').workerData;
+    for (const fd = fs.openSync(path), page = Buffer.alloc(${PAGE}); ; Atomics.add(reads, 0, 1)) {
+      fs.readSync(fd, page, { position: Math.floor(Math.random() * ${(mib * MIB) / PAGE}) * ${PAGE} });
+    }`;
+  const worker = new Worker(program, { eval: true, workerData: { path, reads } });
+  return () => worker.terminate().then(() => Atomics.load(reads, 0));
+}
+
 async function measure({ a, b }: System): Promise<Record<string, number>> {
   const name = `pages-${process.pid}`;
   const content = randomBytes(mib * MIB);
   writeFileSync(`${a}/${name}`, content, { flush: true });
   const bytesBefore = await settledDiskBytes();
+  const stopReader = values.reader ? readPages(`${b}/${name}`) : undefined;
   const timesMs: number[] = [];
   withFile(`${a}/${name}`, 'r+', (fd) => {
     while (timesMs.length < syncs) {
@@ -57,6 +74,8 @@ async function measure({ a, b }: System): Promise<Record<string, number>> {
       timesMs.push(performance.now() - start);
     }
   });
+  const reads = await stopReader?.();
+  const seconds = timesMs.reduce((sum, ms) => sum + ms) / 1000;
   const diskBytes = (await settledDiskBytes()) - bytesBefore;
   const start = performance.now();
   const found = readFileSync(`${b}/${name}`);
@@ -64,7 +83,8 @@ async function measure({ a, b }: System): Promise<Record<string, number>> {
   assert.ok(found.equals(content), 'the other mount reads what was written');
   rmSync(`${a}/${name}`);
   return {
-    'transactions a second': (1000 * syncs) / timesMs.reduce((sum, ms) => sum + ms),
+    'transactions a second': syncs / seconds,
+    ...(reads !== undefined && { 'other mount: reads a second meanwhile': reads / seconds }),
     '99th percentile, ms': timesMs.sort((x, y) => x - y)[Math.floor(0.99 * syncs)]!,
     'bytes to the disks for one written': diskBytes / (syncs * pages * PAGE),
     'other mount: read it afterwards, MiB/s': (1000 * mib) / readMs,

@@ -10,6 +10,7 @@ import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { layoutGroups, type SizedFile } from './cache/layout-groups.ts';
 import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
+import { ReceivedRows } from './cache/received-rows.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
 import { EntryLoader, WHOLE_PAGE } from './entry-loader.ts';
@@ -37,6 +38,7 @@ const CAUGHT_UP_DIRECTORIES_MAX = 32;
 export class MetaReads {
   readonly #c: MetaReadsComponents;
   readonly #flights = new Flights();
+  readonly #rows = new ReceivedRows();
   readonly #entries: EntryLoader;
   readonly #ahead: ReadAhead;
   readonly #pages: NextPages;
@@ -191,8 +193,10 @@ export class MetaReads {
       () => this.#c.cache.layout(ino, first, count),
       async (deadline) => {
         const nextFiles = first === 0 ? this.#ahead.nextLayouts(ino) : [];
-        const request = { ino, first, count, nextFiles };
+        const row = this.#rows.get(ino, first);
+        const request = { ino, first, count, nextFiles, knownRow: row?.id };
         const { value, token } = await this.#ask(ino, 'getChunks', request, deadline);
+        this.#rows.complete(ino, value, row);
         this.#c.cache.putLayout(token, first, count, value);
         return { chunks: value.chunks, attr: requireAttr(value.attr) };
       },

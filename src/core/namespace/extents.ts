@@ -61,6 +61,16 @@ export const isPacked = (extent: Extent): boolean => extent.packable === true &&
 export const inlineLength = (extent: Extent): number =>
   extent.packable === true ? extent.length : extent.inline.length;
 
+/** Memory of a decoded extent, in bytes. */
+const EXTENT_BYTES = 200;
+
+/** The memory of a list, in extents. Inline content counts as the extents that would fit there. */
+export function weightOfExtents(extents: readonly Extent[]): number {
+  let weight = 1;
+  for (const { inline } of extents) weight += 1 + Math.floor(inline.length / EXTENT_BYTES);
+  return weight;
+}
+
 export const endOf = (extent: Extent): number => extent.offset + extent.length;
 
 export const isSameExtent = (a: Extent, b: Extent): boolean =>

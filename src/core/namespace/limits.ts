@@ -53,7 +53,7 @@ export const CLOCK_STEP_BACK_SECONDS_MAX = 600;
 /**
  * Extents in one chunk row. A commit that would exceed it fails with E2BIG. Then the client
  * rewrites the window as one block. This is four times the number at which all windows of a chunk
- * are rewritten anyway.
+ * are rewritten once writes pause.
  */
 export const EXTENTS_PER_CHUNK_MAX = 4096;
 /**

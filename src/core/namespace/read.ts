@@ -165,10 +165,12 @@ export async function getChunks(
   const keys = Array.from({ length: count }, (_, i) => chunkKey(ino, first + i));
   let attr = await getattr(source, ino);
   for (let tries = 1; ; tries++) {
-    const rows = await source.getMany(keys);
+    // The long row of a busy file would be encoded and decoded for each reader.
+    const decoded = keys.flatMap((key) => source.decoded?.(key, CHUNK) ?? []);
+    const rows = decoded.length === count ? undefined : await source.getMany(keys);
     const now = await getattr(source, ino);
     if (now.dataVersion === attr.dataVersion || tries === TRIES_MAX) {
-      const chunks = rows.filter((row) => row !== undefined).map((row) => CHUNK.decode(row));
+      const chunks = rows?.filter((row) => row !== undefined).map((row) => CHUNK.decode(row)) ?? decoded;
       return { chunks, attr: tries === TRIES_MAX ? attr : now };
     }
     attr = now;

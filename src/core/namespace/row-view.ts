@@ -141,6 +141,13 @@ export class RowView implements Rows {
     while (this.#undo.length > savepoint) this.#restore(this.#undo.pop()!);
   }
 
+  /** See RowSource. It does not count as a use of the row. */
+  decoded<T extends object>(key: Uint8Array, codec: RowCodec<T>): T | undefined {
+    const id = rowId(key);
+    const entry = this.#young.get(id) ?? this.#old.get(id);
+    return entry?.codec === codec ? (entry.decoded as T | undefined) : undefined;
+  }
+
   /** The write of `key` that is not taken yet, if there is one. */
   unwritten(key: Uint8Array): RowWrite | undefined {
     const entry = this.#dirty.length === 0 ? undefined : this.#young.get(rowId(key));

@@ -99,6 +99,8 @@ export interface RowSource {
     readonly limit?: number;
     readonly reverse?: boolean;
   }): AsyncIterableIterator<Row>;
+  /** The row, if it happens to be in memory as a message. It must not be changed. */
+  decoded?<T extends object>(key: Uint8Array, codec: RowCodec<T>): T | undefined;
 }
 
 /** The delegations and inode numbers that one command gave to a session. */

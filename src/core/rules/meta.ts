@@ -115,6 +115,7 @@ const reads: CaseRules<Read> = {
     count: upTo(CHUNKS_PER_REPLY_MAX),
     skipAbsent: free,
     withReferences: free,
+    knownRow: free,
     nextFiles: listOf(judgedLater, NEXT_FILES_MAX),
   }),
   getXattr: message({ ino: judgedLater, name: bytesUpTo(XATTR_NAME_BYTES_MAX) }),

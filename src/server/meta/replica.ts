@@ -1,5 +1,5 @@
 import type { ServerId } from '../../base/ids.ts';
-import type { ApplyOutcome } from '../../core/namespace/types.ts';
+import type { ApplyOutcome, RowSource } from '../../core/namespace/types.ts';
 import type { RaftStatus } from '../../gen/ringfs/v1/admin.ts';
 import type { MetaMember } from '../../gen/ringfs/v1/meta.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
@@ -69,7 +69,7 @@ export interface Replica {
    */
   readBarrier(): Promise<void>;
   /** The rows of the state machine after the last applied batch. */
-  readonly state: Pick<KvStore, 'get' | 'getMany' | 'scan'>;
+  readonly state: Pick<KvStore, 'get' | 'getMany' | 'scan'> & Pick<RowSource, 'decoded'>;
   /**
    * The listener is called synchronously once the outcomes of a batch are certain, before its
    * proposals resolve, and before any read of `state` sees it.

@@ -1,22 +1,21 @@
 import { LruMap } from '../../../base/lru-map.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
-import { ExtentDelta, overwrite, punch, splitAtChunks } from '../../../core/namespace/extents.ts';
+import {
+  ExtentDelta,
+  overwrite,
+  punch,
+  splitAtChunks,
+  weightOfExtents,
+} from '../../../core/namespace/extents.ts';
 import type { ChangedInode } from '../../../core/namespace/types.ts';
 import type { Chunk, ContentEdit, Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { CACHED_EXTENTS_MAX } from '../../limits.ts';
 
-/** Memory of a cached extent, in bytes. */
-const EXTENT_BYTES = 200;
 /** Weight of a file without chunks. */
 const FILE_WEIGHT = 4;
 
-/** The weight of an extent is 1. Inline content counts as the extents that would fit there. */
-function weightOf(chunk: Chunk | null | undefined): number {
-  if (chunk === undefined) return 0;
-  let weight = 1;
-  for (const { inline } of chunk?.extents ?? []) weight += 1 + Math.floor(inline.length / EXTENT_BYTES);
-  return weight;
-}
+const weightOf = (chunk: Chunk | null | undefined): number =>
+  chunk === undefined ? 0 : weightOfExtents(chunk?.extents ?? []);
 
 /** The known chunks of one file at `dataVersion`. */
 class KnownChunks {

@@ -451,7 +451,11 @@ export interface GetChunksRequest {
   /** Other files whose first chunk is wanted too, because the client will probably read them next. */
   nextFiles: number[];
   /** not answered for clients with a path */
-  withReferences?: boolean | undefined;
+  withReferences?:
+    | boolean
+    | undefined;
+  /** Asks for a `row_id`. Unless it is 0, it is that of an earlier reply about chunk `first`. */
+  knownRow?: number | undefined;
 }
 
 export interface GetChunksReply {
@@ -461,7 +465,20 @@ export interface GetChunksReply {
   leased: boolean;
   /** those that exist */
   nextFiles: FileStart[];
-  references?: ReferenceCounts | undefined;
+  references?:
+    | ReferenceCounts
+    | undefined;
+  /** names the whole list of extents of the first chunk */
+  rowId?:
+    | number
+    | undefined;
+  /** If present, the first chunk has only the extents that `known_row` lacks. */
+  rowChanges?: RowChanges | undefined;
+}
+
+export interface RowChanges {
+  /** positions of the extents of `known_row` that are gone */
+  dropped: number[];
 }
 
 /** A hint: it changes without a recall. */
@@ -3787,7 +3804,15 @@ export const ReadDirReply: MessageFns<ReadDirReply> = {
 };
 
 function createBaseGetChunksRequest(): GetChunksRequest {
-  return { ino: 0, first: 0, count: 0, skipAbsent: undefined, nextFiles: [], withReferences: undefined };
+  return {
+    ino: 0,
+    first: 0,
+    count: 0,
+    skipAbsent: undefined,
+    nextFiles: [],
+    withReferences: undefined,
+    knownRow: undefined,
+  };
 }
 
 export const GetChunksRequest: MessageFns<GetChunksRequest> = {
@@ -3813,6 +3838,9 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
     }
     if (message.withReferences !== undefined) {
       writer.uint32(48).bool(message.withReferences);
+    }
+    if (message.knownRow !== undefined) {
+      writer.uint32(56).uint64(message.knownRow);
     }
     return writer;
   },
@@ -3888,6 +3916,14 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
             message.withReferences = reader.bool();
             continue;
           }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.knownRow = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3902,7 +3938,15 @@ export const GetChunksRequest: MessageFns<GetChunksRequest> = {
 };
 
 function createBaseGetChunksReply(): GetChunksReply {
-  return { chunks: [], attr: undefined, leased: false, nextFiles: [], references: undefined };
+  return {
+    chunks: [],
+    attr: undefined,
+    leased: false,
+    nextFiles: [],
+    references: undefined,
+    rowId: undefined,
+    rowChanges: undefined,
+  };
 }
 
 export const GetChunksReply: MessageFns<GetChunksReply> = {
@@ -3921,6 +3965,12 @@ export const GetChunksReply: MessageFns<GetChunksReply> = {
     }
     if (message.references !== undefined) {
       ReferenceCounts.encode(message.references, writer.uint32(42).fork()).join();
+    }
+    if (message.rowId !== undefined) {
+      writer.uint32(48).uint64(message.rowId);
+    }
+    if (message.rowChanges !== undefined) {
+      RowChanges.encode(message.rowChanges, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -3977,6 +4027,82 @@ export const GetChunksReply: MessageFns<GetChunksReply> = {
 
             message.references = ReferenceCounts.decode(reader, reader.uint32());
             continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.rowId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.rowChanges = RowChanges.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRowChanges(): RowChanges {
+  return { dropped: [] };
+}
+
+export const RowChanges: MessageFns<RowChanges> = {
+  encode(message: RowChanges, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.dropped.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.dropped) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RowChanges {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRowChanges();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.dropped.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.dropped.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -22,7 +22,12 @@ const CHUNKS_PER_FILE_MAX = FILE_SIZE_BYTES_MAX / CHUNK_SIZE_BYTES;
  */
 export async function getChunks(ctx: SessionContext, request: GetChunksRequest): Promise<GetChunksReply> {
   checkChunkRange(request);
-  if (ctx.rights?.subtree === undefined) return await leasedLayouts(ctx, request);
+  const reply = await (ctx.rights?.subtree === undefined ? leasedLayouts : layoutsInside)(ctx, request);
+  if (request.knownRow !== undefined) ctx.lead.sentRows.abridge(reply, request.knownRow);
+  return reply;
+}
+
+async function layoutsInside(ctx: SessionContext, request: GetChunksRequest): Promise<GetChunksReply> {
   const nextFiles = await insideAmong(ctx, request.nextFiles);
   const reply = await leasedLayouts(ctx, { ...request, nextFiles });
   // A file may have left the subtree before its state was read.

@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import { Semaphore } from '../../../base/async.ts';
 import { GC_GRACE_MS_DEFAULT } from '../../../base/limits.ts';
+import type { Random } from '../../../base/random.ts';
 import { isCreated, renamesDirectory } from '../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { levelOf } from '../../../core/namespace/level.ts';
@@ -45,6 +46,7 @@ import { poolableBelow } from './pool-siblings.ts';
 import { RecallPrices } from './recall-prices.ts';
 import { RegistryFeed } from './registry-feed.ts';
 import { Repacker } from './repacker.ts';
+import { SentRows } from './sent-rows.ts';
 import { SessionTable } from './sessions.ts';
 import { Sharing } from './sharing.ts';
 import { SpaceAdmission } from './space-admission.ts';
@@ -55,6 +57,7 @@ const BULK_COMMIT_INODES_MIN = 64;
 export interface LeaderStateComponents {
   readonly replica: Replica;
   readonly timers: Timers;
+  readonly random: Random;
   readonly logger: Logger;
   readonly blocks: BlockService;
   /** Undefined: blocks without references stay. */
@@ -88,6 +91,7 @@ export class LeaderState {
   readonly resting: Resting;
   readonly leases: LeaseTable;
   readonly entries = new EntryHistory();
+  readonly sentRows: SentRows;
   readonly sessions: SessionTable;
   readonly delegations: DelegationTable;
   readonly loans: Loans;
@@ -131,6 +135,7 @@ export class LeaderState {
       await replica.waitApplied(this.#noticed);
       return (await findAttrs(state, [ino]))[0];
     });
+    this.sentRows = new SentRows(components.random);
     this.leases = new LeaseTable({ timers }, options);
     this.sessions = new SessionTable(
       {

@@ -5,7 +5,7 @@ import { unknownIn } from '../../../core/namespace/level.ts';
 import { addHash } from '../../../core/namespace/row-hash.ts';
 import { RowView } from '../../../core/namespace/row-view.ts';
 import { CLUSTER } from '../../../core/namespace/rows.ts';
-import { RowNotLoaded } from '../../../core/namespace/types.ts';
+import { type RowCodec, RowNotLoaded } from '../../../core/namespace/types.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftConfState, type RaftEntry } from '../../../gen/ringfs/v1/raft.ts';
@@ -122,6 +122,11 @@ export class Applier {
   /** The last entry that `rows` show. An installed snapshot shows before `restart`. */
   get index(): number {
     return Math.max(this.#mark.index, this.#c.state.applied.index);
+  }
+
+  /** See `RowSource.decoded`. Until `restart`, the view is older than an installed snapshot. */
+  decodedRow<T extends object>(key: Uint8Array, codec: RowCodec<T>): T | undefined {
+    return this.index === this.#mark.index ? this.#view.decoded(key, codec) : undefined;
   }
 
   /** Whether so many rows have changed that a write must come before further entries. */

@@ -5,7 +5,6 @@ import type { RaftStatus } from '../../../gen/ringfs/v1/admin.ts';
 import type { MetaMember } from '../../../gen/ringfs/v1/meta.ts';
 import { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import type { RaftMessage, SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
-import type { KvStore } from '../../../ports/kv-store.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { RaftReceiver } from '../../../ports/raft-transport.ts';
 import {
@@ -42,7 +41,7 @@ import type { ReplicaHealth } from './storage-faults.ts';
  */
 export class RaftReplica implements Replica, RaftReceiver {
   readonly id: ServerId;
-  readonly state: Pick<KvStore, 'get' | 'getMany' | 'scan'>;
+  readonly state: Replica['state'];
   readonly counters = new RaftCounters();
   readonly #components: RaftReplicaComponents;
   readonly #options: RaftReplicaOptions;
@@ -73,6 +72,7 @@ export class RaftReplica implements Replica, RaftReceiver {
       get: async (key) => await live().get(key),
       getMany: async (keys) => await live().getMany(keys),
       scan: (range) => live().scan(range),
+      decoded: (key, codec) => this.#require().applier.decodedRow(key, codec),
     };
   }
 

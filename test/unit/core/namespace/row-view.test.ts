@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { RowView } from '../../../../src/core/namespace/row-view.ts';
-import { NONCE } from '../../../../src/core/namespace/rows.ts';
+import { CHUNK, NONCE } from '../../../../src/core/namespace/rows.ts';
 import { RowNotLoaded } from '../../../../src/core/namespace/types.ts';
 
 const key = (n: number): Uint8Array => Uint8Array.of(n);
@@ -23,6 +23,27 @@ test('a row must be loaded before it is read, even if it does not exist', () => 
     () => view.require([key(3), key(1), key(4)]),
     (error: unknown) => error instanceof RowNotLoaded && error.keys.length === 2,
   );
+});
+
+test('a reader gets the present message of a row, or none', () => {
+  const view = new RowView({ cacheBytesMax: 1 });
+  const [first, second] = [1, 2].map((version) => ({ ino: 1, index: 0, version, extents: [] }));
+  const decoded = () => view.decoded(key(1), CHUNK);
+  assert.equal(decoded(), undefined);
+  view.write(key(1), CHUNK, first!);
+  view.takeWrites();
+  assert.equal(decoded(), first);
+  for (const [change, expected] of [
+    [() => view.write(key(1), CHUNK, second!), second],
+    [() => view.put(key(1), CHUNK.encode(second!)), undefined],
+    [() => view.del(key(1)), undefined],
+  ] as const) {
+    view.begin();
+    change();
+    assert.equal(decoded(), expected);
+    view.rollback();
+    assert.equal(decoded(), first);
+  }
 });
 
 test('loading does not replace a known row', () => {
