@@ -9,6 +9,12 @@ import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 /** A shorter row costs less than its request. */
 const ROW_WEIGHT_MIN = 128;
 
+/** A row collects extents of many replies. Views would keep the memory of them all. */
+const withOwnBytes = (extent: Extent): Extent =>
+  extent.blockId.length === 0
+    ? { ...extent, inline: new Uint8Array(extent.inline) }
+    : { ...extent, blockId: new Uint8Array(extent.blockId) };
+
 export interface ReceivedRow {
   /** 0: the row has come only once, and the leader has not kept it. */
   readonly id: number;
@@ -35,7 +41,8 @@ export class ReceivedRows {
     if (chunk === undefined) return;
     if (rowChanges !== undefined) {
       const { extents } = defined(known, 'the row to which changes refer');
-      chunk.extents = withExtentChanges(extents, { dropped: rowChanges.dropped, added: chunk.extents });
+      const added = chunk.extents.map(withOwnBytes);
+      chunk.extents = withExtentChanges(extents, { dropped: rowChanges.dropped, added });
     }
     if (known === undefined && weightOfExtents(chunk.extents) < ROW_WEIGHT_MIN) return;
     this.#rows.set(`${ino}:${chunk.index}`, { id, extents: id === 0 ? [] : chunk.extents });
