@@ -103,3 +103,7 @@ export function plainBytes(bytes: Uint8Array): Uint8Array {
 }
 
 export const EMPTY_BYTES: Uint8Array = new Uint8Array(0);
+
+/** The bytes of all buffers, or of all extents. */
+export const totalLength = (parts: readonly { readonly length: number }[]): number =>
+  parts.reduce((sum, { length }) => sum + length, 0);

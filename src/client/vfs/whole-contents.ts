@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { EMPTY_BYTES, totalLength } from '../../base/bytes.ts';
 import { wholeBlock } from '../../content/block-cutter.ts';
 import { type Stored, storeBlocks } from '../../content/block-upload.ts';
 import { fetchExtents, inlineExtent } from '../../content/extents.ts';
@@ -41,7 +41,7 @@ export class WholeContents {
       const extents = [...(await locate(content, this.#core.meta))];
       // A file that another client wrote may have holes, or many small extents.
       const fits = content.size <= inlineMax || extents.every(({ blockId }) => blockId.length > 0);
-      const whole = extents.reduce((sum, { length }) => sum + length, 0) === content.size;
+      const whole = totalLength(extents) === content.size;
       if (fits && whole && extents.length <= VFS_COPIED_EXTENTS_MAX) return { extents, uploadedAt: 0 };
     }
     const bytes = await this.read(content);

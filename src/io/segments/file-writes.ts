@@ -1,6 +1,7 @@
 import { constants } from 'node:fs';
 import { type FileHandle, open } from 'node:fs/promises';
 import { Semaphore } from '../../base/async.ts';
+import { totalLength } from '../../base/bytes.ts';
 import { MIB } from '../../base/limits.ts';
 import { ALIGNMENT_BYTES, alignedBuffer } from '../os/aligned-buffer.ts';
 
@@ -40,7 +41,7 @@ export class FileWrites {
   /** Writes `parts` one behind the other, from `offset` on. Rejects with the system's error. */
   write(file: WrittenFile, parts: readonly Uint8Array[], offset: number): Promise<void> {
     const { cached, direct } = file;
-    if (direct === undefined || this.#aligned === undefined || lengthOf(parts) < DIRECT_BYTES_MIN) {
+    if (direct === undefined || this.#aligned === undefined || totalLength(parts) < DIRECT_BYTES_MIN) {
       return this.#turns.run(() => writeAll(cached, parts, offset));
     }
     return this.#turns.run(() => this.#writeLarge(cached, direct, parts, offset), CACHED_WRITES_MAX);
@@ -53,7 +54,7 @@ export class FileWrites {
     offset: number,
   ): Promise<void> {
     if (this.#aligned === null) this.#aligned = alignedBuffer(DIRECT_BYTES_MAX);
-    const total = lengthOf(parts);
+    const total = totalLength(parts);
     let done = (ALIGNMENT_BYTES - (offset % ALIGNMENT_BYTES)) % ALIGNMENT_BYTES;
     await writeAll(cached, slice(parts, 0, done), offset);
     while (this.#aligned !== undefined && total - done >= ALIGNMENT_BYTES) {
@@ -79,13 +80,11 @@ async function writeAll(
   parts: readonly Uint8Array[],
   offset: number,
 ): Promise<void> {
-  const total = lengthOf(parts);
+  const total = totalLength(parts);
   for (let done = 0; done < total; ) {
     done += (await handle.writev(slice(parts, done, total), offset + done)).bytesWritten;
   }
 }
-
-const lengthOf = (parts: readonly Uint8Array[]): number => parts.reduce((sum, { length }) => sum + length, 0);
 
 /** The bytes [from, to) of `parts`, as views. None is empty. */
 function slice(parts: readonly Uint8Array[], from: number, to: number): Uint8Array[] {

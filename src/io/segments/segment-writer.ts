@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { totalLength } from '../../base/bytes.ts';
 import type { HashedBlock, StoredContent } from '../../ports/block-store.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { SegmentFile, SegmentFiles } from './files.ts';
@@ -167,7 +168,7 @@ export class SegmentWriter {
     const fields = { type, id, length, compressedLength, uploadedAt };
     const header = encodeRecordHeader(this.#options.storeId, record, fields);
     const parts = block === undefined ? [header] : [header, block.leafHashes, block.bytes];
-    const padding = size - parts.reduce((sum, part) => sum + part.length, 0);
+    const padding = size - totalLength(parts);
     try {
       await segment.file.write([...parts, PADDING.subarray(0, padding)], offset);
       segment.goodEnd = Math.max(segment.goodEnd, record.end);

@@ -1,4 +1,4 @@
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { EMPTY_BYTES, totalLength } from '../../../base/bytes.ts';
 import { CHUNKS_PER_REQUEST, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { S_IFREG } from '../../../base/posix.ts';
 import { chunkOf, extentsIn } from '../../../core/namespace/extents.ts';
@@ -51,7 +51,7 @@ export class ConflictCopies {
     if (size === 0) return true;
     await commitRepeatable(tree, ino, { $case: 'setAttr', value: { ino, size, clearSuidSgid: false } }, time);
     const extents = chunks.flatMap((chunk) => chunk.extents);
-    const isWhole = extents.reduce((sum, { length }) => sum + length, 0) >= attr.allocatedBytes;
+    const isWhole = totalLength(extents) >= attr.allocatedBytes;
     return (await writeExtents(tree, ino, extents, time)) && isWhole;
   }
 

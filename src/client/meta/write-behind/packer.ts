@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { raceAbort } from '../../../base/async.ts';
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { EMPTY_BYTES, totalLength } from '../../../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../../../base/limits.ts';
 import { storePack } from '../../../content/block-upload.ts';
 import { WriteMemory } from '../../../content/write-memory.ts';
@@ -56,7 +56,7 @@ export class Packer {
   pack(batches: readonly BatchBody[]): Promise<BatchBody[]> | undefined {
     const changes = batches.flatMap((batch) => batch.changes);
     const extents = changes.flatMap(({ ops }) => ops.flatMap(packableExtents));
-    const bytes = extents.reduce((sum, { length }) => sum + length, 0);
+    const bytes = totalLength(extents);
     if (bytes <= (this.#c.sparesMetadata() ? 0 : INLINE_BYTES_MAX) || !this.ready) return undefined;
     return this.#pack(changes, this.#join(extents, bytes)).then((packed) =>
       batches.map((batch) => ({ ...batch, changes: packed.splice(0, batch.changes.length) })),

@@ -1,6 +1,7 @@
+import { totalLength } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Stored } from '../../../content/block-upload.ts';
-import type { Chunk, Extent } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Chunk } from '../../../gen/ringfs/v1/namespace.ts';
 import { PreconditionFailed } from '../../../ports/meta-service.ts';
 import type { VfsCore } from '../core.ts';
 import { writeExtents } from '../op.ts';
@@ -9,9 +10,6 @@ import { unchangedParts } from './unchanged-parts.ts';
 
 /** Commits for one set of copies, while other mounts change the chunk. */
 const TRIES_MAX = 3;
-
-export const bytesOf = (extents: readonly Extent[]): number =>
-  extents.reduce((sum, { length }) => sum + length, 0);
 
 /**
  * Replaces content of `source` by copies of it. Ranges that were written since are left out. So
@@ -41,7 +39,7 @@ async function commitUnchanged(core: VfsCore, source: Chunk, copies: Stored): Pr
     if (now === undefined) break;
     const extents = unchangedParts(copies.extents, source.extents, now.extents);
     // The new blocks would be sparse from the start.
-    if (bytesOf(extents) < bytesOf(copies.extents) * USED_PART_MAX) break;
+    if (totalLength(extents) < totalLength(copies.extents) * USED_PART_MAX) break;
     const op = writeExtents({ ino, extents, clearSuidSgid: false, keepSize: true, keepTimes: true });
     try {
       await core.commit([op], {

@@ -1,4 +1,4 @@
-import { concatBytes } from '../../../base/bytes.ts';
+import { concatBytes, totalLength } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { cutIntoBlocks } from '../../../content/block-cutter.ts';
 import { type Stored, storeBlocks } from '../../../content/block-upload.ts';
@@ -7,7 +7,7 @@ import { chunkOf, extentsIn, isPacked } from '../../../core/namespace/extents.ts
 import type { Chunk, Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from '../core.ts';
 import { VFS_INLINE_EXTENTS_MAX } from '../limits.ts';
-import { bytesOf, commitCopies } from './commit-copies.ts';
+import { commitCopies } from './commit-copies.ts';
 
 /**
  * These functions keep the content and change only how it is stored. They return false if there was
@@ -71,7 +71,7 @@ export async function storeInline(
   const inline = chunk.extents.filter(
     (extent) => extent.blockId.length === 0 || (isFull && isPacked(extent)),
   );
-  if (bytesOf(inline) <= bytesMax) return false;
+  if (totalLength(inline) <= bytesMax) return false;
   await copyExtents(core, chunk, inline, isFull);
   return true;
 }
