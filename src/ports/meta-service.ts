@@ -268,7 +268,15 @@ export interface CommitOptions {
   readonly credited?: boolean;
   /** Of the calling process, for the journal. */
   readonly uid?: number | undefined;
+  /** Called before `commit` throws, if the commit may have taken effect, or still may. */
+  readonly onDoubt?: (outcome: LateOutcome) => void;
 }
+
+/** `unknown`: the answer is lost for good, mostly because the session has ended. */
+export type CommitOutcome = 'applied' | 'unapplied' | 'unknown';
+
+/** Waits until a commit cannot take effect any more. Throws ETIMEDOUT, and may be called again. */
+export type LateOutcome = () => Promise<CommitOutcome>;
 
 /** Blocks of a commit may have been deleted and must be put again. Nothing was applied. */
 export class BlocksMissing extends FsError {

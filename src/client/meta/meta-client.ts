@@ -182,6 +182,7 @@ export class MetaClient extends MetaReads implements MetaService {
       return commits.submit(
         { ops, credited: options.credited, preconditions, uploadedAt, sameSession, uid },
         deadline(),
+        (outcome) => options.onDoubt?.(() => this.#state.deadline('commit', undefined).race(outcome)),
       );
     };
     return okOf(await (writeBehind?.commit(ops, options, { reads: this, deadline, submit }) ?? submit()));

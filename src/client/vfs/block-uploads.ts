@@ -47,9 +47,7 @@ export class BlockUploads {
     const { meta, blocks } = this.#core;
     const bytes = groupBytes + slice.bytes;
     // Data under a lock is stored before the lock is given back, which mostly follows at once.
-    if (state.exclusiveLocks > 0 || slice.uncertainFrom !== undefined || state.failedAttempts > 0) {
-      return false;
-    }
+    if (state.exclusiveLocks > 0 || state.failedAttempts > 0) return false;
     for (;;) {
       const { storage } = slice;
       const credit = Math.min(meta.blockCredit ?? 0, blocks.promptBytes);

@@ -10,13 +10,13 @@ import type { VfsComponents } from './components.ts';
 import { PositionTable } from './directory-positions.ts';
 import { DirectoryReadAhead } from './directory-read-ahead.ts';
 import { DirtyBudget } from './dirty-budget.ts';
+import { settleDoubt } from './doubtful-commit.ts';
 import { HandleTable, staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import { InodeTable } from './inode-table.ts';
 import { KernelCache } from './kernel-cache.ts';
 import { VFS_FREE_SPACE_MS, VFS_LOSSES_MAX } from './limits.ts';
 import type { VfsOptions } from './options.ts';
-import { removeAppliedAppends } from './uncertain-appends.ts';
 import { interruptible } from './wait.ts';
 
 export type Committed = CommitOk & { readonly index: number };
@@ -187,15 +187,15 @@ export class VfsCore {
    * Adopts attributes that were read from the servers, and returns the newest known ones.
    *
    * While an append is being committed, the attributes may or may not include it. So this method
-   * waits for the answer of the commit. Otherwise the appended bytes could count twice. If the
-   * commit got no answer, it takes the commit lock and looks for the append in the file.
+   * waits for the answer of the commit. Otherwise the appended bytes could count twice. If a
+   * commit is in doubt, it takes the commit lock and finds out the outcome.
    */
   async adoptFetched(state: InodeState, attr: Attr, signal?: AbortSignal): Promise<Attr> {
     while (state.appending && isAmbiguous(state, attr)) await interruptible(state.appending.settled, signal);
     if (isAmbiguous(state, attr)) {
-      const search = state.commitLock.run(() => removeAppliedAppends(this, state));
+      const settling = state.commitLock.run(() => settleDoubt(this, state));
       await interruptible(
-        search.finally(() => this.inodes.collect(state)),
+        settling.finally(() => this.inodes.collect(state)),
         signal,
       );
     }
@@ -239,9 +239,9 @@ export class VfsCore {
   }
 }
 
-/** Whether `attr` may or may not include an append that is being committed, or got no answer. */
+/** Whether `attr` may include an append that is being committed, or a commit in doubt. */
 function isAmbiguous(state: InodeState, attr: Attr): boolean {
   if (attr.version <= state.attr.version) return false;
   if (state.appending !== undefined) return attr.dataVersion !== state.appending.dataVersion;
-  return attr.dataVersion !== state.attr.dataVersion && state.uncertainAppend !== undefined;
+  return attr.dataVersion !== state.attr.dataVersion && state.doubt !== undefined;
 }

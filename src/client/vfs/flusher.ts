@@ -6,6 +6,7 @@ import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
 import { BlockUploads, uploadAgain, type WriteBackCounters } from './block-uploads.ts';
 import type { Compactor } from './compaction/compactor.ts';
 import type { Committed, VfsCore } from './core.ts';
+import { settleDoubt } from './doubtful-commit.ts';
 import { staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import {
@@ -18,7 +19,7 @@ import {
   VFS_RETRY_DELAY_MS_MAX,
   VFS_SLICES_PER_COMMIT_MAX,
 } from './limits.ts';
-import { commitAppendAgain, commitSlices, type SliceCommit } from './slice-commit.ts';
+import { commitSlices, type SliceCommit } from './slice-commit.ts';
 import { isStored, type WriteSlice } from './write-slice.ts';
 
 /** Operations to commit together with the flushed data. */
@@ -115,11 +116,12 @@ export class Flusher {
     let separately = false;
     let uploadAttempts = 0;
     while (extra.length > 0 || hasSlices(state, through)) {
+      if (state.doubt !== undefined) await this.#settleDoubt(state);
       const truncated = truncatedSlices(state, through, truncateTo);
       const group = await this.#nextGroup(state, through, truncated, request);
       const taken = new Set([...group, ...truncated]);
       const isLast = !state.slices.some((slice) => slice.sequence <= through && !taken.has(slice));
-      const together = isLast && !separately && !group.some((slice) => slice.uncertainFrom !== undefined);
+      const together = isLast && !separately;
       if (extra.length > 0 && (together || group.length === 0)) {
         if (signal?.aborted === true) throw new FsError('EINTR');
         try {
@@ -158,18 +160,20 @@ export class Flusher {
     return last;
   }
 
+  async #settleDoubt(state: InodeState): Promise<void> {
+    try {
+      await settleDoubt(this.#core, state);
+    } catch (thrown) {
+      throw this.#failed(state, asFsError(thrown));
+    }
+  }
+
   /**
    * Commits `group`. Returns undefined if there is no answer of a commit. Then the caller must look
    * at the remaining slices again.
    */
   async #commit(state: InodeState, group: readonly WriteSlice[]): Promise<Committed | undefined> {
     try {
-      const uncertain = group.find((slice) => slice.uncertainFrom !== undefined);
-      if (uncertain) {
-        await commitAppendAgain(this.#core, state, uncertain);
-        state.resetAttempts();
-        return undefined;
-      }
       return await this.#commitNow(state, group, {});
     } catch (thrown) {
       const error = asFsError(thrown);
@@ -189,10 +193,8 @@ export class Flusher {
   async #compactFullChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
     state.fullChunkAttempts++;
     try {
-      // Other mounts may have moved the end of the file into another chunk. The search for an
-      // uncertain append has just read that end, and `freshAttr` could wait for the commit lock.
-      const appends = group.some(({ kind }) => kind === 'append');
-      if (appends && state.uncertainAppend === undefined) await this.#core.freshAttr(state);
+      // Other mounts may have moved the end of the file into another chunk.
+      if (group.some(({ kind }) => kind === 'append')) state.adopt(await this.#core.meta.getattr(state.ino));
       for (const index of chunksOf(state, group)) await this.#compactor.compactChunk(state.ino, index);
       for (const slice of group) state.divideSlice(slice, VFS_FULL_CHUNK_EXTENTS_MAX);
     } catch (thrown) {
@@ -260,11 +262,12 @@ export class Flusher {
         // closed.
         if (!state.slices.includes(slice)) continue;
       }
-      const uncertain = slice.uncertainFrom !== undefined;
-      if (group.length > 0 && (uncertain || extents + slice.buffer.runCount > extentsMax)) break;
+      // A write could change the bytes by which an append in doubt is found.
+      const followsAppend = slice.kind === 'write' && group.at(-1)?.kind === 'append';
+      if (group.length > 0 && (followsAppend || extents + slice.buffer.runCount > extentsMax)) break;
       group.push(slice);
       extents += slice.buffer.runCount;
-      if (uncertain || group.length >= VFS_SLICES_PER_COMMIT_MAX) break;
+      if (group.length >= VFS_SLICES_PER_COMMIT_MAX) break;
     }
     return group.filter((slice) => state.slices.includes(slice));
   }

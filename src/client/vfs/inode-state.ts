@@ -15,7 +15,7 @@ import {
   VFS_STREAM_LOOKS_MAX,
 } from './limits.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
-import type { OpenSlice, WriteSlice } from './write-slice.ts';
+import type { DoubtfulCommit, OpenSlice, WriteSlice } from './write-slice.ts';
 
 /**
  * State of one inode that is open on this mount or has unflushed data. All its handles share it.
@@ -46,6 +46,8 @@ export class InodeState {
    * include it.
    */
   appending: { readonly dataVersion: number; readonly settled: Promise<void> } | undefined;
+  /** While it is set, no slice is committed. */
+  doubt: DoubtfulCommit | undefined;
   /** Number of errors so far. Each handle reports an error once, as errseq_t does in Linux. */
   errorSequence = 0;
   lastError: FsError | undefined;
@@ -90,11 +92,6 @@ export class InodeState {
   /** The inode has no name: it was unlinked, or created with O_TMPFILE. */
   get unnamed(): boolean {
     return this.attr.nlink === 0;
-  }
-
-  /** The oldest append whose commit got no answer. */
-  get uncertainAppend(): WriteSlice | undefined {
-    return this.slices.find((slice) => slice.uncertainFrom !== undefined);
   }
 
   /** Sequence number of the newest slice. */
@@ -249,7 +246,6 @@ export class InodeState {
       clearSuidSgid: open.clearSuidSgid,
       bytes: buffer.bytes,
       storage: { state: 'waiting' },
-      uncertainFrom: undefined,
     });
   }
 
@@ -284,6 +280,7 @@ export class InodeState {
     let bytes = this.removeSlices(new Set(this.slices));
     bytes += this.open?.buffer.bytes ?? 0;
     this.open = undefined;
+    this.doubt = undefined;
     this.resetAttempts();
     return bytes;
   }

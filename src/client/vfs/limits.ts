@@ -104,8 +104,6 @@ export const VFS_COMPACTION_COUNTERS_MAX = 65_536;
 export const VFS_FULL_CHUNK_EXTENTS_MAX = 512;
 /** Number of times that full chunk rows are compacted until one commit of a file succeeds. */
 export const VFS_FULL_CHUNK_ATTEMPTS_MAX = 1024;
-/** Tries to find an append that got no answer, while others change the file. */
-export const VFS_APPEND_ATTEMPTS_MAX = 16;
 /** Windows that wait for compaction. The next flush finds the others again. */
 export const VFS_COMPACTIONS_MAX = 256;
 /** Unmounting gives up the last flush if no data was stored for this long. */

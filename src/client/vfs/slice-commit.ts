@@ -1,24 +1,20 @@
-import { asFsError, FsError } from '../../base/errno.ts';
+import { assert } from '../../base/assert.ts';
 import { needsQuota } from '../../core/space/admission.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
-import { KeyRefused } from '../../ports/key-refused.ts';
-import { PreconditionFailed, type UnstoredBlocks } from '../../ports/meta-service.ts';
+import type { UnstoredBlocks } from '../../ports/meta-service.ts';
 import { CommittedContent } from './committed-content.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
-import { VFS_APPEND_ATTEMPTS_MAX } from './limits.ts';
-import { sizeWithLayers } from './overlay.ts';
-import { sliceExtents, sliceOp } from './slice-ops.ts';
-import { removeAppliedAppends, searchFrom } from './uncertain-appends.ts';
+import { sliceOp } from './slice-ops.ts';
 import type { WriteSlice } from './write-slice.ts';
+
+const NO_SLICES: ReadonlySet<WriteSlice> = new Set();
 
 export interface SliceCommit {
   readonly group: readonly WriteSlice[];
   readonly extra?: readonly Op[] | undefined;
   /** Slices that `extra` cuts off. They are dropped when the commit succeeds. */
   readonly truncated?: ReadonlySet<WriteSlice> | undefined;
-  /** The commit takes effect only if the inode still has this version. */
-  readonly ifVersion?: number | undefined;
   readonly signal?: AbortSignal | undefined;
   /** Of the slices that are not stored yet. */
   readonly unstored?: UnstoredBlocks | undefined;
@@ -33,7 +29,8 @@ export async function commitSlices(
   state: InodeState,
   commit: SliceCommit,
 ): Promise<Committed> {
-  const { group, extra = [] } = commit;
+  assert(state.doubt === undefined, 'a slice takes effect once');
+  const { group, extra = [], truncated = NO_SLICES } = commit;
   const ops = [...group.map((slice) => sliceOp(slice, state.ino)), ...extra];
   const sizeBefore = state.attr.size;
   let settle = (): void => undefined;
@@ -51,13 +48,9 @@ export async function commitSlices(
       uid: state.writer,
       signal: commit.signal,
       ...content.options(commit.unstored),
-      ...(commit.ifVersion === undefined
-        ? {}
-        : {
-            preconditions: [
-              { body: { $case: 'inode', value: { ino: state.ino, version: commit.ifVersion } } },
-            ],
-          }),
+      onDoubt: (outcome) => {
+        if (group.length + truncated.size > 0) state.doubt = { group, truncated, sizeBefore, outcome };
+      },
       applied: (ok) => {
         state.appending = undefined;
         applyAnswer(core, state, commit, ok);
@@ -67,16 +60,7 @@ export async function commitSlices(
     return committed;
   } catch (thrown) {
     commit.unstored?.release();
-    if (thrown instanceof PreconditionFailed) throw thrown;
-    const error = asFsError(thrown);
-    // An append that got no answer must not simply be sent again, because it could take effect
-    // twice.
-    if (error.code === 'ETIMEDOUT' || error.code === 'EIO' || error instanceof KeyRefused) {
-      group.forEach((slice, i) => {
-        if (slice.kind === 'append') slice.uncertainFrom ??= sizeWithLayers(group.slice(0, i), sizeBefore);
-      });
-    }
-    throw error;
+    throw thrown;
   } finally {
     state.appending = undefined;
     settle();
@@ -88,7 +72,7 @@ export async function commitSlices(
  * read sees their bytes once.
  */
 function applyAnswer(core: VfsCore, state: InodeState, commit: SliceCommit, ok: Committed): void {
-  const { group, truncated = new Set<WriteSlice>() } = commit;
+  const { group, truncated = NO_SLICES } = commit;
   let size = state.attr.size;
   let moved = false;
   group.forEach((slice, i) => {
@@ -99,26 +83,4 @@ function applyAnswer(core: VfsCore, state: InodeState, commit: SliceCommit, ok: 
   });
   core.budget.release(state.removeSlices(new Set([...group, ...truncated])));
   if (moved) core.kernel.dropPages(state.ino);
-}
-
-/**
- * Completes an append whose commit got no answer. First looks for it in the file. If it is not
- * there, commits it again, on the condition that the inode has not changed since.
- */
-export async function commitAppendAgain(core: VfsCore, state: InodeState, slice: WriteSlice): Promise<void> {
-  for (let attempt = 0; attempt < VFS_APPEND_ATTEMPTS_MAX; attempt++) {
-    const attr = await removeAppliedAppends(core, state);
-    if (attr === undefined || !state.slices.includes(slice)) return;
-    try {
-      await commitSlices(core, state, { group: [slice], ifVersion: attr.version });
-      searchFrom(state, attr.size + slice.bytes);
-      return;
-    } catch (thrown) {
-      if (!(thrown instanceof PreconditionFailed)) throw thrown;
-    }
-  }
-  throw new FsError(
-    'ETIMEDOUT',
-    `the file changes too often to repeat an append of ${sliceExtents(slice).length} extents`,
-  );
 }

@@ -1,13 +1,13 @@
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../../base/limits.ts';
-import { inlineExtent, type Piece } from '../../content/extents.ts';
+import { inlineExtent } from '../../content/extents.ts';
 import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
 import { appendExtents, writeExtents } from './op.ts';
 import type { WriteSlice } from './write-slice.ts';
 
 /** The extents of a stored slice. The offsets of an append are relative to its start. */
-export function sliceExtents(slice: WriteSlice): Extent[] {
+function sliceExtents(slice: WriteSlice): Extent[] {
   const { storage } = slice;
   assert(storage.state !== 'waiting', 'the slice is not stored');
   if (storage.state === 'inline') return inlineExtents(slice);
@@ -46,48 +46,4 @@ export function sliceOp(slice: WriteSlice, ino: number): Op {
   const { mtime, clearSuidSgid } = slice;
   if (slice.kind === 'append') return appendExtents({ ino, extents, mtime, clearSuidSgid });
   return writeExtents({ ino, extents, mtime, clearSuidSgid, keepSize: false, keepTimes: false });
-}
-
-/**
- * Finds an append whose commit got no answer. Returns its offset in the file, or undefined if it is
- * not there. `extents` are those of the committed file from its earlier size `from` on, in order.
- */
-export function findAppended(
-  slice: WriteSlice,
-  extents: readonly Extent[],
-  from: number,
-): number | undefined {
-  const [first] = sliceExtents(slice);
-  if (!first) return undefined;
-  if (first.blockId.length > 0) {
-    const found = extents.find(
-      ({ blockId, blockOffset }) =>
-        Buffer.compare(first.blockId, blockId) === 0 && first.blockOffset === blockOffset,
-    );
-    return found && found.offset - first.offset;
-  }
-  for (const { offset, data } of inlineSpans(extents)) {
-    // The bytes before `from` were there earlier. They may be equal: a log repeats its lines.
-    const at = Buffer.from(data).indexOf(first.inline, Math.max(0, from - offset));
-    if (at >= 0) return offset + at - first.offset;
-  }
-  return undefined;
-}
-
-/**
- * The inline bytes of `extents`, with neighbours joined. The servers join and divide inline
- * extents, so an append may begin anywhere in one, and end in the next.
- */
-function inlineSpans(extents: readonly Extent[]): Piece[] {
-  const spans: Piece[] = [];
-  for (const { offset, inline } of extents) {
-    if (inline.length === 0) continue;
-    const last = spans.at(-1);
-    if (last && last.offset + last.data.length === offset) {
-      spans[spans.length - 1] = { offset: last.offset, data: concatBytes([last.data, inline]) };
-    } else {
-      spans.push({ offset, data: inline });
-    }
-  }
-  return spans;
 }

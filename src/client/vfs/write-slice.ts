@@ -1,6 +1,7 @@
 import type { FsError } from '../../base/errno.ts';
 import type { BlockUpload } from '../../content/block-upload.ts';
 import type { Instant } from '../../ports/clock.ts';
+import type { LateOutcome } from '../../ports/meta-service.ts';
 import type { DirtyBuffer } from './dirty-buffer.ts';
 import type { Layer } from './overlay.ts';
 
@@ -26,11 +27,17 @@ export interface WriteSlice extends Layer, WriteEffects {
   readonly sequence: number;
   readonly bytes: number;
   storage: SliceStorage;
-  /**
-   * Set if a commit of this append got no answer. The append may or may not have been applied. If
-   * it was, it is at or after this offset.
-   */
-  uncertainFrom: number | undefined;
+}
+
+/** A commit that has failed, and may have taken effect. Its slices are still in the overlay. */
+export interface DoubtfulCommit {
+  /** Appends come last. */
+  readonly group: readonly WriteSlice[];
+  /** The slices that the commit cuts off. */
+  readonly truncated: ReadonlySet<WriteSlice>;
+  /** Of the committed file, as this mount knew it. */
+  readonly sizeBefore: number;
+  readonly outcome: LateOutcome;
 }
 
 export type SliceStorage =

@@ -1,4 +1,4 @@
-import { errnoName, FsError } from '../../../src/base/errno.ts';
+import { asFsError, errnoName, FsError } from '../../../src/base/errno.ts';
 import type { BlockId, Ino } from '../../../src/base/ids.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { OPS_PER_COMMIT_MAX } from '../../../src/base/limits.ts';
@@ -320,7 +320,11 @@ export class MemoryMetaService implements MetaService {
     this.#check(options.signal);
     if (ops.length > OPS_PER_COMMIT_MAX) throw new FsError('EINVAL', 'too many ops');
     for (;;) {
-      const { body, index } = await this.#send(ops, options);
+      const { body, index } = await this.#send(ops, options).catch((error: unknown) => {
+        // A planted failure stands for the worst case.
+        if (['ETIMEDOUT', 'EIO'].includes(asFsError(error).code)) options.onDoubt?.(async () => 'unknown');
+        throw error;
+      });
       switch (body?.$case) {
         case 'ok':
           return { ...body.value, index };

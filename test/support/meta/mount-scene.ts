@@ -1,7 +1,9 @@
 import type { Ino } from '../../../src/base/ids.ts';
 import { O_RDWR } from '../../../src/base/posix.ts';
+import type { Random } from '../../../src/base/random.ts';
 import { Files } from '../../../src/client/files/files.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import type { VfsOptions } from '../../../src/client/vfs/options.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import { readUsageState } from '../../../src/core/namespace/usage/read.ts';
@@ -23,12 +25,17 @@ export class SceneMount {
   readonly #scene: MountScene;
   readonly #name: string;
 
-  constructor(scene: MountScene, name: string, meta: MetaClient) {
+  constructor(
+    scene: MountScene,
+    name: string,
+    meta: MetaClient,
+    { blocks = scene.blocks, vfs }: MountOptions = {},
+  ) {
     this.#name = name;
     const { timers, logger } = scene.cluster;
     this.#scene = scene;
     this.meta = meta;
-    this.vfs = new Vfs({ meta, blocks: scene.blocks, timers, logger });
+    this.vfs = new Vfs({ meta, blocks, timers, logger }, vfs);
     this.files = new Files({ meta, files: this.vfs }, ROOT.caller);
   }
 
@@ -55,6 +62,15 @@ export class SceneMount {
     this.#scene.cluster.network.breakStreams(this.#name);
   }
 
+  /** No message reaches it until the network heals. `isHeard`: its own ones still arrive. */
+  isolate({ isHeard = false } = {}): void {
+    const { network, members } = this.#scene.cluster;
+    for (const { address } of members) {
+      network.cutOneWay(address, this.#name);
+      if (!isHeard) network.cutOneWay(this.#name, address);
+    }
+  }
+
   /** Makes this mount work ahead in a directory. */
   async busyIn(path: string): Promise<Ino> {
     const ino = (await this.files.stat(path)).ino as Ino;
@@ -63,6 +79,15 @@ export class SceneMount {
     await this.#scene.cluster.timers.sleep(300);
     return ino;
   }
+}
+
+interface MountOptions {
+  readonly worksAhead?: boolean;
+  /** It knows no credit, as a mount of the last release. */
+  readonly isOld?: boolean;
+  readonly timeoutMs?: number;
+  readonly blocks?: MemoryBlockService;
+  readonly vfs?: Partial<VfsOptions>;
 }
 
 /** Mounts of a MetaCluster, in virtual time. */
@@ -82,12 +107,31 @@ export class MountScene {
     await scene.cluster.timers.resolve(work(scene));
   }
 
-  /** `isOld`: it knows no credit, as a mount of the last release. */
-  async mount(name: string, { worksAhead = true, isOld = false } = {}): Promise<SceneMount> {
-    const meta = this.cluster.client(name, { worksAhead, followers: !isOld });
+  /** From now on a proposal takes some milliseconds. */
+  delayProposals(randomOf: (member: string) => Random): void {
+    for (const { replica } of this.cluster.members) {
+      const random = randomOf(replica.id);
+      const propose = replica.propose.bind(replica);
+      replica.propose = (command) => {
+        if (replica.held === 0) this.cluster.timers.after(1 + random.below(6), () => replica.release());
+        replica.hold();
+        return propose(command);
+      };
+    }
+  }
+
+  async mount(
+    name: string,
+    { worksAhead = true, isOld = false, timeoutMs, ...rest }: MountOptions = {},
+  ): Promise<SceneMount> {
+    const meta = this.cluster.client(name, {
+      worksAhead,
+      followers: !isOld,
+      ...(timeoutMs && { operationTimeoutMs: timeoutMs }),
+    });
     if (isOld) this.#withoutCredit(name, meta);
     while (!meta.stats().leaseHeld) await this.cluster.timers.sleep(5);
-    return new SceneMount(this, name, meta);
+    return new SceneMount(this, name, meta, rest);
   }
 
   #withoutCredit(name: string, meta: MetaClient): void {

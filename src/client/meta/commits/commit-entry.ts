@@ -2,6 +2,7 @@ import type { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Batch, CommitResult, Op, Precondition, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
+import type { CommitOutcome } from '../../../ports/meta-service.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 
@@ -110,8 +111,21 @@ export class Entry {
     this.withdrawn = false;
   }
 
+  /** The caller has given up. No send has taken effect, or ever will. */
+  dropped(): void {
+    this.maybeLogged = 0;
+    this.reject(new FsError('EINTR', 'the commit was dropped'));
+  }
+
   release(): void {
     this.onRelease?.();
     this.onRelease = undefined;
   }
 }
+
+/** `answer` is the promise that `entry` settles. Never rejects. */
+export const outcomeOf = (entry: Entry, answer: Promise<CommitResult>): Promise<CommitOutcome> =>
+  answer.then(
+    ({ body }) => (body?.$case === 'ok' ? 'applied' : 'unapplied'),
+    () => (entry.maybeLogged > 0 ? 'unknown' : 'unapplied'),
+  );

@@ -5,12 +5,13 @@ import type { Random } from '../../../base/random.ts';
 import type { CommitResult, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
+import type { CommitOutcome } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
 import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, COMMITS_WAITING_MAX } from '../../limits.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
-import { type BatchBody, type CommitBody, Entry, SessionEnded } from './commit-entry.ts';
+import { type BatchBody, type CommitBody, Entry, outcomeOf, SessionEnded } from './commit-entry.ts';
 import { CommitSender, type CommitSenderHooks } from './commit-sender.ts';
 import { CommitWindow } from './commit-window.ts';
 
@@ -121,9 +122,14 @@ export class CommitQueue {
   /**
    * Resolves with any CommitResult but `session_unknown` and `out_of_order`. Throws EINTR,
    * ETIMEDOUT, EIO, E2BIG, and EAGAIN if too many commits wait. After EINTR and ETIMEDOUT the
-   * outcome may be unknown. Then the commit is still sent again until it is known.
+   * outcome may be unknown. Then the commit is still sent again until it is known. `onDoubt`
+   * gets that outcome, if a commit that fails here may have reached the log.
    */
-  async submit(body: CommitBody, deadline: Deadline): Promise<CommitResult> {
+  async submit(
+    body: CommitBody,
+    deadline: Deadline,
+    onDoubt?: (outcome: Promise<CommitOutcome>) => void,
+  ): Promise<CommitResult> {
     deadline.check();
     // Batches and replays have limits of their own. Their changes were answered, and must not fail.
     if (this.#waiting.length >= COMMITS_WAITING_MAX) throw new FsError('EAGAIN', 'too many commits wait');
@@ -134,6 +140,7 @@ export class CommitQueue {
       return await deadline.race(answer);
     } catch (error) {
       if (!entry.settled) this.#abandon(entry);
+      if (entry.maybeLogged > 0) onDoubt?.(outcomeOf(entry, answer));
       throw error;
     }
   }
@@ -251,7 +258,9 @@ export class CommitQueue {
     for (const entry of unsent) {
       entry.reset();
       entry.settled = entry.abandoned;
-      if (entry.abandoned) entry.release();
+      if (!entry.abandoned) continue;
+      entry.release();
+      entry.dropped();
     }
     this.#waiting.unshift(...unsent.filter((e) => !e.abandoned));
     if (before !== 0) this.#rejectWaiting(isSessionBound);
@@ -361,7 +370,7 @@ export class CommitQueue {
 
   #drop(entry: Entry): void {
     entry.retry?.cancel();
-    this.#settle(entry, () => undefined);
+    this.#settle(entry, () => entry.dropped());
   }
 
   #settle(entry: Entry, notify: () => void): void {

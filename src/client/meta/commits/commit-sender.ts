@@ -180,6 +180,9 @@ export class CommitSender {
       // Giving up would leave the outcome unknown, or lose changes that were answered.
       this.#retryLater(entry, link);
     } else {
+      // Other errors are refusals, which come before the proposal.
+      const mayFollowEffect = error.code === 'EIO' || error.code === 'ETIMEDOUT';
+      if (entry.isOrdinary && !mayFollowEffect) entry.maybeLogged--;
       this.#giveUp(entry, link, error);
     }
   }

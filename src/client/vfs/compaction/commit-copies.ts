@@ -25,11 +25,7 @@ export async function commitCopies(
 ): Promise<void> {
   const state = isLocked ? undefined : core.inodes.get(source.ino);
   if (state === undefined) return await commitUnchanged(core, source, copies);
-  await state.commitLock.run(async () => {
-    // An append without an answer is looked for by its extents, which must stay as they are.
-    if (state.uncertainAppend !== undefined) throw new PreconditionFailed([]);
-    await commitUnchanged(core, source, copies);
-  });
+  await state.commitLock.run(() => commitUnchanged(core, source, copies));
 }
 
 async function commitUnchanged(core: VfsCore, source: Chunk, copies: Stored): Promise<void> {

@@ -8,7 +8,6 @@ import {
   VFS_STREAM_LOOKS_MAX,
   VFS_WRITE_BACK_DELAY_MS,
 } from '../../../../src/client/vfs/limits.ts';
-import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import {
   bytes,
   Cluster,
@@ -388,26 +387,6 @@ describe('O_APPEND', () => {
       }
     });
   }
-
-  it('happens once when its commit is applied late, after the mount has looked for it', async () => {
-    const cluster = new Cluster();
-    const { vfs, meta } = cluster.mount();
-    const { ino, handle } = await createFile(vfs, 'log', O_RDWR | O_APPEND);
-    await vfs.write(ROOT, ino, handle, 0, bytes('line '));
-    let lost: readonly Op[] | undefined;
-    cluster.meta.hooks.beforeCommit = async (client, ops) => {
-      if (client !== meta) return;
-      if (lost === undefined) {
-        lost = ops;
-        throw new FsError('ETIMEDOUT');
-      }
-      cluster.meta.hooks.beforeCommit = () => undefined;
-      await cluster.meta.client().commit(lost);
-    };
-    assert.equal(await errnoOf(vfs.fsync(ROOT, ino, handle, false)), 'ETIMEDOUT');
-    await vfs.fsync(ROOT, ino, handle, false);
-    assert.equal(text(await readPath(cluster.mount().vfs, 'log')), 'line ');
-  });
 
   it('never shows appended bytes twice while their commit is being answered', async () => {
     const cluster = new Cluster();
