@@ -1,3 +1,4 @@
+import { isRegular } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { ClusterAccess } from './cluster-access.ts';
 import type { AnsweredChange } from './steps.ts';
@@ -23,7 +24,9 @@ export async function wasApplied(
     // Versions never go back.
     if (now.version < after.version) return false;
     if (now.version === after.version) return hasSameCtime(now, after);
-    if (after.dataVersion <= since || now.dataVersion > after.dataVersion) continue;
+    if (after.dataVersion <= since) continue;
+    if (isSameFile(now, after)) return true;
+    if (now.dataVersion > after.dataVersion) continue;
     return now.dataVersion === after.dataVersion && hasSameContent(now, after);
   }
   return undefined;
@@ -35,3 +38,7 @@ export const hasSameCtime = (a: Attr, b: Attr): boolean =>
 /** An mtime has the nanoseconds of the write, so another client does not hit upon the same one. */
 export const hasSameContent = (a: Attr, b: Attr): boolean =>
   a.size === b.size && a.mtimeSec === b.mtimeSec && a.mtimeNsec === b.mtimeNsec;
+
+/** Whether only compactions lie between two states of a regular file. */
+export const isSameFile = (a: Attr, b: Attr): boolean =>
+  isRegular(a) && hasSameCtime(a, b) && hasSameContent(a, b);

@@ -1,5 +1,6 @@
 import { isRegular } from '../../../base/posix.ts';
 import type { Attr, CommitOk } from '../../../gen/ringfs/v1/namespace.ts';
+import { isSameFile } from './doubt.ts';
 
 type Versions = Pick<Attr, 'version' | 'dataVersion'>;
 
@@ -12,20 +13,40 @@ const DIVERGED = -1;
  */
 export class OwnVersions {
   readonly #versions = new Map<number, Versions>();
+  /** The last attributes that are known to include no change of another client. */
+  readonly #attrs = new Map<number, Attr>();
 
   /** The first change that has read an inode saw it as the cluster had it. */
   read(attrs: readonly Attr[]): void {
-    for (const attr of attrs) if (!this.#versions.has(attr.ino)) this.set(attr);
+    for (const attr of attrs) if (!this.#versions.has(attr.ino)) this.#adopt(attr);
+  }
+
+  /** A compaction by another client raises the versions. No other change keeps the times. */
+  found(now: Attr): void {
+    const own = this.#attrs.get(now.ino);
+    if (own !== undefined && isSameFile(own, now)) this.#adopt(now);
+  }
+
+  /** A step is in doubt. Steps can share a time, so it could pass for a compaction. */
+  doubted(): void {
+    this.#attrs.clear();
+  }
+
+  #adopt(attr: Attr): void {
+    this.set(attr);
+    this.#attrs.set(attr.ino, attr);
   }
 
   set({ ino, version, dataVersion }: Attr): void {
     this.#versions.set(ino, { version, dataVersion });
+    this.#attrs.delete(ino);
   }
 
   committed({ touched }: CommitOk): void {
     for (const { attr, previousVersion, previousDataVersion } of touched) {
       if (attr === undefined) continue;
       this.changed({ version: previousVersion, dataVersion: previousDataVersion }, attr);
+      if (this.isUnchanged(attr)) this.#adopt(attr);
     }
   }
 
@@ -33,6 +54,7 @@ export class OwnVersions {
   changed(before: Versions, after: Attr): void {
     const own = this.#versions.get(after.ino);
     if (own === undefined) return;
+    this.#attrs.delete(after.ino);
     this.#versions.set(after.ino, {
       version: before.version === own.version ? after.version : DIVERGED,
       dataVersion: before.dataVersion === own.dataVersion ? after.dataVersion : DIVERGED,

@@ -66,12 +66,15 @@ export class ReplayTree {
   /** Undefined if the inode has no name any more. */
   async find(ino: number): Promise<Attr | undefined> {
     const attr = this.#isValid(ino) ? await this.cluster.attr(ino) : undefined;
+    if (attr) this.versions.found(attr);
     return attr?.nlink === 0 ? undefined : attr;
   }
 
   /** Null: there is no such name. Undefined: the directory is gone. */
   async entry(place: Place): Promise<Attr | null | undefined> {
-    return this.#isValid(place.parent) ? await this.cluster.entry(place) : undefined;
+    const attr = this.#isValid(place.parent) ? await this.cluster.entry(place) : undefined;
+    if (attr) this.versions.found(attr);
+    return attr;
   }
 
   #isValid(ino: number): boolean {
@@ -90,6 +93,7 @@ export class ReplayTree {
   async commit(commit: ReplayCommit, blocks?: KeptBlocks): Promise<Outcome> {
     const outcome = await this.cluster.commit(commit, blocks);
     if (typeof outcome !== 'string') this.versions.committed(outcome);
+    if (outcome === 'doubt') this.versions.doubted();
     return outcome;
   }
 

@@ -6,8 +6,10 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { CHUNK_SIZE_BYTES, KIB, MIB } from '../../../../../src/base/limits.ts';
 import { O_APPEND, O_RDWR } from '../../../../../src/base/posix.ts';
+import { writeExtents } from '../../../../../src/client/vfs/op.ts';
+import { inlineExtent } from '../../../../../src/content/extents.ts';
 import { MountScene, type SceneMount } from '../../../../support/meta/mount-scene.ts';
-import { errnoOf, ROOT } from '../../../../support/mount/vfs-fixture.ts';
+import { bytes, createFile, errnoOf, ROOT, readPath, text } from '../../../../support/mount/vfs-fixture.ts';
 
 /** Offset and length. */
 type Write = [number, number];
@@ -16,7 +18,6 @@ const [OLD, OURS, THEIRS] = [1, 2, 3];
 
 /** One mount commits `ours` while it is cut off. Another one then commits `theirs`. */
 async function overtake(scene: MountScene, size: number, flags: number, ours: Write[][], theirs: Write[][]) {
-  const { network, members } = scene.cluster;
   const [first, other] = [await scene.mount('first'), await scene.mount('other')];
   await first.files.mkdir('/d');
   const ino = await first.put(await first.busyIn('/d'), 'f', MIB);
@@ -30,12 +31,12 @@ async function overtake(scene: MountScene, size: number, flags: number, ours: Wr
     }
     return handle;
   };
-  for (const { address } of members) network.cutOneWay('first', address);
+  first.isolate();
   await commit(first, ours, OURS);
   assert.ok(first.meta.hasUnsent);
   const handle = await commit(other, theirs, THEIRS);
   await other.meta.durable();
-  network.heal();
+  scene.cluster.network.heal();
   await first.pause(60_000);
   assert.ok(!first.meta.hasUnsent);
   const expect = async (from: number, expected: Buffer): Promise<void> => {
@@ -72,4 +73,30 @@ describe('a rewrite by a mount that was cut off', () => {
       const { expect } = await overtake(scene, size, O_RDWR | O_APPEND, thrice(32 * KIB), thrice(40 * KIB));
       await expect(size, Buffer.concat([Buffer.alloc(120 * KIB, THEIRS), Buffer.alloc(96 * KIB, OURS)]));
     }));
+});
+
+describe('a compaction by another mount is no conflict', () => {
+  for (const isHeard of [false, true]) {
+    for (const outageMs of [0, 60_000]) {
+      it(`for a write that has ${isHeard ? '' : 'not '}arrived, ${outageMs} ms before its mount is back`, () =>
+        MountScene.run(async (scene) => {
+          const [first, other] = [await scene.mount('first'), await scene.mount('other')];
+          await first.files.mkdir('/d');
+          const { ino, handle } = await createFile(first.vfs, 'f', O_RDWR, await first.busyIn('/d'));
+          await first.vfs.write(ROOT, ino, handle, 0, bytes('old text'));
+          await first.vfs.fsync(ROOT, ino, handle, false);
+          first.isolate({ isHeard });
+          await first.vfs.write(ROOT, ino, handle, 0, bytes('new'));
+          await first.vfs.flush(ROOT, ino, handle);
+          const extents = [inlineExtent(4, bytes('text'))];
+          const copy = writeExtents({ ino, extents, clearSuidSgid: false, keepSize: true, keepTimes: true });
+          for (let i = 0; i < 2; i++) await other.meta.commit([copy]);
+          await first.pause(outageMs);
+          scene.cluster.network.heal();
+          await first.vfs.fsync(ROOT, ino, handle, false);
+          assert.equal(text(await readPath(other.vfs, 'd/f')), 'new text');
+          assert.equal(first.meta.stats().conflicts, 0);
+        }));
+    }
+  }
 });
