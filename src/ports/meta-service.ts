@@ -33,8 +33,20 @@ export type LockEvent =
   | { readonly type: 'reconnected' }
   /** All locks of the session in this inode are lost. */
   | { readonly type: 'revoked'; readonly ino: number }
+  | DisplacedLocks
   /** The session has ended, and with it all its locks and tickets. */
   | { readonly type: 'lost' };
+
+/**
+ * A conflict copy has taken over the number `ino`. The locks and tickets of the session are still
+ * in the original. `owners` may have locks there that programs have given back already.
+ */
+export interface DisplacedLocks {
+  readonly type: 'displaced';
+  readonly ino: number;
+  readonly original: number;
+  readonly owners: readonly Pick<SetLock, 'owner' | 'flock'>[];
+}
 
 export interface FoundLock {
   readonly held: SetLock;

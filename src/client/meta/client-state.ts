@@ -242,6 +242,10 @@ export class ClientState {
         ),
       submit: (body) => this.commits.submitReplayed(body),
       swap: (a, b) => this.numbers.swap(a, b),
+      onDisplaced: (ino, original) => {
+        const owners = this.writeBehind!.locks.displaced(ino);
+        this.listeners.lock({ type: 'displaced', ino, original, owners });
+      },
       now: () => this.time.now(),
       isClosed: () => this.commits.closed,
       onProgress: () => this.runningTime.progress(),

@@ -11,7 +11,7 @@ import { PositionTable } from './directory-positions.ts';
 import { DirectoryReadAhead } from './directory-read-ahead.ts';
 import { DirtyBudget } from './dirty-budget.ts';
 import { settleDoubt } from './doubtful-commit.ts';
-import { HandleTable, staleError } from './handle-table.ts';
+import { HandleTable, type OpenDirectory, staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import { InodeTable } from './inode-table.ts';
 import { KernelCache } from './kernel-cache.ts';
@@ -126,13 +126,14 @@ export class VfsCore {
 
   /**
    * Resolves when everything committed before is on the disks of a majority. If a change of this
-   * inode was lost, throws EIO, once.
+   * inode was lost, throws EIO once, and once for each `directory` that was open then.
    */
-  async durable(ino: Ino, signal?: AbortSignal): Promise<void> {
+  async durable(ino: Ino, signal?: AbortSignal, directory?: OpenDirectory): Promise<void> {
     await this.meta.durable(signal);
-    const loss = this.#losses.get(ino);
+    const loss = this.#losses.get(ino) ?? directory?.loss;
     if (loss === undefined) return;
     this.#losses.delete(ino);
+    if (directory) directory.loss = undefined;
     throw new FsError('EIO', 'an earlier change was lost', { cause: loss });
   }
 
@@ -174,6 +175,7 @@ export class VfsCore {
     this.lossCounts.changes++;
     for (const ino of inos) {
       this.inodes.get(ino)?.recordError(error);
+      for (const directory of this.handles.directoriesOf(ino)) directory.loss = error;
       this.#losses.set(ino, error);
     }
   }

@@ -7,7 +7,7 @@ import { BlockUploads, uploadAgain, type WriteBackCounters } from './block-uploa
 import type { Compactor } from './compaction/compactor.ts';
 import type { Committed, VfsCore } from './core.ts';
 import { settleDoubt } from './doubtful-commit.ts';
-import { staleError } from './handle-table.ts';
+import { locksLostError, staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import {
   COMMIT_MISSING_TRIES_MAX,
@@ -102,14 +102,16 @@ export class Flusher {
     if (state.unnamed && state.handles === 0) this.discard(state);
     if (extra.length === 0 && !hasSlices(state, through)) return undefined;
     if (request.truncateTo !== 0) this.#uploads.start(state, through);
-    return await state.commitLock.run(() => this.#commitThrough(state, through, request));
+    const { lockLosses } = state;
+    return await state.commitLock.run(() => this.#commitThrough(state, through, request, lockLosses));
   }
 
-  /** The caller must hold the commit lock. */
+  /** The caller must hold the commit lock. `lockLosses` is the count when the flush was called. */
   async #commitThrough(
     state: InodeState,
     through: number,
     request: FlushRequest,
+    lockLosses: number,
   ): Promise<Committed | undefined> {
     const { extra = [], truncateTo, signal } = request;
     let last: Committed | undefined;
@@ -124,6 +126,7 @@ export class Flusher {
       const together = isLast && !separately;
       if (extra.length > 0 && (together || group.length === 0)) {
         if (signal?.aborted === true) throw new FsError('EINTR');
+        if (state.lockLosses !== lockLosses) throw locksLostError();
         try {
           // The outcome of a commit that takes slices must be known, or they would be sent twice.
           return await this.#commitNow(state, group, {

@@ -27,6 +27,8 @@ export interface OpenDirectory {
   readonly ino: Ino;
   readonly stream: DirectoryStream;
   readonly positions: DirectoryPositions;
+  /** Of a change in the directory, until fsync(2) of this handle has reported it. */
+  loss?: FsError | undefined;
 }
 
 export const staleError = (): FsError =>
@@ -86,6 +88,10 @@ export class HandleTable {
     return this.#files.get(handle);
   }
 
+  filesOf(ino: Ino): OpenFile[] {
+    return [...this.#files.values()].filter(({ state }) => state.ino === ino);
+  }
+
   directory(handle: FileHandle): OpenDirectory {
     const directory = this.#directories.get(handle);
     if (!directory) throw new FsError('EBADF', 'no such directory handle');
@@ -106,6 +112,12 @@ export class HandleTable {
     if (left > 0) this.#openDirectories.set(ino, left);
     else this.#openDirectories.delete(ino);
     return directory;
+  }
+
+  directoriesOf(ino: Ino): OpenDirectory[] {
+    return this.hasOpenDirectory(ino)
+      ? [...this.#directories.values()].filter((each) => each.ino === ino)
+      : [];
   }
 
   hasOpenDirectory(ino: Ino): boolean {

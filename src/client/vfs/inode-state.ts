@@ -36,6 +36,8 @@ export class InodeState {
    * lost, unflushed writes are dropped.
    */
   exclusiveLocks = 0;
+  /** Number of such locks that were lost. */
+  lockLosses = 0;
   readonly slices: WriteSlice[] = [];
   open: OpenSlice | undefined;
   /** Serializes the commits of this inode, because a later one may overwrite an earlier one. */

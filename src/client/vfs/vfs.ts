@@ -411,8 +411,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   fsyncdir(ctx: OpContext, ino: Ino, handle: FileHandle): Promise<void> {
     return this.#run(ctx, 'fsyncdir', ino, async ({ core, signal }, ino) => {
-      core.handles.directory(handle);
-      await core.durable(ino, signal);
+      await core.durable(ino, signal, core.handles.directory(handle));
     });
   }
 

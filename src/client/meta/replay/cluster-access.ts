@@ -29,6 +29,8 @@ export interface ReplayPort {
   submit(body: CommitBody): Promise<CommitResult>;
   /** See Renumbering. */
   swap(a: number, b: number): void;
+  /** After a swap, `ino` is the number of a conflict copy, and `original` that of its original. */
+  onDisplaced(ino: number, original: number): void;
   now(): Time;
   isClosed(): boolean;
   /** Called after each step. */

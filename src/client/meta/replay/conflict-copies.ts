@@ -44,7 +44,7 @@ export class ConflictCopies {
     const time = tree.cluster.port.now();
     await untilDone(async () => {
       const place = await tree.freePlace(wanted, attr, true);
-      if (!(await tree.make(newNode(place, mode, attr), time, ino))) return false;
+      if (!(await tree.make(newNode(place, mode, attr), time, ino, true))) return false;
       tree.settled(ino, wanted, place, true);
       return true;
     });

@@ -132,7 +132,7 @@ export class ReplayTree {
    * Makes an inode, which has the local number `ino` from then on. `node.ino` is tried as its
    * number in the cluster. Undefined: nothing was made.
    */
-  async make(node: MakeNode, time: Time, ino?: number): Promise<Attr | undefined> {
+  async make(node: MakeNode, time: Time, ino?: number, isCopy = false): Promise<Attr | undefined> {
     const value = { ...node, ...this.#squash, ino: this.#hasReservedInos ? node.ino : undefined };
     let outcome: Outcome;
     try {
@@ -140,7 +140,7 @@ export class ReplayTree {
     } catch (error) {
       if (value.ino === undefined || !(error instanceof FsError) || error.code !== 'EINVAL') throw error;
       this.#hasReservedInos = false;
-      return await this.make(node, time, ino);
+      return await this.make(node, time, ino, isCopy);
     }
     if (outcome === 'changed') return undefined;
     const made =
@@ -150,6 +150,7 @@ export class ReplayTree {
     if (made === undefined) return undefined;
     const attr = { ...made, ino: ino ?? made.ino };
     this.cluster.port.swap(attr.ino, made.ino);
+    if (isCopy && !this.isOldEpoch) this.cluster.port.onDisplaced(attr.ino, made.ino);
     this.#made.add(attr.ino);
     this.places.set(attr.ino, node);
     // After a doubt, other clients may have changed the inode already.

@@ -135,8 +135,16 @@ export class ChangeLog {
   /** Whether all pending changes remove names. */
   get onlyRemoves(): boolean {
     const removes = ({ body }: Op): boolean => body?.$case === 'unlink' || body?.$case === 'removeDir';
-    const batches = [...this.#inFlight.values(), ...this.#group];
-    return batches.every(({ changes }) => changes.every(({ ops }) => ops.every(removes)));
+    return this.#batches.every(({ changes }) => changes.every(({ ops }) => ops.every(removes)));
+  }
+
+  /** The operations of the pending changes. */
+  get ops(): Op[] {
+    return this.#batches.flatMap(({ changes }) => changes.flatMap(({ ops }) => ops));
+  }
+
+  get #batches(): ChangeBatch[] {
+    return [...this.#inFlight.values(), ...this.#group];
   }
 
   /** The inodes of the pending changes. */
@@ -252,7 +260,7 @@ export class ChangeLog {
 
   #unsentBatches(): AnsweredChange[][] {
     if (this.#isReplayBegun) return [];
-    return [...this.#inFlight.values(), ...this.#group]
+    return this.#batches
       .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
       .filter((changes) => changes.length > 0);
   }

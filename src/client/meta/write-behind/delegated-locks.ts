@@ -30,6 +30,7 @@ import {
 } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
+import type { DisplacedLocks } from '../../../ports/meta-service.ts';
 import {
   DELEGATED_LOCK_FILES_MAX,
   DELEGATED_LOCKS_MAX,
@@ -41,7 +42,7 @@ import { CachedRows } from './cached-rows.ts';
 import type { ChangeLog } from './change-log.ts';
 import type { HeldDelegations } from './held-delegations.ts';
 import { coverFor, isCovered } from './lock-covers.ts';
-import { isUnreported, type LockedFile, LockReports } from './lock-reports.ts';
+import { isSecured, isUnreported, type LockedFile, LockReports } from './lock-reports.ts';
 import type { TurnKeeper } from './turn-keeper.ts';
 
 interface SharedFile {
@@ -331,6 +332,25 @@ export class DelegatedLocks {
       const hasOtherNames = unit !== ino && this.#c.ownAttr(ino)?.parent !== unit;
       if (named.has(ino) || named.has(unit) || hasOtherNames) this.#leave(ino);
     }
+  }
+
+  /**
+   * Brings the locks on which a commit relies to the cluster. Otherwise they would end with the
+   * delegation, and the commit could arrive after that. Never rejects.
+   */
+  secure(ops: readonly Op[]): Promise<void> {
+    const inos = [...inodesOf(ops)];
+    for (const file of inos.flatMap((ino) => this.#files.get(ino) ?? [])) {
+      if (!isSecured(file)) this.#report(file);
+    }
+    return this.reports.sent(inos);
+  }
+
+  /** Forgets a file. Returns the owners whose releases the cluster may lack. */
+  displaced(ino: number): DisplacedLocks['owners'] {
+    const reported = this.#files.get(ino)?.reported ?? [];
+    this.#files.delete(ino);
+    return [...reported, ...this.reports.displaced(ino)];
   }
 
   /** The session has ended, and with it all its locks. */

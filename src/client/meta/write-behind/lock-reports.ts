@@ -1,10 +1,11 @@
 import { FsError } from '../../../base/errno.ts';
 import { F_UNLCK } from '../../../base/posix.ts';
 import { entryOf } from '../../../core/namespace/locks/inode-locks.ts';
-import { LOCK_END_MAX, type Lock, withLock, withoutRange } from '../../../core/namespace/locks/ranges.ts';
+import { type Lock, withLock, withoutRange } from '../../../core/namespace/locks/ranges.ts';
+import { releasesOf } from '../../../core/namespace/locks/releases.ts';
+import { lockRequestedBy } from '../../../core/namespace/operations.ts';
 import { requestOf } from '../../../core/namespace/ops/lock.ts';
-import { inodesOf } from '../../../core/rules/subtree.ts';
-import type { Delegation, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Delegation, Op, SetLock, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { DELEGATED_LOCKS_MAX } from '../../limits.ts';
 import type { ChangeLog } from './change-log.ts';
 import type { HeldDelegations } from './held-delegations.ts';
@@ -40,7 +41,8 @@ export function isUnreported({ held, reported }: LockedFile): boolean {
   return held.length !== reported.length || held.some((lock) => !reported.includes(lock));
 }
 
-const isSecured = ({ held, secured }: LockedFile): boolean => held.every((lock) => isCovered(secured, lock));
+export const isSecured = ({ held, secured }: LockedFile): boolean =>
+  held.every((lock) => isCovered(secured, lock));
 
 /**
  * Brings the locks that this client has decided into its log of changes. The cluster refuses those
@@ -84,21 +86,30 @@ export class LockReports {
     });
   }
 
-  /**
-   * Waits until the cluster has the locks on which a commit may rely. Throws EIO if it has refused
-   * them.
-   */
-  async confirmed(ops: readonly Op[]): Promise<void> {
-    if (![...inodesOf(ops)].some((ino) => this.#isReporting(ino))) return;
+  /** Waits until the cluster has taken or refused the reports about these inodes. */
+  async sent(inos: readonly number[]): Promise<void> {
+    if (inos.some((ino) => this.#isReporting(ino))) await this.#log.flush();
+  }
+
+  /** Returns a check for a commit that relies on a lock. It throws EIO once any lock was lost. */
+  fence(): () => void {
     const losses = this.#losses;
-    await this.#log.flush();
-    if (this.#losses !== losses) {
+    return () => {
+      if (this.#losses === losses) return;
       throw new FsError('EIO', 'a lock was lost before the data that it protected was stored');
-    }
+    };
+  }
+
+  /** The locks in the inode are lost. Returns the requests of its pending reports. */
+  displaced(ino: number): SetLock[] {
+    this.#losses++;
+    if (!this.#isReporting(ino)) return [];
+    return this.#log.ops.flatMap((op) => lockRequestedBy(op) ?? []).filter((lock) => lock.ino === ino);
   }
 
   /** The session has ended, and with it all its locks. */
   sessionLost(): void {
+    this.#losses++;
     this.#sessionsLost++;
     this.#reporting.clear();
   }
@@ -183,9 +194,3 @@ const lockOp = (ino: number, lock: Lock): Op => ({
 const unlockOp = (ino: number, lock: Lock): Op => ({
   body: { $case: 'setLock', value: { ...requestOf(ino, entryOf(lock)), type: F_UNLCK, pid: 0 } },
 });
-
-/** Releases everything that the owners of `locks` have in the inode. */
-function releasesOf(ino: number, locks: readonly Lock[]): Op[] {
-  const owners = new Map(locks.map((lock) => [`${lock.flock}/${lock.owner}`, lock]));
-  return [...owners.values()].map((lock) => unlockOp(ino, { ...lock, first: 0n, last: LOCK_END_MAX }));
-}

@@ -135,6 +135,12 @@ export class WriteBehind {
       }
     }
     const [first] = ops;
+    const lock = ops.length === 1 ? lockRequestedBy(first!) : undefined;
+    const checkLocks = lock === undefined && options.sameSession === true ? locks.reports.fence() : undefined;
+    const answer = (): CommitOk | Preparation | undefined => {
+      checkLocks?.();
+      return this.#answer(ops, options);
+    };
     const isLocal = first !== undefined && preconditions.length === 0;
     const mayAnswer = isLocal && !lacksBlocks(options);
     const file = mayAnswer ? missingFile(this.#tree, first) : undefined;
@@ -147,13 +153,11 @@ export class WriteBehind {
     while (log.full) await race(log.progress());
     const refusal = log.replays.takeRefusal(ops);
     if (refusal !== undefined) throw refusal;
-    const lock = ops.length === 1 ? lockRequestedBy(first!) : undefined;
     const preparing = lock && locks.prepare(lock);
     if (preparing !== undefined) await race(preparing);
-    let ok = lock === undefined ? isLocal && this.#answer(ops, options) : locks.decide(lock);
+    let ok = lock === undefined ? isLocal && answer() : locks.decide(lock);
     for (let tries = 0; typeof ok === 'function'; tries++) {
-      ok =
-        tries < RECLAIMS_PER_CHANGE_MAX && (await route.deadline().race(ok())) && this.#answer(ops, options);
+      ok = tries < RECLAIMS_PER_CHANGE_MAX && (await route.deadline().race(ok())) && answer();
     }
     if (ok && lock !== undefined) this.turns.locked(locks.rootOf(lock.ino));
     if (ok) return { index: this.#hooks.seenIndex(), body: { $case: 'ok', value: ok } };
@@ -161,13 +165,14 @@ export class WriteBehind {
     if (unstored !== undefined) await unstored.store().finally(() => unstored.release());
     try {
       await race(this.#prepare(ops));
-      if (lock === undefined && options.sameSession === true) await race(locks.reports.confirmed(ops));
+      if (checkLocks !== undefined) await race(locks.secure(ops));
       const reporting = lock && locks.reports.done(lock.ino);
       if (reporting !== undefined) await race(reporting);
     } catch (error) {
       if (lock !== undefined) locks.settled(lock);
       throw error;
     }
+    checkLocks?.();
     void this.#giveBack([...new Set(this.#moves.queuing(ops))]);
     // A batch is sent now anyway, so giving files back costs no further one.
     void this.#giveBack(this.delegations.files.surplus());

@@ -73,6 +73,7 @@ export class LockOwner {
 
   /** All locks of the owner are lost. */
   loseLocks(): void {
+    if (this.exclusive) this.#state.lockLosses++;
     this.setHeld([]);
     this.uncertain = false;
   }

@@ -5,7 +5,7 @@ import type { Logger } from '../../../ports/logger.ts';
 import type { LockEvent, MetaService } from '../../../ports/meta-service.ts';
 import { LOCK_POLL_MS } from '../limits.ts';
 
-/** How the wait for a lock ended. `lost`: the session has ended. */
+/** How the wait for a lock ended. `lost`: the session has ended, or the file was displaced. */
 export type WaitEnd = 'granted' | 'lost' | 'cancelled';
 
 interface Waiter {
@@ -92,10 +92,20 @@ export class LockWaiters {
         for (const waiter of this.#waiters.values()) if (waiter.queued) this.#poll(waiter);
         return;
       case 'revoked':
+      case 'displaced':
         return;
       case 'lost':
         this.endAll();
     }
+  }
+
+  /** Ends the waits in one inode, and returns their tickets. */
+  endIn(ino: Ino): number[] {
+    const tickets = [...this.#waiters.values()]
+      .filter((each) => each.ino === ino)
+      .map(({ ticket }) => ticket);
+    for (const ticket of tickets) this.end(ticket, 'lost');
+    return tickets;
   }
 
   endAll(): void {

@@ -21,6 +21,7 @@ import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import type { WriteBack } from '../write-back.ts';
 import { LockLine } from './lock-line.ts';
+import { LockLosses } from './lock-losses.ts';
 import { type LockOwner, LockOwners, lockOf } from './lock-owners.ts';
 import { LockWaiters } from './lock-waiters.ts';
 
@@ -41,6 +42,7 @@ export class Locks {
   readonly #owners = new LockOwners();
   readonly #waiters: LockWaiters;
   readonly #line: LockLine;
+  readonly #losses: LockLosses;
   /** Inodes that were locked on this mount, the most recent last. */
   readonly #locked = new Set<Ino>();
   /** Number of sessions that were lost. A lock belongs to the session in which it was granted. */
@@ -52,6 +54,12 @@ export class Locks {
     this.#writeBack = writeBack;
     this.#waiters = new LockWaiters(core);
     this.#line = new LockLine({ timers: core.timers, owners: this.#owners });
+    this.#losses = new LockLosses({
+      core,
+      owners: this.#owners,
+      waiters: this.#waiters,
+      sendUntilAnswered: (request) => this.#sendUntilAnswered(request),
+    });
     core.meta.onLocks((event) => this.#onEvent(event));
   }
 
@@ -96,7 +104,7 @@ export class Locks {
     try {
       if (request.type !== 'unlock') await this.#waitForReleases(file.state.ino, signal);
       while (owner.releasing !== undefined) await interruptible(owner.releasing, signal);
-      if (request.type === 'unlock') await this.#unlock(owner, request, signal);
+      if (request.type === 'unlock') await this.#unlock(file, owner, request, signal);
       else await this.#lock(handle, file, owner, request, wait, signal);
     } finally {
       owner.callsInProgress--;
@@ -110,7 +118,10 @@ export class Locks {
    * description lock has returned.
    */
   async #waitForReleases(ino: Ino, signal: AbortSignal | undefined): Promise<void> {
-    const releasing = this.#owners.ofInode(ino).flatMap((owner) => owner.releasing ?? []);
+    const releasing = this.#owners
+      .ofInode(ino)
+      .flatMap((owner) => owner.releasing ?? [])
+      .concat(this.#losses.freeing(ino) ?? []);
     if (releasing.length > 0) await interruptible(Promise.all(releasing), signal);
   }
 
@@ -223,6 +234,7 @@ export class Locks {
             waiter.queued();
             const end = await waiter.ended;
             if (end === 'cancelled') throw new FsError('EINTR');
+            if (end === 'lost' && file.locksLost) throw locksLostError();
             if (end === 'granted') outcome = LockOutcome.GRANTED;
           }
         }
@@ -322,7 +334,12 @@ export class Locks {
 
   // Releasing -------------------------------------------------------------------------------------
 
-  async #unlock(owner: LockOwner, request: LockRequest, signal: AbortSignal | undefined): Promise<void> {
+  async #unlock(
+    file: OpenFile,
+    owner: LockOwner,
+    request: LockRequest,
+    signal: AbortSignal | undefined,
+  ): Promise<void> {
     if (owner.idle && owner.callsInProgress === 1) return;
     await this.#flushData(owner, signal);
     try {
@@ -333,6 +350,8 @@ export class Locks {
     }
     const { first, last } = request;
     owner.setHeld(withoutRange(owner.held, { session: 0, owner: owner.id, flock: owner.flock, first, last }));
+    // The lock was lost during this call, and with it the data that success would promise.
+    if (file.locksLost) throw locksLostError();
   }
 
   /**
@@ -442,39 +461,10 @@ export class Locks {
   #onEvent(event: LockEvent): void {
     if (event.type === 'lost') {
       this.#epoch++;
-      this.#lose(this.#owners.all());
-    } else if (event.type === 'revoked') this.#lose(this.#owners.ofInode(event.ino as Ino));
+      this.#losses.lose(this.#owners.all());
+    } else if (event.type === 'revoked') this.#losses.lose(this.#owners.ofInode(event.ino as Ino));
+    else if (event.type === 'displaced') this.#losses.displaced(event, this.wasLocked(event.ino as Ino));
     this.#waiters.onEvent(event);
-  }
-
-  /**
-   * Other clients may have had the locks in the meantime. So data written under them must not be
-   * stored, and the programs must get an error.
-   */
-  #lose(owners: readonly LockOwner[]): void {
-    this.#owners.numbers.retire();
-    const inos = new Set<Ino>();
-    for (const owner of owners) {
-      if (owner.idle) continue;
-      inos.add(owner.ino);
-      for (const handle of owner.handles) {
-        const file = this.#core.handles.openFile(handle);
-        if (file !== undefined) file.locksLost = true;
-      }
-      if (owner.exclusive) this.#dropUnflushed(owner.state);
-      owner.loseLocks();
-      this.#owners.collect(owner);
-    }
-    if (inos.size > 0) {
-      this.#core.logger.error({ inos: [...inos] }, 'locks were lost, because this mount was cut off');
-    }
-  }
-
-  #dropUnflushed(state: InodeState): void {
-    if (!state.dirty) return;
-    const error = new FsError('EIO', 'the lock that protected the data was lost');
-    state.recordError(error);
-    this.#core.dropUnflushed(state, error);
   }
 }
 

@@ -2,6 +2,7 @@ import { concatBytes } from '../../../base/bytes.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { VfsContext } from '../context.ts';
+import type { Committed } from '../core.ts';
 import { locksLostError, type OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
@@ -57,10 +58,14 @@ export async function copyRange(
     clearSuidSgid: caller.uid !== 0,
   });
   target.writer = caller.uid;
+  const commit = (): Promise<Committed> => {
+    if (to.file.locksLost) throw locksLostError();
+    return ctx.core.commit([change], { signal, uid: caller.uid, sameSession: target.exclusiveLocks > 0 });
+  };
   try {
     // The leader may make the copy wait for a recall of credit, which needs the commit lock.
     const flushed = needsCredit(ctx.core)
-      ? writeBack.flush(target).then(() => ctx.core.commit([change], { signal }))
+      ? writeBack.flush(target).then(commit)
       : writeBack.flush(target, { extra: [change], signal });
     const ok = await interruptible(flushed, signal);
     return ok?.results.at(-1)?.length ?? 0;

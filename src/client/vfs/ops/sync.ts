@@ -12,6 +12,8 @@ import { reportError } from './write.ts';
 export async function fsync(ctx: VfsContext, file: OpenFile): Promise<void> {
   await commitWritten(ctx, file);
   await ctx.core.durable(file.state.ino, ctx.signal);
+  // The fsync of another descriptor may have taken a loss that happened during the wait.
+  reportError(file);
 }
 
 /** When it resolves, other mounts see everything that was written to the inode before. */

@@ -1,0 +1,160 @@
+/** A mount is cut off while a program has a lock. Another mount uses the file meanwhile. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import type { Ino } from '../../../../src/base/ids.ts';
+import { KIB } from '../../../../src/base/limits.ts';
+import { O_RDWR } from '../../../../src/base/posix.ts';
+import { BATCHES_IN_FLIGHT_MAX } from '../../../../src/client/limits.ts';
+import { setAttr } from '../../../../src/client/vfs/op.ts';
+import { FALLOC_KEEP_SIZE, FALLOC_PUNCH_HOLE } from '../../../../src/client/vfs/ops/fallocate.ts';
+import { QuotaKind } from '../../../../src/gen/ringfs/v1/usage.ts';
+import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
+import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
+import { bytes, errnoOf, gate, ROOT, readAll, text } from '../../../support/mount/vfs-fixture.ts';
+
+async function open({ vfs, files }: SceneMount, owner = 1n) {
+  const ino = (await files.stat('/d/f')).ino as Ino;
+  const { handle } = await vfs.open(ROOT, ino, O_RDWR);
+  const set = (type: 'write' | 'unlock', wait: boolean) =>
+    vfs.setlk(ROOT, ino, handle, { owner, flock: false, type, first: 0n, last: 0n, pid: 1 }, wait);
+  return {
+    lock: () => set('write', true),
+    tryLock: () => set('write', false),
+    unlock: () => set('unlock', false),
+    read: () => readAll(vfs, ino, handle).then(text),
+    write: (content: string) => vfs.write(ROOT, ino, handle, 0, bytes(content)),
+    flush: () => vfs.flush(ROOT, ino, handle),
+    fsync: () => vfs.fsync(ROOT, ino, handle, false),
+    truncate: () => vfs.setattr(ROOT, ino, { size: 1 }, handle),
+    punch: () => vfs.fallocate(ROOT, ino, handle, FALLOC_PUNCH_HOLE | FALLOC_KEEP_SIZE, 0, 2),
+    copy: () => vfs.copyFileRange(ROOT, { ino, handle, offset: 0 }, { ino, handle, offset: 2 }, 2),
+  };
+}
+
+/** `/d/f` is delegated to `first`, whose calls outlast the outage. */
+async function setUp(scene: MountScene) {
+  const blocks = new MemoryBlockService(scene.blocks.blocks);
+  const first = await scene.mount('first', { timeoutMs: 300_000, blocks });
+  const other = await scene.mount('other', { timeoutMs: 300_000 });
+  await first.files.mkdir('/d');
+  const directory = await first.busyIn('/d');
+  await first.put(directory, 'f', 4);
+  await first.meta.durable();
+  const overtake = async (isLocking: boolean) => {
+    const theirs = await open(other);
+    if (isLocking) await theirs.lock();
+    await theirs.write('THEY');
+    await theirs.fsync();
+    scene.cluster.network.heal();
+    await first.pause(10_000);
+    return theirs;
+  };
+  return { first, other, blocks, directory, overtake, ours: await open(first) };
+}
+
+describe('a call that waits while its lock is lost fails, and changes nothing', () => {
+  for (const hasQuota of [false, true]) {
+    for (const waitsFor of ['a block', 'the leader'] as const) {
+      for (const call of ['truncate', 'punch', 'copy', 'unlock'] as const) {
+        it(`${call}, waiting for ${waitsFor}${hasQuota ? ', under a quota' : ''}`, () =>
+          MountScene.run(async (scene) => {
+            const { first, other, blocks, directory, overtake, ours } = await setUp(scene);
+            const target = { kind: QuotaKind.DIRECTORY, id: directory };
+            if (hasQuota) {
+              await other.meta.quotas.change({
+                target,
+                bytes: { value: 1e9 },
+                files: undefined,
+                force: false,
+              });
+            }
+            await ours.lock();
+            const upload = gate();
+            blocks.hooks.beforePut = upload.wait;
+            if (waitsFor === 'a block') await ours.write('x'.repeat(64 * KIB));
+            await first.pause(2_000);
+            first.isolate();
+            await first.pause(15_000);
+            const outcome = errnoOf(ours[call]());
+            const theirs = await overtake(true);
+            upload.open();
+            assert.deepEqual([await outcome, await theirs.read()], ['EIO', 'THEY']);
+          }));
+      }
+    }
+  }
+
+  it('a commit for the cluster, right after a lock that the mount has granted', () =>
+    MountScene.run(async (scene) => {
+      const { first, overtake, ours } = await setUp(scene);
+      const { ino } = await first.files.stat('/d/f');
+      await ours.lock();
+      assert.equal(first.meta.stats().locksUnreported, 1);
+      first.isolate();
+      // A commit with blocks that are not in memory is never answered ahead.
+      const options = { sameSession: true, uploadedAt: first.meta.seenIndex() };
+      const outcome = errnoOf(first.meta.commit([setAttr({ ino, size: 1, clearSuidSgid: false })], options));
+      const theirs = await overtake(true);
+      assert.deepEqual([await outcome, await theirs.read()], ['EIO', 'THEY']);
+    }));
+
+  it('fsync, waiting for room in the log of changes', () =>
+    MountScene.run(async (scene) => {
+      const { first, directory, overtake, ours } = await setUp(scene);
+      await ours.lock();
+      await first.pause(2_000);
+      first.isolate();
+      for (let i = 0; i < BATCHES_IN_FLIGHT_MAX; i++) {
+        await first.vfs.mkdir(ROOT, directory, bytes(`${i}`), 0o755);
+        void first.meta.durable();
+      }
+      await ours.write('we');
+      const outcome = errnoOf(ours.fsync());
+      const theirs = await overtake(true);
+      assert.deepEqual([await outcome, await theirs.read()], ['EIO', 'THEY']);
+    }));
+});
+
+describe('after a conflict copy has taken over the descriptors of a locked file', () => {
+  for (const lock of ['held', 'released', 'awaited'] as const) {
+    it(`the original is free, and they get no lock: it was ${lock}`, () =>
+      MountScene.run(async (scene) => {
+        const { first, overtake, ours } = await setUp(scene);
+        const [idle, waiter] = [await open(first, 2n), await open(first, 3n)];
+        await ours.lock();
+        const waited = lock === 'awaited' ? errnoOf(waiter.lock()) : 'EIO';
+        await first.pause(1_500);
+        const { session } = first.meta.stats();
+        first.isolate();
+        if (lock === 'released') await ours.unlock();
+        await ours.write('we');
+        await ours.flush();
+        const theirs = await overtake(false);
+        assert.deepEqual([first.meta.stats().session, first.meta.stats().conflicts], [session, 1]);
+        await theirs.tryLock();
+        assert.deepEqual([await waited, await errnoOf(idle.lock())], ['EIO', 'EIO']);
+        await theirs.unlock();
+        const again = await open(first);
+        await again.tryLock();
+        assert.equal(await again.read(), 'THEY');
+      }));
+  }
+});
+
+describe('a conflict', () => {
+  it('fails the waiting fsync of every descriptor', () =>
+    MountScene.run(async (scene) => {
+      const { first, directory, overtake, ours } = await setUp(scene);
+      const { vfs } = first;
+      const files = [ours, await open(first)];
+      const handles = [await vfs.opendir(ROOT, directory), await vfs.opendir(ROOT, directory)];
+      const syncDirectories = () => handles.map((handle) => errnoOf(vfs.fsyncdir(ROOT, directory, handle)));
+      first.isolate();
+      await ours.write('we');
+      await ours.flush();
+      const outcomes = [...files.map((file) => errnoOf(file.fsync())), ...syncDirectories()];
+      await overtake(false);
+      assert.deepEqual(await Promise.all(outcomes), ['EIO', 'EIO', 'EIO', 'EIO']);
+      assert.deepEqual(await Promise.all(syncDirectories()), [undefined, undefined]);
+    }));
+});
