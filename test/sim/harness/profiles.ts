@@ -6,6 +6,7 @@ import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
 import { MIRROR } from '../mirror/simulation.ts';
 import { OPERATOR } from '../operator/simulation.ts';
 import { PACKS } from '../packs/simulation.ts';
+import { PROGRAMS } from '../programs/simulation.ts';
 import { PURGE } from '../purge/simulation.ts';
 import { QUOTA } from '../quota/simulation.ts';
 import { PAST_ROWS } from '../snapshots/simulator.ts';
@@ -22,6 +23,7 @@ export const SIMULATORS: readonly Simulator[] = [
   PURGE,
   PAST_ROWS,
   QUOTA,
+  PROGRAMS,
   WATCH,
   MIRROR,
   SPACE,

@@ -7,7 +7,8 @@ import { DIMENSIONS } from '../../../src/server/meta/usage/account.ts';
 import type { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
-import type { RunResult, Simulator } from '../harness/simulator.ts';
+import { playScene } from '../harness/play-scene.ts';
+import type { Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
 import { Recount } from './recount.ts';
 import { type Shared, UIDS, User, WRITE_BYTES_MAX } from './user.ts';
@@ -51,17 +52,12 @@ class QuotaRun {
       level: this.counts.upgrades > 0 ? LEVEL.epochs : LEVEL.history,
       latencyMs: () => 1 + network.below(4),
     });
-    for (const { replica } of this.scene.cluster.members) this.#watch(replica, world.random(replica.id));
+    this.scene.delayProposals((id) => world.random(id));
+    for (const { replica } of this.scene.cluster.members) this.#watch(replica);
   }
 
-  /** A proposal takes time. The limits are checked after each batch of commands. */
-  #watch(replica: MemoryReplica, random: Random): void {
-    const propose = replica.propose.bind(replica);
-    replica.propose = (command) => {
-      if (replica.held === 0) this.scene.cluster.timers.after(1 + random.below(6), () => replica.release());
-      replica.hold();
-      return propose(command);
-    };
+  /** The limits are checked after each batch of commands. */
+  #watch(replica: MemoryReplica): void {
     replica.onApplied((batch) => {
       if (this.#quotas.length > 0 && batch.some(({ outcome }) => outcome.changes)) this.#checkLimits();
     });
@@ -189,19 +185,6 @@ class QuotaRun {
   }
 }
 
-async function runQuota(world: World, options: QuotaOptions): Promise<RunResult> {
-  const run = new QuotaRun(world, options);
-  const { timers } = run.scene.cluster;
-  timers.skipTurns();
-  try {
-    await timers.resolve(run.run());
-  } catch (cause) {
-    world.fail(cause instanceof Violation ? cause : new Violation('error', String(cause), { cause }));
-  }
-  const counts = { ...run.counts, simulatedMs: timers.nowMs() };
-  return { seed: world.seed, violation: world.violation, counts, digest: world.digest() };
-}
-
 export const QUOTA: Simulator = {
   description: 'usage and quotas, with mounts of two releases',
   defaults: DEFAULTS,
@@ -219,5 +202,8 @@ export const QUOTA: Simulator = {
     ['broken connections', 'cuts'],
     ['dead mounts', 'crashes'],
   ],
-  run: (seed, options, more) => runQuota(new World(seed, more), options as QuotaOptions),
+  run: (seed, options, more) => {
+    const world = new World(seed, more);
+    return playScene(world, new QuotaRun(world, options as QuotaOptions));
+  },
 };

@@ -1,0 +1,22 @@
+import type { MountScene } from '../../support/meta/mount-scene.ts';
+import type { Counts, RunResult } from './simulator.ts';
+import { Violation, type World } from './world.ts';
+
+interface SceneRun {
+  readonly scene: MountScene;
+  readonly counts: Counts;
+  run(): Promise<void>;
+}
+
+/** Runs a scene in its virtual time. Any error becomes the violation of the run. */
+export async function playScene(world: World, run: SceneRun, limitMs?: number): Promise<RunResult> {
+  const { timers } = run.scene.cluster;
+  timers.skipTurns();
+  try {
+    await timers.resolve(run.run(), limitMs);
+  } catch (cause) {
+    world.fail(cause instanceof Violation ? cause : new Violation('error', String(cause), { cause }));
+  }
+  const counts = { ...run.counts, simulatedMs: timers.nowMs() };
+  return { seed: world.seed, violation: world.violation, counts, digest: world.digest() };
+}
