@@ -15,8 +15,8 @@ import {
   VFS_EXTENTS_PER_COMMIT_MAX,
   VFS_FAILED_FLUSH_ATTEMPTS_MAX,
   VFS_FULL_CHUNK_ATTEMPTS_MAX,
-  VFS_FULL_CHUNK_EXTENTS_MAX,
   VFS_RETRY_DELAY_MS_MAX,
+  VFS_RUNS_PER_SLICE_MAX,
   VFS_SLICES_PER_COMMIT_MAX,
 } from './limits.ts';
 import { commitSlices, type SliceCommit } from './slice-commit.ts';
@@ -190,8 +190,8 @@ export class Flusher {
   }
 
   /**
-   * A chunk would get too many extents. Compacts it, and divides the slices. Later commits have
-   * fewer extents, until the file has no unflushed data.
+   * A chunk would get too many extents. Compacts it. Later commits have fewer extents,
+   * until the file has no unflushed data.
    */
   async #compactFullChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
     state.fullChunkAttempts++;
@@ -199,7 +199,6 @@ export class Flusher {
       // Other mounts may have moved the end of the file into another chunk.
       if (group.some(({ kind }) => kind === 'append')) state.adopt(await this.#core.meta.getattr(state.ino));
       for (const index of chunksOf(state, group)) await this.#compactor.compactChunk(state.ino, index);
-      for (const slice of group) state.divideSlice(slice, VFS_FULL_CHUNK_EXTENTS_MAX);
     } catch (thrown) {
       // Another mount has changed the file each time. It may have made the room itself.
       if (thrown instanceof PreconditionFailed) return;
@@ -249,7 +248,7 @@ export class Flusher {
     { extra = [], ahead = false }: FlushRequest,
   ): Promise<WriteSlice[]> {
     const group: WriteSlice[] = [];
-    const extentsMax = state.fullChunkAttempts > 0 ? VFS_FULL_CHUNK_EXTENTS_MAX : VFS_EXTENTS_PER_COMMIT_MAX;
+    const extentsMax = state.fullChunkAttempts > 0 ? VFS_RUNS_PER_SLICE_MAX : VFS_EXTENTS_PER_COMMIT_MAX;
     let extents = 0;
     let aheadBytes = 0;
     for (const slice of state.slices.slice()) {

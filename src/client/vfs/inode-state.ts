@@ -10,7 +10,7 @@ import type { Instant } from '../../ports/clock.ts';
 import { DirtyBuffer } from './dirty-buffer.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
-  VFS_EXTENTS_PER_COMMIT_MAX,
+  VFS_RUNS_PER_SLICE_MAX,
   VFS_STREAM_BYTES_MIN,
   VFS_STREAM_LOOKS_MAX,
 } from './limits.ts';
@@ -217,8 +217,8 @@ export class InodeState {
       this.#freeze(open, open.buffer);
       return;
     }
-    while (open.buffer.runCount > VFS_EXTENTS_PER_COMMIT_MAX) {
-      this.#freeze(open, open.buffer.takeFirst(VFS_EXTENTS_PER_COMMIT_MAX));
+    while (open.buffer.runCount > VFS_RUNS_PER_SLICE_MAX) {
+      this.#freeze(open, open.buffer.takeFirst(VFS_RUNS_PER_SLICE_MAX));
     }
     if (!open.buffer.empty) this.#freeze(open, open.buffer);
   }
@@ -249,21 +249,6 @@ export class InodeState {
       bytes: buffer.bytes,
       storage: { state: 'waiting' },
     });
-  }
-
-  /**
-   * Replaces a slice of scattered writes by several slices of at most `extentsMax` ranges. These
-   * do not overlap.
-   */
-  divideSlice(slice: WriteSlice, extentsMax: number): void {
-    const at = this.slices.indexOf(slice);
-    if (at < 0 || slice.kind === 'append' || slice.buffer.runCount <= extentsMax) return;
-    const parts: WriteSlice[] = [];
-    while (!slice.buffer.empty) {
-      const buffer = slice.buffer.takeFirst(extentsMax);
-      parts.push({ ...slice, buffer, bytes: buffer.bytes, storage: { state: 'waiting' } });
-    }
-    this.slices.splice(at, 1, ...parts);
   }
 
   /** Removes slices. Returns the number of their bytes. */

@@ -100,8 +100,8 @@ export const VFS_INLINE_BURST_FACTOR = 4;
 export const VFS_EXTENTS_PER_ROW_MAX = 3072;
 /** Windows for which the number of extents is known. */
 export const VFS_COMPACTION_COUNTERS_MAX = 65_536;
-/** Ranges per commit after a chunk row was full. Each range may add two extents to the row. */
-export const VFS_FULL_CHUNK_EXTENTS_MAX = 512;
+/** Ranges in a slice, and in a commit after a row was full. Each may add two extents to it. */
+export const VFS_RUNS_PER_SLICE_MAX = 512;
 /** Number of times that full chunk rows are compacted until one commit of a file succeeds. */
 export const VFS_FULL_CHUNK_ATTEMPTS_MAX = 1024;
 /** Windows that wait for compaction. The next flush finds the others again. */

@@ -3,6 +3,7 @@ import { test } from 'node:test';
 import * as base from '../../../src/base/limits.ts';
 import * as client from '../../../src/client/limits.ts';
 import * as vfs from '../../../src/client/vfs/limits.ts';
+import { EXTENTS_PER_CHUNK_MAX } from '../../../src/core/namespace/limits.ts';
 import * as meta from '../../../src/server/meta/limits.ts';
 
 // Relations between limits of different parts. The code relies on them and no part can check them.
@@ -29,6 +30,10 @@ test('followers hear of the leader several times within an election timeout', ()
   assert.ok(3 * meta.RAFT_HEARTBEAT_TICKS < meta.RAFT_ELECTION_TICKS);
   assert.ok(3 * meta.PACE_MS < meta.RAFT_ELECTION_TICKS * meta.RAFT_TICK_MS);
   assert.ok(2 * meta.PACE_MESSAGES_MAX < meta.RAFT_INFLIGHT_MAX);
+});
+
+test('a slice fits a row that compaction has shortened', () => {
+  assert.ok(vfs.VFS_EXTENTS_PER_ROW_MAX + 2 * vfs.VFS_RUNS_PER_SLICE_MAX <= EXTENTS_PER_CHUNK_MAX);
 });
 
 test('a commit of the write-back fits a command', () => {

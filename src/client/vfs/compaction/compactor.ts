@@ -1,3 +1,4 @@
+import { count } from '../../../base/counts.ts';
 import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { LruMap } from '../../../base/lru-map.ts';
@@ -109,9 +110,9 @@ export class Compactor {
 
   #count(part: Part, more: number): number {
     const key = keyOf(part);
-    const count = (this.#written.peek(key) ?? 0) + more;
-    this.#written.set(key, count);
-    return count;
+    const sum = (this.#written.peek(key) ?? 0) + more;
+    this.#written.set(key, sum);
+    return sum;
   }
 
   #delay(part: Part): void {
@@ -137,14 +138,15 @@ export class Compactor {
   }
 
   /**
-   * Rewrites all fragmented parts of a chunk whose row is full, and makes more room than usual. The
-   * caller must hold the inode's commit lock. Throws PreconditionFailed if other mounts keep
-   * changing the chunk.
+   * Makes room for one slice in a chunk whose row may be full. The other windows are left, because
+   * a later join takes more writes for the same cost. The caller must hold the inode's commit lock.
+   * Throws PreconditionFailed if other mounts keep changing the chunk.
    */
   async compactChunk(ino: Ino, index: number): Promise<void> {
     await this.#compact({ ino, what: 'inline', index }, true);
-    const windows = windowsOf(await this.#extentsOf(ino, index), this.#core.options.blockSizeBytes);
-    for (const window of windows) await this.#compact({ ino, what: 'window', index: window }, true);
+    // Other mounts may add extents until the slice is committed.
+    const spare = this.#core.options.extentsPerWindowMax;
+    for (const window of await this.#windowsToJoin(ino, index, spare)) await this.#compact(window, true);
   }
 
   /** Resolves when no compaction is queued or running. Some may still wait for a pause. */
@@ -172,12 +174,8 @@ export class Compactor {
 
   /** Joins the window with the most extents. A row that is still too long gets another turn. */
   async #shorten(row: Part): Promise<void> {
-    const { ino } = row;
-    const { blockSizeBytes, extentsPerRowMax } = this.#core.options;
-    const extents = await this.#extentsOf(ino, row.index);
-    if (extents.length <= extentsPerRowMax) return;
-    const index = windowsOf(extents, blockSizeBytes)[0]!;
-    if (await this.#compact({ ino, what: 'window', index }, false)) this.#request(row);
+    const [window] = await this.#windowsToJoin(row.ino, row.index);
+    if (window !== undefined && (await this.#compact(window, false))) this.#request(row);
   }
 
   /** Joins come first, because they leave fewer blocks to trim. */
@@ -191,8 +189,12 @@ export class Compactor {
     return true;
   }
 
-  async #extentsOf(ino: Ino, chunk: number): Promise<readonly Extent[]> {
-    return (await this.#core.meta.getChunks(ino, chunk, 1)).chunks[0]?.extents ?? [];
+  /** The windows with the most extents, as many as bring the row to `spare` below its limit. */
+  async #windowsToJoin(ino: Ino, chunk: number, spare = 0): Promise<Part[]> {
+    const { blockSizeBytes, extentsPerRowMax } = this.#core.options;
+    const extents = (await this.#core.meta.getChunks(ino, chunk, 1)).chunks[0]?.extents ?? [];
+    const indices = fullestWindows(extents, blockSizeBytes, extents.length + spare - extentsPerRowMax);
+    return indices.map((index) => ({ ino, what: 'window', index }));
   }
 
   /** Never rejects. After a failure, further writes request the part again. */
@@ -224,12 +226,17 @@ export class Compactor {
   }
 }
 
-/** The windows in which extents begin, the one with the most first. */
-function windowsOf(extents: readonly Extent[], blockSizeBytes: number): number[] {
+/** The fewest windows in which `wanted` extents begin, the one with the most first. */
+function fullestWindows(extents: readonly Extent[], blockSizeBytes: number, wanted: number): number[] {
+  if (wanted <= 0) return [];
   const counts = new Map<number, number>();
-  for (const { offset } of extents) {
-    const window = Math.floor(offset / blockSizeBytes);
-    counts.set(window, (counts.get(window) ?? 0) + 1);
+  for (const { offset } of extents) count(counts, Math.floor(offset / blockSizeBytes), 1);
+  const windows: number[] = [];
+  let taken = 0;
+  for (const [window, begun] of [...counts].sort((a, b) => b[1] - a[1])) {
+    windows.push(window);
+    taken += begun;
+    if (taken >= wanted) break;
   }
-  return [...counts].sort((a, b) => b[1] - a[1]).map(([window]) => window);
+  return windows;
 }

@@ -89,6 +89,30 @@ describe('windows with scattered writes', () => {
     await check();
   });
 
+  it('need few joins, and one upload of each byte, if a flush overfills their row', async () => {
+    const [blockSizeBytes, windows, flushes, writes] = [65_536, 16, 8, 2_000];
+    const { vfs, blocks } = new Cluster().mount({ blockSizeBytes, inlineBytesMax: 0 });
+    const { ino, handle } = await createFile(vfs, 'f');
+    const random = seededRandom(1);
+    const model = random.bytes(windows * blockSizeBytes);
+    await vfs.write(ROOT, ino, handle, 0, model);
+    await vfs.fsync(ROOT, ino, handle, false);
+    let [joins, uploaded] = [0, 0];
+    blocks.hooks.beforePut = ({ length }) => {
+      if (length === blockSizeBytes) joins++;
+      else uploaded += length;
+    };
+    for (let i = 1; i <= flushes * writes; i++) {
+      const at = random.below(model.length);
+      await vfs.write(ROOT, ino, handle, at, model.subarray(at, at + 1).fill(i));
+      if (i % writes === 0) await vfs.fsync(ROOT, ino, handle, false);
+    }
+    assert.ok(uploaded <= flushes * writes, `${uploaded} bytes`);
+    // Each flush alone almost fills the row.
+    assert.ok(joins < 0.75 * flushes * windows, `${joins} joins`);
+    assert.deepEqual(await readPath(vfs, 'f'), model);
+  });
+
   for (const [what, length, joined] of [
     ['a part', 100, 1],
     ['most', BLOCK - 100, 0],
