@@ -190,8 +190,8 @@ export class Flusher {
   }
 
   /**
-   * A chunk would get too many extents. Compacts it. Later commits have fewer extents,
-   * until the file has no unflushed data.
+   * A chunk would get too many extents. Compacts it. Later commits have fewer extents, until the
+   * file has no unflushed data.
    */
   async #compactFullChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
     state.fullChunkAttempts++;
