@@ -172,7 +172,7 @@ export class Flusher {
   }
 
   /**
-   * Commits `group`. Returns undefined if there is no answer of a commit. Then the caller must look
+   * Commits `group`. Returns undefined if it has only made room in a row. Then the caller must look
    * at the remaining slices again.
    */
   async #commit(state: InodeState, group: readonly WriteSlice[]): Promise<Committed | undefined> {

@@ -10,6 +10,7 @@ import { promote, type StandbyComponents } from '../../../src/mirror/standby.ts'
 import { verify } from '../../../src/mirror/verify.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import { play } from '../harness/play-scene.ts';
 import type { RunResult, Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
 import { SimSite } from './sim-site.ts';
@@ -290,12 +291,7 @@ function expectTree(check: string, found: string, expected: string): void {
 
 export async function runMirror(world: World, options: MirrorOptions = DEFAULTS): Promise<RunResult> {
   const run = new MirrorRun(world, options);
-  run.timers.skipTurns();
-  try {
-    await run.timers.resolve(run.run(), 3_600_000);
-  } catch (cause) {
-    world.fail(cause instanceof Violation ? cause : new Violation('error', String(cause), { cause }));
-  }
+  await play(world, run.timers, run, 3_600_000);
   const counts = { ...run.counts, simulatedMs: run.timers.nowMs() };
   return { seed: world.seed, violation: world.violation, counts, digest: world.digest() };
 }

@@ -11,6 +11,7 @@ import type { BlockService } from '../../../src/ports/block-service.ts';
 import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import { play } from '../harness/play-scene.ts';
 import type { RunResult, Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
 import { Historian } from './history.ts';
@@ -180,12 +181,7 @@ class PacksRun {
 async function runPacks(world: World, options: PacksOptions): Promise<RunResult> {
   const run = new PacksRun(world, options);
   const { timers, members } = run.cluster;
-  timers.skipTurns();
-  try {
-    await timers.resolve(run.run());
-  } catch (cause) {
-    world.fail(cause instanceof Violation ? cause : new Violation('error', String(cause), { cause }));
-  }
+  await play(world, timers, run);
   const commands = members.flatMap(({ replica }) => replica.proposed.map(({ body }) => body?.$case));
   const count = (kind: string): number => commands.filter((each) => each === kind).length;
   const counts = {

@@ -14,6 +14,7 @@ import { isTransient } from '../../../src/server/meta/replica.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { bytes, ROOT } from '../../support/mount/vfs-fixture.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import { play } from '../harness/play-scene.ts';
 import type { RunResult, Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
 import { SimRing } from '../packs/ring.ts';
@@ -271,12 +272,7 @@ async function expectContent(vfs: Vfs, { ino, content }: File, where: string): P
 async function runPurge(world: World, options: PurgeOptions): Promise<RunResult> {
   const run = new PurgeRun(world, options);
   const { timers, members } = run.cluster;
-  timers.skipTurns();
-  try {
-    await timers.resolve(run.run());
-  } catch (cause) {
-    world.fail(cause instanceof Violation ? cause : new Violation('error', String(cause), { cause }));
-  }
+  await play(world, timers, run);
   const moves = members
     .flatMap(({ replica }) => replica.proposed)
     .filter(({ body }) => body?.$case === 'movePack');
