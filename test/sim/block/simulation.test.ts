@@ -76,7 +76,7 @@ const CASES: readonly Case[] = [
   { mistake: 'shift-leaves', checks: ['unreadable'] },
   { mistake: 'forget-compression', checks: ['unreadable'] },
   { mistake: 'forget-writes', checks: ['lost'] },
-  { mistake: 'delete-without-fence', checks: ['lost'], from: 17, options: { ...BUSY, seconds: 90 } },
+  { mistake: 'delete-without-fence', checks: ['lost'], from: 21, options: { ...BUSY, seconds: 90 } },
   { mistake: 'remove-too-early', checks: ['removed'], options: { replicas: 1, drains: 0.2 } },
   { mistake: 'drop-with-fewer', checks: ['excess'], from: 4 },
   { mistake: 'confirm-all', checks: ['excess'], from: 3 },

@@ -87,7 +87,7 @@ const CASES: readonly Case[] = [
     mistake: 'lose-row',
     checks: ['state-alarm'],
     profile: 'calm',
-    from: 1,
+    from: 6,
     finds: /s2:1: .*disk does not have/,
   },
   { mistake: 'lose-row', checks: ['state-hash'], profile: 'calm', from: 1 },
@@ -142,7 +142,7 @@ const CASES: readonly Case[] = [
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', from: 1, finds: /file/ },
   { mistake: 'lend-to-rival', checks: ['delegation'], profile: 'rivals', from: 4, finds: /file/ },
   { mistake: 'reply-before-grant', checks: ['returned-delegation'], profile: 'relayed', from: 68 },
-  { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 23 },
+  { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files', from: 36 },
   { mistake: 'lend-unsent', checks: ['linearizability'], profile: 'looks', from: 1, options: { seconds: 2 } },
   {
     mistake: 'reclaim-alone',
@@ -151,7 +151,7 @@ const CASES: readonly Case[] = [
     from: 1,
     options: { seconds: 2 },
   },
-  { mistake: 'own-for-good', checks: ['linearizability'], profile: 'looks', from: 2 },
+  { mistake: 'own-for-good', checks: ['linearizability'], profile: 'looks', from: 9 },
   { mistake: 'end-all-loans', checks: ['linearizability'], profile: 'looks', from: 2 },
   { mistake: 'reclaim-all', checks: ['linearizability'], profile: 'looks', from: 5, options: { seconds: 2 } },
   {
@@ -165,7 +165,7 @@ const CASES: readonly Case[] = [
     mistake: 'commit-past-cover',
     checks: ['delegation'],
     profile: 'looks',
-    from: 13,
+    from: 24,
     options: { seconds: 4, looking: 0.85, nesting: 1, servers: 1, thinkMs: 20 },
   },
   {
@@ -200,10 +200,10 @@ const CASES: readonly Case[] = [
     mistake: 'outstay-turn',
     checks: ['linearizability', 'order'],
     profile: 'busy',
-    from: 89,
+    from: 93,
     options: { seconds: 1 },
   },
-  { mistake: 'outstay-turn', checks: ['linearizability', 'order'], profile: 'contended', from: 1 },
+  { mistake: 'outstay-turn', checks: ['linearizability', 'order'], profile: 'contended', from: 2 },
   {
     mistake: 'withhold-locks',
     checks: ['linearizability'],
@@ -236,8 +236,8 @@ const CASES: readonly Case[] = [
   { mistake: 'postpone-commit-index', checks: ['stale-members'], profile: 'membership', from: 1 },
   { mistake: 'shift-backlog', checks: ['log-matching'], profile: 'backlog', from: 1 },
   { mistake: 'no-grace-period', checks: ['stale-cache'], profile: 'failover', from: 6 },
-  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 29 },
-  { mistake: 'reveal-early', checks: ['stale-cache'], profile: 'calm', from: 8, options: WIDE },
+  { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared', from: 53 },
+  { mistake: 'reveal-early', checks: ['stale-cache'], profile: 'calm', from: 21, options: WIDE },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm', from: 1 },
 ];
 

@@ -33,8 +33,8 @@ export const MISTAKES = {
   'stops-at-errors': ['exception', { ...CALM, errors: 0.6 }, 1],
   'follows-links': ['outside', { ...CALM, links: 0.3 }, 12],
   'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }, 4],
-  'misses-writes': ['equal', { ...CALM, journal: 1 }, 1],
-  'skips-expired-changes': ['equal', { ...CALM, journal: 1, expiries: 0.4 }, 7],
+  'misses-writes': ['equal', { ...CALM, journal: 1 }, 24],
+  'skips-expired-changes': ['equal', { ...CALM, journal: 1, expiries: 0.4 }, 15],
   'waits-for-moments': ['equal', { ...CALM, journal: 1 }, 1],
 } as const;
 
