@@ -5,6 +5,7 @@ import { type Lock, withLock, withoutRange } from '../../../core/namespace/locks
 import { releasesOf } from '../../../core/namespace/locks/releases.ts';
 import { lockRequestedBy } from '../../../core/namespace/operations.ts';
 import { requestOf } from '../../../core/namespace/ops/lock.ts';
+import { inodesOf } from '../../../core/rules/subtree.ts';
 import type { Delegation, Op, SetLock, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { DELEGATED_LOCKS_MAX } from '../../limits.ts';
 import type { ChangeLog } from './change-log.ts';
@@ -26,6 +27,13 @@ export interface LockedFile {
   reported: readonly Lock[];
   /** The locks that the cluster has at least, even if it refuses the pending changes. */
   secured: readonly Lock[];
+}
+
+/** A link in the chain of losses. Only fences keep earlier links, so the chain needs no limit. */
+interface Loss {
+  /** Absent: the locks in all inodes. */
+  readonly ino?: number;
+  next?: Loss;
 }
 
 export interface LockReportsHooks {
@@ -54,7 +62,7 @@ export class LockReports {
   readonly #hooks: LockReportsHooks;
   /** Inodes whose locks are among the pending changes. With the number of the last report. */
   readonly #reporting = new Map<number, number>();
-  #losses = 0;
+  #lastLoss: Loss = {};
   #reports = 0;
   #sessionsLost = 0;
 
@@ -91,25 +99,32 @@ export class LockReports {
     if (inos.some((ino) => this.#isReporting(ino))) await this.#log.flush();
   }
 
-  /** Returns a check for a commit that relies on a lock. It throws EIO once any lock was lost. */
-  fence(): () => void {
-    const losses = this.#losses;
+  /** Returns a check for a commit under a lock. It throws EIO once its files have lost locks. */
+  fence(ops: readonly Op[]): () => void {
+    const before = this.#lastLoss;
     return () => {
-      if (this.#losses === losses) return;
-      throw new FsError('EIO', 'a lock was lost before the data that it protected was stored');
+      for (let loss = before.next; loss !== undefined; loss = loss.next) {
+        if (loss.ino !== undefined && !inodesOf(ops).has(loss.ino)) continue;
+        throw new FsError('EIO', 'a lock was lost before the data that it protected was stored');
+      }
     };
+  }
+
+  #noteLoss(loss: Loss): void {
+    this.#lastLoss.next = loss;
+    this.#lastLoss = loss;
   }
 
   /** The locks in the inode are lost. Returns the requests of its pending reports. */
   displaced(ino: number): SetLock[] {
-    this.#losses++;
+    this.#noteLoss({ ino });
     if (!this.#isReporting(ino)) return [];
     return this.#log.ops.flatMap((op) => lockRequestedBy(op) ?? []).filter((lock) => lock.ino === ino);
   }
 
   /** The session has ended, and with it all its locks. */
   sessionLost(): void {
-    this.#losses++;
+    this.#noteLoss({});
     this.#sessionsLost++;
     this.#reporting.clear();
   }
@@ -163,7 +178,7 @@ export class LockReports {
    * cluster may still have earlier locks of the same owners, which are released.
    */
   #lost(ino: number, releases: readonly Op[]): void {
-    this.#losses++;
+    this.#noteLoss({ ino });
     this.#release(ino, releases, RELEASE_TRIES_MAX);
     this.#hooks.onLost(ino);
   }

@@ -136,7 +136,8 @@ export class WriteBehind {
     }
     const [first] = ops;
     const lock = ops.length === 1 ? lockRequestedBy(first!) : undefined;
-    const checkLocks = lock === undefined && options.sameSession === true ? locks.reports.fence() : undefined;
+    const checkLocks =
+      lock === undefined && options.sameSession === true ? locks.reports.fence(ops) : undefined;
     const answer = (): CommitOk | Preparation | undefined => {
       checkLocks?.();
       return this.#answer(ops, options);

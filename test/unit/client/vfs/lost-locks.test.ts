@@ -12,8 +12,8 @@ import { MemoryBlockService } from '../../../support/blocks/memory-block-service
 import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
 import { bytes, errnoOf, gate, ROOT, readAll, text } from '../../../support/mount/vfs-fixture.ts';
 
-async function open({ vfs, files }: SceneMount, owner = 1n) {
-  const ino = (await files.stat('/d/f')).ino as Ino;
+async function open({ vfs, files }: SceneMount, owner = 1n, path = '/d/f') {
+  const ino = (await files.stat(path)).ino as Ino;
   const { handle } = await vfs.open(ROOT, ino, O_RDWR);
   const set = (type: 'write' | 'unlock', wait: boolean) =>
     vfs.setlk(ROOT, ino, handle, { owner, flock: false, type, first: 0n, last: 0n, pid: 1 }, wait);
@@ -50,6 +50,14 @@ async function setUp(scene: MountScene) {
     return theirs;
   };
   return { first, other, blocks, directory, overtake, ours: await open(first) };
+}
+
+/** The next change of a mount that is cut off then has to wait. */
+async function fillLog({ vfs, meta }: SceneMount, directory: Ino) {
+  for (let i = 0; i < BATCHES_IN_FLIGHT_MAX; i++) {
+    await vfs.mkdir(ROOT, directory, bytes(`${i}`), 0o755);
+    void meta.durable();
+  }
 }
 
 describe('a call that waits while its lock is lost fails, and changes nothing', () => {
@@ -104,10 +112,7 @@ describe('a call that waits while its lock is lost fails, and changes nothing', 
       await ours.lock();
       await first.pause(2_000);
       first.isolate();
-      for (let i = 0; i < BATCHES_IN_FLIGHT_MAX; i++) {
-        await first.vfs.mkdir(ROOT, directory, bytes(`${i}`), 0o755);
-        void first.meta.durable();
-      }
+      await fillLog(first, directory);
       await ours.write('we');
       const outcome = errnoOf(ours.fsync());
       const theirs = await overtake(true);
@@ -142,6 +147,23 @@ describe('after a conflict copy has taken over the descriptors of a locked file'
 });
 
 describe('a conflict', () => {
+  it('does not fail a call that waits under the lock of another file', () =>
+    MountScene.run(async (scene) => {
+      const { first, directory, overtake, ours } = await setUp(scene);
+      await first.put(directory, 'g', 4);
+      const intact = await open(first, 2n, '/d/g');
+      await intact.lock();
+      await first.pause(2_000);
+      first.isolate();
+      await ours.write('we');
+      await ours.flush();
+      await fillLog(first, directory);
+      const outcome = errnoOf(intact.truncate());
+      await overtake(false);
+      assert.equal(first.meta.stats().conflicts, 1);
+      assert.deepEqual([await outcome, (await intact.read()).length], [undefined, 1]);
+    }));
+
   it('fails the waiting fsync of every descriptor', () =>
     MountScene.run(async (scene) => {
       const { first, directory, overtake, ours } = await setUp(scene);
