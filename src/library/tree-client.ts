@@ -10,6 +10,7 @@ import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts';
 import { blockConnector, metaConnector } from '../io/grpc/connectors.ts';
 import { HASH_THREAD } from '../io/os/hash-thread.ts';
+import { lineageOf } from '../io/os/lineage.ts';
 import { freeBuffer } from '../io/os/own-buffer.ts';
 import { hashInLanes } from '../io/os/sha256-lanes.ts';
 import { jitterRandom, systemRandom } from '../io/os/system-random.ts';
@@ -182,7 +183,10 @@ export class TreeClient {
       },
       { clientName, clusterId, replicas, cacheBytes, operationTimeoutMs: timeoutMs },
     );
-    const files = new Vfs({ meta: tree, blocks, timers, logger }, { owner: topology.rights?.squash });
+    const files = new Vfs(
+      { meta: tree, blocks, timers, logger, lineageOf },
+      { owner: topology.rights?.squash },
+    );
     return new TreeClient(topology, { meta, tree, blocks, files, leafCache });
   }
 

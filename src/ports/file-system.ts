@@ -72,6 +72,8 @@ export interface WriteOptions {
 
 export interface TryWriteOptions extends WriteOptions {
   readonly unlessSuidSgid: boolean;
+  /** As in Caller. */
+  readonly pid?: number;
 }
 
 export interface SetXattrOptions {

@@ -263,6 +263,14 @@ export interface UnstoredBlocks {
   release(): void;
 }
 
+/** The exclusive locks that the program of a commit has in the directory of its change. */
+export interface LockGuard {
+  /** A replay gives a new file a conflict name if another client has used one of these. */
+  readonly lockedFiles: readonly number[];
+  /** Asked right before the commit is answered ahead, or enters a session. */
+  refusal(): FsError | undefined;
+}
+
 export interface CommitOptions {
   /** The value of `seenIndex` before the first block in `ops` was put. 0 if there are no blocks. */
   readonly uploadedAt?: number;
@@ -276,6 +284,7 @@ export interface CommitOptions {
    * commit has taken effect.
    */
   readonly sameSession?: boolean;
+  readonly guard?: LockGuard | undefined;
   /** Credit was spent for all that the commit adds. Otherwise it may throw EDQUOT. */
   readonly credited?: boolean;
   /** Of the calling process, for the journal. */

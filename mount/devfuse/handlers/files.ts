@@ -87,7 +87,8 @@ export const write: Handler = (request, context) => {
   const { handle, offset, data, openFlags, killSuidSgid, fromPageCache } = decodeWrite(body);
   if (offset + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   provisional.written(ino, handle);
-  const options = { fromPageCache, append: (openFlags & O_APPEND) !== 0, unlessSuidSgid: killSuidSgid };
+  const append = (openFlags & O_APPEND) !== 0;
+  const options = { fromPageCache, append, unlessSuidSgid: killSuidSgid, pid: ctx.caller.pid };
   const mayHaveCapability = directHandles.has(handle) && !fromPageCache && !lacksCapability(request, context);
   if (!mayHaveCapability && fileSystem.tryWrite?.(handle, offset, data, options) === true) {
     return { message: encodeWrite(data.length) };

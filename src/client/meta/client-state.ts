@@ -166,7 +166,7 @@ export class ClientState {
       },
       onAnswer: (body, result, token, abandoned) => this.#answered(body, result, token, abandoned),
       isConfirmed: () => this.#clock.nowMs() - this.#confirmedMs < SESSION_CONFIRMED_MS_MAX,
-      refusal: ({ ops }) => this.writeBehind?.log.replays.takeRefusal(ops),
+      refusal: ({ ops, guard }) => guard?.refusal() ?? this.writeBehind?.log.replays.takeRefusal(ops),
       onNotLeader: (link, hint) => this.leader.lost(link, 'not the leader any more', hint),
       onBroken: (link, reason) => this.leader.lost(link, reason),
       onSessionUnknown: (link) => {

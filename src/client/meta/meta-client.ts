@@ -171,7 +171,7 @@ export class MetaClient extends MetaReads implements MetaService {
     this.committing(ops);
     const { writeBehind, commits, closing, recoveries } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
-    const { preconditions = [], sameSession = false, uploadedAt, signal } = options;
+    const { preconditions = [], sameSession = false, uploadedAt, guard, signal } = options;
     const uid = (this.stamp?.level ?? LEVEL.base) >= LEVEL.history ? options.uid : undefined;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
     const submit = (): Promise<CommitResult> => {
@@ -180,7 +180,7 @@ export class MetaClient extends MetaReads implements MetaService {
         return Promise.reject(new FsError('EIO', 'the cluster was recovered while the commit waited'));
       }
       return commits.submit(
-        { ops, credited: options.credited, preconditions, uploadedAt, sameSession, uid },
+        { ops, credited: options.credited, preconditions, uploadedAt, sameSession, guard, uid },
         deadline(),
         (outcome) => options.onDoubt?.(() => this.#state.deadline('commit', undefined).race(outcome)),
       );

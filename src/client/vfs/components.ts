@@ -8,4 +8,6 @@ export interface VfsComponents {
   readonly blocks: BlockService;
   readonly timers: Timers;
   readonly logger: Logger;
+  /** The process of a calling thread, and its ancestors. */
+  readonly lineageOf?: (thread: number) => readonly number[];
 }

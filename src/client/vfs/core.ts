@@ -16,6 +16,7 @@ import type { InodeState } from './inode-state.ts';
 import { InodeTable } from './inode-table.ts';
 import { KernelCache } from './kernel-cache.ts';
 import { VFS_FREE_SPACE_MS, VFS_LOSSES_MAX } from './limits.ts';
+import { Tenures } from './locks/tenures.ts';
 import type { VfsOptions } from './options.ts';
 import { interruptible } from './wait.ts';
 
@@ -47,6 +48,7 @@ export class VfsCore {
   readonly inodes: InodeTable;
   readonly handles = new HandleTable();
   readonly positions = new PositionTable();
+  readonly tenures: Tenures;
   readonly kernel: KernelCache;
   readonly budget: DirtyBudget;
   readonly directoryReadAhead: DirectoryReadAhead;
@@ -70,6 +72,7 @@ export class VfsCore {
     this.logger = components.logger;
     this.options = options;
     this.inodes = new InodeTable(options);
+    this.tenures = new Tenures({ ...components, handles: this.handles, inodes: this.inodes });
     this.kernel = new KernelCache(() => this.timers.nowMs(), components.meta.root);
     this.budget = new DirtyBudget(options.dirtyBytesMax);
     this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });

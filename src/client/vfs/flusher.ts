@@ -2,6 +2,7 @@ import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
+import type { LockGuard } from '../../ports/meta-service.ts';
 import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
 import { BlockUploads, uploadAgain, type WriteBackCounters } from './block-uploads.ts';
 import type { Compactor } from './compaction/compactor.ts';
@@ -19,6 +20,7 @@ import {
   VFS_RUNS_PER_SLICE_MAX,
   VFS_SLICES_PER_COMMIT_MAX,
 } from './limits.ts';
+import { LocksInDoubt, LockTakenOver } from './locks/tenure.ts';
 import { commitSlices, type SliceCommit } from './slice-commit.ts';
 import { isStored, type WriteSlice } from './write-slice.ts';
 
@@ -48,7 +50,7 @@ const RETRYABLE: ReadonlySet<ErrnoName> = new Set([
 ]);
 
 export const isRetryable = (error: FsError): boolean =>
-  RETRYABLE.has(error.code) || error instanceof KeyRefused;
+  (RETRYABLE.has(error.code) && !(error instanceof LockTakenOver)) || error instanceof KeyRefused;
 
 /** The cluster cannot be used for now. The data is kept for as long as that lasts. */
 const isOutage = (error: FsError): boolean => error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
@@ -118,7 +120,8 @@ export class Flusher {
     let separately = false;
     let uploadAttempts = 0;
     while (extra.length > 0 || hasSlices(state, through)) {
-      if (state.doubt !== undefined) await this.#settleDoubt(state);
+      if (state.doubt !== undefined) await this.#orFail(state, settleDoubt(this.#core, state));
+      const guard = state.tenures.length === 0 ? undefined : await this.#guard(state);
       const truncated = truncatedSlices(state, through, truncateTo);
       const group = await this.#nextGroup(state, through, truncated, request);
       const taken = new Set([...group, ...truncated]);
@@ -132,10 +135,12 @@ export class Flusher {
           return await this.#commitNow(state, group, {
             extra,
             truncated,
+            guard,
             ...(taken.size === 0 && { signal }),
           });
         } catch (thrown) {
           const error = asFsError(thrown);
+          if (error instanceof LocksInDoubt) continue;
           if (error instanceof BlocksMissing && uploadAttempts++ < COMMIT_MISSING_TRIES_MAX) {
             uploadAgain(group);
             continue;
@@ -153,7 +158,7 @@ export class Flusher {
       }
       if (group.length === 0) continue;
       try {
-        last = await this.#commit(state, group);
+        last = await this.#commit(state, group, guard);
       } catch (thrown) {
         if (!(thrown instanceof BlocksMissing)) throw thrown;
         uploadAgain(group);
@@ -163,23 +168,32 @@ export class Flusher {
     return last;
   }
 
-  async #settleDoubt(state: InodeState): Promise<void> {
-    try {
-      await settleDoubt(this.#core, state);
-    } catch (thrown) {
+  #guard(state: InodeState): Promise<LockGuard> {
+    const guard = this.#core.tenures.guard(state.tenures);
+    return state.dirty ? this.#orFail(state, guard) : guard;
+  }
+
+  /** An error of `step` counts as a failed write-back. */
+  #orFail<T>(state: InodeState, step: Promise<T>): Promise<T> {
+    return step.catch((thrown: unknown) => {
       throw this.#failed(state, asFsError(thrown));
-    }
+    });
   }
 
   /**
-   * Commits `group`. Returns undefined if it has only made room in a row. Then the caller must look
-   * at the remaining slices again.
+   * Commits `group`. Returns undefined if it has only made room in a row, or needs a new guard. Then
+   * the caller must look at the remaining slices again.
    */
-  async #commit(state: InodeState, group: readonly WriteSlice[]): Promise<Committed | undefined> {
+  async #commit(
+    state: InodeState,
+    group: readonly WriteSlice[],
+    guard: LockGuard | undefined,
+  ): Promise<Committed | undefined> {
     try {
-      return await this.#commitNow(state, group, {});
+      return await this.#commitNow(state, group, { guard });
     } catch (thrown) {
       const error = asFsError(thrown);
+      if (error instanceof LocksInDoubt) return undefined;
       if (error instanceof BlocksMissing) throw error;
       if (error.code !== 'E2BIG' || state.fullChunkAttempts >= VFS_FULL_CHUNK_ATTEMPTS_MAX) {
         throw this.#failed(state, error);
@@ -225,7 +239,7 @@ export class Flusher {
   async #commitNow(
     state: InodeState,
     group: readonly WriteSlice[],
-    rest: Pick<SliceCommit, 'extra' | 'truncated' | 'signal'>,
+    rest: Pick<SliceCommit, 'extra' | 'truncated' | 'guard' | 'signal'>,
   ): Promise<Committed> {
     if (state.stale) throw staleError();
     const unstored = this.#uploads.hold(state, group);

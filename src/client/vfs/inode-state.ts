@@ -14,6 +14,7 @@ import {
   VFS_STREAM_BYTES_MIN,
   VFS_STREAM_LOOKS_MAX,
 } from './limits.ts';
+import { NO_TENURES } from './locks/tenure.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
 import type { DoubtfulCommit, OpenSlice, WriteSlice } from './write-slice.ts';
 
@@ -26,6 +27,8 @@ export class InodeState {
   readonly ino: Ino;
   /** The committed attributes with the highest version seen. */
   attr: Attr;
+  /** The last known directory of all its names, also after their removal. 0: none. */
+  directory: number;
   handles = 0;
   /** The user that has last changed the content here. The journal names it for the next commit. */
   writer: number | undefined;
@@ -38,6 +41,8 @@ export class InodeState {
   exclusiveLocks = 0;
   /** Number of such locks that were lost. */
   lockLosses = 0;
+  /** The locks in `directory` under which the unflushed data was written. */
+  tenures = NO_TENURES;
   readonly slices: WriteSlice[] = [];
   open: OpenSlice | undefined;
   /** Serializes the commits of this inode, because a later one may overwrite an earlier one. */
@@ -83,6 +88,7 @@ export class InodeState {
     this.#memory = memory;
     this.ino = ino;
     this.attr = attr;
+    this.directory = attr.parent;
     this.#blockSizeBytes = blockSizeBytes;
     this.putSlots = new Semaphore(putSlots);
   }
@@ -112,7 +118,9 @@ export class InodeState {
   }
 
   adopt(attr: Attr): void {
-    if (attr.version > this.attr.version) this.attr = attr;
+    if (attr.version <= this.attr.version) return;
+    this.attr = attr;
+    if (attr.parent !== 0) this.directory = attr.parent;
   }
 
   /** The next attributes are adopted, even if their version is lower. */

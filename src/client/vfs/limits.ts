@@ -15,6 +15,8 @@ export const LOCK_CANCEL_WAIT_MS = 1_000;
 export const LOCK_RELEASE_RETRY_MS = 500;
 /** Owners with locks in one mount, and inodes that have been locked there. Beyond it: ENOLCK. */
 export const LOCK_OWNERS_MAX = 65_536;
+/** Each write in a directory looks at its tenures. Older locks protect only their own file. */
+export const TENURES_PER_DIRECTORY_MAX = 64;
 
 // The file system (src/client/vfs) ----------------------------------------------------------------
 /** Written bytes of one mount that are not committed yet. Beyond it, write(2) waits. */

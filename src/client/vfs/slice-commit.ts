@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { needsQuota } from '../../core/space/admission.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
-import type { UnstoredBlocks } from '../../ports/meta-service.ts';
+import type { LockGuard, UnstoredBlocks } from '../../ports/meta-service.ts';
 import { CommittedContent } from './committed-content.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
@@ -16,6 +16,7 @@ export interface SliceCommit {
   /** Slices that `extra` cuts off. They are dropped when the commit succeeds. */
   readonly truncated?: ReadonlySet<WriteSlice> | undefined;
   readonly signal?: AbortSignal | undefined;
+  readonly guard?: LockGuard | undefined;
   /** Of the slices that are not stored yet. */
   readonly unstored?: UnstoredBlocks | undefined;
 }
@@ -45,6 +46,7 @@ export async function commitSlices(
     const committed = await core.commit(ops, {
       sameSession: state.exclusiveLocks > 0,
       ...(!needsQuota(extra) && { credited: true }),
+      guard: commit.guard,
       uid: state.writer,
       signal: commit.signal,
       ...content.options(commit.unstored),

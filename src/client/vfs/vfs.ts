@@ -34,6 +34,7 @@ import { firstPages } from './first-pages.ts';
 import { Locks } from './locks/locks.ts';
 import * as op from './op.ts';
 import { OperationStats } from './operation-stats.ts';
+import { commitCall } from './ops/commit-call.ts';
 import { copyRange } from './ops/copy-range.ts';
 import { fallocate } from './ops/fallocate.ts';
 import { lookup, lookupInode, tryLookup } from './ops/lookup.ts';
@@ -223,9 +224,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   rmdir(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<void> {
-    return this.#run(ctx, 'rmdir', parent, async ({ core, caller, signal }, parent) => {
+    return this.#run(ctx, 'rmdir', parent, async (ctx, parent) => {
       checkName(name);
-      await core.commit([op.removeDir(parent, name)], { signal, uid: caller.uid });
+      await commitCall(ctx, [op.removeDir(parent, name)]);
     });
   }
 
@@ -361,7 +362,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   release(ino: Ino, handle: FileHandle): Promise<void> {
     return this.#stats.measure('release', ino, async () => {
-      const { state } = this.#core.handles.removeFile(handle);
+      const { state, locksLost } = this.#core.handles.removeFile(handle);
+      if (locksLost) this.#core.tenures.closed();
       const unlocked = this.#locks.releaseHandle(ino, handle);
       // `letGo` drops the data of a deleted file. The next holder of the lock needs it.
       if (state.unnamed && state.dirty) await unlocked;

@@ -1,6 +1,6 @@
 import { asFsError, FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
-import { O_RDWR } from '../../../src/base/posix.ts';
+import { O_CREAT, O_EXCL, O_RDWR } from '../../../src/base/posix.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { FALLOC_KEEP_SIZE, FALLOC_PUNCH_HOLE } from '../../../src/client/vfs/ops/fallocate.ts';
 import type { FileHandle, WriteOptions } from '../../../src/ports/file-system.ts';
@@ -36,6 +36,7 @@ export class Process {
   #directoryHandle: FileHandle | undefined;
   #ctx = ROOT;
   #owner: bigint;
+  readonly #pid: number;
   #conflictsAtOpen = 0;
 
   constructor(id: number, mount: SceneMount, directory: Ino, random: Random, trace: (line: string) => void) {
@@ -46,11 +47,12 @@ export class Process {
     this.#directory = directory;
     this.#isReader = id > 0 && random.below(3) === 0;
     this.#owner = BigInt(id + 1) << 32n;
+    this.#pid = 100 + id;
   }
 
   /** False: a call has failed. */
   async run(program: Program, signal?: AbortSignal): Promise<boolean> {
-    this.#ctx = { ...ROOT, signal };
+    this.#ctx = { caller: { ...ROOT.caller, pid: this.#pid }, signal };
     const { name, flags } = program;
     try {
       this.#directoryHandle ??= await this.mount.vfs.opendir(this.#ctx, this.#directory);
@@ -68,10 +70,31 @@ export class Process {
     const { vfs, meta } = this.mount;
     this.#conflictsAtOpen = meta.stats().conflicts;
     const open = async () => {
+      if ((flags & O_EXCL) !== 0 || ((flags & O_CREAT) !== 0 && !(await this.exists(name)))) {
+        const { attr, handle } = await vfs.create(this.#ctx, this.#directory, bytes(name), 0o644, flags);
+        return { ino: attr.ino as Ino, handle };
+      }
       const ino = (await vfs.lookup(this.#ctx, this.#directory, bytes(name))).ino as Ino;
       return { ino, handle: (await vfs.open(this.#ctx, ino, flags)).handle };
     };
     this.#file = await this.#call(`open ${name}`, open());
+  }
+
+  /** The same process with another descriptor, for the present step. */
+  secondDescriptor(): Process {
+    const second = new Process(this.id, this.mount, this.#directory, this.random, (line) =>
+      this.#trace(`2nd ${line}`),
+    );
+    second.#ctx = this.#ctx;
+    return second;
+  }
+
+  async exists(name: string): Promise<boolean> {
+    return Boolean(await this.mount.meta.lookup(this.#directory, bytes(name), this.#ctx.signal));
+  }
+
+  unlink(name: string): Promise<void> {
+    return this.#call(`unlink ${name}`, this.mount.vfs.unlink(this.#ctx, this.#directory, bytes(name)));
   }
 
   async #close(): Promise<void> {
@@ -93,11 +116,7 @@ export class Process {
 
   /** Writes a new file, perhaps syncs it, and renames it. */
   async deliver(temporary: string, content: string, name: string): Promise<void> {
-    const created = this.mount.vfs.create(this.#ctx, this.#directory, bytes(temporary), 0o644, O_RDWR);
-    this.#file = await this.#call(
-      `create ${temporary}`,
-      created.then(({ attr, handle }) => ({ ino: attr.ino as Ino, handle })),
-    );
+    await this.open(temporary, O_RDWR | O_CREAT | O_EXCL);
     await this.write(0, content);
     if (this.random.below(3) === 0) await this.fsync();
     await this.#close();
@@ -193,7 +212,7 @@ export class Process {
 
   lock(type: 'read' | 'write' | 'unlock', flock: boolean): Promise<void> {
     const { ino, handle } = this.#file!;
-    const request = { owner: this.#owner, flock, type, first: 0n, last: 2n ** 63n - 1n, pid: this.id };
+    const request = { owner: this.#owner, flock, type, first: 0n, last: 2n ** 63n - 1n, pid: this.#pid };
     return this.#call(`lock: ${type}`, this.mount.vfs.setlk(this.#ctx, ino, handle, request, true));
   }
 

@@ -1,5 +1,6 @@
 import { O_APPEND, O_RDWR } from '../../../src/base/posix.ts';
 import { Violation } from '../harness/world.ts';
+import { rollbackJournal, writeAheadLog } from './databases.ts';
 import type { Program } from './process.ts';
 import { editor } from './under-locks.ts';
 import { saves, spool } from './with-names.ts';
@@ -148,4 +149,6 @@ export const PROGRAM_KINDS: readonly ((setting: Setting) => Program)[] = [
   () => editor(false),
   saves,
   spool,
+  rollbackJournal,
+  writeAheadLog,
 ];

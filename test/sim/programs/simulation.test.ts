@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { VfsCore } from '../../../src/client/vfs/core.ts';
+import { Tenures } from '../../../src/client/vfs/locks/tenures.ts';
 import type { CommitOutcome } from '../../../src/ports/meta-service.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PROGRAM_KINDS } from './programs.ts';
@@ -23,6 +24,8 @@ const everyDoubtEnds = (outcome: CommitOutcome) => (t: TestContext) => {
     },
   );
 };
+
+const noTenures = (t: TestContext) => t.mock.method(Tenures.prototype, 'of', () => []);
 
 /** `seed` is where the search begins. */
 const MISTAKES = [
@@ -59,7 +62,10 @@ const MISTAKES = [
     program: 5,
     check: 'exclusion',
     seed: 20,
-    plant: (t: TestContext) => t.mock.method(VfsCore.prototype, 'dropUnflushed', () => undefined),
+    plant: (t: TestContext) => {
+      noTenures(t);
+      t.mock.method(VfsCore.prototype, 'dropUnflushed', () => undefined);
+    },
   },
   {
     name: 'fsync of a directory does not wait for a save',
@@ -75,6 +81,14 @@ const MISTAKES = [
     seed: 5,
     plant: (t: TestContext) => t.mock.method(VfsCore.prototype, 'durable', async () => undefined),
   },
+  {
+    name: 'a journal outlives the lock of its database',
+    program: 9,
+    check: 'lost',
+    seed: 1,
+    plant: noTenures,
+  },
+  { name: 'a log outlives the lock of its index', program: 10, check: 'lost', seed: 1, plant: noTenures },
 ];
 
 describe('programs that share files, in a simulation with long outages', () => {

@@ -29,13 +29,13 @@ export class SceneMount {
     scene: MountScene,
     name: string,
     meta: MetaClient,
-    { blocks = scene.blocks, vfs }: MountOptions = {},
+    { blocks = scene.blocks, vfs, lineageOf = () => [] }: MountOptions = {},
   ) {
     this.#name = name;
     const { timers, logger } = scene.cluster;
     this.#scene = scene;
     this.meta = meta;
-    this.vfs = new Vfs({ meta, blocks, timers, logger }, vfs);
+    this.vfs = new Vfs({ meta, blocks, timers, logger, lineageOf }, vfs);
     this.files = new Files({ meta, files: this.vfs }, ROOT.caller);
   }
 
@@ -87,6 +87,7 @@ interface MountOptions {
   readonly isOld?: boolean;
   readonly timeoutMs?: number;
   readonly blocks?: MemoryBlockService;
+  readonly lineageOf?: (thread: number) => readonly number[];
   readonly vfs?: Partial<VfsOptions>;
 }
 

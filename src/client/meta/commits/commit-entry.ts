@@ -2,7 +2,7 @@ import type { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Batch, CommitResult, Op, Precondition, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
-import type { CommitOutcome } from '../../../ports/meta-service.ts';
+import type { CommitOutcome, LockGuard } from '../../../ports/meta-service.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 
@@ -19,6 +19,7 @@ export interface CommitBody {
   readonly sameSession?: boolean;
   /** As in CommitOptions. */
   readonly credited?: boolean | undefined;
+  readonly guard?: LockGuard | undefined;
   /**
    * Changes that this client has answered already, in place of `ops`. Batches are applied in the
    * order in which they were submitted.

@@ -1,8 +1,7 @@
 import { unreachable } from '../../../base/assert.ts';
 import { equalBytes } from '../../../base/bytes.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
-import { F_WRLCK, S_IFMT, withoutSuidSgid } from '../../../base/posix.ts';
-import { LOCK_END_MAX, rangeMessage } from '../../../core/namespace/locks/ranges.ts';
+import { S_IFMT, withoutSuidSgid } from '../../../base/posix.ts';
 import { contentChangedBy } from '../../../core/namespace/operations.ts';
 import type { Attr, SetAttr, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_TRIES_MAX } from '../../limits.ts';
@@ -136,19 +135,12 @@ export class InodeSteps {
   }
 
   async #mayWrite({ change, ops }: InodeStep, now: Attr, mayBeApplied: boolean): Promise<boolean> {
+    const beside = change.footprint.lockedFiles?.filter(({ ino }) => ino !== now.ino);
+    // The successor does not use a file with a conflict name.
+    if (!this.#tree.homes.has(now.ino) && (await this.#tree.hasSuccessor(beside))) return false;
     const isOwn = this.#tree.versions.hasOwnContent(now);
-    if (change.footprint.underLock) return isOwn && !(await this.#isLockedByOthers(now.ino));
+    if (change.footprint.underLock) return isOwn && !(await this.#tree.isLockedByOthers(now.ino));
     return isOwn || (!mayBeApplied && ops.every((body) => contentChangedBy({ body }) !== 'offsets'));
-  }
-
-  async #isLockedByOthers(ino: number): Promise<boolean> {
-    const range = rangeMessage(0n, LOCK_END_MAX);
-    for (const flock of [false, true]) {
-      const wanted = { ino, flock, owner: 0, range, type: F_WRLCK, pid: 0, ticket: 0 };
-      const reply = await this.#tree.cluster.ask('getLock', { wanted });
-      if (reply?.held !== undefined && !reply.ownSession) return true;
-    }
-    return false;
   }
 
   /** The sources of copy_file_range(2). Undefined if one has not the content that was copied. */

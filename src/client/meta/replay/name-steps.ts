@@ -41,7 +41,8 @@ async function make(tree: ReplayTree, { change, ino }: NameStep, node: MakeNode)
     const parent = (await tree.find(node.parent))?.ino ?? tree.root;
     return (await tree.make({ ...node, parent }, change.time, ino)) ? 'done' : 'again';
   }
-  const place = await tree.freePlace(node, node);
+  // The next opener of a database would roll back an outdated journal.
+  const place = await tree.freePlace(node, node, await tree.hasSuccessor(change.footprint.lockedFiles));
   const { parent, name } = place;
   if (!(await tree.make({ ...node, parent, name }, change.time, ino))) return 'again';
   tree.settled(ino, node, place);

@@ -4,6 +4,7 @@ import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { S_IFDIR, S_IFMT } from '../../../base/posix.ts';
+import { wholeFileRequests } from '../../../core/namespace/locks/releases.ts';
 import type { Attr, MakeNode, Owner, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
 import { REPLAY_PATH_DEPTH_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
@@ -77,6 +78,25 @@ export class ReplayTree {
     return attr;
   }
 
+  async isLockedByOthers(ino: number): Promise<boolean> {
+    for (const wanted of wholeFileRequests(ino)) {
+      const reply = await this.cluster.ask('getLock', { wanted });
+      if (reply?.held !== undefined && !reply.ownSession) return true;
+    }
+    return false;
+  }
+
+  /** Whether another client has locked, written or removed one of these files. */
+  async hasSuccessor(lockedFiles: readonly Attr[] = []): Promise<boolean> {
+    this.versions.read(lockedFiles);
+    for (const { ino } of lockedFiles) {
+      if (this.homes.has(ino) || (await this.isLockedByOthers(ino))) return true;
+      const now = await this.find(ino);
+      if (now === undefined || !this.versions.hasOwnContent(now)) return true;
+    }
+    return false;
+  }
+
   #isValid(ino: number): boolean {
     return !this.isOldEpoch || this.#made.has(ino);
   }
@@ -99,16 +119,16 @@ export class ReplayTree {
 
   /**
    * `wanted` itself if it is free. Otherwise a conflict name beside it, or a name in a shelter if
-   * the directory is gone. `isCopy`: the name itself belongs to the original.
+   * the directory is gone. `isBarred`: the name itself must not be used.
    */
-  async freePlace(wanted: Place, owner: Owner, isCopy = false): Promise<Place> {
+  async freePlace(wanted: Place, owner: Owner, isBarred = false): Promise<Place> {
     let place = wanted;
     let found = await this.entry(place);
     if (found === undefined) {
       place = { parent: await this.#shelter(wanted.parent, owner, 0), name: wanted.name };
       found = await this.entry(place);
     }
-    if (found === null && !(isCopy && place === wanted)) return place;
+    if (found === null && !(isBarred && place === wanted)) return place;
     return await this.#conflictPlace(place);
   }
 

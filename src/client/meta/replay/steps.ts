@@ -35,6 +35,8 @@ export interface Footprint {
   readonly ok: CommitOk;
   /** The program had an exclusive lock in the file. */
   readonly underLock: boolean;
+  /** The files of the same directory in which the program had exclusive locks. */
+  readonly lockedFiles?: readonly Attr[] | undefined;
 }
 
 /** A change of the tree that this client has answered. */

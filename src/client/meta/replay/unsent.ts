@@ -34,7 +34,7 @@ export function strandedBatches({ batches }: UnsentChanges, { wasBegun, keep }: 
 }
 
 function toMessage({ time, ops, uploadedAt, uid, blocks, footprint }: AnsweredChange): UnsentChange {
-  const { attrs, entries, xattrs, bases, copied = [], ok, underLock } = footprint;
+  const { attrs, entries, xattrs, bases, copied = [], ok, underLock, lockedFiles = [] } = footprint;
   return {
     time,
     ops: [...ops],
@@ -48,6 +48,7 @@ function toMessage({ time, ops, uploadedAt, uid, blocks, footprint }: AnsweredCh
     copied: [...copied],
     ok,
     underLock,
+    lockedFiles: [...lockedFiles],
   };
 }
 
@@ -79,6 +80,7 @@ function fromMessage(change: UnsentChange, keep: Adoption['keep']): AnsweredChan
       copied,
       ok: ok!,
       underLock,
+      lockedFiles: change.lockedFiles,
     },
   };
 }

@@ -10,6 +10,7 @@ import { nodeMadeBy } from '../../../core/namespace/operations.ts';
 import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
 import type { Attr, Chunk, Delegation, Dentry, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { CommitOptions } from '../../../ports/meta-service.ts';
 import type { CachedEntry } from '../cache/known-entries.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Xattrs } from '../cache/xattr-cache.ts';
@@ -47,7 +48,8 @@ export interface LocalCommit {
 export function commitLocally(
   { cache, delegations, ownAttr, level }: DelegatedTree,
   original: readonly Op[],
-  { time, underLock }: { readonly time: Time; readonly underLock: boolean },
+  time: Time,
+  { sameSession: underLock = false, guard }: CommitOptions,
 ): LocalCommit | undefined {
   if (removesFullDirectory(cache, original)) fail('ENOTEMPTY');
   const ops = numbered(original, delegations.nextIno);
@@ -99,7 +101,9 @@ export function commitLocally(
     if (ops.some(nodeMadeBy)) delegations.used(rows.read(sessionGrantsKey(0), SESSION_GRANTS)!);
     const bases = basesOf(cache, original, ok, attrs);
     const copied = copiedChunks(rows, changes);
-    return { ops, changes, reliesOn, footprint: { attrs, entries, xattrs, bases, copied, ok, underLock } };
+    const lockedFiles = guard?.lockedFiles.flatMap((ino) => ownAttr(ino) ?? []);
+    const footprint = { attrs, entries, xattrs, bases, copied, ok, underLock, lockedFiles };
+    return { ops, changes, reliesOn, footprint };
   } catch (error) {
     if (error instanceof RowNotLoaded) return undefined;
     throw error;

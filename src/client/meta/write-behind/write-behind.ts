@@ -140,6 +140,8 @@ export class WriteBehind {
       lock === undefined && options.sameSession === true ? locks.reports.fence(ops) : undefined;
     const answer = (): CommitOk | Preparation | undefined => {
       checkLocks?.();
+      const doubt = options.guard?.refusal();
+      if (doubt !== undefined) throw doubt;
       return this.#answer(ops, options);
     };
     const isLocal = first !== undefined && preconditions.length === 0;
@@ -197,7 +199,7 @@ export class WriteBehind {
     if (lacksBlocks(options) || log.full || log.replaying) return undefined;
     if (this.#moves.prepare(ops).length > 0 || ops.some((op) => this.#moves.isStaged(op))) return undefined;
     const time = this.#hooks.now();
-    const local = commitLocally(this.#tree, ops, { time, underLock: options.sameSession === true });
+    const local = commitLocally(this.#tree, ops, time, options);
     if (local === undefined) return undefined;
     const isPaid = options.credited === true || !this.#credit.isNeeded;
     const unpaid = isPaid ? 'paid' : payAhead(this.#credit, local.changes);

@@ -6,11 +6,14 @@ import type { DisplacedLocks } from '../../../ports/meta-service.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
-import type { LockOwner, LockOwners } from './lock-owners.ts';
+import type { WriteBack } from '../write-back.ts';
+import type { LockOwners } from './lock-owners.ts';
 import type { LockWaiters } from './lock-waiters.ts';
+import { isLost } from './tenure.ts';
 
 interface Components {
   readonly core: VfsCore;
+  readonly writeBack: WriteBack;
   readonly owners: LockOwners;
   readonly waiters: LockWaiters;
   /** Never rejects. */
@@ -21,14 +24,18 @@ interface Components {
 export class LockLosses {
   readonly #c: Components;
   readonly #freeing = new Map<Ino, Promise<void>>();
+  #flushing: Promise<unknown> | undefined;
 
   constructor(components: Components) {
     this.#c = components;
   }
 
-  /** The releases under way in the original of a conflict copy. */
-  freeing(ino: Ino): Promise<void> | undefined {
-    return this.#freeing.get(ino);
+  /**
+   * The work that must end before a new lock: releases in the original of a conflict copy, and
+   * flushes under lost locks. Those would take a new holder for a successor.
+   */
+  pending(ino: Ino): Promise<unknown>[] {
+    return [this.#freeing.get(ino), this.#flushing].filter((work) => work !== undefined);
   }
 
   /**
@@ -45,7 +52,7 @@ export class LockLosses {
       ...owners.map(({ id, flock }) => ({ owner: id, flock })),
     ]);
     for (const file of this.#c.core.handles.filesOf(ino)) file.locksLost = true;
-    this.lose(owners);
+    this.lose(ino, { isTakenOver: true });
     const free = async (): Promise<void> => {
       for (const request of [...cancels, ...releases]) await this.#c.sendUntilAnswered(request);
     };
@@ -57,9 +64,11 @@ export class LockLosses {
 
   /**
    * Other clients may have had the locks in the meantime. So data written under them must not be
-   * stored, and the programs must get an error.
+   * stored, and the programs must get an error. Without `ino`, all locks are lost.
    */
-  lose(owners: readonly LockOwner[]): void {
+  lose(ino?: Ino, how?: { readonly isTakenOver: boolean }): void {
+    const owners = ino === undefined ? this.#c.owners.all() : this.#c.owners.ofInode(ino);
+    this.#c.core.tenures.lose(ino, how);
     this.#c.owners.numbers.retire();
     const inos = new Set<Ino>();
     for (const owner of owners) {
@@ -76,6 +85,18 @@ export class LockLosses {
     if (inos.size > 0) {
       this.#c.core.logger.error({ inos: [...inos] }, 'locks were lost, because this mount was cut off');
     }
+    this.#flushBeside();
+  }
+
+  /** Stores or drops the data that was written beside the files of lost locks. */
+  #flushBeside(): void {
+    const { core, writeBack } = this.#c;
+    const flushes = core.tenures.writtenUnder(isLost).map((state) => writeBack.flush(state));
+    if (flushes.length === 0) return;
+    const flushing = Promise.allSettled(flushes).then(() => {
+      if (this.#flushing === flushing) this.#flushing = undefined;
+    });
+    this.#flushing = flushing;
   }
 
   #dropUnflushed(state: InodeState): void {

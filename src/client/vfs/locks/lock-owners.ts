@@ -8,6 +8,10 @@ import type { FileHandle, LockRequest } from '../../../ports/file-system.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_OWNERS_MAX } from '../limits.ts';
 import { OwnerNumbers } from './owner-numbers.ts';
+import type { Tenure } from './tenure.ts';
+
+/** Called when `exclusive` of an owner has changed. */
+type OnExclusive = (owner: LockOwner) => void;
 
 /** The locks of one owner in one inode. They are of one kind, either fcntl(2) or flock(2). */
 export class LockOwner {
@@ -28,9 +32,12 @@ export class LockOwner {
   releasing: Promise<void> | undefined;
   /** A call got no answer. So the owner may have locks that are not in `held`. */
   uncertain = false;
+  tenure: Tenure | undefined;
   #held: readonly Lock[] = [];
+  readonly #onExclusive: OnExclusive;
 
-  constructor(state: InodeState, id: number, flock: boolean, key: string) {
+  constructor(state: InodeState, id: number, flock: boolean, key: string, onExclusive: OnExclusive) {
+    this.#onExclusive = onExclusive;
     this.#state = state;
     this.id = id;
     this.flock = flock;
@@ -62,6 +69,7 @@ export class LockOwner {
     const before = this.exclusive;
     this.#held = locks;
     this.state.exclusiveLocks += Number(this.exclusive) - Number(before);
+    if (this.exclusive !== before) this.#onExclusive(this);
   }
 
   /** An owner outlives the last close while it releases locks. The next open makes a new state. */
@@ -88,7 +96,12 @@ export class LockOwners {
   /** Number of inodes with an owner, by their bucket in the cluster. */
   readonly #buckets = new Map<number, number>();
   readonly numbers = new OwnerNumbers();
+  readonly #onExclusive: OnExclusive;
   #count = 0;
+
+  constructor(onExclusive: OnExclusive) {
+    this.#onExclusive = onExclusive;
+  }
 
   get(ino: Ino, flock: boolean, owner: bigint): LockOwner | undefined {
     return this.#inodes.get(ino)?.get(keyOf(flock, owner));
@@ -115,7 +128,7 @@ export class LockOwners {
     this.#ids.set(key, name);
     name.inodes++;
     this.#count++;
-    const made = new LockOwner(state, name.id, flock, key);
+    const made = new LockOwner(state, name.id, flock, key, this.#onExclusive);
     const ofInode = this.#inodes.get(state.ino) ?? new Map<string, LockOwner>();
     if (ofInode.size === 0) count(this.#buckets, lockBucket(state.ino), 1);
     this.#inodes.set(state.ino, ofInode.set(key, made));

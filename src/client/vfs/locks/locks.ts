@@ -1,4 +1,4 @@
-import { asFsError, FsError } from '../../../base/errno.ts';
+import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
 import {
@@ -13,7 +13,6 @@ import { LockOutcome, type Op, type SetLock } from '../../../gen/ringfs/v1/names
 import type { FileHandle, HeldLock, LockRequest } from '../../../ports/file-system.ts';
 import type { LockEvent } from '../../../ports/meta-service.ts';
 import type { VfsCore } from '../core.ts';
-import { isRetryable } from '../flusher.ts';
 import { locksLostError, type OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_CANCEL_WAIT_MS, LOCK_OWNERS_MAX, LOCK_RELEASE_RETRY_MS } from '../limits.ts';
@@ -24,6 +23,7 @@ import { LockLine } from './lock-line.ts';
 import { LockLosses } from './lock-losses.ts';
 import { type LockOwner, LockOwners, lockOf } from './lock-owners.ts';
 import { LockWaiters } from './lock-waiters.ts';
+import { LockedData } from './locked-data.ts';
 
 const WHOLE_FILE = { first: 0n, last: LOCK_END_MAX };
 
@@ -38,8 +38,8 @@ const WHOLE_FILE = { first: 0n, last: LOCK_END_MAX };
  */
 export class Locks {
   readonly #core: VfsCore;
-  readonly #writeBack: WriteBack;
-  readonly #owners = new LockOwners();
+  readonly #data: LockedData;
+  readonly #owners = new LockOwners((owner) => this.#core.tenures.changed(owner));
   readonly #waiters: LockWaiters;
   readonly #line: LockLine;
   readonly #losses: LockLosses;
@@ -51,11 +51,12 @@ export class Locks {
 
   constructor(core: VfsCore, writeBack: WriteBack) {
     this.#core = core;
-    this.#writeBack = writeBack;
+    this.#data = new LockedData(core, writeBack, () => this.#closed);
     this.#waiters = new LockWaiters(core);
     this.#line = new LockLine({ timers: core.timers, owners: this.#owners });
     this.#losses = new LockLosses({
       core,
+      writeBack,
       owners: this.#owners,
       waiters: this.#waiters,
       sendUntilAnswered: (request) => this.#sendUntilAnswered(request),
@@ -120,8 +121,8 @@ export class Locks {
   async #waitForReleases(ino: Ino, signal: AbortSignal | undefined): Promise<void> {
     const releasing = this.#owners
       .ofInode(ino)
-      .flatMap((owner) => owner.releasing ?? [])
-      .concat(this.#losses.freeing(ino) ?? []);
+      .flatMap<Promise<unknown>>((owner) => owner.releasing ?? [])
+      .concat(this.#losses.pending(ino));
     if (releasing.length > 0) await interruptible(Promise.all(releasing), signal);
   }
 
@@ -186,7 +187,7 @@ export class Locks {
     const lock = lockOf(request, owner.id, wait ? this.#waiters.newTicket() : 0);
     // An exclusive lock that becomes shared lets other readers in. flock(2) even releases the old
     // lock first. So the data written under it is committed before.
-    if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#flushData(owner, signal);
+    if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#data.flush(owner, signal);
     const before = owner.held;
     const granting = this.#acquire(handle, file, owner, lock, signal);
     let outcome: LockOutcome;
@@ -341,7 +342,7 @@ export class Locks {
     signal: AbortSignal | undefined,
   ): Promise<void> {
     if (owner.idle && owner.callsInProgress === 1) return;
-    await this.#flushData(owner, signal);
+    await this.#data.flush(owner, signal);
     try {
       await this.#send(op.setLock(lockMessage(owner.ino, owner.id, request)), signal);
     } catch (error) {
@@ -354,45 +355,10 @@ export class Locks {
     if (file.locksLost) throw locksLostError();
   }
 
-  /**
-   * Flushes the data of the inode, as far as possible. The next write, fsync or close reports an
-   * error. A deleted file is flushed too, because another mount may have it open.
-   *
-   * Throws the error if the owner has an exclusive lock and the data is kept. The data is stored
-   * later, so the lock must stay.
-   */
-  async #flushData(owner: LockOwner, signal?: AbortSignal): Promise<void> {
-    if (!owner.state.dirty) return;
-    try {
-      await interruptible(this.#writeBack.flush(owner.state), signal);
-    } catch (error) {
-      const isKept = owner.state.dirty && isRetryable(asFsError(error));
-      if (signal?.aborted === true || (owner.exclusive && isKept)) throw error;
-    }
-  }
-
-  /**
-   * Repeats `#flushData` until the data is stored or dropped. Data that does not fit is dropped at
-   * once. A full cluster may stay full, and no program is left that could release the lock.
-   */
-  async #flushOrDropData(owner: LockOwner): Promise<void> {
-    do {
-      try {
-        return await this.#flushData(owner);
-      } catch (thrown) {
-        const error = asFsError(thrown);
-        if (error.code === 'ENOSPC' || error.code === 'EDQUOT') {
-          return this.#core.dropUnflushed(owner.state, error);
-        }
-        await this.#core.timers.sleep(LOCK_RELEASE_RETRY_MS);
-      }
-    } while (!this.#closed);
-  }
-
   /** Releases all locks of the owner in the inode, even if that takes long. */
   #releaseAll(owner: LockOwner): Promise<void> {
     const release = async (): Promise<void> => {
-      if (owner.state.dirty) await this.#flushOrDropData(owner);
+      for (const state of this.#data.filesOf(owner)) await this.#data.flushOrDrop(owner, state);
       // Cleared before the request is sent, so that a lock granted to another thread after it is
       // kept.
       owner.setHeld([]);
@@ -461,8 +427,8 @@ export class Locks {
   #onEvent(event: LockEvent): void {
     if (event.type === 'lost') {
       this.#epoch++;
-      this.#losses.lose(this.#owners.all());
-    } else if (event.type === 'revoked') this.#losses.lose(this.#owners.ofInode(event.ino as Ino));
+      this.#losses.lose();
+    } else if (event.type === 'revoked') this.#losses.lose(event.ino as Ino);
     else if (event.type === 'displaced') this.#losses.displaced(event, this.wasLocked(event.ino as Ino));
     this.#waiters.onEvent(event);
   }

@@ -9,6 +9,7 @@ import * as op from '../op.ts';
 import { readFile } from '../reader.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
+import { commitCall, noteWriter } from './commit-call.ts';
 import { seekHole } from './seek.ts';
 import { write } from './write.ts';
 
@@ -57,10 +58,10 @@ export async function copyRange(
     length,
     clearSuidSgid: caller.uid !== 0,
   });
-  target.writer = caller.uid;
+  noteWriter(ctx, target);
   const commit = (): Promise<Committed> => {
     if (to.file.locksLost) throw locksLostError();
-    return ctx.core.commit([change], { signal, uid: caller.uid, sameSession: target.exclusiveLocks > 0 });
+    return commitCall(ctx, [change], { sameSession: target.exclusiveLocks > 0 }, target.tenures);
   };
   try {
     // The leader may make the copy wait for a recall of credit, which needs the commit lock.

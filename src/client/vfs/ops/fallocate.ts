@@ -6,6 +6,7 @@ import { locksLostError, type OpenFile } from '../handle-table.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { growthOf, needsCredit } from '../write-credit.ts';
+import { noteWriter } from './commit-call.ts';
 import { droppingPagesOnFailure, STEP_BYTES, stepsFrom } from './freeing-steps.ts';
 
 export const FALLOC_KEEP_SIZE = 0x01;
@@ -64,9 +65,9 @@ export async function fallocate(
 }
 
 async function commit(ctx: VfsContext, file: OpenFile, change: Fallocate): Promise<void> {
-  const { writeBack, caller, signal } = ctx;
+  const { writeBack, signal } = ctx;
   if (file.locksLost) throw locksLostError();
-  file.state.writer = caller.uid;
+  noteWriter(ctx, file.state);
   await interruptible(writeBack.flush(file.state, { extra: [op.fallocate(change)], signal }), signal);
 }
 

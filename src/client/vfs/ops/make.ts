@@ -13,6 +13,7 @@ import type { Committed } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
+import { commitCall } from './commit-call.ts';
 import { letGo } from './sync.ts';
 
 export interface NewNode {
@@ -49,10 +50,9 @@ export function nodeOp(
 
 /** Makes an inode and its name in one commit. */
 export async function makeNode(ctx: VfsContext, node: NewNode): Promise<Attr> {
-  const { core, signal } = ctx;
-  const ok = await core.commit([nodeOp(ctx, node)], { signal, uid: ctx.caller.uid });
+  const ok = await commitCall(ctx, [nodeOp(ctx, node)]);
   const attr = touchedAttr(ok, defined(ok.results[0], 'the result of MakeNode').ino);
-  core.kernel.lookedUp(attr.ino);
+  ctx.core.kernel.lookedUp(attr.ino);
   return attr;
 }
 
@@ -68,11 +68,10 @@ export async function symlink(
 }
 
 export async function link(ctx: VfsContext, ino: Ino, parent: Ino, name: Uint8Array): Promise<Attr> {
-  const { core, signal } = ctx;
   checkName(name);
   const commit = async (): Promise<Attr> =>
-    linked(ctx, ino, await core.commit([op.link(ino, parent, name)], { signal, uid: ctx.caller.uid }));
-  const state = core.inodes.get(ino);
+    linked(ctx, ino, await commitCall(ctx, [op.link(ino, parent, name)]));
+  const state = ctx.core.inodes.get(ino);
   return await (state?.unnamed ? withHandle(ctx, state, commit) : commit());
 }
 
@@ -119,7 +118,7 @@ async function linked({ core, signal }: VfsContext, ino: Ino, ok: Committed): Pr
 
 /** Commits `ops` only if all names are as expected. Throws FileChanged otherwise. */
 export async function commitExpected(
-  { core, caller, signal }: VfsContext,
+  ctx: VfsContext,
   ops: readonly Op[],
   expected: readonly Expectation[],
   uploads: Pick<CommitOptions, 'uploadedAt'> = {},
@@ -130,7 +129,7 @@ export async function commitExpected(
     if (version !== undefined) preconditions.push({ body: { $case: 'inode', value: { ino, version } } });
   }
   try {
-    return await core.commit(ops, { preconditions, signal, uid: caller.uid, ...uploads });
+    return await commitCall(ctx, ops, { preconditions, ...uploads });
   } catch (thrown) {
     throw thrown instanceof PreconditionFailed ? new FileChanged({ cause: thrown }) : thrown;
   }

@@ -12,14 +12,14 @@ import type { VfsContext } from '../context.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
+import { commitCall } from './commit-call.ts';
 import { nodeOp } from './make.ts';
 
 /** renameat2(2), in one commit. */
 export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: number): Promise<void> {
-  const { core, signal } = ctx;
   checkName(from.name);
   checkName(to.name);
-  if (from.parent !== to.parent && needsCredit(core)) {
+  if (from.parent !== to.parent && needsCredit(ctx.core)) {
     await flushMoved(ctx, (flags & RENAME_EXCHANGE) === 0 ? [from] : [from, to]);
   }
   const move = op.rename({
@@ -29,14 +29,14 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
     flags: flags & ~RENAME_WHITEOUT,
   });
   if ((flags & RENAME_WHITEOUT) === 0) {
-    await core.commit([move], { signal, uid: ctx.caller.uid });
+    await commitCall(ctx, [move]);
     return;
   }
   if ((flags & RENAME_EXCHANGE) !== 0) {
     throw new FsError('EINVAL', 'RENAME_EXCHANGE and RENAME_WHITEOUT exclude each other');
   }
   try {
-    await core.commit([move, whiteout(ctx, from)], { signal, uid: ctx.caller.uid });
+    await commitCall(ctx, [move, whiteout(ctx, from)]);
   } catch (error) {
     // EEXIST means that the old name still exists after the rename. That is so only if both names
     // are links to one file. Then rename(2) does nothing.

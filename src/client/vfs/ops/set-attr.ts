@@ -13,6 +13,7 @@ import { VFS_ATOMIC_STEPS_MAX } from '../limits.ts';
 import * as op from '../op.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
+import { commitCall, noteWriter } from './commit-call.ts';
 import { droppingPagesOnFailure, STEP_BYTES, stepsFrom } from './freeing-steps.ts';
 import { touchedAttr } from './make.ts';
 
@@ -40,7 +41,7 @@ export async function setattr(
   const attr = core.inodes.get(ino)?.attr ?? (await core.meta.getattr(ino, signal));
   const finish = (): Promise<Attr> => {
     checkFile(file, request);
-    return commit(ctx, ino, request);
+    return commit(ctx, ino, request, attr.parent);
   };
   const freedBytesMax = Math.min(attr.allocatedBytes, attr.size - size);
   if (freedBytesMax <= VFS_ATOMIC_STEPS_MAX * STEP_BYTES) return await finish();
@@ -68,21 +69,20 @@ async function shrinkInSteps(
   if (sizes.length <= VFS_ATOMIC_STEPS_MAX) return;
   for (const next of sizes.slice(1).reverse()) {
     // Another client may have cut the file meanwhile, and a step must not grow it again.
-    if ((await core.meta.getattr(ino, signal)).size <= next) continue;
+    const now = await core.meta.getattr(ino, signal);
+    if (now.size <= next) continue;
     // O_TRUNC and a new mode clear the bits only at the end, which a call may not reach.
     const step = { size: next, clearSuidSgid: clearSuidSgid || caller.uid !== 0 };
     checkFile(file, step);
-    await commit(ctx, ino, step);
+    await commit(ctx, ino, step, now.parent);
     // Under a delegation, many steps would share one batch.
     await core.meta.durable(signal);
   }
 }
 
-async function commit(
-  { core, writeBack, caller, signal }: VfsContext,
-  ino: Ino,
-  request: SetAttrRequest,
-): Promise<Attr> {
+/** `directory` is that of a truncated file. The truncation relies on the caller's locks there. */
+async function commit(ctx: VfsContext, ino: Ino, request: SetAttrRequest, directory = 0): Promise<Attr> {
+  const { core, writeBack, caller, signal } = ctx;
   const { size } = request;
   const change = setAttrOf(core, ino, request);
   const state = core.inodes.get(ino);
@@ -90,7 +90,7 @@ async function commit(
   const isJudged = (request.uid ?? request.gid) !== undefined && needsCredit(core);
   if (state && isJudged) await interruptible(writeBack.flush(state, { ahead: true }), signal);
   else if (state && (mustFollowData(state, request) || savesRoundTrip(core, state, request))) {
-    state.writer = caller.uid;
+    noteWriter(ctx, state);
     const extra = [op.setAttr(change)];
     const flushed = writeBack.flush(state, {
       extra,
@@ -102,7 +102,7 @@ async function commit(
   }
   const undo = state?.precedeWrites({ mtime: change.mtime, setsMode: change.mode !== undefined });
   try {
-    const ok = await core.commit([op.setAttr(change)], { signal, uid: caller.uid });
+    const ok = await commitCall(ctx, [op.setAttr(change)], {}, core.tenures.of(caller.pid, directory));
     return await core.view(touchedAttr(ok, ino), signal);
   } catch (thrown) {
     undo?.();

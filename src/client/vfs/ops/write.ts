@@ -4,6 +4,7 @@ import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import { locksLostError, type OpenFile, staleError } from '../handle-table.ts';
+import { isTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';
 import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
 
 /**
@@ -35,11 +36,13 @@ export async function write(
       throw error;
     });
   }
+  const tenures = tenuresOf(ctx, file, append, ctx.caller.pid);
   // A recovery or a lost lock drops unflushed data, and so ends the wait for memory.
-  if (state.stale || file.locksLost) {
+  if (state.stale || file.locksLost || tenures.some(isTakenOver)) {
     ctx.core.budget.release(data.length);
     throw state.stale ? staleError() : locksLostError();
   }
+  ctx.core.tenures.writing(state, tenures);
   return copyIn(ctx, file, offset, data, append);
 }
 
@@ -60,11 +63,13 @@ export function tryWrite(
     const mode = ctx.core.meta.cached?.attr(state.ino)?.mode;
     if (mode === undefined || withoutSuidSgid(mode) !== mode) return false;
   }
-  if (!ctx.core.budget.tryReserve(data.length)) return false;
+  const tenures = tenuresOf(ctx, file, append, options.pid);
+  if (tenures.some(isTakenOver) || !ctx.core.budget.tryReserve(data.length)) return false;
   if (needsCredit(ctx.core) && !tryPayForWrite(ctx.core, state, append ? undefined : offset, data.length)) {
     ctx.core.budget.release(data.length);
     return false;
   }
+  ctx.core.tenures.writing(state, tenures);
   copyIn(ctx, file, offset, data, append);
   return true;
 }
@@ -73,6 +78,10 @@ type WriteContext = Pick<VfsContext, 'core' | 'writeBack'>;
 
 const isAppend = (file: OpenFile, options: WriteOptions): boolean =>
   (options.append ?? file.append) && options.fromPageCache !== true;
+
+/** An append overwrites nothing. So a program that has lost a lock can still write its log. */
+const tenuresOf = ({ core }: WriteContext, file: OpenFile, append: boolean, thread = 0): readonly Tenure[] =>
+  append ? NO_TENURES : core.tenures.of(thread, file.state.directory);
 
 /** The caller has reserved room for `data`. */
 function copyIn(

@@ -52,6 +52,7 @@ export interface UnsentChange {
   underLock: boolean;
   /** as in Commit */
   uid?: number | undefined;
+  lockedFiles: Attr[];
 }
 
 export interface UnsentName {
@@ -234,6 +235,7 @@ function createBaseUnsentChange(): UnsentChange {
     ok: undefined,
     underLock: false,
     uid: undefined,
+    lockedFiles: [],
   };
 }
 
@@ -274,6 +276,9 @@ export const UnsentChange: MessageFns<UnsentChange> = {
     }
     if (message.uid !== undefined) {
       writer.uint32(96).uint32(message.uid);
+    }
+    for (const v of message.lockedFiles) {
+      Attr.encode(v!, writer.uint32(106).fork()).join();
     }
     return writer;
   },
@@ -385,6 +390,14 @@ export const UnsentChange: MessageFns<UnsentChange> = {
             }
 
             message.uid = reader.uint32();
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.lockedFiles.push(Attr.decode(reader, reader.uint32()));
             continue;
           }
         }

@@ -3,33 +3,15 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { KIB } from '../../../../src/base/limits.ts';
-import { O_RDWR } from '../../../../src/base/posix.ts';
 import { BATCHES_IN_FLIGHT_MAX } from '../../../../src/client/limits.ts';
 import { setAttr } from '../../../../src/client/vfs/op.ts';
-import { FALLOC_KEEP_SIZE, FALLOC_PUNCH_HOLE } from '../../../../src/client/vfs/ops/fallocate.ts';
 import { QuotaKind } from '../../../../src/gen/ringfs/v1/usage.ts';
 import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
 import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
-import { bytes, errnoOf, gate, ROOT, readAll, text } from '../../../support/mount/vfs-fixture.ts';
+import { openFile } from '../../../support/meta/scene-file.ts';
+import { bytes, errnoOf, gate, ROOT } from '../../../support/mount/vfs-fixture.ts';
 
-async function open({ vfs, files }: SceneMount, owner = 1n, path = '/d/f') {
-  const ino = (await files.stat(path)).ino as Ino;
-  const { handle } = await vfs.open(ROOT, ino, O_RDWR);
-  const set = (type: 'write' | 'unlock', wait: boolean) =>
-    vfs.setlk(ROOT, ino, handle, { owner, flock: false, type, first: 0n, last: 0n, pid: 1 }, wait);
-  return {
-    lock: () => set('write', true),
-    tryLock: () => set('write', false),
-    unlock: () => set('unlock', false),
-    read: () => readAll(vfs, ino, handle).then(text),
-    write: (content: string) => vfs.write(ROOT, ino, handle, 0, bytes(content)),
-    flush: () => vfs.flush(ROOT, ino, handle),
-    fsync: () => vfs.fsync(ROOT, ino, handle, false),
-    truncate: () => vfs.setattr(ROOT, ino, { size: 1 }, handle),
-    punch: () => vfs.fallocate(ROOT, ino, handle, FALLOC_PUNCH_HOLE | FALLOC_KEEP_SIZE, 0, 2),
-    copy: () => vfs.copyFileRange(ROOT, { ino, handle, offset: 0 }, { ino, handle, offset: 2 }, 2),
-  };
-}
+const open = (mount: SceneMount, pid = 1) => openFile(mount, '/d/f', pid);
 
 /** `/d/f` is delegated to `first`, whose calls outlast the outage. */
 async function setUp(scene: MountScene) {
@@ -125,7 +107,7 @@ describe('after a conflict copy has taken over the descriptors of a locked file'
     it(`the original is free, and they get no lock: it was ${lock}`, () =>
       MountScene.run(async (scene) => {
         const { first, overtake, ours } = await setUp(scene);
-        const [idle, waiter] = [await open(first, 2n), await open(first, 3n)];
+        const [idle, waiter] = [await open(first, 2), await open(first, 3)];
         await ours.lock();
         const waited = lock === 'awaited' ? errnoOf(waiter.lock()) : 'EIO';
         await first.pause(1_500);
@@ -151,7 +133,7 @@ describe('a conflict', () => {
     MountScene.run(async (scene) => {
       const { first, directory, overtake, ours } = await setUp(scene);
       await first.put(directory, 'g', 4);
-      const intact = await open(first, 2n, '/d/g');
+      const intact = await openFile(first, '/d/g', 2);
       await intact.lock();
       await first.pause(2_000);
       first.isolate();

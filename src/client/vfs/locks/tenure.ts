@@ -1,0 +1,58 @@
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { wholeFileRequests } from '../../../core/namespace/locks/releases.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { FileHandle } from '../../../ports/file-system.ts';
+import type { MetaService } from '../../../ports/meta-service.ts';
+import { hasSameContent } from '../../meta/replay/doubt.ts';
+
+/** The time in which a process has, or believes that it has, an exclusive lock in one file. */
+export interface Tenure {
+  readonly file: { readonly ino: Ino; readonly attr: Attr; readonly stale: boolean };
+  readonly directory: number;
+  readonly pid: number;
+  readonly handles: ReadonlySet<FileHandle>;
+  /** The locked file as this mount knew it when the lock was lost. */
+  atLoss?: Attr;
+  /** Another program has used the locked file since the loss. */
+  isTakenOver: boolean;
+}
+
+export const NO_TENURES: readonly Tenure[] = [];
+
+export const isLost = ({ atLoss }: Tenure): boolean => atLoss !== undefined;
+export const isTakenOver = (tenure: Tenure): boolean => tenure.isTakenOver;
+
+/** A change relies on a lock that another program has taken over. It must not be stored. */
+export class LockTakenOver extends FsError {
+  constructor() {
+    super('EIO', 'the process has lost a lock in this directory to another program');
+  }
+}
+
+/** Locks were lost while a commit waited. It had no effect, and needs a new check. */
+export class LocksInDoubt extends FsError {
+  constructor() {
+    super('EIO', 'locks were lost while the commit waited');
+  }
+}
+
+/** Whether another mount has written, removed or locked the file of a lost lock. Throws FsError. */
+export async function hasSuccessor(
+  meta: MetaService,
+  { file, atLoss }: Tenure,
+  signal: AbortSignal | undefined,
+): Promise<boolean> {
+  if (atLoss === undefined) return false;
+  try {
+    // The locks come first. A holder that is gone by then has left its changes.
+    for (const wanted of wholeFileRequests(file.ino)) {
+      if ((await meta.getLock(wanted, signal))?.ownSession === false) return true;
+    }
+    const now = await meta.getattr(file.ino, signal);
+    return file.stale || now.nlink === 0 || !hasSameContent(now, atLoss);
+  } catch (error) {
+    if (error instanceof FsError && (error.code === 'ESTALE' || error.code === 'ENOENT')) return true;
+    throw error;
+  }
+}

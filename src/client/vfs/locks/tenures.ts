@@ -1,0 +1,132 @@
+import type { Ino } from '../../../base/ids.ts';
+import type { LockGuard } from '../../../ports/meta-service.ts';
+import type { VfsComponents } from '../components.ts';
+import type { HandleTable } from '../handle-table.ts';
+import type { InodeState } from '../inode-state.ts';
+import type { InodeTable } from '../inode-table.ts';
+import { TENURES_PER_DIRECTORY_MAX } from '../limits.ts';
+import type { LockOwner } from './lock-owners.ts';
+import { hasSuccessor, isLost, LocksInDoubt, LockTakenOver, NO_TENURES, type Tenure } from './tenure.ts';
+
+type Components = VfsComponents & { readonly handles: HandleTable; readonly inodes: InodeTable };
+
+/**
+ * A lock often protects other files in its directory, such as the journal of a database. So each
+ * change remembers the exclusive locks that its process had there. It is not stored if one of them
+ * was lost, and another program has taken over. See docs/internals/lost-locks.md.
+ */
+export class Tenures {
+  readonly #c: Components;
+  /** The newest last. A lost one stays until its descriptors are closed. */
+  readonly #byDirectory = new Map<number, readonly Tenure[]>();
+  /** Files that may have unflushed data with tenures. */
+  readonly #written = new Set<InodeState>();
+  /** The size of `#written` after the last call of `#dirty`. */
+  #dirtyFiles = 0;
+  #losses = 0;
+
+  constructor(components: Components) {
+    this.#c = components;
+  }
+
+  get isEmpty(): boolean {
+    return this.#byDirectory.size === 0;
+  }
+
+  /** The owner has got its first exclusive lock, or has no such lock any more. */
+  changed(owner: LockOwner): void {
+    const { state, handles, tenure } = owner;
+    const pid = owner.held.find(({ exclusive }) => exclusive)?.pid ?? 0;
+    if (tenure !== undefined && !isLost(tenure)) this.#keep(tenure.directory, (each) => each !== tenure);
+    owner.tenure = undefined;
+    const { ino, directory } = state;
+    if (pid === 0 || directory === 0) return;
+    const isEarlier = (each: Tenure): boolean => isLost(each) && each.file.ino === ino;
+    const others = this.#keep(directory, (each) => !(isEarlier(each) && each.pid === pid));
+    for (const earlier of others.filter(isEarlier)) this.#takeOver(earlier);
+    owner.tenure = { file: state, directory, pid, handles, isTakenOver: false };
+    this.#byDirectory.set(directory, [...others, owner.tenure].slice(-TENURES_PER_DIRECTORY_MAX));
+  }
+
+  /** A descriptor with lost locks was closed. */
+  closed(): void {
+    const isInUse = (tenure: Tenure): boolean =>
+      !isLost(tenure) || [...tenure.handles].some((handle) => this.#c.handles.openFile(handle));
+    for (const directory of this.#byDirectory.keys()) this.#keep(directory, isInUse);
+  }
+
+  #keep(directory: number, isKept: (tenure: Tenure) => boolean): readonly Tenure[] {
+    const kept = this.#byDirectory.get(directory)?.filter(isKept) ?? NO_TENURES;
+    if (kept.length === 0) this.#byDirectory.delete(directory);
+    else this.#byDirectory.set(directory, kept);
+    return kept;
+  }
+
+  /** Those of the thread's process and of its ancestors. */
+  of(thread: number, directory: number): readonly Tenure[] {
+    const all = this.#byDirectory.get(directory);
+    return (
+      all?.filter(({ pid }) => pid === thread || this.#c.lineageOf?.(thread).includes(pid)) ?? NO_TENURES
+    );
+  }
+
+  /** To be called right before the content of a file is changed under `tenures`. */
+  writing(state: InodeState, tenures: readonly Tenure[]): void {
+    if (state.dirty && (tenures.length === 0 || state.tenures.some(isLost))) return;
+    state.tenures = tenures;
+    if (tenures.length === 0 || this.#written.has(state)) return;
+    if (this.#written.size > 2 * this.#dirtyFiles) this.#dirty();
+    this.#written.add(state);
+  }
+
+  /** Forgets the files that are clean by now, and returns the others. */
+  #dirty(): InodeState[] {
+    for (const state of this.#written) if (!state.dirty) this.#written.delete(state);
+    this.#dirtyFiles = this.#written.size;
+    return [...this.#written];
+  }
+
+  /** The files with unflushed data that was written under such a tenure. */
+  writtenUnder(isMeant: (tenure: Tenure) => boolean): InodeState[] {
+    return this.#dirty().filter(({ tenures }) => tenures.some(isMeant));
+  }
+
+  /**
+   * The locks in `ino`, or all locks, are lost. That includes released ones with unflushed data.
+   * `isTakenOver`: a conflict has shown the successor already.
+   */
+  lose(ino?: Ino, { isTakenOver = false } = {}): void {
+    this.#losses++;
+    const all = [...this.#byDirectory.values(), ...this.#dirty().map(({ tenures }) => tenures)];
+    for (const tenure of all.flat()) {
+      const { file } = tenure;
+      if (ino !== undefined && file.ino !== ino) continue;
+      tenure.atLoss ??= (this.#c.inodes.get(file.ino) ?? file).attr;
+      if (isTakenOver) this.#takeOver(tenure);
+    }
+    this.closed();
+  }
+
+  /** Checks the tenures for one attempt of a commit. Throws LockTakenOver, and errors of reads. */
+  async guard(tenures: readonly Tenure[], signal?: AbortSignal): Promise<LockGuard> {
+    const losses = this.#losses;
+    for (const tenure of tenures.filter(isLost)) {
+      if (!tenure.isTakenOver && (await hasSuccessor(this.#c.meta, tenure, signal))) this.#takeOver(tenure);
+      if (tenure.isTakenOver) throw new LockTakenOver();
+    }
+    return {
+      lockedFiles: tenures.map(({ file }) => file.ino),
+      refusal: () => (losses === this.#losses ? undefined : new LocksInDoubt()),
+    };
+  }
+
+  #takeOver(tenure: Tenure): void {
+    if (tenure.isTakenOver) return;
+    tenure.isTakenOver = true;
+    const { file, directory, pid } = tenure;
+    this.#c.logger.error(
+      { ino: file.ino, directory, holder: pid },
+      'another program has taken over a lost lock; its old holder cannot change that directory',
+    );
+  }
+}

@@ -1,0 +1,41 @@
+import { entriesNamedBy } from '../../../core/namespace/operations.ts';
+import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { CommitOptions } from '../../../ports/meta-service.ts';
+import type { VfsContext } from '../context.ts';
+import type { Committed } from '../core.ts';
+import type { InodeState } from '../inode-state.ts';
+import { isTakenOver, LocksInDoubt, LockTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';
+
+/** Commits `ops` for the calling process. `tenures` are the locks on which they rely. */
+export function commitCall(
+  ctx: VfsContext,
+  ops: readonly Op[],
+  options: CommitOptions = {},
+  tenures = tenuresOfNames(ctx, ops),
+): Promise<Committed> {
+  const { core, caller, signal } = ctx;
+  const request = { signal, uid: caller.uid, ...options };
+  if (tenures.length === 0) return core.commit(ops, request);
+  return core.tenures
+    .guard(tenures, signal)
+    .then((guard) => core.commit(ops, { ...request, guard }))
+    .catch((error: unknown) => {
+      // A second attempt could be in another session.
+      if (!(error instanceof LocksInDoubt) || options.sameSession === true) throw error;
+      return commitCall(ctx, ops, options, tenures);
+    });
+}
+
+function tenuresOfNames({ core: { tenures }, caller }: VfsContext, ops: readonly Op[]): readonly Tenure[] {
+  if (tenures.isEmpty) return NO_TENURES;
+  const directories = new Set(ops.flatMap(entriesNamedBy).map(({ parent }) => parent));
+  return [...directories].flatMap((directory) => tenures.of(caller.pid, directory));
+}
+
+/** Notes the calling process as the author of the file's next commit. Throws LockTakenOver. */
+export function noteWriter({ core: { tenures }, caller }: VfsContext, state: InodeState): void {
+  const own = tenures.of(caller.pid, state.directory);
+  if (own.some(isTakenOver)) throw new LockTakenOver();
+  tenures.writing(state, own);
+  state.writer = caller.uid;
+}

@@ -1,0 +1,174 @@
+/** A process has locked `/d/lock`, and changes other files of `/d` while its mount is cut off. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { FsError } from '../../../../src/base/errno.ts';
+import type { Ino } from '../../../../src/base/ids.ts';
+import { KIB, SESSION_TTL_MS } from '../../../../src/base/limits.ts';
+import { O_RDWR } from '../../../../src/base/posix.ts';
+import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
+import { openFile } from '../../../support/meta/scene-file.ts';
+import { bytes, errnoOf, ROOT, readPath, text } from '../../../support/mount/vfs-fixture.ts';
+
+const [HOLDER, CHILD, STRANGER] = [10, 11, 12];
+const by = (pid: number) => ({ caller: { ...ROOT.caller, pid } });
+const lineageOf = (thread: number) => (thread === CHILD ? [CHILD, HOLDER] : [thread]);
+
+async function setUp(scene: MountScene) {
+  const first = await scene.mount('first', { timeoutMs: 300_000, lineageOf });
+  const other = await scene.mount('other', { timeoutMs: 300_000 });
+  await first.files.mkdir('/d');
+  const directory = await first.busyIn('/d');
+  await first.put(directory, 'lock', 0);
+  await first.put(directory, 'log', 4);
+  const closed = await first.put(directory, 'closed', 4);
+  const [lock, log] = [await openFile(first, '/d/lock', HOLDER), await openFile(first, '/d/log', HOLDER)];
+  await log.write('old!');
+  await log.fsync();
+  await lock.lock();
+  await first.pause(2_000);
+  /** The session ends, `meanwhile` runs, and the mount comes back. */
+  const outage = async (meanwhile?: (mount: SceneMount) => Promise<unknown>) => {
+    first.isolate();
+    await first.pause(SESSION_TTL_MS + 10_000);
+    await meanwhile?.(other);
+    scene.cluster.network.heal();
+    await first.pause(10_000);
+  };
+  const contents = async () => {
+    const found: Record<string, string> = {};
+    for await (const { name } of other.files.list('/d')) {
+      if (name !== 'lock')
+        found[name.replace(/ \(conflict.*/, ' copy')] = text(await readPath(other.vfs, `d/${name}`));
+    }
+    return found;
+  };
+  return { first, other, directory, closed, lock, log, outage, contents, vfs: first.vfs };
+}
+
+const START = { log: 'old!', closed: '\x01'.repeat(4) };
+
+const CALLS: Record<string, (s: Awaited<ReturnType<typeof setUp>>) => Promise<unknown>> = {
+  write: ({ log }) => log.write('we').then(() => log.fsync()),
+  ftruncate: ({ log }) => log.truncate(),
+  punch: ({ log }) => log.punch(),
+  copy: ({ log }) => log.copy(),
+  truncate: ({ vfs, closed }) => vfs.setattr(by(HOLDER), closed, { size: 0 }),
+  create: ({ vfs, directory }) => vfs.create(by(HOLDER), directory, bytes('new'), 0o644, O_RDWR),
+  unlink: ({ vfs, directory }) => vfs.unlink(by(HOLDER), directory, bytes('log')),
+  'rename by a child': ({ vfs, directory }) =>
+    vfs.rename(by(CHILD), directory, bytes('closed'), directory, bytes('log'), 0),
+};
+
+const takeLock = async (mount: SceneMount) => (await openFile(mount, '/d/lock', STRANGER)).lock();
+
+const TAKEOVERS = {
+  locked: takeLock,
+  written: async (mount: SceneMount) => (await openFile(mount, '/d/lock')).truncate(),
+  removed: async ({ vfs, files }: SceneMount) =>
+    vfs.unlink(ROOT, (await files.stat('/d')).ino as Ino, bytes('lock')),
+};
+
+describe('a change beside a lost lock', () => {
+  for (const [name, call] of Object.entries(CALLS)) {
+    for (const isWaiting of [true, false]) {
+      for (const hasSuccessor of [true, false]) {
+        it(`${name} ${isWaiting ? 'in' : 'after'} the outage ${hasSuccessor ? 'fails after a' : 'works without a'} takeover`, () =>
+          MountScene.run(async (scene) => {
+            const s = await setUp(scene);
+            const outage = s.outage(hasSuccessor ? takeLock : undefined);
+            await (isWaiting ? s.first.pause(20_000) : outage);
+            assert.equal(await errnoOf(call(s)), hasSuccessor ? 'EIO' : undefined);
+            await outage;
+            if (hasSuccessor) assert.deepEqual(await s.contents(), START);
+            else assert.notDeepEqual(await s.contents(), START);
+          }));
+      }
+    }
+  }
+
+  for (const [how, takeOver] of [...Object.entries(TAKEOVERS), ['not used', undefined] as const]) {
+    it(`that was answered is kept, if another mount has ${how} the locked file`, () =>
+      MountScene.run(async (scene) => {
+        const { first, directory, log, outage, contents } = await setUp(scene);
+        const ended = outage(takeOver);
+        await first.put(directory, 'journal', 1, by(HOLDER));
+        await log.write('we');
+        await log.flush();
+        await ended;
+        const suffix = takeOver === undefined ? '' : ' copy';
+        assert.deepEqual(await contents(), {
+          ...START,
+          [`log${suffix}`]: 'wed!',
+          [`journal${suffix}`]: '\x01',
+        });
+      }));
+
+    it(`that is unflushed is ${takeOver ? 'dropped' : 'stored'}, if another mount has ${how} the locked file`, () =>
+      MountScene.run(async (scene) => {
+        const { first, log, outage, contents } = await setUp(scene);
+        const ended = outage(takeOver);
+        await first.pause(20_000);
+        await log.write('we');
+        await ended;
+        assert.deepEqual(
+          [await errnoOf(log.fsync()), (await contents())['log']],
+          takeOver ? ['EIO', 'old!'] : [undefined, 'wed!'],
+        );
+      }));
+  }
+
+  it('fails from the moment of a later takeover, on any mount', async () => {
+    for (const successor of ['first', 'other'] as const) {
+      await MountScene.run(async (scene) => {
+        const s = await setUp(scene);
+        await s.outage();
+        await CALLS['write']!(s);
+        await takeLock(s[successor]);
+        assert.equal(await errnoOf(CALLS['write']!(s)), 'EIO');
+      });
+    }
+  });
+
+  it('works for appends, other processes and other directories, and after close(2)', () =>
+    MountScene.run(async (scene) => {
+      const { first, directory, lock, log, outage, contents } = await setUp(scene);
+      await first.files.mkdir('/e');
+      await outage(takeLock);
+      assert.equal(await errnoOf(log.truncate()), 'EIO');
+      await log.write('+', { append: true });
+      await log.fsync();
+      await first.put(directory, 'stranger', 1, by(STRANGER));
+      await first.put(await first.busyIn('/e'), 'elsewhere', 1, by(HOLDER));
+      await lock.close();
+      await log.write('we');
+      await log.fsync();
+      assert.deepEqual(await contents(), { ...START, log: 'wed!+', stranger: '\x01' });
+    }));
+});
+
+describe('data beside a lock', () => {
+  it('is stored before close(2) releases the lock', () =>
+    MountScene.run(async (scene) => {
+      const { lock, log, contents } = await setUp(scene);
+      await log.write('we');
+      await lock.close();
+      assert.equal((await contents())['log'], 'wed!');
+    }));
+
+  it('holds up an unlock only after its flush has begun', () =>
+    MountScene.run(async (scene) => {
+      const { vfs, lock, log } = await setUp(scene);
+      scene.blocks.hooks.beforePut = () => Promise.reject(new FsError('ETIMEDOUT'));
+      await log.write('x'.repeat(64 * KIB));
+      await lock.unlock();
+      await lock.lock();
+      await log.write('we');
+      assert.deepEqual(
+        [await errnoOf(log.fsync()), await errnoOf(lock.unlock())],
+        ['ETIMEDOUT', 'ETIMEDOUT'],
+      );
+      scene.blocks.hooks.beforePut = async () => undefined;
+      await lock.unlock();
+      assert.equal(vfs.stats().dirtyBytes, 0);
+    }));
+});
