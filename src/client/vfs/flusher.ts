@@ -181,8 +181,8 @@ export class Flusher {
   }
 
   /**
-   * Commits `group`. Returns undefined if it has only made room in a row, or needs a new guard. Then
-   * the caller must look at the remaining slices again.
+   * Commits `group`. Returns undefined if it has only made room in a row, or needs a new guard.
+   * Then the caller must look at the remaining slices again.
    */
   async #commit(
     state: InodeState,

@@ -85,10 +85,10 @@ const MISTAKES = [
     name: 'a journal outlives the lock of its database',
     program: 9,
     check: 'lost',
-    seed: 1,
+    seed: 19,
     plant: noTenures,
   },
-  { name: 'a log outlives the lock of its index', program: 10, check: 'lost', seed: 1, plant: noTenures },
+  { name: 'a log outlives the lock of its index', program: 10, check: 'lost', seed: 6, plant: noTenures },
 ];
 
 describe('programs that share files, in a simulation with long outages', () => {

@@ -99,7 +99,7 @@ export class LockReports {
     if (inos.some((ino) => this.#isReporting(ino))) await this.#log.flush();
   }
 
-  /** Returns a check for a commit under a lock. It throws EIO once its files have lost locks. */
+  /** Returns a check that throws EIO once the session, or a lock in a file of `ops`, is lost. */
   fence(ops: readonly Op[]): () => void {
     const before = this.#lastLoss;
     return () => {

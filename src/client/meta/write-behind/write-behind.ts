@@ -136,8 +136,8 @@ export class WriteBehind {
     }
     const [first] = ops;
     const lock = ops.length === 1 ? lockRequestedBy(first!) : undefined;
-    const checkLocks =
-      lock === undefined && options.sameSession === true ? locks.reports.fence(ops) : undefined;
+    // A request for a lock relies on no other lock, but the next session would not count it.
+    const checkLocks = options.sameSession === true ? locks.reports.fence(lock ? [] : ops) : undefined;
     const answer = (): CommitOk | Preparation | undefined => {
       checkLocks?.();
       const doubt = options.guard?.refusal();
@@ -158,6 +158,7 @@ export class WriteBehind {
     if (refusal !== undefined) throw refusal;
     const preparing = lock && locks.prepare(lock);
     if (preparing !== undefined) await race(preparing);
+    checkLocks?.();
     let ok = lock === undefined ? isLocal && answer() : locks.decide(lock);
     for (let tries = 0; typeof ok === 'function'; tries++) {
       ok = tries < RECLAIMS_PER_CHANGE_MAX && (await route.deadline().race(ok())) && answer();
@@ -168,7 +169,7 @@ export class WriteBehind {
     if (unstored !== undefined) await unstored.store().finally(() => unstored.release());
     try {
       await race(this.#prepare(ops));
-      if (checkLocks !== undefined) await race(locks.secure(ops));
+      if (checkLocks !== undefined && lock === undefined) await race(locks.secure(ops));
       const reporting = lock && locks.reports.done(lock.ino);
       if (reporting !== undefined) await race(reporting);
     } catch (error) {

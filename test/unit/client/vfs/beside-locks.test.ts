@@ -37,8 +37,9 @@ async function setUp(scene: MountScene) {
   const contents = async () => {
     const found: Record<string, string> = {};
     for await (const { name } of other.files.list('/d')) {
-      if (name !== 'lock')
+      if (name !== 'lock') {
         found[name.replace(/ \(conflict.*/, ' copy')] = text(await readPath(other.vfs, `d/${name}`));
+      }
     }
     return found;
   };

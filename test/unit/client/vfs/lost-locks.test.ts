@@ -2,9 +2,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Ino } from '../../../../src/base/ids.ts';
-import { KIB } from '../../../../src/base/limits.ts';
+import { KIB, SESSION_TTL_MS } from '../../../../src/base/limits.ts';
 import { BATCHES_IN_FLIGHT_MAX } from '../../../../src/client/limits.ts';
-import { setAttr } from '../../../../src/client/vfs/op.ts';
+import { setAttr, setLock } from '../../../../src/client/vfs/op.ts';
+import { wholeFileRequests } from '../../../../src/core/namespace/locks/releases.ts';
 import { QuotaKind } from '../../../../src/gen/ringfs/v1/usage.ts';
 import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
 import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
@@ -86,6 +87,19 @@ describe('a call that waits while its lock is lost fails, and changes nothing', 
       const outcome = errnoOf(first.meta.commit([setAttr({ ino, size: 1, clearSuidSgid: false })], options));
       const theirs = await overtake(true);
       assert.deepEqual([await outcome, await theirs.read()], ['EIO', 'THEY']);
+    }));
+
+  it('a request for a lock, which the next session would not count', () =>
+    MountScene.run(async (scene) => {
+      const { first, other, ours } = await setUp(scene);
+      const wanted = wholeFileRequests((await first.files.stat('/d/f')).ino)[0]!;
+      await ours.lock();
+      first.isolate();
+      const request = setLock({ ...wanted, owner: 99, ticket: 99 });
+      const outcome = errnoOf(first.meta.commit([request], { sameSession: true }));
+      await first.pause(SESSION_TTL_MS + 10_000);
+      scene.cluster.network.heal();
+      assert.deepEqual([await outcome, await other.meta.getLock(wanted)], ['EIO', undefined]);
     }));
 
   it('fsync, waiting for room in the log of changes', () =>
