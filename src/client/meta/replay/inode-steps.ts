@@ -3,11 +3,11 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { S_IFMT, withoutSuidSgid } from '../../../base/posix.ts';
 import { contentChangedBy } from '../../../core/namespace/operations.ts';
+import { hasSameContent, hasSameCtime } from '../../../core/rules/same-file.ts';
 import type { Attr, SetAttr, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_TRIES_MAX } from '../../limits.ts';
 import { hasVersion } from './cluster-access.ts';
 import { ConflictCopies, CopyDisturbed, copyByExtents } from './conflict-copies.ts';
-import { hasSameContent, hasSameCtime } from './doubt.ts';
 import { type ReplayTree, untilDone } from './replay-tree.ts';
 import {
   answeredAttr,

@@ -1,6 +1,6 @@
 import { isRegular } from '../../../base/posix.ts';
+import { isSameFile } from '../../../core/rules/same-file.ts';
 import type { Attr, CommitOk } from '../../../gen/ringfs/v1/namespace.ts';
-import { isSameFile } from './doubt.ts';
 
 type Versions = Pick<Attr, 'version' | 'dataVersion'>;
 

@@ -1,10 +1,10 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { wholeFileRequests } from '../../../core/namespace/locks/releases.ts';
+import { hasSameContent } from '../../../core/rules/same-file.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { FileHandle } from '../../../ports/file-system.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
-import { hasSameContent } from '../../meta/replay/doubt.ts';
 
 /** The time in which a process has, or believes that it has, an exclusive lock in one file. */
 export interface Tenure {
