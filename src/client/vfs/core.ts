@@ -116,9 +116,10 @@ export class VfsCore {
     const ok = await this.meta.commit(ops, request);
     request.applied?.(ok);
     this.changeCount++;
-    for (const { attr } of ok.touched) {
+    for (const { attr, previousDataVersion } of ok.touched) {
       if (attr === undefined) continue;
       const state = this.inodes.get(attr.ino);
+      this.tenures.committed(attr, previousDataVersion);
       this.onCommitted(ops, state?.attr, attr);
       // `applied` has taken slices out of the overlay. Only the new attributes show their bytes.
       if (state && (request.applied !== undefined || !isAmbiguous(state, attr))) state.adopt(attr);

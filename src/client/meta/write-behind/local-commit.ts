@@ -101,7 +101,9 @@ export function commitLocally(
     if (ops.some(nodeMadeBy)) delegations.used(rows.read(sessionGrantsKey(0), SESSION_GRANTS)!);
     const bases = basesOf(cache, original, ok, attrs);
     const copied = copiedChunks(rows, changes);
-    const lockedFiles = guard?.lockedFiles.flatMap((ino) => ownAttr(ino) ?? []);
+    const lockedFiles = guard?.lockedFiles
+      .flatMap((ino) => ownAttr(ino) ?? [])
+      .filter(({ nlink }) => nlink > 0);
     const footprint = { attrs, entries, xattrs, bases, copied, ok, underLock, lockedFiles };
     return { ops, changes, reliesOn, footprint };
   } catch (error) {

@@ -8,11 +8,11 @@ import type { MetaService } from '../../../ports/meta-service.ts';
 
 /** The time in which a process has, or believes that it has, an exclusive lock in one file. */
 export interface Tenure {
-  readonly file: { readonly ino: Ino; readonly attr: Attr; readonly stale: boolean };
+  readonly file: { readonly ino: Ino; readonly attr: Attr; readonly stale: boolean; adopt(attr: Attr): void };
   readonly directory: number;
   readonly pid: number;
   readonly handles: ReadonlySet<FileHandle>;
-  /** The locked file as this mount knew it when the lock was lost. */
+  /** The locked file as this mount knew it when the lock was lost, with its own changes since. */
   atLoss?: Attr;
   /** Another program has used the locked file since the loss. */
   isTakenOver: boolean;
@@ -44,6 +44,8 @@ export async function hasSuccessor(
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
   if (atLoss === undefined) return false;
+  // No other program can open a file that this mount has removed.
+  if (atLoss.nlink === 0) return file.stale;
   try {
     // The locks come first. A holder that is gone by then has left its changes.
     for (const wanted of wholeFileRequests(file.ino)) {

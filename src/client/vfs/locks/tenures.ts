@@ -1,4 +1,5 @@
 import type { Ino } from '../../../base/ids.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { LockGuard } from '../../../ports/meta-service.ts';
 import type { VfsComponents } from '../components.ts';
 import type { HandleTable } from '../handle-table.ts';
@@ -24,6 +25,8 @@ export class Tenures {
   /** The size of `#written` after the last call of `#dirty`. */
   #dirtyFiles = 0;
   #losses = 0;
+  /** The lost ones of `#byDirectory`. */
+  #lost = NO_TENURES;
 
   constructor(components: Components) {
     this.#c = components;
@@ -53,6 +56,20 @@ export class Tenures {
     const isInUse = (tenure: Tenure): boolean =>
       !isLost(tenure) || [...tenure.handles].some((handle) => this.#c.handles.openFile(handle));
     for (const directory of this.#byDirectory.keys()) this.#keep(directory, isInUse);
+    this.#lost = [...this.#byDirectory.values()].flat().filter(isLost);
+  }
+
+  /** This mount has changed an inode. A holder may touch or remove the file of its lock. */
+  committed(attr: Attr, previousDataVersion: number): void {
+    const { ino } = attr;
+    for (const tenure of this.#lost) {
+      if (tenure.file.ino === ino && tenure.atLoss?.dataVersion === previousDataVersion) tenure.atLoss = attr;
+    }
+    if (attr.nlink > 0 || this.#written.size === 0 || this.#c.inodes.get(ino) !== undefined) return;
+    // The file of a released lock may be closed, and then adopts no attributes.
+    for (const tenure of this.#dirty().flatMap(({ tenures }) => tenures)) {
+      if (tenure.file.ino === ino) tenure.file.adopt(attr);
+    }
   }
 
   #keep(directory: number, isKept: (tenure: Tenure) => boolean): readonly Tenure[] {

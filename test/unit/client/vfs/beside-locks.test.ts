@@ -7,7 +7,7 @@ import { KIB, SESSION_TTL_MS } from '../../../../src/base/limits.ts';
 import { O_RDWR } from '../../../../src/base/posix.ts';
 import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
 import { openFile } from '../../../support/meta/scene-file.ts';
-import { bytes, errnoOf, ROOT, readPath, text } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, errnoOf, gate, ROOT, readPath, text } from '../../../support/mount/vfs-fixture.ts';
 
 const [HOLDER, CHILD, STRANGER] = [10, 11, 12];
 const by = (pid: number) => ({ caller: { ...ROOT.caller, pid } });
@@ -117,6 +117,37 @@ describe('a change beside a lost lock', () => {
         );
       }));
   }
+
+  for (const when of ['before', 'after'] as const) {
+    for (const how of ['written', 'removed'] as const) {
+      it(`works if its own mount has ${how} the locked file ${when} the outage`, () =>
+        MountScene.run(async (scene) => {
+          const s = await setUp(scene);
+          if (when === 'before') await TAKEOVERS[how](s.first);
+          const ended = s.outage();
+          await s.first.put(s.directory, 'journal', 1, by(HOLDER));
+          await ended;
+          if (when === 'after') await TAKEOVERS[how](s.first);
+          await CALLS['write']!(s);
+          assert.deepEqual(await s.contents(), { ...START, log: 'wed!', journal: '\x01' });
+        }));
+    }
+  }
+
+  it('that is unflushed is stored if its process has released and removed the locked file', () =>
+    MountScene.run(async (scene) => {
+      const { first, lock, log, outage, contents } = await setUp(scene);
+      const upload = gate();
+      scene.blocks.hooks.beforePut = upload.wait;
+      await log.write('x'.repeat(64 * KIB));
+      await lock.unlock();
+      await lock.close();
+      await TAKEOVERS.removed(first);
+      await outage();
+      upload.open();
+      await log.fsync();
+      assert.equal((await contents())['log']?.length, 64 * KIB);
+    }));
 
   it('fails from the moment of a later takeover, on any mount', async () => {
     for (const successor of ['first', 'other'] as const) {
