@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs';
+import { readProc } from '../src/io/os/if-readable.ts';
+import { threadStatus } from '../src/io/os/thread-status.ts';
 
 /**
  * Progress of a thread that may wait for a processor. The value changes when the thread runs.
@@ -6,15 +7,6 @@ import { readFileSync } from 'node:fs';
  */
 export type ThreadProgress = (thread: number) => string | undefined;
 
-/**
- * Reads /proc, which has an entry for every thread (proc_pid_schedstat(5)). `stat` would wait for
- * execve(2), which may wait for this mount while it closes files.
- */
-export const threadProgress: ThreadProgress = (thread) => {
-  try {
-    if (!readFileSync(`/proc/${thread}/status`, 'latin1').includes('\nState:\tR')) return undefined;
-    return readFileSync(`/proc/${thread}/schedstat`, 'latin1');
-  } catch {
-    return undefined;
-  }
-};
+/** Reads /proc, which has an entry for every thread (proc_pid_schedstat(5)). */
+export const threadProgress: ThreadProgress = (thread) =>
+  threadStatus(thread)?.state === 'R' ? readProc(`${thread}/schedstat`) || undefined : undefined;

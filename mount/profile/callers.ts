@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { LruMap } from '../../src/base/lru-map.ts';
 import { ifReadable } from '../../src/io/os/if-readable.ts';
+import { threadStatus } from '../../src/io/os/thread-status.ts';
 
 /** The process of a thread that has sent a request. */
 export interface CallingProcess {
@@ -16,17 +17,16 @@ export type FindProcess = (thread: number) => CallingProcess | undefined;
 const THREADS_MAX = 4_096;
 const TRUSTED_MS_MAX = 1_000;
 
-/**
- * Reads only `status` and `comm`. `stat` and `cmdline` take locks of the process, which it may hold
- * while it waits for this mount.
- */
-export const processOfThread: FindProcess = (thread) =>
-  ifReadable(() => {
-    const status = readFileSync(`/proc/${thread}/status`, 'latin1');
-    const pid = Number(/^Tgid:\s+(\d+)/m.exec(status)?.[1]);
-    const uid = Number(/^Uid:.*\s(\d+)$/m.exec(status)?.[1]);
-    return { pid, uid, program: readFileSync(`/proc/${pid}/comm`, 'utf8').replace(/\n$/, '') };
-  });
+export const processOfThread: FindProcess = (thread) => {
+  const status = threadStatus(thread);
+  if (status === undefined) return undefined;
+  const { pid, fileUid: uid } = status;
+  return ifReadable(() => ({
+    pid,
+    uid,
+    program: readFileSync(`/proc/${pid}/comm`, 'utf8').replace(/\n$/, ''),
+  }));
+};
 
 interface Known {
   readonly process: CallingProcess | undefined;

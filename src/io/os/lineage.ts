@@ -1,5 +1,5 @@
 import { LruMap } from '../../base/lru-map.ts';
-import { readProc } from './if-readable.ts';
+import { threadStatus } from './thread-status.ts';
 
 const THREADS_MAX = 1_024;
 const ANCESTORS_MAX = 16;
@@ -8,17 +8,14 @@ const TRUSTED_MS = 1_000;
 
 const known = new LruMap<number, { readonly pids: readonly number[]; readonly untilMs: number }>(THREADS_MAX);
 
-/**
- * The process of a thread, and then its ancestors, as far as /proc shows them. It reads `status`,
- * because `stat` takes a lock that the process may hold while it waits for a mount.
- */
+/** The process of a thread, and then its ancestors, as far as /proc shows them. */
 export function lineageOf(thread: number, depth = 0): readonly number[] {
   if (thread === 0 || depth > ANCESTORS_MAX) return [];
   const nowMs = performance.now();
   const cached = known.get(thread);
   if (cached !== undefined && nowMs < cached.untilMs) return cached.pids;
-  const found = /^Tgid:\s+(\d+)$.*^PPid:\s+(\d+)$/ms.exec(readProc(`${thread}/status`));
-  const pids = found === null ? [] : [Number(found[1]), ...lineageOf(Number(found[2]), depth + 1)];
+  const status = threadStatus(thread);
+  const pids = status === undefined ? [] : [status.pid, ...lineageOf(status.parent, depth + 1)];
   known.set(thread, { pids, untilMs: nowMs + TRUSTED_MS });
   return pids;
 }

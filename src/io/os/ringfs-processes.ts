@@ -2,6 +2,7 @@ import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { leadingOptions } from '../../base/leading-options.ts';
 import { ifReadable } from './if-readable.ts';
+import { threadStatus } from './thread-status.ts';
 
 /** Finds ringfs processes of any release in /proc. Without /proc there are none. */
 
@@ -40,7 +41,6 @@ export function ringfsProcesses(): RingfsProcess[] {
 function describe(pid: number): RingfsProcess | undefined {
   const args = ringfsArguments(readFileSync(`/proc/${pid}/cmdline`, 'utf8'));
   if (args === undefined) return undefined;
-  const status = readFileSync(`/proc/${pid}/status`, 'latin1');
-  const field = (name: string): number => Number(new RegExp(`^${name}:\\s+(\\d+)`, 'm').exec(status)?.[1]);
-  return { pid, parent: field('PPid'), uid: field('Uid'), args };
+  const status = threadStatus(pid);
+  return status && { pid, parent: status.parent, uid: status.realUid, args };
 }
