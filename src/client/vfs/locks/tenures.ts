@@ -82,9 +82,10 @@ export class Tenures {
   /** Those of the thread's process and of its ancestors. */
   of(thread: number, directory: number): readonly Tenure[] {
     const all = this.#byDirectory.get(directory);
-    return (
-      all?.filter(({ pid }) => pid === thread || this.#c.lineageOf?.(thread).includes(pid)) ?? NO_TENURES
-    );
+    if (all === undefined) return NO_TENURES;
+    if (all.every(({ pid }) => pid === thread)) return all;
+    const lineage = this.#c.lineageOf?.(thread) ?? [];
+    return all.filter(({ pid }) => pid === thread || lineage.includes(pid));
   }
 
   /** To be called right before the content of a file is changed under `tenures`. */
