@@ -38,7 +38,8 @@ export async function leasedRead<T extends LeasedReply>(
       const onRead = ({ attrs }: ReadResult<T>): void => {
         const found = attrs.map(({ ino }) => ino);
         unseen = leases.extend(ticket, found) && leases.changes !== changes;
-        leases.noteDirectories(attrs);
+        // Outdated rows may have the former directory of a file. No client caches them.
+        if (!unseen && !ticket.invalidated) leases.noteDirectories(attrs);
       };
       const result = await currentRead(ctx, { inos, read, onBegin, onRead });
       const settled = leases.settled(ticket.inos, session.id);
