@@ -17,6 +17,8 @@ import {
   mkdir,
   mkfile,
   rename,
+  rmdir,
+  setAttr,
   text,
   unlink,
   write,
@@ -510,4 +512,16 @@ test('a change in a directory of another client is proposed once, after the reca
   const before = writer.seenIndex();
   const { index } = await timers.resolve(reader.commit([unlink(ROOT_INO, 'f')]));
   assert.equal(index - before, 2, 'the batch that gives the directory back, and the commit');
+});
+
+test('a change of a removed directory is not answered ahead, because the leader may delete it', async () => {
+  const scene = await Scene.start();
+  const { writer, timers } = scene;
+  const directory = (await timers.resolve(writer.lookup(ROOT_INO, bytes('first'))))!.ino as Ino;
+  await timers.until(() => writer.isExclusive(directory), 1000, 'its own delegation');
+  await scene.make(rmdir(ROOT_INO, 'first'));
+  await timers.advance(20_000);
+  await assert.rejects(scene.make(setAttr(directory, { uid: 5 })), { code: 'ESTALE' });
+  await timers.resolve(writer.durable());
+  assert.equal(writer.stats().changesLost, 0);
 });

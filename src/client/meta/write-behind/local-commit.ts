@@ -88,6 +88,8 @@ export function commitLocally(
     // The cache lacks the effect of an earlier operation of the same change.
     if (ops.length === 1 && level() >= LEVEL.epochs) ctx.ancestry = leasedAncestry(cache);
     const { ok, changes } = executeOps(ctx, ops);
+    // The leader may delete a removed directory at any time, and recalls nothing for that.
+    if (attrs.some((attr) => attr.nlink === 0 && isDirectory(attr))) return undefined;
     for (const { attr } of changes.inodes) {
       const isOwn =
         attrs.some(({ ino }) => ino === attr.ino) || ops.some((op) => nodeMadeBy(op)?.ino === attr.ino);
