@@ -195,7 +195,7 @@ export class ClientState {
         isWaiting: () => this.requests.inFlight + this.commits.pending > 0,
         undecided: () => this.commits.undecided,
         send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
-        reclaim: (inos) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value: { inos } }),
+        reclaim: (value) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value }),
         paused: () => void this.#tell(this.leader.link?.connection, { $case: 'paused', value: {} }),
         level: () => this.session.known?.level ?? LEVEL.base,
         want: async (request) => {

@@ -18,6 +18,7 @@ export class CacheCheck {
   readonly #ahead = new Map<number, { readonly version: number; readonly untilMs: number }>();
   /** For each version of an inode, all inodes of the command that has made it. */
   readonly #commands = new Map<string, Changed>();
+  readonly #leases = new Map<string, (ino: number) => boolean>();
   #electedMs = 0;
 
   constructor(world: SimWorld) {
@@ -46,6 +47,21 @@ export class CacheCheck {
     const untilMs = this.#world.nowMs + DELEGATION_PATIENCE_MS / 2;
     for (const { attr } of inodes) {
       if (attr !== undefined) this.#ahead.set(attr.ino, { version: attr.version, untilMs });
+    }
+  }
+
+  /** `isLeased`: the client has the inode in its cache, under a lease. */
+  watch(client: string, isLeased: (ino: number) => boolean): void {
+    this.#leases.set(client, isLeased);
+  }
+
+  /** `holder` would change the inode now without a message. */
+  exclusive(holder: string, ino: number): void {
+    for (const [client, isLeased] of this.#leases) {
+      if (client === holder || !isLeased(ino)) continue;
+      this.#world.fail(
+        new Violation('stale-cache', `${client} has a lease on inode ${ino}, which ${holder} changes ahead`),
+      );
     }
   }
 

@@ -112,6 +112,7 @@ export class SimClient {
     components.checks.delegations.watch(
       (session, ino) => this.client.stats().session === session && this.client.mayKeepNames(ino as Ino),
     );
+    components.checks.caches.watch(name, (ino) => this.#isLeased(ino as Ino));
     this.client.onLoss(() => {
       components.checks.changes.conflictReported(name);
       this.#doubt();
@@ -134,6 +135,11 @@ export class SimClient {
       { ...components, client: this.client, process: this.process, random: world.random(`locks ${name}`) },
       name,
     );
+  }
+
+  #isLeased(ino: Ino): boolean {
+    const { process, client } = this;
+    return process.alive && !process.paused && !this.#hasOwnNumbers && client.watches(ino);
   }
 
   /** Number of callers that have not finished. */
@@ -388,6 +394,10 @@ export class SimClient {
     if (this.#hasOwnNumbers) return ok;
     if (changesPending === 0) this.#c.checks.caches.changed(ok.touched);
     else this.#c.checks.caches.changedAhead(ok.touched);
+    for (const ino of ok.touched.map(({ attr }) => attr!.ino as Ino)) {
+      if (this.client.hasPendingChange(ino) && this.client.isExclusive(ino))
+        this.#c.checks.caches.exclusive(this.name, ino);
+    }
     return ok;
   }
 }

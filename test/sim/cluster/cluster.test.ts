@@ -29,6 +29,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['looks', 1],
   ['walks', 1],
   ['turns', 1],
+  ['lent', 3],
   ['busy', 1],
   ['pools', 2],
   ['huge', 4],

@@ -1,7 +1,10 @@
 import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
 import { Lending } from '../../../src/client/meta/write-behind/lending.ts';
-import type { Look } from '../../../src/gen/ringfs/v1/meta.ts';
+import { LentFiles } from '../../../src/client/meta/write-behind/lent-files.ts';
+import type { Granted, Look } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { DirectoryRecalls } from '../../../src/server/meta/leader/directory-recalls.ts';
+import { FileLoans } from '../../../src/server/meta/leader/file-loans.ts';
 import { LeasedFiles } from '../../../src/server/meta/leader/leased-files.ts';
 import { Lender, type Need } from '../../../src/server/meta/leader/lender.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
@@ -68,6 +71,40 @@ export const LOAN_MUTATIONS = {
       mock.method(LeasedFiles.prototype, 'note', function (this: LeasedFiles, attr: Attr) {
         if (this.directoryOf(attr.ino) !== attr.parent) note.call(this, attr);
       });
+    },
+  },
+  /** A holder that has a directory back changes the files that stay lent. */
+  'change-lent-files': {
+    methods: (mock) => void mock.method(LentFiles.prototype, 'has', () => false),
+  },
+  /** A holder takes a file for its own, although its directory was lent since. */
+  'own-past-loan': {
+    methods: (mock) => {
+      const { told } = LentFiles.prototype;
+      const keeping: typeof told = function (this: LentFiles, directories) {
+        told.call(this, directories, () => false);
+      };
+      mock.method(LentFiles.prototype, 'told', keeping);
+    },
+  },
+  /** A holder takes a file for its own, as it was under an earlier delegation. */
+  'own-past-grant': {
+    methods: (mock) => {
+      const { granted } = Lending.prototype;
+      mock.method(Lending.prototype, 'granted', function (this: Lending, grant: Granted) {
+        granted.call(this, { ...grant, delegations: [] });
+      });
+    },
+  },
+  /** The leader gives a holder the files of its reclaim, and does not recall them. */
+  'free-unrecalled': {
+    methods: (mock) => {
+      const { recall } = DirectoryRecalls.prototype;
+      const partial: typeof recall = function (this: DirectoryRecalls, inos, session, single) {
+        return recall.call(this, inos, session, single && { ...single, files: [] });
+      };
+      mock.method(DirectoryRecalls.prototype, 'recall', partial);
+      mock.method(FileLoans.prototype, 'unsharedAmong', (_holder: number, files: number[]) => files);
     },
   },
   /** A reader changes a new directory that was lent to it, and the delegation above it stays. */

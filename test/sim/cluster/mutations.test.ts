@@ -152,6 +152,16 @@ const CASES: readonly Case[] = [
     options: { seconds: 2 },
   },
   { mistake: 'own-for-good', checks: ['linearizability'], profile: 'looks', from: 9 },
+  { mistake: 'change-lent-files', checks: ['stale-cache'], profile: 'lent', from: 1 },
+  { mistake: 'own-past-loan', checks: ['stale-cache'], profile: 'lent', from: 4 },
+  {
+    mistake: 'own-past-grant',
+    checks: ['stale-cache'],
+    profile: 'turns',
+    from: 2,
+    options: { filesPerReclaim: 0.3 },
+  },
+  { mistake: 'free-unrecalled', checks: ['stale-cache'], profile: 'lent', from: 3 },
   { mistake: 'end-all-loans', checks: ['linearizability'], profile: 'looks', from: 2 },
   { mistake: 'reclaim-all', checks: ['linearizability'], profile: 'looks', from: 5, options: { seconds: 2 } },
   {

@@ -32,6 +32,8 @@ export const DEFAULTS = {
   cached: 0,
   /** If set, a client keeps so many names of a directory, and a recall has one of its files. */
   cachedNames: 0,
+  /** If set, it replaces FILES_PER_RECLAIM. The files of small directories then stay lent too. */
+  filesPerReclaim: 0,
   /** The directories of each group that are used: 1 to 26. */
   directories: 2,
   /** Names in each directory. */

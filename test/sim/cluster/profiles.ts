@@ -258,6 +258,20 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   },
   /** All clients are busy in the same directories, and take turns there. */
   turns: TURNS,
+  /** The files of directories stay lent, through reclaims and through grants. */
+  lent: {
+    ...TURNS,
+    filesPerReclaim: 0.3,
+    groups: 2,
+    straying: 0.4,
+    looking: 0.9,
+    naming: 0.6,
+    nesting: 0.15,
+    eagerGrants: 0.1,
+    thinkMs: 2,
+    streamBreaks: 0.5,
+    seconds: 1,
+  },
   /** The same in one directory, and with quick reads. So each turn has many changes. */
   busy: BUSY,
   /** The same in many directories, which go from client to client together. */

@@ -123,6 +123,7 @@ export class SimServer {
       },
       {
         recalledFilesMax: world.options.cachedNames > 0 ? 1 : undefined,
+        filesPerReclaim: world.options.filesPerReclaim || undefined,
         resting:
           world.options.restAfterMs > 0 ? { awakeMax: 0, afterMs: world.options.restAfterMs } : undefined,
       },

@@ -101,8 +101,9 @@ export function swarmOptions(seed: number): SimOptions {
   const rates = some(random, STRIKES).map(([name, count]) => [name, Number((count / seconds).toFixed(2))]);
   const bunching = pick(random, [0, 0.5, 1]);
   const variety = pick(random, [0, 0.1, 0.4]);
+  const filesPerReclaim = pick(random, [0, 0.3, 2]);
   const workingAhead = load.eagerGrants > 0 ? 1 : load.workingAhead;
-  return { ...load, seconds, bunching, variety, workingAhead, ...Object.fromEntries(rates) };
+  return { ...load, seconds, bunching, variety, filesPerReclaim, workingAhead, ...Object.fromEntries(rates) };
 }
 
 /**

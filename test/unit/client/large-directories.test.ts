@@ -5,6 +5,7 @@ import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { WINDOW_ENTRIES_MIN } from '../../../src/client/meta/read-ahead/entry-walks.ts';
 import type { GetAttrRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { FILES_PER_RECLAIM } from '../../../src/server/meta/leader/file-loans.ts';
 import {
   BURST_GAP_MS_MAX,
   FILES_PER_COMMIT,
@@ -69,6 +70,7 @@ describe('a program that has listed only the names of a large directory', () => 
     await tree.run(lookUp(entries.slice(0, 2)));
     await tree.run(writer.commit([rename(top, entries[9]!.name, ROOT_INO, 'taken')]));
     await tree.run(writer.commit([unlink(top, entries[0]!.name)]));
+    for (const { ino } of entries.slice(2, 9)) await tree.run(writer.commit([setAttr(ino, { uid: 5 })]));
     assert.ok(!reader.watches(entries[8]!.ino));
     await tree.run(lookUp(entries.slice(2, 5)));
     assert.deepEqual(
@@ -112,7 +114,7 @@ describe('a program that has listed only the names of a large directory', () => 
 });
 
 describe('a writer in a large directory', () => {
-  it('leaves the leases of a reader, until it makes many changes', async () => {
+  it('leaves the leases of a reader, until it changes many of its files', async () => {
     const { tree, writer, reader, top, cluster, entries, list, cached } = await large(2 * FREE_FILES);
     await list(true);
     const third = await cluster.leased('third', { worksAhead: true });
@@ -127,8 +129,14 @@ describe('a writer in a large directory', () => {
         for (let i = 0; i < 100; i++) await client.commit([mkfile(top, `fast${own}-${i}`)]);
       };
       await tree.run(burst());
-      assert.equal(cached(), 0);
+      assert.equal(cached(), entries.length);
       assert.ok(client.isExclusive(top));
+      const reclaims = cluster.count('reclaim');
+      await tree.run(tree.list(top, client));
+      for (const { ino } of entries.slice(0, 100))
+        await tree.run(client.commit([setAttr(ino, { uid: own })]));
+      assert.equal(cached(), 0);
+      assert.ok(reclaims() <= (2 * entries.length) / FILES_PER_RECLAIM, `${reclaims()} reclaims`);
       await list(true);
     }
   });

@@ -97,6 +97,7 @@ export class Session {
       worksAhead: this.#worksAhead,
       takesTurns: this.#worksAhead,
       lends: this.#worksAhead,
+      lendsFiles: this.#worksAhead,
       takesFiles: this.#worksAhead,
       takesCredit: true,
       known: this.known,

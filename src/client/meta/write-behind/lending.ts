@@ -1,11 +1,14 @@
 import { deferred } from '../../../base/async.ts';
 import { LruMap } from '../../../base/lru-map.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
 import { BUSY_DIRECTORIES_MAX, type Exceptions, isExcepted } from '../../../core/namespace/lending.ts';
-import type { Look, Looked, Reclaimed } from '../../../gen/ringfs/v1/meta.ts';
+import type { Granted, Look, Looked, Reclaim, Reclaimed } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, InoRange } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { ChangeLog } from './change-log.ts';
 import type { HeldDelegations } from './held-delegations.ts';
+import { LentFiles } from './lent-files.ts';
 import type { LocalCommit } from './local-commit.ts';
 import { pausesIn } from './pause-watch.ts';
 import { Sparing } from './sparing.ts';
@@ -26,12 +29,25 @@ export interface LendingComponents {
 }
 
 export interface LendingHooks {
-  /** Asks the leader for these directories. Resolves with false if the request has failed. */
-  reclaim(inos: number[]): Promise<boolean>;
+  /** Resolves with false if the request has failed. */
+  reclaim(request: Reclaim): Promise<boolean>;
   /** Tells the leader that this client does not need the rest of its turn. */
   paused(): void;
   /** Whether a request or a commit of this client is under way. */
   isWaiting(): boolean;
+}
+
+/** What a change needs for itself. */
+export interface Wanted {
+  readonly units: readonly number[];
+  readonly files: readonly number[];
+}
+
+/** The changed inodes that are no directories and not new, as they were before. */
+function existingFilesOf({ changes, footprint }: LocalCommit): Attr[] {
+  return changes.inodes
+    .filter((inode) => !isCreated(inode) && !isDirectory(inode.attr))
+    .map(({ attr }) => footprint.attrs.find(({ ino }) => ino === attr.ino) ?? attr);
 }
 
 /**
@@ -50,6 +66,7 @@ export class Lending {
   #except: Exceptions | undefined;
   /** Still lent at the last reclaim. To build a set would cost more than hundreds of searches. */
   #lent: readonly number[] = [];
+  readonly #files = new LentFiles();
   /** The directories of the reclaim that is under way. */
   #reclaiming: readonly number[] | undefined;
   /** Resolved when the changes that wait for it shall try again. */
@@ -79,7 +96,13 @@ export class Lending {
     return units;
   }
 
-  /** Whether other clients may have leases in the directory. */
+  /** Whether other clients may have a lease on the inode. */
+  isShared(attr: Attr): boolean {
+    const unit = this.#c.delegations.unitOf(attr);
+    return this.isLent(unit) || this.#files.has(attr.ino, unit);
+  }
+
+  /** Whether other clients may have and get leases in the directory. */
   isLent(directory: number): boolean {
     return (
       this.#lent.includes(directory) || (this.#except !== undefined && !isExcepted(this.#except, directory))
@@ -87,15 +110,20 @@ export class Lending {
   }
 
   /**
-   * Returns the directories of a change if one of them is lent. The others may be lent before the
+   * Returns the directories and files of a change if one is lent. The others may be lent before the
    * reclaim arrives. Undefined: the caller must answer the change, and its directories are busy.
    * 'cluster': the caller should commit the change, and leave the directories lent.
    */
-  admit(change: LocalCommit): number[] | 'cluster' | undefined {
+  admit(change: LocalCommit): Wanted | 'cluster' | undefined {
     const units = this.#unitsOf(change);
     const lent = units.find((unit) => this.isLent(unit));
-    if (lent !== undefined) {
-      return this.#reclaiming === undefined && this.sparing.spares(change.changes, lent) ? 'cluster' : units;
+    if (lent !== undefined && this.#reclaiming === undefined && this.sparing.spares(change.changes, lent))
+      return 'cluster';
+    if (lent !== undefined || !this.#files.isEmpty) {
+      const files = existingFilesOf(change);
+      if (lent !== undefined || files.some((attr) => this.isShared(attr)))
+        return { units, files: files.map(({ ino }) => ino) };
+      for (const { attr } of change.changes.inodes) this.#files.own(attr.ino);
     }
     this.#admitted++;
     const now = this.#c.timers.nowMs();
@@ -141,21 +169,22 @@ export class Lending {
    * Asks for lent directories. Resolves with the next answer, which may be that to an earlier
    * request, or with the recall of one of them. Never rejects.
    */
-  async reclaim(directories: readonly number[]): Promise<void> {
+  async reclaim({ units, files }: Wanted): Promise<void> {
     const { timers, delegations } = this.#c;
     const startMs = timers.nowMs();
     const isFirst = this.#reclaiming === undefined;
-    const asked = this.#reclaiming ?? this.#ask(directories);
+    const asked = this.#reclaiming ?? this.#ask(units, files);
     const isHeld = (ino: number): boolean => delegations.delegationOf(ino) !== undefined;
     do await this.#retry.promise;
-    while (this.#reclaiming === asked && directories.every(isHeld));
+    while (this.#reclaiming === asked && units.every(isHeld));
     if (isFirst) this.sparing.waited(startMs);
   }
 
-  #ask(directories: readonly number[]): readonly number[] {
+  #ask(directories: readonly number[], files: readonly number[]): readonly number[] {
     const asked = directories.slice(0, BUSY_DIRECTORIES_MAX);
     this.#reclaiming = asked;
-    void this.#hooks.reclaim(asked).then((isAccepted) => {
+    const request = { inos: asked, files: { inos: files.slice(0, BUSY_DIRECTORIES_MAX) } };
+    void this.#hooks.reclaim(request).then((isAccepted) => {
       if (!isAccepted && this.#reclaiming === asked) this.#endReclaim();
     });
     return asked;
@@ -167,8 +196,14 @@ export class Lending {
     this.#retry = deferred();
   }
 
-  /** No other client has leases in the directories of this one, except in `inos`. */
-  reclaimed({ inos, turnMs }: Reclaimed): void {
+  granted({ delegations, filesLentIn }: Granted): void {
+    this.#files.told(filesLentIn, (directory) => delegations.some(({ ino }) => ino === directory));
+  }
+
+  /** The leader tells all that is still lent. */
+  reclaimed({ inos, turnMs, filesLentIn, files }: Reclaimed): void {
+    this.#files.told(filesLentIn, (directory) => this.isLent(directory) && !inos.includes(directory));
+    for (const file of files?.inos ?? []) this.#files.own(file);
     this.#except = undefined;
     this.#lent = inos;
     this.#endReclaim();

@@ -31,8 +31,8 @@ interface Contest {
 }
 
 /**
- * Chooses between a reclaim and a commit, for a change in a lent directory. A reclaim recalls the
- * leases of all its files, and stops the readers. A commit recalls only what it changes, but the
+ * Chooses between a reclaim and a commit, for a change in a lent directory. A reclaim stops the
+ * readers, and may recall all its files. A commit recalls only what it changes, but the
  * writer waits for it. Both are safe, so a wrong guess costs only time.
  */
 export class Sparing {

@@ -254,7 +254,7 @@ export class WriteBehind {
   /** Whether the inode is delegated to this client, and is not lent. */
   isExclusive(ino: number): boolean {
     const attr = this.#tree.ownAttr(ino);
-    return attr !== undefined && !this.lending.isLent(this.delegations.unitOf(attr));
+    return attr !== undefined && !this.lending.isShared(attr);
   }
 
   /**
@@ -283,7 +283,9 @@ export class WriteBehind {
     this.locks.asking(ops);
   }
 
-  granted({ delegations, files, inos, lastInos, sharedMs }: Granted): void {
+  granted(grant: Granted): void {
+    const { delegations, files, inos, lastInos, sharedMs } = grant;
+    this.lending.granted(grant);
     // A replay changes the local numbers of files.
     const isRefused = this.#givingAllBack > 0 || this.log.replaying;
     const unusable = isRefused ? files.map(({ ino }) => ino) : this.delegations.files.granted(files);

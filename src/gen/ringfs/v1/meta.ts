@@ -224,6 +224,10 @@ export interface Hello {
   lends?:
     | boolean
     | undefined;
+  /** with `lends`: the client knows `files_lent_in` */
+  lendsFiles?:
+    | boolean
+    | undefined;
   /** the client answers no growth ahead without credit, and answers RecallCredit */
   takesCredit?: boolean | undefined;
 }
@@ -711,7 +715,10 @@ export interface RecalledInode {
   removed: boolean;
 }
 
-/** Directories that belong to the session from now on. Nobody else has anything of them cached any more. */
+/**
+ * Directories that belong to the session from now on. No other client has leases in them,
+ * except as `files_lent_in` says.
+ */
 export interface Granted {
   delegations: Delegation[];
   /** more numbers for new inodes */
@@ -725,7 +732,11 @@ export interface Granted {
   /** regular files, each by itself; only after Hello.takes_files */
   files: Delegation[];
   /** For so long, a recall of these inodes is likely. The client shall be able to answer it at once. */
-  sharedMs?: number | undefined;
+  sharedMs?:
+    | number
+    | undefined;
+  /** as in Reclaimed */
+  filesLentIn?: Inodes | undefined;
 }
 
 /** Somebody else needs these directories. They are given back by a batch, behind all changes made there. */
@@ -753,16 +764,36 @@ export interface Looked {
   unused?: InoRange | undefined;
 }
 
-/** The client has a change for these directories or files, which it has lent. Only sent after a Look. */
+/**
+ * The client has a change for these directories or files, which it has lent. Only sent after a Look,
+ * or after `files_lent_in`.
+ */
 export interface Reclaim {
   inos: number[];
+  /** the existing files that the change concerns */
+  files?: Inodes | undefined;
 }
 
 /** No other client has leases in what is delegated to the session, except in these. */
 export interface Reclaimed {
   inos: number[];
   /** looks are held back for so long, or until Paused */
-  turnMs?: number | undefined;
+  turnMs?:
+    | number
+    | undefined;
+  /**
+   * All directories of the session in which other clients keep their leases on existing files. Only
+   * after Hello.lends_files.
+   */
+  filesLentIn?:
+    | Inodes
+    | undefined;
+  /** those of the Reclaim on which no other client has a lease now */
+  files?: Inodes | undefined;
+}
+
+export interface Inodes {
+  inos: number[];
 }
 
 /** The client has stopped making changes within the `turn_ms` of the last Reclaimed. */
@@ -2213,6 +2244,7 @@ function createBaseHello(): Hello {
     takesTurns: undefined,
     known: undefined,
     lends: undefined,
+    lendsFiles: undefined,
     takesCredit: undefined,
   };
 }
@@ -2254,6 +2286,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.lends !== undefined) {
       writer.uint32(480).bool(message.lends);
+    }
+    if (message.lendsFiles !== undefined) {
+      writer.uint32(488).bool(message.lendsFiles);
     }
     if (message.takesCredit !== undefined) {
       writer.uint32(960).bool(message.takesCredit);
@@ -2368,6 +2403,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.lends = reader.bool();
+            continue;
+          }
+          case 61: {
+            if (tag !== 488) {
+              break;
+            }
+
+            message.lendsFiles = reader.bool();
             continue;
           }
           case 120: {
@@ -5847,7 +5890,14 @@ export const RecalledInode: MessageFns<RecalledInode> = {
 };
 
 function createBaseGranted(): Granted {
-  return { delegations: [], inos: undefined, lastInos: undefined, files: [], sharedMs: undefined };
+  return {
+    delegations: [],
+    inos: undefined,
+    lastInos: undefined,
+    files: [],
+    sharedMs: undefined,
+    filesLentIn: undefined,
+  };
 }
 
 export const Granted: MessageFns<Granted> = {
@@ -5866,6 +5916,9 @@ export const Granted: MessageFns<Granted> = {
     }
     if (message.sharedMs !== undefined) {
       writer.uint32(240).uint32(message.sharedMs);
+    }
+    if (message.filesLentIn !== undefined) {
+      Inodes.encode(message.filesLentIn, writer.uint32(482).fork()).join();
     }
     return writer;
   },
@@ -5921,6 +5974,14 @@ export const Granted: MessageFns<Granted> = {
             }
 
             message.sharedMs = reader.uint32();
+            continue;
+          }
+          case 60: {
+            if (tag !== 482) {
+              break;
+            }
+
+            message.filesLentIn = Inodes.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -6161,7 +6222,7 @@ export const Looked: MessageFns<Looked> = {
 };
 
 function createBaseReclaim(): Reclaim {
-  return { inos: [] };
+  return { inos: [], files: undefined };
 }
 
 export const Reclaim: MessageFns<Reclaim> = {
@@ -6172,6 +6233,9 @@ export const Reclaim: MessageFns<Reclaim> = {
         writer.uint64(v);
       }
       writer.join();
+    }
+    if (message.files !== undefined) {
+      Inodes.encode(message.files, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -6207,6 +6271,14 @@ export const Reclaim: MessageFns<Reclaim> = {
 
             break;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.files = Inodes.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -6221,7 +6293,7 @@ export const Reclaim: MessageFns<Reclaim> = {
 };
 
 function createBaseReclaimed(): Reclaimed {
-  return { inos: [], turnMs: undefined };
+  return { inos: [], turnMs: undefined, filesLentIn: undefined, files: undefined };
 }
 
 export const Reclaimed: MessageFns<Reclaimed> = {
@@ -6235,6 +6307,12 @@ export const Reclaimed: MessageFns<Reclaimed> = {
     }
     if (message.turnMs !== undefined) {
       writer.uint32(16).uint32(message.turnMs);
+    }
+    if (message.filesLentIn !== undefined) {
+      Inodes.encode(message.filesLentIn, writer.uint32(26).fork()).join();
+    }
+    if (message.files !== undefined) {
+      Inodes.encode(message.files, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -6277,6 +6355,82 @@ export const Reclaimed: MessageFns<Reclaimed> = {
 
             message.turnMs = reader.uint32();
             continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.filesLentIn = Inodes.decode(reader, reader.uint32());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.files = Inodes.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseInodes(): Inodes {
+  return { inos: [] };
+}
+
+export const Inodes: MessageFns<Inodes> = {
+  encode(message: Inodes, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.inos.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Inodes {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseInodes();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

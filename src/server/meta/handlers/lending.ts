@@ -15,7 +15,11 @@ export function paused({ lead, session }: SessionContext): Promise<LendingReply>
 }
 
 /** The outcome is a push, which keeps its place among the looks. Throws FsError EINVAL. */
-export async function reclaim({ lead, session }: SessionContext, { inos }: Reclaim): Promise<LendingReply> {
-  if (!(await lead.loans.reclaim(session.id, inos))) throw new FsError('EINVAL', 'this client does not lend');
+export async function reclaim(
+  { lead, session }: SessionContext,
+  { inos, files }: Reclaim,
+): Promise<LendingReply> {
+  if (!(await lead.loans.reclaim(session.id, inos, files?.inos)))
+    throw new FsError('EINVAL', 'this client does not lend');
   return {};
 }

@@ -20,7 +20,7 @@ import {
 } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
-import type { DirectoryRecalls } from './directory-recalls.ts';
+import type { FileLoans } from './file-loans.ts';
 import type { GracePeriod } from './grace-period.ts';
 import type { LeaseTable } from './leases.ts';
 import { ReservedInos } from './reserved-inos.ts';
@@ -31,7 +31,7 @@ export interface DelegationComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly leases: LeaseTable;
-  readonly directoryRecalls: DirectoryRecalls;
+  readonly fileLoans: Pick<FileLoans, 'directoriesOf' | 'recallGranted'>;
   readonly sessions: SessionTable;
   readonly gracePeriod: Pick<GracePeriod, 'wait'>;
   /** Whether the disks have room for changes that mounts answer ahead. */
@@ -312,8 +312,8 @@ export class DelegationTable {
   }
 
   /**
-   * A grant was applied. Its session is told once no other session caches what the delegations
-   * cover. Leases of a former leader cannot be recalled, so it also waits for the grace period.
+   * A grant was applied. Its session is told once no other session caches what it may
+   * change. Leases of a former leader cannot be recalled, so it also waits for the grace period.
    */
   granted({ session, delegations, files, inos }: Granted): void {
     if (inos !== undefined) this.#reserved.add(session, inos);
@@ -340,12 +340,17 @@ export class DelegationTable {
       const held = (all: readonly Delegation[]): Delegation[] => all.filter(({ ino }) => isHeld(ino));
       const lastInos = this.#reserved.last(session);
       const sharedMs = Math.max(0, ...inodes.map((ino) => this.#c.sharedMs(ino))) || undefined;
-      this.#c.sessions
-        .get(session)
-        ?.link?.granted({ delegations: held(delegations), files: held(files), inos, lastInos, sharedMs });
+      this.#c.sessions.get(session)?.link?.granted({
+        delegations: held(delegations),
+        files: held(files),
+        inos,
+        lastInos,
+        sharedMs,
+        filesLentIn: this.#c.fileLoans.directoriesOf(session),
+      });
       this.#c.onAnnounced(session, inodes.filter(isHeld));
     };
-    const settled = this.#c.directoryRecalls.recall(inodes, session);
+    const settled = this.#c.fileLoans.recallGranted(session, inodes, this.#holders.keys());
     const grace = this.#c.gracePeriod.wait();
     const unused = grace === undefined ? settled : Promise.all([settled, grace]);
     if (unused === undefined) announce();
@@ -389,13 +394,15 @@ export class DelegationTable {
    */
   recallUncovered(files: readonly number[]): void {
     const { leases } = this.#c;
+    const byHolder = new SetMap<number | undefined, number>();
     for (const file of files) {
       const directory = leases.directoryOf(file);
       const holder = directory === undefined ? undefined : this.#holders.get(directory);
       // Before `load` is done, the holder of the directory is not known.
       const isUnknown = directory !== undefined && !this.#isLoaded;
-      if (holder !== undefined || isUnknown) leases.recallUnchanged([file], holder);
+      if (holder !== undefined || isUnknown) byHolder.add(holder, file);
     }
+    for (const [holder, [...uncovered]] of byHolder) leases.recallUnchanged(uncovered, holder);
   }
 
   /**

@@ -10,10 +10,15 @@ export const RECALLED_FILES_MAX = 4096;
 
 export interface DirectoryRecallsComponents {
   readonly timers: Timers;
-  readonly leases: Pick<LeaseTable, 'sharedFiles' | 'recallUnchanged' | 'settled'>;
+  readonly leases: Pick<LeaseTable, 'mayBeCachedByOthers' | 'sharedFiles' | 'recallUnchanged' | 'settled'>;
   /** The session to which a file is delegated. */
   readonly holderOf: (file: number) => number | undefined;
 }
+
+const NO_INODES: Readonly<Record<'directories' | 'files', readonly number[]>> = {
+  directories: [],
+  files: [],
+};
 
 /** Ends the leases in directories that one session gets for itself. */
 export class DirectoryRecalls {
@@ -25,19 +30,31 @@ export class DirectoryRecalls {
     this.#filesMax = filesMax;
   }
 
-  /** Up to `most` files for which `recall` has something to do, or to wait for. */
+  /** Whether `recall` has something to do for the file, or to wait for. */
+  isShared(file: number, session: number): boolean {
+    const { leases, holderOf } = this.#c;
+    return leases.mayBeCachedByOthers(file, session) || (holderOf(file) ?? session) !== session;
+  }
+
+  /** Up to `most` files of the directory that are shared. */
   sharedFiles(directory: number, session: number, most = Infinity): number[] {
-    return this.#c.leases.sharedFiles(directory, session, this.#c.holderOf, most);
+    return this.#c.leases.sharedFiles(directory, session, (file) => this.isShared(file, session), most);
   }
 
   /**
    * Recalls directories and the files in them from all other sessions. Resolves when those use none
    * of their present leases any more. Undefined: they have none. A delegated file counts as a
-   * directory without files.
+   * directory without files. The inodes of `single` are recalled without any others.
    */
-  recall(directories: readonly number[], session: number): Promise<unknown> | undefined {
-    const files = directories.flatMap((directory) => this.sharedFiles(directory, session));
-    const first = this.#recallPart(directories, files.splice(0, this.#filesMax), session);
+  recall(directories: readonly number[], session: number, single = NO_INODES): Promise<unknown> | undefined {
+    const files = directories
+      .flatMap((directory) => this.sharedFiles(directory, session))
+      .concat(single.files);
+    const first = this.#recallPart(
+      [...directories, ...single.directories],
+      files.splice(0, this.#filesMax),
+      session,
+    );
     return files.length === 0 ? first : Promise.resolve(first).then(() => this.#recallRest(files, session));
   }
 

@@ -52,6 +52,11 @@ export class FileGrants {
     this.#c = components;
   }
 
+  /** Whether the cluster level is known to allow delegations of files, and loans. */
+  get hasLevel(): boolean {
+    return this.#hasLevel;
+  }
+
   /** Begins to read the cluster level, unless it is known to allow delegations of files. */
   checkLevel(): void {
     const { timers, logger, readLevel } = this.#c;

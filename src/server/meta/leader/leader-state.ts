@@ -34,6 +34,7 @@ import { DirectoryParents } from './directory-parents.ts';
 import { DirectoryRecalls } from './directory-recalls.ts';
 import { EntryHistory } from './entry-history.ts';
 import { FileGrants } from './file-grants.ts';
+import { FileLoans } from './file-loans.ts';
 import { coversOver } from './foreign-covers.ts';
 import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
 import { GracePeriod } from './grace-period.ts';
@@ -79,6 +80,7 @@ export interface LeaderStateOptions {
   readonly resting?: Resting | undefined;
   readonly leasesPerSessionMax?: number;
   readonly recalledFilesMax?: number | undefined;
+  readonly filesPerReclaim?: number | undefined;
 }
 
 /**
@@ -95,6 +97,7 @@ export class LeaderState {
   readonly sessions: SessionTable;
   readonly delegations: DelegationTable;
   readonly loans: Loans;
+  readonly #fileLoans: FileLoans;
   readonly grants: GrantPolicy;
   readonly fileGrants: FileGrants;
   readonly sharing: Sharing;
@@ -174,8 +177,16 @@ export class LeaderState {
       { timers, leases: this.leases, holderOf: (file) => this.delegations.holderOf(file) },
       options.recalledFilesMax,
     );
+    this.#fileLoans = new FileLoans(
+      {
+        recalls: directoryRecalls,
+        directoryOf: (file) => this.leases.directoryOf(file),
+        lendsFiles: (session) => this.sessions.get(session)?.lendsFiles === true && this.fileGrants.hasLevel,
+      },
+      options.filesPerReclaim,
+    );
     this.delegations = new DelegationTable({
-      directoryRecalls,
+      fileLoans: this.#fileLoans,
       gracePeriod: this.gracePeriod,
       hasRoom: () => this.space.allowsDelegations && !this.mirror.isReadOnly,
       hasQuotas: () => this.quotas.isEnforcing,
@@ -214,7 +225,7 @@ export class LeaderState {
     this.loans = new Loans({
       timers,
       prices,
-      directoryRecalls,
+      fileLoans: this.#fileLoans,
       sessions: this.sessions,
       delegations: this.delegations,
     });
@@ -389,6 +400,7 @@ export class LeaderState {
       }
       if (outcome.changes !== undefined) {
         this.entries.applied(outcome.changes);
+        this.#fileLoans.applied(outcome.session, outcome.changes);
         this.sharing.applied(outcome.session, outcome.changes, isBatch(outcome));
       }
       const inodes = outcome.changes?.inodes ?? [];

@@ -276,6 +276,11 @@ export class LeaseTable {
     return this.#byIno.get(ino)?.some((holder) => holder.session !== session) === true;
   }
 
+  /** Whether another session has a lease, or a recall of the inode is not confirmed. */
+  mayBeCachedByOthers(ino: number, session: number): boolean {
+    return this.#isUsedByOthers(ino, session) || this.#waits.has(ino);
+  }
+
   /** Whether another session has asked for its lease. A writer gets leases without asking. */
   isReadByOthers(ino: number, session: number): boolean {
     const isReader = (holder: Holder): boolean =>
@@ -287,11 +292,9 @@ export class LeaseTable {
   sharedFiles(
     directory: number,
     session: number,
-    holderOf: (file: number) => number | undefined,
+    isShared: (file: number) => boolean,
     most: number,
   ): number[] {
-    const isShared = (file: number): boolean =>
-      this.#isUsedByOthers(file, session) || this.#waits.has(file) || (holderOf(file) ?? session) !== session;
     return this.#files.shared(directory, session, isShared, most);
   }
 

@@ -3,6 +3,7 @@ import { SetMap } from '../../../base/set-map.ts';
 import { type Exceptions, isExcepted } from '../../../core/namespace/lending.ts';
 import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
+import type { FileLoans } from './file-loans.ts';
 import { LoanPace } from './loan-pace.ts';
 import { FILES_PER_COMMIT } from './recall-prices.ts';
 import type { SessionLink } from './sessions.ts';
@@ -20,11 +21,10 @@ const NEIGHBOUR_INODES_PER_RECLAIM = 16;
 
 export interface LenderComponents {
   readonly timers: Timers;
-  /** Resolves when no other session has leases in the directories. */
-  readonly recallLeases: (directories: readonly number[]) => Promise<unknown> | undefined;
+  readonly session: number;
+  readonly fileLoans: FileLoans;
   /** See RecallPrices. */
   readonly priceOf: (directory: number, most: number) => number;
-  readonly isPaid: (directory: number) => boolean;
   readonly link: Pick<SessionLink, 'look' | 'reclaimed'>;
   /** Counts the answers to looks, of all holders. */
   readonly tick: () => number;
@@ -165,16 +165,16 @@ export class Lender {
     this.#pace.holderPaused();
   }
 
-  /** The holder has a change for these directories. Resolves when it was sent the answer. */
-  async reclaim(inos: readonly number[]): Promise<void> {
-    // The answer says that they are still lent. The holder then commits.
-    if (inos.some((ino) => this.#loans.has(ino) && !this.#c.isPaid(ino))) return await this.#takeBack([]);
+  /** The holder has a change of `files` in these directories. Resolves when it was sent the answer. */
+  async reclaim(inos: readonly number[], files: readonly number[] = []): Promise<void> {
+    const { fileLoans, session } = this.#c;
     const startMs = this.#c.timers.nowMs();
     await this.#pace.readersTurn(() =>
       this.#closed ? [] : inos.flatMap((ino) => this.#loans.get(ino) ?? []),
     );
-    const isWalking = ++this.#reclaimsInARow > RECLAIMS_IN_A_ROW_MAX;
-    await this.#takeBack(isWalking ? [...inos, ...this.#neighboursOf(inos)] : inos, startMs);
+    const staysThere = inos.some((ino) => !this.#loans.has(ino) && fileLoans.has(session, ino));
+    const isWalking = !staysThere && ++this.#reclaimsInARow > RECLAIMS_IN_A_ROW_MAX;
+    await this.#takeBack(isWalking ? [...inos, ...this.#neighboursOf(inos)] : inos, files, startMs);
   }
 
   /**
@@ -237,27 +237,38 @@ export class Lender {
     return loan;
   }
 
-  /** Returns false if the directory was not lent. */
-  #endLoan(directory: number): boolean {
-    for (const root of this.#loans.get(directory)?.roots ?? []) this.#byRoot.remove(root, directory);
-    return this.#loans.delete(directory);
+  /** Returns the roots of the directories that were lent. */
+  #endLoans(directories: readonly number[]): Map<number, Iterable<number>> {
+    const ended = new Map<number, Iterable<number>>();
+    for (const directory of directories) {
+      const loan = this.#loans.get(directory);
+      if (loan === undefined) continue;
+      for (const root of loan.roots) this.#byRoot.remove(root, directory);
+      this.#loans.delete(directory);
+      ended.set(directory, loan.roots);
+    }
+    return ended;
   }
 
   /** Recalls the leases in these directories, and then tells the holder what is still lent. */
-  async #takeBack(directories: readonly number[], askedMs?: number): Promise<void> {
+  async #takeBack(
+    directories: readonly number[],
+    files: readonly number[] = [],
+    askedMs?: number,
+  ): Promise<void> {
     while (this.#returning !== undefined) await this.#returning;
-    const { link } = this.#c;
+    const { link, fileLoans, session } = this.#c;
     const returning = deferred();
     this.#returning = returning.promise;
     this.#reclaims++;
     this.#except = undefined;
-    // The holder may name any inode, also one outside its path, or one that another session holds.
-    const lent = directories.filter((directory) => this.#endLoan(directory));
-    await this.#c.recallLeases(lent);
+    await fileLoans.recallReclaimed(session, directories, files, this.#endLoans(directories));
     const turnMs = askedMs === undefined ? undefined : this.#pace.holderWaited(askedMs);
     this.#told = [...this.#loans.keys()];
+    const filesLentIn = fileLoans.directoriesOf(session);
+    const unshared = filesLentIn && { inos: fileLoans.unsharedAmong(session, files) };
     // The wait also ends with the leadership, without a confirmation. The stream is closed then.
-    if (!this.#closed) link.reclaimed({ inos: [...this.#told], turnMs });
+    if (!this.#closed) link.reclaimed({ inos: [...this.#told], turnMs, filesLentIn, files: unshared });
     this.#returning = undefined;
     returning.resolve();
   }

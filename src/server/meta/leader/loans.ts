@@ -3,14 +3,14 @@ import { SetMap } from '../../../base/set-map.ts';
 import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { DelegationTable } from './delegation-table.ts';
-import type { DirectoryRecalls } from './directory-recalls.ts';
+import type { FileLoans } from './file-loans.ts';
 import { Lender, LOOK_DIRECTORIES_MAX, type Need } from './lender.ts';
 import type { RecallPrices } from './recall-prices.ts';
 import type { SessionTable } from './sessions.ts';
 
 export interface LoansComponents {
   readonly timers: Timers;
-  readonly directoryRecalls: DirectoryRecalls;
+  readonly fileLoans: FileLoans;
   readonly prices: RecallPrices;
   readonly sessions: Pick<SessionTable, 'get'>;
   readonly delegations: Pick<DelegationTable, 'recall' | 'holderOf'>;
@@ -115,6 +115,7 @@ export class Loans {
 
   ended(holder: number, root: number): void {
     this.#lenders.get(holder)?.ended(root);
+    this.#c.fileLoans.ended(holder, root);
   }
 
   paused(holder: number): void {
@@ -122,9 +123,9 @@ export class Loans {
   }
 
   /** Resolves with false if the session cannot lend. */
-  async reclaim(holder: number, directories: readonly number[]): Promise<boolean> {
+  async reclaim(holder: number, directories: readonly number[], files?: readonly number[]): Promise<boolean> {
     const lender = this.#lenderOf(holder);
-    await lender?.reclaim(directories);
+    await lender?.reclaim(directories, files);
     return lender !== undefined;
   }
 
@@ -146,14 +147,14 @@ export class Loans {
     if (link === undefined || lends !== true) return undefined;
     const known = this.#lenders.get(session);
     if (known !== undefined) return known;
-    const { timers, directoryRecalls, prices } = this.#c;
+    const { timers, fileLoans, prices } = this.#c;
     const lender = new Lender({
       timers,
       link,
       tick: () => ++this.#tick,
       priceOf: (directory, most) => prices.of(directory, session, most),
-      isPaid: (directory) => prices.isPaid(directory, session),
-      recallLeases: (directories) => directoryRecalls.recall(directories, session),
+      session,
+      fileLoans,
     });
     this.#lenders.set(session, lender);
     return lender;

@@ -27,7 +27,7 @@ interface Burst {
 }
 
 /**
- * A session that gets a directory ends the leases of all others for its files. In a large directory
+ * The grant of a directory can end the leases of all others for its files. In a large directory
  * that stops the writer, and the readers must read everything again. So the writer first commits,
  * until that has cost it as much. A wrong guess costs only time.
  */

@@ -68,6 +68,8 @@ export interface Session extends NamedSession {
   takesTurns?: boolean;
   /** It answers looks. */
   lends?: boolean;
+  /** It can hold a directory whose files stay lent. */
+  lendsFiles?: boolean;
   /** It answers no growth ahead without credit. */
   takesCredit?: boolean;
   /** Of the last ping. */
@@ -226,8 +228,12 @@ export class SessionTable {
       takesFiles = false,
       takesTurns = false,
       lends = false,
+      lendsFiles = false,
       takesCredit = false,
-    }: Pick<Hello, 'client' | 'lends' | 'worksAhead' | 'takesFiles' | 'takesTurns' | 'takesCredit'>,
+    }: Pick<
+      Hello,
+      'client' | 'lends' | 'lendsFiles' | 'worksAhead' | 'takesFiles' | 'takesTurns' | 'takesCredit'
+    >,
   ): Session {
     const session = this.#ensure(id);
     session.name = client;
@@ -236,6 +242,7 @@ export class SessionTable {
     session.worksAhead = worksAhead;
     session.restingPings = 0;
     session.lends = lends;
+    session.lendsFiles = lends && lendsFiles;
     session.takesCredit = takesCredit;
     session.takesFiles = takesFiles;
     session.takesTurns = takesTurns;

@@ -54,7 +54,10 @@ async function table(): Promise<{
     logger: new RecordingLogger(),
     sessions: { get: () => ({ link, worksAhead: true, lastContactMs: 0 }) },
     leases: { directoryOf: () => undefined },
-    directoryRecalls: { recall: () => new Promise<void>((resolve) => settled.push(resolve)) },
+    fileLoans: {
+      directoriesOf: () => undefined,
+      recallGranted: () => new Promise<void>((resolve) => settled.push(resolve)),
+    },
     listGrants: () => Promise.resolve([]),
     hasCover: () => Promise.resolve(false),
     readCovering: (ino: number) => Promise.resolve({ ino, parent: 0 }),

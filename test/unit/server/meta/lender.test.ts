@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { deferred } from '../../../../src/base/async.ts';
 import type { Look } from '../../../../src/gen/ringfs/v1/meta.ts';
+import { FileLoans } from '../../../../src/server/meta/leader/file-loans.ts';
 import {
   Lender,
   LOANS_MAX,
@@ -26,11 +27,19 @@ class Holder {
     link: { look: (look) => this.looks.push(look), reclaimed: ({ inos }) => this.answers.push(inos) },
     tick: () => ++this.tick,
     priceOf: () => 0,
-    isPaid: () => true,
-    recallLeases: (directories) => {
-      this.recalled.push(...directories);
-      return this.recall;
-    },
+    session: 1,
+    fileLoans: new FileLoans({
+      directoryOf: () => undefined,
+      lendsFiles: () => false,
+      recalls: {
+        isShared: () => false,
+        sharedFiles: () => [],
+        recall: (directories) => {
+          this.recalled.push(...directories);
+          return this.recall;
+        },
+      },
+    }),
   });
 
   /** Resolves when the look has arrived. Its result answers it. */

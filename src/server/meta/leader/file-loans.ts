@@ -1,0 +1,158 @@
+import { LruMap } from '../../../base/lru-map.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
+import type { ChangeSet } from '../../../core/namespace/types.ts';
+import type { Inodes } from '../../../gen/ringfs/v1/meta.ts';
+import { DELEGATION_MEMORY_MAX } from '../limits.ts';
+import type { DirectoryRecalls } from './directory-recalls.ts';
+
+/** A reclaim of single files costs about as much as the recall of so many. */
+export const FILES_PER_RECLAIM = 256;
+/** A recall that costs this part of a reclaim is always made. */
+const FREE_RECLAIMS = 1 / 4;
+/** Directories of one holder whose files stay lent. Each grant and each reclaim lists them. */
+export const FILE_LOANS_MAX = 256;
+/** A session adds files if one of so many last log entries has made an inode. */
+const ADDING_ENTRIES = 3;
+
+export interface FileLoansComponents {
+  readonly recalls: Pick<DirectoryRecalls, 'isShared' | 'recall' | 'sharedFiles'>;
+  /** The directory of a leased file. */
+  readonly directoryOf: (file: number) => number | undefined;
+  /** Whether the client of the session knows `files_lent_in`. */
+  readonly lendsFiles: (session: number) => boolean;
+}
+
+interface FileLoan {
+  /** The delegations under which the holder may have the directory. The loan ends with the last. */
+  readonly roots: Set<number>;
+  /** Reclaims of single files since the directory was lent or granted. */
+  steps: number;
+}
+
+/**
+ * Leaves other sessions their leases on the files of a large directory, while its holder adds names
+ * there. The holder reclaims each older file that it changes. Once that has cost as much as a
+ * recall of all files, it gets all. See docs/internals/loans.md#large-directories.
+ *
+ * Invariant: if another session has a lease on a file that a holder could change, then the
+ * directory is lent, or is among `directoriesOf` the holder.
+ */
+export class FileLoans {
+  readonly #c: FileLoansComponents;
+  readonly #filesPerReclaim: number;
+  /** By holder and directory. They outlast a stream, because a grant can reach the next one. */
+  readonly #loans = new Map<number, Map<number, FileLoan>>();
+  /** The log entries of each session since the last one that has made an inode. */
+  readonly #sinceAdding = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
+
+  constructor(components: FileLoansComponents, filesPerReclaim = FILES_PER_RECLAIM) {
+    this.#c = components;
+    this.#filesPerReclaim = filesPerReclaim;
+  }
+
+  has(holder: number, directory: number): boolean {
+    return this.#loans.get(holder)?.has(directory) === true;
+  }
+
+  /** The value of `files_lent_in`. */
+  directoriesOf(holder: number): Inodes | undefined {
+    const loans = this.#loans.get(holder);
+    return loans && { inos: [...loans.keys()] };
+  }
+
+  /** The files that no other session has leased or holds at this moment. */
+  unsharedAmong(holder: number, files: readonly number[]): number[] {
+    return files.filter((file) => !this.#c.recalls.isShared(file, holder));
+  }
+
+  applied(session: number, { inodes }: ChangeSet): void {
+    const before = this.#sinceAdding.peek(session) ?? ADDING_ENTRIES;
+    this.#sinceAdding.set(session, inodes.some(isCreated) ? 0 : before + 1);
+  }
+
+  /**
+   * `DirectoryRecalls.recall` for a grant. `delegated` has all delegated inodes. Such files are
+   * always recalled, because the holder of a directory must not cache the file of another holder.
+   */
+  recallGranted(
+    holder: number,
+    inos: readonly number[],
+    delegated: Iterable<number>,
+  ): Promise<unknown> | undefined {
+    const isAdding = (this.#sinceAdding.peek(holder) ?? ADDING_ENTRIES) < ADDING_ENTRIES;
+    const kept = isAdding ? inos.filter((ino) => this.#begin(holder, ino, [ino])) : [];
+    return this.#recall(holder, inos, kept, delegated);
+  }
+
+  /**
+   * `DirectoryRecalls.recall` for a reclaim that names `directories` and `files`. `lent` has the
+   * roots of those directories whose loan has just ended. Nothing more may be lent meanwhile.
+   */
+  async recallReclaimed(
+    holder: number,
+    directories: readonly number[],
+    files: readonly number[],
+    lent: ReadonlyMap<number, Iterable<number>>,
+  ): Promise<void> {
+    // The holder may name any inode, also one outside its path, or one that another session holds.
+    const own = directories.filter((ino) => lent.has(ino) || this.has(holder, ino));
+    const kept = own.filter((ino) =>
+      lent.has(ino)
+        ? this.#begin(holder, ino, lent.get(ino)!)
+        : files.length === 0 || this.#step(holder, ino),
+    );
+    const loanOf = (ino: number): FileLoan | undefined => this.#loans.get(holder)?.get(ino);
+    const ending = own.filter((ino) => !kept.includes(ino)).map((ino) => [ino, loanOf(ino)] as const);
+    await this.#recall(holder, own, kept, files);
+    // A grant may have begun a new loan meanwhile.
+    for (const [ino, loan] of ending) if (loanOf(ino) === loan) this.#end(holder, ino);
+  }
+
+  /** A delegation has ended. The leases stay until the next grant. */
+  ended(holder: number, root: number): void {
+    for (const [directory, { roots }] of this.#loans.get(holder) ?? []) {
+      if (roots.delete(root) && roots.size === 0) this.#end(holder, directory);
+    }
+  }
+
+  /** Of the files in the `kept` directories, it recalls only `files`. */
+  #recall(
+    holder: number,
+    inos: readonly number[],
+    kept: readonly number[],
+    files: Iterable<number>,
+  ): Promise<unknown> | undefined {
+    const { recalls, directoryOf } = this.#c;
+    if (kept.length === 0) return recalls.recall(inos, holder);
+    const whole = inos.filter((ino) => !kept.includes(ino));
+    const inside = [...files].filter((file) => kept.includes(directoryOf(file) ?? 0));
+    return recalls.recall(whole, holder, { directories: kept, files: inside });
+  }
+
+  /** Returns false if all files shall be recalled. */
+  #begin(holder: number, directory: number, roots: Iterable<number>): boolean {
+    const loans = this.#loans.get(holder) ?? new Map<number, FileLoan>();
+    const earlier = loans.get(directory);
+    if (earlier === undefined && loans.size >= FILE_LOANS_MAX) return false;
+    if (!this.#c.lendsFiles(holder) || this.#isPaid(holder, directory, 0)) return false;
+    loans.set(directory, { roots: new Set([...(earlier?.roots ?? []), ...roots]), steps: 0 });
+    this.#loans.set(holder, loans);
+    return true;
+  }
+
+  /** Returns false if all files shall be recalled. They are counted when the steps have doubled. */
+  #step(holder: number, directory: number): boolean {
+    const steps = ++this.#loans.get(holder)!.get(directory)!.steps;
+    return !Number.isInteger(Math.log2(steps)) || !this.#isPaid(holder, directory, steps);
+  }
+
+  #isPaid(holder: number, directory: number, steps: number): boolean {
+    const paid = Math.floor((FREE_RECLAIMS + steps) * this.#filesPerReclaim);
+    return this.#c.recalls.sharedFiles(directory, holder, paid + 1).length <= paid;
+  }
+
+  #end(holder: number, directory: number): void {
+    const loans = this.#loans.get(holder);
+    if (loans?.delete(directory) === true && loans.size === 0) this.#loans.delete(holder);
+  }
+}
