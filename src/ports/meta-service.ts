@@ -98,7 +98,10 @@ export interface MetaService {
   lookup(parent: Ino, name: Uint8Array, signal?: AbortSignal): Promise<Attr | undefined>;
   /** Throws ESTALE if the inode is gone. */
   getattr(ino: Ino, signal?: AbortSignal): Promise<Attr>;
-  /** Entries with names greater than `after`, in byte order, without `.` and `..`. */
+  /**
+   * Entries with names greater than `after`, in byte order, without `.` and `..`. An entry that is
+   * being changed may lack its attributes in spite of `withAttrs`.
+   */
   readdir(
     ino: Ino,
     after: Uint8Array,

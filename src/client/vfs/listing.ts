@@ -58,7 +58,7 @@ export interface ListedEntry {
 }
 
 /**
- * The entries with their attributes. A page has none for a directory in which another client works
+ * The entries with their attributes. A page has none for an inode in which another client works
  * ahead. They are asked for here, and entries that are gone by now are left out. In the past, an
  * entry without attributes stays. It is a gap: a version that was not kept.
  */

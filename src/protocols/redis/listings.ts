@@ -1,7 +1,8 @@
 import { concatBytes, EMPTY_BYTES, toHex } from '../../base/bytes.ts';
 import { msOfInstant } from '../../base/instant.ts';
-import { isRegular } from '../../base/posix.ts';
+import { S_IFREG } from '../../base/posix.ts';
 import type { Random } from '../../base/random.ts';
+import { withAttributes } from '../../client/vfs/listing.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import { FileChanged } from '../../ports/whole-files.ts';
 import { Census, type Keyspace } from './census.ts';
@@ -47,11 +48,15 @@ export class Listings {
     const directory = await databases.find(database);
     if (directory === undefined) return { keys: [], next: undefined };
     const { entries, end } = await meta.readdir(directory.ino, after, count, true);
+    const files = await withAttributes(
+      meta,
+      entries.filter(({ type }) => type === S_IFREG),
+    );
     const nowMs = msOfInstant(meta.now());
     const keys: ListedKey[] = [];
-    for (const { name, attr: file } of entries) {
+    for (const { name, attr: file } of files) {
       const key = keyOfName(name);
-      if (key === undefined || file === undefined || !isRegular(file)) continue;
+      if (key === undefined) continue;
       const deadlineMs = deadlineOf(file);
       keys.push({ key, file, expired: deadlineMs !== undefined && deadlineMs <= nowMs });
     }

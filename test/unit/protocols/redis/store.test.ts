@@ -36,6 +36,20 @@ function withClock(): { fixture: RedisFixture; pass: (ms: number) => void } {
 const commits = (fixture: RedisFixture): number => fixture.own.meta.commits.length;
 
 describe('keys as files', () => {
+  it('are listed while a mount writes them ahead, and a page lacks their attributes', async (t) => {
+    const fixture = new RedisFixture();
+    const [client, { meta }] = [fixture.client(), fixture.own];
+    await client.ask('MSET a 1 b 2');
+    const readdir = meta.readdir.bind(meta);
+    t.mock.method(meta, 'readdir', (ino: Ino, after: Uint8Array, limit: number) =>
+      readdir(ino, after, limit, false),
+    );
+    assert.deepEqual(await client.pipeline('KEYS *', 'SCAN 0'), [
+      ['a', 'b'],
+      ['0', ['a', 'b']],
+    ]);
+  });
+
   it('show the same data through every protocol', async () => {
     const fixture = new RedisFixture();
     const client = fixture.client();
