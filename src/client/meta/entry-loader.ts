@@ -19,6 +19,9 @@ export const WHOLE_PAGE = { limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesF
 /** So many missing attributes of a small listing are read one by one. */
 const FEW_ATTRS_MAX = 3;
 
+/** If a page still lacks more attributes, it is read anew. An old leader brings none in advance. */
+const BUSY_ENTRIES_MAX = 16;
+
 export interface EntryLoaderComponents {
   readonly cache: MetaCache;
   readonly flights: Flights;
@@ -70,6 +73,24 @@ export class EntryLoader {
       return this.#list(parent, !isSlow || size <= READDIR_ENTRIES_MAX, signal);
     }
     return entry ? this.#loadAttrs(parent, entry.ino as Ino, signal) : this.#loadEntry(parent, name, signal);
+  }
+
+  /**
+   * Asks only for the attributes that a cached page lacks. The request names a cached entry, so the
+   * leader leaves out those in which other clients are busy. Undefined: the page must be read anew.
+   */
+  completePage(
+    { ino, after, limit }: PageRequest,
+    deadline: Deadline,
+  ): Promise<DirectoryPage | undefined> | undefined {
+    const { cache, askAttrs } = this.#c;
+    const { entries = [] } = cache.partialPage(ino, after, limit) ?? {};
+    const named = entries.find(({ attr }) => attr !== undefined);
+    if (named === undefined) return undefined;
+    const lacking = entries.filter(({ attr }) => attr === undefined).map((entry) => entry.ino);
+    return askAttrs(named.ino as Ino, lacking, deadline)
+      .catch(ignoreStale)
+      .then(() => cache.partialPage(ino, after, limit, BUSY_ENTRIES_MAX));
   }
 
   /** A lookup at the leader has found nothing. */

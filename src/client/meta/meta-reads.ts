@@ -167,7 +167,9 @@ export class MetaReads {
     }
     const cached = this.#count(this.#c.cache.page(ino, after, limit, withAttrs));
     if (cached !== undefined) return cached;
-    return await this.#askPage(request, this.#c.deadline('readdir', signal), 'entries');
+    const deadline = this.#c.deadline('readdir', signal);
+    const completing = withAttrs ? this.#entries.completePage(request, deadline) : undefined;
+    return (completing && (await completing)) ?? (await this.#askPage(request, deadline, 'entries'));
   }
 
   async #askPage(request: PageRequest, deadline: Deadline, about: Subject): Promise<DirectoryPage> {

@@ -73,6 +73,12 @@ export class DirectoryCache {
     if (directory !== undefined) directory.lacksAttrs = true;
   }
 
+  /** The attributes that a page lacked were read again. */
+  regainedAttrs(ino: number): void {
+    const directory = this.#directories.peek(ino);
+    if (directory !== undefined) directory.lacksAttrs = false;
+  }
+
   /** The entries of a directory in the order of its listing, as far as they are known. */
   listed(ino: number): CachedEntry[] {
     const directory = this.#directories.peek(ino);

@@ -297,6 +297,16 @@ export class MetaCache {
     return this.#usable(ino) ? this.#page(ino, after, limit, withAttrs) : undefined;
   }
 
+  /** A page of a large directory with the attributes that are cached, if those are most. */
+  partialPage(ino: number, after: Uint8Array, limit: number, lackingMax = limit): DirectoryPage | undefined {
+    const page = this.page(ino, after, limit, false);
+    if (page === undefined || page.attr.size <= SMALL_LISTING_ENTRIES_MAX) return undefined;
+    const entries = page.entries.map((entry) => ({ ...entry, attr: this.#leasedAttr(entry.ino) }));
+    const lacking = entries.filter(({ attr }) => attr === undefined).length;
+    if (lacking === 0) this.#directories.regainedAttrs(ino);
+    return lacking <= lackingMax && 2 * lacking < entries.length ? { ...page, entries } : undefined;
+  }
+
   #page(ino: number, after: Uint8Array, limit: number, withAttrs: boolean): DirectoryPage | undefined {
     const attr = this.#attrs.get(ino);
     if (attr === undefined || this.#directories.version(ino) !== attr.dataVersion) return undefined;
