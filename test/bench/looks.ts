@@ -104,6 +104,16 @@ const readBeside =
     );
   };
 
+/** The other mount reads 1,000 files in random order, and then twice more beside `command`. */
+const rereadBeside =
+  (command: string): Case =>
+  (a, b) => {
+    fill(a, 1000);
+    const readAll = (): number => shellMs('seq -f "$PWD/f%g" 0 999 | shuf | xargs cat', b);
+    readAll();
+    return beside(command, a, () => readAll() + readAll());
+  };
+
 /** The other mount runs `command` beside a new tree, which has the name `tree`. */
 const changeTree =
   (command: string): Case =>
@@ -199,6 +209,9 @@ const CASES: Readonly<Record<string, Case>> = {
   'read 200 files beside a flood of new ones (ms)': readBeside('echo $i > "$1/$i"'),
   'read 200 files beside bursts of 20 new ones (ms)': readBeside(BURST),
   'read 200 files below such a directory (ms)': readBeside('echo $i > "$1/$i"', 'below'),
+  'data set beside 2 saves a second (ms)': rereadBeside('echo $i > "$1/t"; mv "$1/t" "$1/s"; sleep 0.5'),
+  'data set beside bursts of 20 new ones (ms)': rereadBeside(BURST),
+  'data set beside a flood of new ones (ms)': rereadBeside('echo $i > "$1/$i"'),
   'chmod -R of 500 files (ms)': changeTree('chmod -R g+w tree'),
   'find -delete of 500 files (ms)': changeTree('find tree -type f -delete'),
   'cp -al of 500 files (ms)': changeTree('cp -al tree copy'),

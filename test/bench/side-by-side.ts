@@ -67,6 +67,11 @@ export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
     'for i in $(seq $1 2 599); do echo new > $i; done',
     '! grep -qr old .',
   ),
+  'data set: each mount writes a result beside 500 inputs (ms)': onBoth(
+    'for i in $(seq 0 999); do echo $i > in$i; done',
+    'for i in $(seq $1 2 999); do read n < in$i; echo $n > out$i; done',
+    '[ $(cat out* | sort -u | wc -l) = 1000 ]',
+  ),
   'other orders: chmod -R of every second subtree on each mount (ms)': onBoth(
     'for i in $(seq 10 69); do mkdir -p $(seq -f $i/%g 10); for d in $i/*; do : > $d/f; : > $d/g; done; done',
     'chmod -R o+w $(seq $((10 + $1)) 2 69)',

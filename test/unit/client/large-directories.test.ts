@@ -5,7 +5,7 @@ import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { WINDOW_ENTRIES_MIN } from '../../../src/client/meta/read-ahead/entry-walks.ts';
 import type { GetAttrRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
-import { FILES_PER_RECLAIM } from '../../../src/server/meta/leader/file-loans.ts';
+import { FILES_PER_RECLAIM, STEADY_READER_MS } from '../../../src/server/meta/leader/file-loans.ts';
 import {
   BURST_GAP_MS_MAX,
   FILES_PER_COMMIT,
@@ -133,6 +133,7 @@ describe('a writer in a large directory', () => {
       assert.ok(client.isExclusive(top));
       const reclaims = cluster.count('reclaim');
       await tree.run(tree.list(top, client));
+      await cluster.timers.advance(STEADY_READER_MS);
       for (const { ino } of entries.slice(0, 100))
         await tree.run(client.commit([setAttr(ino, { uid: own })]));
       assert.equal(cached(), 0);

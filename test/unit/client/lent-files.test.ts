@@ -4,6 +4,7 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { STEADY_READER_MS } from '../../../src/server/meta/leader/file-loans.ts';
 import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { large } from '../../support/meta/large-directory.ts';
 import {
@@ -125,4 +126,28 @@ describe('a grant of a large directory', () => {
     await cluster.timers.advance(20);
     assert.deepEqual([holder.watches(foreign), reader.watches(foreign), cached()], [false, true, FILES]);
   });
+});
+
+it('the files of a small directory stay lent only to a steady reader', async () => {
+  const { tree, writer, top, cluster, list, cached } = await large(10);
+  const kept: number[] = [];
+  for (const pauseMs of [STEADY_READER_MS, STEADY_READER_MS / 2, STEADY_READER_MS / 2, STEADY_READER_MS]) {
+    await list(true);
+    await cluster.timers.advance(pauseMs);
+    await tree.run(writer.commit([mkfile(top, `new${kept.length}`)]));
+    kept.push(cached());
+  }
+  assert.deepEqual(kept, [0, 10, 10, 0]);
+});
+
+it('a listing after a change asks only for the attributes that were recalled', async () => {
+  const { tree, holder, top, cluster, entries, add } = await begin('reclaim');
+  const made = await add();
+  for (const { ino } of entries.slice(0, 2)) await tree.run(holder.commit([setAttr(ino, { uid: 5 })]));
+  const [pages, before] = [cluster.count('readDir'), tree.reads()];
+  const attrs = (await tree.run(tree.list(top))).map(({ attr }) => attr);
+  assert.equal(attrs.filter(({ uid }) => uid === 5).length, 2);
+  assert.ok(attrs.some(({ ino }) => ino === made));
+  assert.deepEqual([attrs.length, pages()], [FILES + 2, 0]);
+  assert.ok(tree.reads() - before <= 4, `${tree.reads() - before} reads`);
 });

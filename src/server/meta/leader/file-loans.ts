@@ -2,12 +2,17 @@ import { LruMap } from '../../../base/lru-map.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import type { Inodes } from '../../../gen/ringfs/v1/meta.ts';
+import type { Clock } from '../../../ports/clock.ts';
 import { DELEGATION_MEMORY_MAX } from '../limits.ts';
 import type { DirectoryRecalls } from './directory-recalls.ts';
 
 /** A reclaim of single files costs about as much as the recall of so many. */
 export const FILES_PER_RECLAIM = 256;
-/** A recall that costs this part of a reclaim is always made. */
+/** A directory that is lent and reclaimed again within this time has a steady reader. */
+export const STEADY_READER_MS = 2_000;
+/** Such a reader asks for the files again, often one by one. So their recall costs more. */
+const STEADY_READER_COST = 16;
+/** Without one, a recall that costs this part of a reclaim is made at once. */
 const FREE_RECLAIMS = 1 / 4;
 /** Directories of one holder whose files stay lent. Each grant and each reclaim lists them. */
 export const FILE_LOANS_MAX = 256;
@@ -15,6 +20,7 @@ export const FILE_LOANS_MAX = 256;
 const ADDING_ENTRIES = 3;
 
 export interface FileLoansComponents {
+  readonly clock: Pick<Clock, 'nowMs'>;
   readonly recalls: Pick<DirectoryRecalls, 'isShared' | 'recall' | 'sharedFiles'>;
   /** The directory of a leased file. */
   readonly directoryOf: (file: number) => number | undefined;
@@ -27,10 +33,12 @@ interface FileLoan {
   readonly roots: Set<number>;
   /** Reclaims of single files since the directory was lent or granted. */
   steps: number;
+  /** Until then, the directory counts as one with a steady reader. */
+  readonly steadyUntilMs: number;
 }
 
 /**
- * Leaves other sessions their leases on the files of a large directory, while its holder adds names
+ * Leaves other sessions their leases on the files of a directory, while its holder adds names
  * there. The holder reclaims each older file that it changes. Once that has cost as much as a
  * recall of all files, it gets all. See docs/internals/loans.md#large-directories.
  *
@@ -42,6 +50,8 @@ export class FileLoans {
   readonly #filesPerReclaim: number;
   /** By holder and directory. They outlast a stream, because a grant can reach the next one. */
   readonly #loans = new Map<number, Map<number, FileLoan>>();
+  /** When a reclaim has last ended the loan of each directory. */
+  readonly #reclaimedMs = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
   /** The log entries of each session since the last one that has made an inode. */
   readonly #sinceAdding = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
 
@@ -98,7 +108,7 @@ export class FileLoans {
     const own = directories.filter((ino) => lent.has(ino) || this.has(holder, ino));
     const kept = own.filter((ino) =>
       lent.has(ino)
-        ? this.#begin(holder, ino, lent.get(ino)!)
+        ? this.#begin(holder, ino, lent.get(ino)!, this.#noteReclaim(ino))
         : files.length === 0 || this.#step(holder, ino),
     );
     const loanOf = (ino: number): FileLoan | undefined => this.#loans.get(holder)?.get(ino);
@@ -129,25 +139,40 @@ export class FileLoans {
     return recalls.recall(whole, holder, { directories: kept, files: inside });
   }
 
+  /** Returns until when the directory has a steady reader. */
+  #noteReclaim(directory: number): number {
+    const lastMs = this.#reclaimedMs.peek(directory) ?? Number.NEGATIVE_INFINITY;
+    this.#reclaimedMs.set(directory, this.#c.clock.nowMs());
+    return lastMs + STEADY_READER_MS;
+  }
+
   /** Returns false if all files shall be recalled. */
-  #begin(holder: number, directory: number, roots: Iterable<number>): boolean {
+  #begin(
+    holder: number,
+    directory: number,
+    roots: Iterable<number>,
+    steadyUntilMs = Number.NEGATIVE_INFINITY,
+  ): boolean {
     const loans = this.#loans.get(holder) ?? new Map<number, FileLoan>();
     const earlier = loans.get(directory);
     if (earlier === undefined && loans.size >= FILE_LOANS_MAX) return false;
-    if (!this.#c.lendsFiles(holder) || this.#isPaid(holder, directory, 0)) return false;
-    loans.set(directory, { roots: new Set([...(earlier?.roots ?? []), ...roots]), steps: 0 });
+    const loan = { roots: new Set([...(earlier?.roots ?? []), ...roots]), steps: 0, steadyUntilMs };
+    if (!this.#c.lendsFiles(holder) || this.#isPaid(holder, directory, loan)) return false;
+    loans.set(directory, loan);
     this.#loans.set(holder, loans);
     return true;
   }
 
   /** Returns false if all files shall be recalled. They are counted when the steps have doubled. */
   #step(holder: number, directory: number): boolean {
-    const steps = ++this.#loans.get(holder)!.get(directory)!.steps;
-    return !Number.isInteger(Math.log2(steps)) || !this.#isPaid(holder, directory, steps);
+    const loan = this.#loans.get(holder)!.get(directory)!;
+    return !Number.isInteger(Math.log2(++loan.steps)) || !this.#isPaid(holder, directory, loan);
   }
 
-  #isPaid(holder: number, directory: number, steps: number): boolean {
-    const paid = Math.floor((FREE_RECLAIMS + steps) * this.#filesPerReclaim);
+  #isPaid(holder: number, directory: number, { steps, steadyUntilMs }: FileLoan): boolean {
+    const hasSteadyReader = this.#c.clock.nowMs() < steadyUntilMs;
+    const reclaims = hasSteadyReader ? steps / STEADY_READER_COST : FREE_RECLAIMS + steps;
+    const paid = Math.floor(reclaims * this.#filesPerReclaim);
     return this.#c.recalls.sharedFiles(directory, holder, paid + 1).length <= paid;
   }
 

@@ -179,6 +179,7 @@ export class LeaderState {
     );
     this.#fileLoans = new FileLoans(
       {
+        clock: timers,
         recalls: directoryRecalls,
         directoryOf: (file) => this.leases.directoryOf(file),
         lendsFiles: (session) => this.sessions.get(session)?.lendsFiles === true && this.fileGrants.hasLevel,

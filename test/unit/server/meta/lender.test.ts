@@ -29,6 +29,7 @@ class Holder {
     priceOf: () => 0,
     session: 1,
     fileLoans: new FileLoans({
+      clock: this.timers,
       directoryOf: () => undefined,
       lendsFiles: () => false,
       recalls: {
