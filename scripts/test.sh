@@ -4,8 +4,8 @@ set -u
 cd "$(dirname "$0")/.."
 . scripts/stages.sh
 unset EXCEPT ISOLATE JOBS
-# npm run test:long has these too: the POSIX cases on the local disk, and eight servers under load.
-long_only='posix/local-disk|integration/churn'
+# npm run test:long has these too: the POSIX cases on the local disk, and rings that change under load.
+long_only='posix/local-disk|integration/(churn|drain)'
 [ -n "${RINGFS_LONG:-}" ] || export EXCEPT="$long_only"
 # The factor for the time that a rig holds a fault.
 if [ -n "${RINGFS_LONG:-}" ]; then holds=1; else holds=0.3; fi
@@ -31,7 +31,7 @@ sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
 [ -z "${RINGFS_LONG:-}" ] || check 'rig: a mount is killed' node dist/test/rig/main.js kill-mount
 wait "$images"
 check 'rig in containers: a mount is cut off from the leader' node dist/test/rig/main.js --scale "$holds" --docker partition-mount
-check 'compose files: the leader is killed' sh docker/smoke.sh
+[ -z "${RINGFS_LONG:-}" ] || check 'compose files: the leader is killed' sh docker/smoke.sh
 tests integration
 join_background
 

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
 import { BlockCluster } from '../../support/blocks/block-cluster.ts';
 import { blockIdOf, type TestBlock, testBlock } from '../../support/blocks/test-blocks.ts';
+import { orLong } from '../../support/long.ts';
 
 const NAMES = ['a', 'b', 'c', 'd', 'e'];
 
@@ -86,7 +87,7 @@ async function run(seed: number): Promise<string> {
 
 describe('block ring simulation', () => {
   it('keeps every acknowledged block on all its owners while one node at a time fails', async () => {
-    for (let seed = 1; seed <= 4; seed++) await run(seed);
+    for (let seed = 1; seed <= orLong(2, 4); seed++) await run(seed);
   });
 
   it('the same seed gives the same history', async () => {

@@ -1,9 +1,10 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { orLong } from '../../support/long.ts';
 import { FlippedBytes } from './flipped-bytes.ts';
 
 /** Flips per file. */
-const FLIPS = Number(process.env['FLIPS'] ?? 2);
+const FLIPS = Number(process.env['FLIPS'] ?? orLong(1, 2));
 
 it(`a flipped byte in any file of the block store is found and healed, ${FLIPS} times in each file`, async () => {
   const trials = await FlippedBytes.make(Number(process.env['SEED'] ?? 1));

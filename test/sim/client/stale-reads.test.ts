@@ -7,6 +7,7 @@ import { LuaEngine } from '../../../src/io/lua/lua-engine.ts';
 import { NO_AUTHENTICATION } from '../../../src/protocols/redis/authenticator.ts';
 import { RedisService } from '../../../src/protocols/redis/redis-service.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
+import { orLong } from '../../support/long.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { TestClient } from '../../support/redis/redis-fixture.ts';
 
@@ -146,7 +147,7 @@ class Simulation {
 
 describe('reads that may be stale', () => {
   const first = Number(process.env['SIM_SEED'] ?? 1);
-  const count = Number(process.env['SIM_SEEDS'] ?? 4);
+  const count = Number(process.env['SIM_SEEDS'] ?? orLong(2, 4));
   for (let seed = first; seed < first + count; seed++) {
     it(`are never older than the limit, seed ${seed}`, async () => {
       const simulation = new Simulation(seed);

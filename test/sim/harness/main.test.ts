@@ -109,7 +109,7 @@ describe('npm run sim', () => {
   });
 
   it('has tight limits in its workers too, and passes with them', async () => {
-    const run = ['--profile', 'swarm', '--seed', '2'];
+    const run = ['--profile', 'swarm', '--seed', '2', '--set', 'seconds=1'];
     const tight = [`--import=${new URL('./tight.js', import.meta.url)}`, main, ...run];
     const results = await Promise.all([sim(...run), node(...tight), node(...tight, '--trace')]);
     for (const { status, output } of results) assert.equal(status, 0, output);

@@ -75,8 +75,9 @@ async function atEachStall(
 
 describe('a replay that stalls loses nothing', () => {
   // The first case is long, and nearly the same as the second.
-  for (const [what, own, others, expected] of CASES.slice(orLong(1, 0))) {
-    for (const [how, interfere] of Object.entries(INTERFERENCES)) {
+  for (const [at, [what, own, others, expected]] of CASES.slice(orLong(1, 0)).entries()) {
+    const some = Object.entries(INTERFERENCES).filter((_, i) => (at + i) % orLong(3, 1) === 0);
+    for (const [how, interfere] of some) {
       it(`if ${what}, and another mount then ${how} each file`, () =>
         atEachStall(own, others, async (scene) => {
           const { a, b } = scene;
