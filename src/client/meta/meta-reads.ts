@@ -169,7 +169,8 @@ export class MetaReads {
     if (cached !== undefined) return cached;
     const deadline = this.#c.deadline('readdir', signal);
     const completing = withAttrs ? this.#entries.completePage(request, deadline) : undefined;
-    return (completing && (await completing)) ?? (await this.#askPage(request, deadline, 'entries'));
+    const completed = completing === undefined ? undefined : await completing;
+    return completed ?? (await this.#askPage(request, deadline, 'entries'));
   }
 
   async #askPage(request: PageRequest, deadline: Deadline, about: Subject): Promise<DirectoryPage> {

@@ -395,8 +395,9 @@ export class SimClient {
     if (changesPending === 0) this.#c.checks.caches.changed(ok.touched);
     else this.#c.checks.caches.changedAhead(ok.touched);
     for (const ino of ok.touched.map(({ attr }) => attr!.ino as Ino)) {
-      if (this.client.hasPendingChange(ino) && this.client.isExclusive(ino))
+      if (this.client.hasPendingChange(ino) && this.client.isExclusive(ino)) {
         this.#c.checks.caches.exclusive(this.name, ino);
+      }
     }
     return ok;
   }

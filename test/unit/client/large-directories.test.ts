@@ -134,8 +134,9 @@ describe('a writer in a large directory', () => {
       const reclaims = cluster.count('reclaim');
       await tree.run(tree.list(top, client));
       await cluster.timers.advance(STEADY_READER_MS);
-      for (const { ino } of entries.slice(0, 100))
+      for (const { ino } of entries.slice(0, 100)) {
         await tree.run(client.commit([setAttr(ino, { uid: own })]));
+      }
       assert.equal(cached(), 0);
       assert.ok(reclaims() <= (2 * entries.length) / FILES_PER_RECLAIM, `${reclaims()} reclaims`);
       await list(true);

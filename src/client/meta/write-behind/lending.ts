@@ -117,12 +117,14 @@ export class Lending {
   admit(change: LocalCommit): Wanted | 'cluster' | undefined {
     const units = this.#unitsOf(change);
     const lent = units.find((unit) => this.isLent(unit));
-    if (lent !== undefined && this.#reclaiming === undefined && this.sparing.spares(change.changes, lent))
+    if (lent !== undefined && this.#reclaiming === undefined && this.sparing.spares(change.changes, lent)) {
       return 'cluster';
+    }
     if (lent !== undefined || !this.#files.isEmpty) {
       const files = existingFilesOf(change);
-      if (lent !== undefined || files.some((attr) => this.isShared(attr)))
+      if (lent !== undefined || files.some((attr) => this.isShared(attr))) {
         return { units, files: files.map(({ ino }) => ino) };
+      }
       for (const { attr } of change.changes.inodes) this.#files.own(attr.ino);
     }
     this.#admitted++;

@@ -29,7 +29,7 @@ export class LentFiles {
     this.#own.set(file, true);
   }
 
-  /** The leader has sent `files_lent_in`. `isNew`: its message gives the directory to this client. */
+  /** The leader has sent `files_lent_in`. `isNew`: the same message frees the directory. */
   told(directories: Inodes | undefined, isNew: (directory: number) => boolean): void {
     this.#directories = directories?.inos ?? [];
     if (this.#directories.some(isNew)) this.#own.clear();

@@ -19,7 +19,8 @@ export async function reclaim(
   { lead, session }: SessionContext,
   { inos, files }: Reclaim,
 ): Promise<LendingReply> {
-  if (!(await lead.loans.reclaim(session.id, inos, files?.inos)))
+  if (!(await lead.loans.reclaim(session.id, inos, files?.inos))) {
     throw new FsError('EINVAL', 'this client does not lend');
+  }
   return {};
 }

@@ -24,6 +24,8 @@ export interface FileLoansComponents {
   readonly recalls: Pick<DirectoryRecalls, 'isShared' | 'recall' | 'sharedFiles'>;
   /** The directory of a leased file. */
   readonly directoryOf: (file: number) => number | undefined;
+  /** Whether the session is restricted to a path. */
+  readonly hasPath: (session: number) => boolean;
   /** Whether the client of the session knows `files_lent_in`. */
   readonly lendsFiles: (session: number) => boolean;
 }
@@ -72,7 +74,10 @@ export class FileLoans {
 
   /** The files that no other session has leased or holds at this moment. */
   unsharedAmong(holder: number, files: readonly number[]): number[] {
-    return files.filter((file) => !this.#c.recalls.isShared(file, holder));
+    const { recalls, directoryOf, hasPath } = this.#c;
+    // A client with a path must not learn which files outside of it are in use.
+    const own = hasPath(holder) ? files.filter((file) => this.has(holder, directoryOf(file) ?? 0)) : files;
+    return own.filter((file) => !recalls.isShared(file, holder));
   }
 
   applied(session: number, { inodes }: ChangeSet): void {

@@ -182,6 +182,7 @@ export class LeaderState {
         clock: timers,
         recalls: directoryRecalls,
         directoryOf: (file) => this.leases.directoryOf(file),
+        hasPath: (session) => this.sessions.get(session)?.root !== undefined,
         lendsFiles: (session) => this.sessions.get(session)?.lendsFiles === true && this.fileGrants.hasLevel,
       },
       options.filesPerReclaim,

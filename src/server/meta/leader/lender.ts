@@ -165,7 +165,7 @@ export class Lender {
     this.#pace.holderPaused();
   }
 
-  /** The holder has a change of `files` in these directories. Resolves when it was sent the answer. */
+  /** The holder has a change of `files` in these directories. Resolves after the answer. */
   async reclaim(inos: readonly number[], files: readonly number[] = []): Promise<void> {
     const { fileLoans, session } = this.#c;
     const startMs = this.#c.timers.nowMs();

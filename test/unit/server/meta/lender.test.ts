@@ -31,6 +31,7 @@ class Holder {
     fileLoans: new FileLoans({
       clock: this.timers,
       directoryOf: () => undefined,
+      hasPath: () => false,
       lendsFiles: () => false,
       recalls: {
         isShared: () => false,
