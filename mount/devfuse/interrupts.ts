@@ -1,5 +1,5 @@
+import { readFileSync } from 'node:fs';
 import { FsError } from '../../src/base/errno.ts';
-import { threadStatus } from '../../src/io/os/thread-status.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 
 /** A request without a reply yet. */
@@ -60,9 +60,15 @@ export class GracefulInterrupts implements InterruptPolicy {
   }
 }
 
-/** True if the thread has SIGKILL pending or is gone. */
+/** True if the thread has SIGKILL pending or is gone, see proc_pid_status(5). */
 export function hasFatalSignal(pid: number): boolean {
   if (pid === 0) return false;
-  const status = threadStatus(pid);
-  return status === undefined || (status.pendingSignals & SIGKILL_BIT) !== 0n;
+  try {
+    const status = readFileSync(`/proc/${pid}/status`, 'latin1');
+    return [...status.matchAll(/^(?:SigPnd|ShdPnd):\s*([0-9a-f]+)$/gm)].some(
+      ([, mask]) => (BigInt(`0x${mask}`) & SIGKILL_BIT) !== 0n,
+    );
+  } catch {
+    return true;
+  }
 }

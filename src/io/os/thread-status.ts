@@ -9,8 +9,6 @@ export interface ThreadStatus {
   readonly realUid: number;
   /** The user for accesses to files. */
   readonly fileUid: number;
-  /** Of the thread and of its process. Signal N is bit N - 1. */
-  readonly pendingSignals: bigint;
 }
 
 /**
@@ -31,6 +29,5 @@ export function threadStatus(thread: number): ThreadStatus | undefined {
     parent: Number(field('PPid')),
     realUid: Number(uids[0]),
     fileUid: Number(uids[3]),
-    pendingSignals: BigInt(`0x${field('SigPnd')}`) | BigInt(`0x${field('ShdPnd')}`),
   };
 }
