@@ -109,15 +109,19 @@ export class FileLoans {
     files: readonly number[],
     lent: ReadonlyMap<number, Iterable<number>>,
   ): Promise<void> {
-    // The holder may name any inode, also one outside its path, or one that another session holds.
-    const own = directories.filter((ino) => lent.has(ino) || this.has(holder, ino));
-    const kept = own.filter((ino) =>
-      lent.has(ino)
-        ? this.#begin(holder, ino, lent.get(ino)!, this.#noteReclaim(ino))
-        : files.length === 0 || this.#step(holder, ino),
-    );
     const loanOf = (ino: number): FileLoan | undefined => this.#loans.get(holder)?.get(ino);
-    const ending = own.filter((ino) => !kept.includes(ino)).map((ino) => [ino, loanOf(ino)] as const);
+    // The holder may name any inode, also one outside its path, or one that another session holds.
+    const own = [...new Set(directories)].filter((ino) => lent.has(ino) || this.has(holder, ino));
+    const kept: number[] = [];
+    const ending = new Map<number, FileLoan | undefined>();
+    for (const ino of own) {
+      const roots = lent.get(ino);
+      const staysLent = roots
+        ? this.#begin(holder, ino, roots, this.#noteReclaim(ino))
+        : files.length === 0 || this.#step(holder, ino);
+      if (staysLent) kept.push(ino);
+      else ending.set(ino, loanOf(ino));
+    }
     await this.#recall(holder, own, kept, files);
     // A grant may have begun a new loan meanwhile.
     for (const [ino, loan] of ending) if (loanOf(ino) === loan) this.#end(holder, ino);

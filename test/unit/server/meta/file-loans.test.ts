@@ -45,6 +45,13 @@ it('files stay lent until the recall of all is confirmed', async () => {
   assert.equal(loans.directoriesOf(HOLDER), undefined);
 });
 
+it('a directory that one reclaim names twice has no steady reader', async () => {
+  const { loans, state } = begin();
+  await loans.recallReclaimed(HOLDER, [DIRECTORY, DIRECTORY], [], new Map([[DIRECTORY, [ROOT]]]));
+  await loans.recallReclaimed(HOLDER, [DIRECTORY], [501], new Map());
+  assert.deepEqual(state.recalled, [DIRECTORY]);
+});
+
 it('files stay lent until the last delegation over them ends', async () => {
   const { loans, reclaimLent } = begin();
   await reclaimLent(DIRECTORY, [], [ROOT, DIRECTORY]);
