@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { createServer } from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { readProc } from '../../io/os/if-readable.ts';
 import { processState } from '../../io/os/process-state.ts';
 import { ringfsArguments } from '../../io/os/ringfs-processes.ts';
 
@@ -29,12 +29,8 @@ export function isRingfsProcess(pid: number, startTicks?: number): boolean {
   }
   if (process.platform !== 'linux') return true;
   if (startTicks !== undefined && processState(pid)?.startTicks !== startTicks) return false;
-  try {
-    if (/^State:\s+[ZX]/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'))) return false;
-    return isRingfsCommand(readFileSync(`/proc/${pid}/cmdline`, 'latin1'));
-  } catch {
-    return false; // it has just ended
-  }
+  // A process that has ended has no command line, also as a zombie.
+  return isRingfsCommand(readProc(`${pid}/cmdline`));
 }
 
 /** Waits until each process has ended or `isReleased`. Returns the others after `timeoutMs`. */

@@ -99,11 +99,11 @@ export class Lending {
   /** Whether other clients may have a lease on the inode. */
   isShared(attr: Attr): boolean {
     const unit = this.#c.delegations.unitOf(attr);
-    return this.isLent(unit) || this.#files.has(attr.ino, unit);
+    return this.#isLent(unit) || this.#files.has(attr.ino, unit);
   }
 
   /** Whether other clients may have and get leases in the directory. */
-  isLent(directory: number): boolean {
+  #isLent(directory: number): boolean {
     return (
       this.#lent.includes(directory) || (this.#except !== undefined && !isExcepted(this.#except, directory))
     );
@@ -116,7 +116,7 @@ export class Lending {
    */
   admit(change: LocalCommit): Wanted | 'cluster' | undefined {
     const units = this.#unitsOf(change);
-    const lent = units.find((unit) => this.isLent(unit));
+    const lent = units.find((unit) => this.#isLent(unit));
     if (lent !== undefined && this.#reclaiming === undefined && this.sparing.spares(change.changes, lent)) {
       return 'cluster';
     }
@@ -147,7 +147,7 @@ export class Lending {
     // The leader relies on the answer to an earlier look. So the exceptions can only shrink.
     let busy = [...this.#changedMs.keys()]
       .filter(changedSince(startMs - BUSY_MS))
-      .filter((ino) => !inos.includes(ino) && !this.isLent(ino));
+      .filter((ino) => !inos.includes(ino) && !this.#isLent(ino));
     const except = { busy: new Set(busy), unused: this.#unused() };
     this.#except = except;
     await log.giveBack([]);
@@ -204,7 +204,7 @@ export class Lending {
 
   /** The leader tells all that is still lent. */
   reclaimed({ inos, turnMs, filesLentIn, files }: Reclaimed): void {
-    this.#files.told(filesLentIn, (directory) => this.isLent(directory) && !inos.includes(directory));
+    this.#files.told(filesLentIn, (directory) => this.#isLent(directory) && !inos.includes(directory));
     for (const file of files?.inos ?? []) this.#files.own(file);
     this.#except = undefined;
     this.#lent = inos;

@@ -6,6 +6,7 @@ import type { SetXattrOptions } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
 import * as op from '../op.ts';
+import { commitCall } from './commit-call.ts';
 
 const NAMESPACES = ['user.', 'trusted.', 'security.'].map((prefix) => new TextEncoder().encode(prefix));
 
@@ -49,7 +50,7 @@ export async function listxattr({ core, signal }: VfsContext, ino: Ino): Promise
 }
 
 export async function setxattr(
-  { core, caller, signal }: VfsContext,
+  ctx: VfsContext,
   ino: Ino,
   name: Uint8Array,
   value: Uint8Array,
@@ -57,18 +58,14 @@ export async function setxattr(
 ): Promise<void> {
   checkName(name);
   if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('E2BIG', 'attribute value');
-  await core.commit([op.setXattr({ ino, name, value, flags, clearSgid })], { signal, uid: caller.uid });
+  await commitCall(ctx, [op.setXattr({ ino, name, value, flags, clearSgid })]);
 }
 
-export async function removexattr(
-  { core, caller, signal }: VfsContext,
-  ino: Ino,
-  name: Uint8Array,
-): Promise<void> {
+export async function removexattr(ctx: VfsContext, ino: Ino, name: Uint8Array): Promise<void> {
   checkName(name);
   const acl = aclKindOf(name);
   // For every file of a tree, setfacl(1) also removes access lists that do not exist. That needs no
   // commit.
-  if (acl !== undefined && !hasAcl(await core.meta.getattr(ino, signal), acl)) return;
-  await core.commit([op.removeXattr(ino, name)], { signal, uid: caller.uid });
+  if (acl !== undefined && !hasAcl(await ctx.core.meta.getattr(ino, ctx.signal), acl)) return;
+  await commitCall(ctx, [op.removeXattr(ino, name)]);
 }
