@@ -4,11 +4,13 @@
 # usage: docker/base-image.sh [TAG]
 set -eu
 tag=${1:-node:24-bookworm-slim}
-command -v debootstrap >/dev/null || { echo "debootstrap is missing: apt-get install debootstrap" >&2; exit 1; }
+command -v mmdebstrap >/dev/null || { echo "mmdebstrap is missing: apt-get install mmdebstrap" >&2; exit 1; }
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
 mirror=$(sed -n 's/^URIs: *//p; s/^deb \(\[[^]]*\] \)\{0,1\}\([^ ]*\) .*/\2/p' /etc/apt/sources.list.d/debian.sources /etc/apt/sources.list 2>/dev/null | head -n 1)
-debootstrap --variant=minbase --include=ca-certificates,libatomic1,libstdc++6 bookworm "$root/fs" "${mirror:-http://deb.debian.org/debian}" >"$root/log" 2>&1 || { tail -n 20 "$root/log" >&2; exit 1; }
+# Without the hook, the package usrmerge would bring all of Perl.
+mmdebstrap --variant=minbase --dpkgopt=force-unsafe-io --hook-dir=/usr/share/mmdebstrap/hooks/merged-usr \
+  --include=ca-certificates,libatomic1,libstdc++6 bookworm "$root/fs" "${mirror:-http://deb.debian.org/debian}" >"$root/log" 2>&1 || { tail -n 20 "$root/log" >&2; exit 1; }
 rm -f "$root/fs/etc/apt/sources.list"
 # The image uses the package sources and proxies of this machine.
 for file in /etc/apt/sources.list /etc/apt/sources.list.d /etc/apt/apt.conf.d; do
@@ -20,7 +22,6 @@ cp "$node_bin" "$root/fs/usr/local/bin/node"
 npm_dir=$(dirname "$(dirname "$(readlink -f "$(command -v npm)")")")
 cp -r "$npm_dir" "$root/fs/usr/local/lib/node_modules/npm"
 ln -s ../lib/node_modules/npm/bin/npm-cli.js "$root/fs/usr/local/bin/npm"
-rm -rf "$root/fs/var/cache/apt/archives"/*.deb "$root/fs/var/lib/apt/lists"/*
 # If a proxy has its own certificate authority, npm in the image must trust it like npm on this
 # machine.
 environment=""

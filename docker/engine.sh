@@ -15,8 +15,8 @@ if [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null; then
   echo "no Docker engine answers: install and start Docker with docker compose or docker-compose, or run this as root on Debian" >&2
   exit 1
 fi
-if ! command -v dockerd >/dev/null || ! has_compose || ! command -v debootstrap >/dev/null; then
-  { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends docker.io docker-compose debootstrap iptables; } >/dev/null
+if ! command -v dockerd >/dev/null || ! has_compose || ! command -v mmdebstrap >/dev/null; then
+  { apt-get update && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends docker.io docker-compose mmdebstrap iptables; } >/dev/null
 fi
 docker info >/dev/null 2>&1 && exit 0
 mkdir -p "$state/root"
