@@ -34,6 +34,8 @@ export interface FlushRequest {
   readonly signal?: AbortSignal | undefined;
   /** The commit may be answered while its blocks are being put. It is durable only later anyway. */
   readonly ahead?: boolean;
+  /** As in CommitOptions. */
+  readonly synced?: boolean;
 }
 
 /**
@@ -158,7 +160,7 @@ export class Flusher {
       }
       if (group.length === 0) continue;
       try {
-        last = await this.#commit(state, group, guard);
+        last = await this.#commit(state, group, { guard, synced: isLast && request.synced });
       } catch (thrown) {
         if (!(thrown instanceof BlocksMissing)) throw thrown;
         uploadAgain(group);
@@ -187,10 +189,10 @@ export class Flusher {
   async #commit(
     state: InodeState,
     group: readonly WriteSlice[],
-    guard: LockGuard | undefined,
+    rest: Pick<SliceCommit, 'guard' | 'synced'>,
   ): Promise<Committed | undefined> {
     try {
-      return await this.#commitNow(state, group, { guard });
+      return await this.#commitNow(state, group, rest);
     } catch (thrown) {
       const error = asFsError(thrown);
       if (error instanceof LocksInDoubt) return undefined;
@@ -239,7 +241,7 @@ export class Flusher {
   async #commitNow(
     state: InodeState,
     group: readonly WriteSlice[],
-    rest: Pick<SliceCommit, 'extra' | 'truncated' | 'guard' | 'signal'>,
+    rest: Omit<SliceCommit, 'group' | 'unstored'>,
   ): Promise<Committed> {
     if (state.stale) throw staleError();
     const unstored = this.#uploads.hold(state, group);

@@ -17,6 +17,7 @@ export interface SliceCommit {
   readonly truncated?: ReadonlySet<WriteSlice> | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly guard?: LockGuard | undefined;
+  readonly synced?: boolean | undefined;
   /** Of the slices that are not stored yet. */
   readonly unstored?: UnstoredBlocks | undefined;
 }
@@ -47,6 +48,7 @@ export async function commitSlices(
       sameSession: state.exclusiveLocks > 0,
       ...(!needsQuota(extra) && { credited: true }),
       guard: commit.guard,
+      synced: commit.synced,
       uid: state.writer,
       signal: commit.signal,
       ...content.options(commit.unstored),

@@ -386,7 +386,7 @@ export class SimClient {
   /** Throws FsError. */
   async commit(ops: readonly Op[]): Promise<CommitOk & { readonly index: number }> {
     const calledAt = this.#c.world.moment();
-    const ok = await this.client.commit(ops, { signal: this.#signal() });
+    const ok = await this.client.commit(ops, { signal: this.#signal(), synced: calledAt % 2 === 0 });
     this.#c.checks.acknowledged(this.name, ok.index);
     const { session, changesPending } = this.client.stats();
     this.#session = session;

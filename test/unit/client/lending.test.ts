@@ -300,6 +300,24 @@ test('a file that is written all the time does not stop the reader of its neighb
   assert.equal(await scene.list(directory), 'f,g,log');
 });
 
+for (const synced of [true, false]) {
+  test(`a file with a follower is ${synced ? 'committed for fsync' : 'reclaimed for other writes'}`, async () => {
+    const scene = await Scene.start();
+    const { timers, writer, reader } = scene;
+    const log = await scene.make(mkfile(ROOT_INO, 'log'));
+    const add = (at: number) => timers.resolve(writer.commit([write(log, [inline(at, 'x')])], { synced }));
+    for (let size = 1; size <= 30; size++) {
+      await add(size - 1);
+      assert.equal((await timers.resolve(reader.getattr(log))).size, size);
+    }
+    assert.ok(synced ? scene.reclaims() < 3 : scene.reclaims() > 20, `${scene.reclaims()} reclaims`);
+    for (let ms = 0; ms < SPARING_MS; ms += 100) await add(0).then(() => timers.advance(100));
+    const { changesAhead } = writer.stats();
+    await add(0);
+    assert.equal(writer.stats().changesAhead, changesAhead + 1, 'ahead again without the follower');
+  });
+}
+
 /** A writer makes a file every 20 ms, beside a reader that looks every `everyFiles` files. */
 async function slowWriter(everyFiles: number) {
   const scene = await Scene.start();

@@ -114,12 +114,11 @@ export class Lending {
    * reclaim arrives. Undefined: the caller must answer the change, and its directories are busy.
    * 'cluster': the caller should commit the change, and leave the directories lent.
    */
-  admit(change: LocalCommit): Wanted | 'cluster' | undefined {
+  admit(change: LocalCommit, isSynced: boolean): Wanted | 'cluster' | undefined {
     const units = this.#unitsOf(change);
     const lent = units.find((unit) => this.#isLent(unit));
-    if (lent !== undefined && this.#reclaiming === undefined && this.sparing.spares(change.changes, lent)) {
-      return 'cluster';
-    }
+    const maySpare = lent !== undefined && this.#reclaiming === undefined;
+    if (maySpare && this.sparing.spares(change.changes, lent, isSynced)) return 'cluster';
     if (lent !== undefined || !this.#files.isEmpty) {
       const files = existingFilesOf(change);
       if (lent !== undefined || files.some((attr) => this.isShared(attr))) {

@@ -37,7 +37,7 @@ interface Contest {
  */
 export class Sparing {
   readonly #c: SparingComponents;
-  /** When a change of each of these files alone has last reclaimed its directory. */
+  /** When a change of each of these files alone has last caused a reclaim. */
   readonly #files = new LruMap<number, number>(FILES_HELD_MAX / 2);
   readonly #directories = new LruMap<number, Contest>(BUSY_DIRECTORIES_MAX);
   #newestFile = 0;
@@ -48,10 +48,13 @@ export class Sparing {
     this.#c = components;
   }
 
-  /** True if the change should be committed. Otherwise the caller reclaims `lent`. */
-  spares(changes: ChangeSet, lent: number): boolean {
+  /**
+   * True if the change should be committed. Otherwise the caller reclaims `lent`. `isSynced`: the
+   * writer waits for the cluster either way.
+   */
+  spares(changes: ChangeSet, lent: number, isSynced: boolean): boolean {
     const file = loneFile(changes);
-    if (file === lent) return false;
+    if (file === lent && !isSynced) return false;
     const now = this.#c.timers.nowMs();
     // After a few commits, the leader delegates a log or a database by itself.
     const fileMs = file === undefined ? undefined : this.#files.peek(file);

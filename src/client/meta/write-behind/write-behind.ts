@@ -206,7 +206,8 @@ export class WriteBehind {
     const unpaid = isPaid ? 'paid' : payAhead(this.#credit, local.changes);
     if (unpaid === 'cluster') return undefined;
     if (unpaid !== 'paid') return () => obtainAhead(this.#credit, unpaid, options.signal);
-    const lent = this.lending.admit(local);
+    // A commit under a lock would have to report that lock first.
+    const lent = this.lending.admit(local, options.synced === true && options.sameSession !== true);
     if (lent === 'cluster') return undefined;
     if (lent !== undefined) return () => this.lending.reclaim(lent).then(() => true);
     const { changes, reliesOn, footprint } = local;

@@ -10,7 +10,7 @@ import { reportError } from './write.ts';
  * if data could not be stored or was lost.
  */
 export async function fsync(ctx: VfsContext, file: OpenFile): Promise<void> {
-  await commitWritten(ctx, file);
+  await commitWritten(ctx, file, { synced: true });
   await ctx.core.durable(file.state.ino, ctx.signal);
   // The fsync of another descriptor may have taken a loss that happened during the wait.
   reportError(file);
