@@ -27,6 +27,12 @@ const shareName = (op: Op, other: Op): boolean =>
     entriesNamedBy(other).some((b) => a.parent === b.parent && equalBytes(a.name, b.name)),
   );
 
+interface Staging {
+  readonly untilMs: number;
+  /** Of the last move that the cluster had to decide. */
+  readonly target: number;
+}
+
 export interface MovesHooks {
   /** The operations of all queued commits whose outcome is unknown. */
   undecided(): readonly Op[];
@@ -43,11 +49,11 @@ export class Moves {
   readonly #timers: Timers;
   readonly #hooks: MovesHooks;
   /**
-   * Staging directories, and until when they count as such. The delegation of each has ended
-   * because a directory moved out of it. Installers do this for each package. A commit for each
-   * mkdir(2) is then faster than a new delegation each time.
+   * Staging directories. The delegation of each has ended because a directory moved out of it.
+   * Installers do this for each package. A commit for each mkdir(2) is then faster than a new
+   * delegation each time.
    */
-  readonly #staging = new LruMap<number, number>(STAGING_DIRECTORIES_MAX);
+  readonly #staging = new LruMap<number, Staging>(STAGING_DIRECTORIES_MAX);
   /** Directories that this client has asked for, and the time at which it may ask again. */
   readonly #wanted = new LruMap<number, number>(WANTED_DIRECTORIES_MAX);
 
@@ -101,7 +107,7 @@ export class Moves {
       const [source, target] = [delegations.rootsOf(from.parent), delegations.rootsOf(to.parent)];
       if (this.#mayJoin && source.length > 0 && target.length > 0) delegations.join(from.parent, to.parent);
       else if (source.length + target.length > 0) {
-        this.#stage(from.parent);
+        this.#stage(from.parent, to.parent);
         left.push(...source, ...target);
       }
     }
@@ -149,6 +155,7 @@ export class Moves {
       if (!isDirectory(attr)) continue;
       if (isCreated(inode)) delegations.created(attr.ino, attr.parent);
       else if (inode.removed) delegations.removed(attr.ino);
+      else if (this.#staging.size > 0) this.#unstage(attr, before);
     }
     for (const { parent, after } of edits.entries) {
       if (after === undefined || after.type === S_IFDIR) continue;
@@ -171,7 +178,7 @@ export class Moves {
           if (move !== undefined || attr.parent === 0) this.#tree.delegations.expose(attr);
         } else if (move !== undefined && attr.parent === move.to.parent) {
           if (this.#isStaging(move.from.parent) && !this.#mayJoinWith(move.to.parent)) {
-            this.#stage(move.from.parent);
+            this.#stage(move.from.parent, move.to.parent);
           }
         }
       }
@@ -182,11 +189,17 @@ export class Moves {
     return this.#mayJoin && this.#tree.delegations.delegationOf(directory) !== undefined;
   }
 
-  #stage(directory: number): void {
-    this.#staging.set(directory, this.#timers.nowMs() + STAGING_MS);
+  #stage(directory: number, target: number): void {
+    this.#staging.set(directory, { untilMs: this.#timers.nowMs() + STAGING_MS, target });
+  }
+
+  /** The same move was answered here, for example because a turn has brought both of its ends. */
+  #unstage({ ino, parent }: Attr, before: readonly Attr[]): void {
+    const source = before.find((old) => old.ino === ino)?.parent ?? parent;
+    if (this.#staging.peek(source)?.target === parent) this.#staging.delete(source);
   }
 
   #isStaging(directory: number): boolean {
-    return this.#timers.nowMs() < (this.#staging.peek(directory) ?? 0);
+    return this.#timers.nowMs() < (this.#staging.peek(directory)?.untilMs ?? 0);
   }
 }
