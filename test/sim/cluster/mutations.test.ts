@@ -128,12 +128,12 @@ const CASES: readonly Case[] = [
   },
   { mistake: 'read-past-delegations', checks: ['linearizability'], profile: 'ahead', from: 23 },
   { mistake: 'move-with-cover', checks: ['linearizability'], profile: 'trees', from: 79, finds: /tree/ },
-  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 62, finds: /cover/ },
+  { mistake: 'covers-apart', checks: ['delegation'], profile: 'trees', from: 68, finds: /cover/ },
   {
     mistake: 'move-unnoticed',
     checks: ['linearizability', 'delegation'],
     profile: 'trees',
-    from: 81,
+    from: 94,
     options: { ...NO_FAULTS, drift: 0.015, slowReads: 0.05, servers: 1, seconds: 8, straying: 0.15 },
     finds: /tree|cover/,
   },
@@ -151,7 +151,7 @@ const CASES: readonly Case[] = [
     from: 1,
     options: { seconds: 2 },
   },
-  { mistake: 'own-for-good', checks: ['linearizability'], profile: 'looks', from: 9 },
+  { mistake: 'own-for-good', checks: ['linearizability'], profile: 'looks', from: 26 },
   { mistake: 'change-lent-files', checks: ['stale-cache'], profile: 'lent', from: 1 },
   { mistake: 'own-past-loan', checks: ['stale-cache'], profile: 'lent', from: 4 },
   {

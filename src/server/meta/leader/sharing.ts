@@ -20,6 +20,11 @@ const COMMIT_MS_DECAY = 0.75;
 export const WRITER_COMMITS = 8;
 /** The units that one turn brings, beside those of a pool. */
 const UNITS_PER_TURN_MAX = 8;
+/**
+ * With more writers, a log entry counts against turns once for each of its units. So many
+ * are faster side by side if they sync each file.
+ */
+const FEW_WRITERS_MAX = 4;
 
 export interface SharingComponents extends PoolsComponents {
   /** For how long GrantPolicy does not delegate a directory. */
@@ -47,6 +52,18 @@ interface Unit {
   lastTurn: number | undefined;
   /** Only turns between several writers pause. */
   readonly yield: TurnYield;
+  /** That of another unit of its turns. It replaces `yield` until all writers have left. */
+  jointYield?: TurnYield | undefined;
+}
+
+const yieldOf = (unit: Unit): TurnYield => unit.jointYield ?? unit.yield;
+
+/** The units of a turn pause together. Turns in only one end of a rename would be poor. */
+function joinYields([first, ...others]: readonly Unit[]): void {
+  if (first === undefined) return;
+  const joint = yieldOf(first);
+  if (others.some((unit) => yieldOf(unit) !== joint)) joint.restart();
+  for (const unit of others) unit.jointYield = joint;
 }
 
 /** Whether a writer has probably made its last change for a while. */
@@ -90,11 +107,20 @@ export class Sharing {
     const rowGapMs = Math.min(Math.max(ROW_GAP_MS_MAX, ROW_GAP_COMMITS_MAX * writer.commitMs), BUSY_MS);
     const gapMs = writer.changes < BUSY_CHANGES_MIN ? rowGapMs : BUSY_MS;
     const now = this.#c.timers.nowMs();
+    const returns = writer.changes > 0 && now - writer.lastMs <= BUSY_MS;
     writer.changes = now - Math.max(writer.lastMs, writer.turnMs) <= gapMs ? writer.changes + 1 : 1;
+    // In a further unit, the commits of members never meet, and each wait would end their row.
+    if (returns && writer.changes < BUSY_CHANGES_MIN && this.#isInTurn(session)) {
+      writer.changes = BUSY_CHANGES_MIN;
+    }
     writer.lastMs = now;
     writer.askedMs = now;
     writer.lastCommit = ++unit.commits;
     if (writer.changes >= BUSY_CHANGES_MIN) this.#recentOf(session).set(ino, true);
+  }
+
+  #isInTurn(session: number): boolean {
+    return this.#lastTurnsOf(session).some((ino) => this.hasTurns(ino));
   }
 
   /** The commit that the session has `asked` for is answered. Its wait was no pause. */
@@ -152,25 +178,32 @@ export class Sharing {
       if (!this.#units.has(file)) this.#add(file);
       return true;
     };
+    const charged = new Set<TurnYield>();
     for (const [ino, made] of usesIn(changes, isVisit)) {
       const unit = this.#unpooled(ino);
       if (unit === undefined) continue;
-      unit.yield.add(1, 0);
-      const writer = this.#used(unit, session, made);
+      const isCharged = charged.has(yieldOf(unit)) && unit.writers.size <= FEW_WRITERS_MAX;
+      yieldOf(unit).add(isCharged ? 0 : 1, made);
+      charged.add(yieldOf(unit));
+      const writer = this.#used(unit, session);
       if (isBatch) writer.changes += made;
     }
   }
 
   /** The session has decided so many lock requests itself, in its turns. */
   locked(session: number, requests: number): void {
-    for (const ino of this.#recent.peek(session)?.keys() ?? []) {
-      const unit = this.#units.peek(ino);
-      if (unit?.lastTurn === session) this.#used(unit, session, requests).changes += requests;
-    }
+    const units = this.#lastTurnsOf(session).map((ino) => this.#units.peek(ino)!);
+    for (const unit of units) this.#used(unit, session).changes += requests;
+    for (const each of new Set(units.map(yieldOf))) each.add(0, requests);
   }
 
-  #used(unit: Unit, session: number, uses: number): Writer {
-    unit.yield.add(0, uses);
+  /** The units whose last turn the session has got. */
+  #lastTurnsOf(session: number): number[] {
+    const recent = [...(this.#recent.peek(session)?.keys() ?? [])];
+    return recent.filter((ino) => this.#units.peek(ino)?.lastTurn === session);
+  }
+
+  #used(unit: Unit, session: number): Writer {
     const writer = this.#writer(unit, session);
     writer.lastCommit = unit.commits;
     writer.lastMs = this.#c.timers.nowMs();
@@ -187,13 +220,13 @@ export class Sharing {
 
   /** A turn of the session in these units begins. Its grant is a log entry. */
   turned(session: number, inos: readonly number[]): void {
-    for (const ino of inos) {
-      const unit = this.#unpooled(ino);
-      if (unit === undefined) continue;
+    const units = inos.flatMap((ino) => this.#unpooled(ino) ?? []);
+    for (const unit of units) {
       this.#writer(unit, session).turnMs = this.#c.timers.nowMs();
       unit.lastTurn = session;
-      unit.yield.turned();
     }
+    joinYields(units.filter(({ writers }) => writers.size > 1));
+    for (const each of new Set(units.map(yieldOf))) each.turned();
     this.#pools.turned(session, inos);
   }
 
@@ -222,7 +255,7 @@ export class Sharing {
     const unit = this.#units.peek(ino);
     if (unit === undefined) return [];
     const sessions = this.#writersOf(unit).filter((session) => !hasLeft(unit, session));
-    const needsNone = sessions.length === 1 ? this.#c.pauseLeftMs(ino) === 0 : unit.yield.isPaused;
+    const needsNone = sessions.length === 1 ? this.#c.pauseLeftMs(ino) === 0 : yieldOf(unit).isPaused;
     if (needsNone || sessions.length > MEMBERS_MAX) return [];
     const isMember = (session: number): boolean =>
       unit.writers.get(session)!.changes >= BUSY_CHANGES_MIN && this.#c.takesTurns(session);
@@ -236,8 +269,13 @@ export class Sharing {
   unitsOfTurn(session: number, needed: readonly number[]): number[] {
     const recent = this.#recentOf(session);
     for (const ino of needed) recent.set(ino, true);
-    const others = [...recent.keys()].filter((ino) => this.wantsTurn(session, ino));
+    const others = this.wantedUnits(session);
     return [...new Set([...needed, ...others, ...this.#pools.around([...needed, ...others])])];
+  }
+
+  /** Those of the session's last units in which it wants a turn. */
+  wantedUnits(session: number): number[] {
+    return [...this.#recentOf(session).keys()].filter((ino) => this.wantsTurn(session, ino));
   }
 
   /** For how long a recall of the unit is likely. 0: it is not. */
@@ -271,7 +309,7 @@ export class Sharing {
   #writer(unit: Unit, session: number): Writer {
     const known = unit.writers.get(session);
     if (known !== undefined) return known;
-    this.#writersOf(unit);
+    if (this.#writersOf(unit).length === 0) unit.jointYield = undefined;
     const now = this.#c.timers.nowMs();
     const writer = {
       changes: 0,

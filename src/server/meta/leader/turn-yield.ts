@@ -12,6 +12,7 @@ export class TurnYield {
   /** Since the last judgement. */
   #counts = { turns: 0, entries: 0, uses: 0 };
   #pause: Pause | undefined;
+  #mayRestart = true;
 
   constructor(clock: Pick<Clock, 'nowMs'>) {
     this.#clock = clock;
@@ -28,11 +29,18 @@ export class TurnYield {
     this.#counts.uses += uses;
   }
 
+  /** Forgets turns that have lacked a unit. It delays each judgement only once. */
+  restart(): void {
+    if (this.#mayRestart) this.#counts = { turns: 0, entries: 0, uses: 0 };
+    this.#mayRestart = false;
+  }
+
   /** A turn begins. Its grant costs as much as `grantEntries` log entries. */
   turned(grantEntries = 1, turnsJudged = TURNS_JUDGED): void {
     const { turns, entries, uses } = this.#counts;
     if (turns >= turnsJudged) {
       this.#counts = { turns: 0, entries: 0, uses: 0 };
+      this.#mayRestart = true;
       if (uses < entries * USES_PER_ENTRY_MIN) {
         this.#pause = nextPause(this.#pause, this.#clock.nowMs());
         return;

@@ -28,7 +28,7 @@ export interface TurnsComponents {
 /** A session waits for its turn, or is about to be told of it. */
 interface Request {
   readonly session: number;
-  readonly units: readonly number[];
+  readonly units: number[];
   /** Resolves when the grant is proposed. A commit that is proposed next falls into the turn. */
   readonly begun: Promise<void>;
   /** The turn before it is over, although its holder may still have some of the units. */
@@ -162,7 +162,7 @@ export class Turns {
     const [begun, told] = [deferred(), deferred()];
     const request = {
       session,
-      units,
+      units: [...units],
       begun: begun.promise,
       isDue: false,
       hasBegun: false,
@@ -176,6 +176,7 @@ export class Turns {
     void Promise.all(earlier).then(async () => {
       const endMs = goesFirst ? undefined : await this.#waitForTurns(request);
       request.isDue = true;
+      if (!goesFirst) this.#widen(request);
       await this.#recall(request, 0);
       const granting = this.#grant(request);
       request.hasBegun = true;
@@ -185,6 +186,19 @@ export class Turns {
       told.resolve();
     });
     return request;
+  }
+
+  /**
+   * Adds the units that have got turns during the wait, or were in an earlier request. Otherwise
+   * these would go round by themselves, and a member might never have both ends of a rename.
+   */
+  #widen(request: Request): void {
+    for (const unit of this.#c.sharing.wantedUnits(request.session)) {
+      const others = this.#queues.get(unit) ?? [];
+      if (others.some(({ session }) => session === request.session)) continue;
+      request.units.push(unit);
+      this.#queues.set(unit, [request, ...others]);
+    }
   }
 
   #dequeue(request: Request, endMs: number | undefined): void {

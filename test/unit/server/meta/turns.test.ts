@@ -11,6 +11,7 @@ const [HELD, FREE] = [1, 2];
 function start() {
   const timers = new VirtualTimers();
   const granted: [session: number, inos: number[]][] = [];
+  const wanted: number[] = [];
   const holders = new Map([[HELD, A]]);
   const recalls = new Map<number, Deferred<void>>();
   const recall = (ino: number) => {
@@ -29,6 +30,7 @@ function start() {
     sharing: {
       wantsTurn: () => true,
       unitsOfTurn: (_: number, needed: readonly number[]) => [...new Set(needed)],
+      wantedUnits: () => wanted,
       members: () => [A, B],
       turned: () => undefined,
     },
@@ -45,7 +47,7 @@ function start() {
       },
     },
   };
-  return { timers, granted, giveBack, turns: new Turns(components as unknown as TurnsComponents) };
+  return { timers, granted, wanted, giveBack, turns: new Turns(components as unknown as TurnsComponents) };
 }
 
 test('a read in a turn that meets another delegation twice gets it once', async () => {
@@ -53,6 +55,17 @@ test('a read in a turn that meets another delegation twice gets it once', async 
   void turns.take(B, [HELD]);
   await timers.resolve(turns.takeForRead(A, [FREE, FREE])!);
   assert.deepEqual(granted, [[A, [FREE]]]);
+  assert.equal(turns.isAwaited(FREE), false);
+});
+
+test('a turn brings a unit that has got turns during the wait', async () => {
+  const { timers, granted, wanted, giveBack, turns } = start();
+  void turns.take(B, [HELD]);
+  await timers.resolve(turns.takeForRead(A, [FREE])!);
+  wanted.push(HELD, FREE);
+  await giveBack(HELD);
+  await giveBack(FREE);
+  assert.deepEqual(granted.slice(1), [[B, [HELD, FREE]]]);
   assert.equal(turns.isAwaited(FREE), false);
 });
 
