@@ -61,6 +61,19 @@ const fillCache = (files: number, folders: number): Case =>
     `[ $(find . -type f | wc -l) = ${2 * files} ]`,
   );
 
+const JOB_LOOP = `
+import os, sys
+def write(path, mode="wb", sync=False):
+  with open(path, mode, 0) as f:
+    f.write(os.urandom(1000))
+    if sync: os.fsync(f.fileno())
+for i in range(300):
+  tmp, new = (f"{folder}/{sys.argv[1]}-{i}" for folder in ("tmp", "new"))`;
+
+/** `job` is a line of Python that makes `new`. */
+const inTwoPlaces = (job: string): Case =>
+  onBoth('mkdir tmp new; : > log', `python3 -Sc '${JOB_LOOP}; ${job}' $1`, '[ $(ls new | wc -l) = 600 ]');
+
 export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
   'both overwrite 300 files of one directory (ms)': onBoth(
     'for i in $(seq 0 599); do echo old > $i; done',
@@ -80,6 +93,14 @@ export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
   'both add 150 files to a cache of 16 folders (ms)': fillCache(150, 16),
   'both add 1,000 files to a cache of 16 folders (ms)': fillCache(1000, 16),
   'both add 1,000 files to a cache of 256 folders (ms)': fillCache(1000, 256),
+  'two places: deliver to a maildir (ms)': inTwoPlaces(
+    'write(tmp, sync=True); os.link(tmp, new); os.unlink(tmp)',
+  ),
+  'two places: fill a directory, and move it (ms)': inTwoPlaces(
+    'os.mkdir(tmp); write(tmp + "/f"); os.rename(tmp, new)',
+  ),
+  'two places: a lock file for each result (ms)': inTwoPlaces('write(tmp); write(new); os.unlink(tmp)'),
+  'two places: a log entry for each result (ms)': inTwoPlaces('write(new); write("log", "ab")'),
   'both open one log and append, 300 times (ms)': onBoth(
     ': > log',
     'for i in $(seq 300); do echo $i >> log; done',
