@@ -22,8 +22,9 @@ for (const [writers, goOn] of [
   it(`the turns of ${writers} writers of a maildir ${goOn ? 'go on' : 'pause'} in both directories`, () => {
     const components = { timers: new VirtualTimers(), takesTurns: () => true };
     const sharing = new Sharing(components as unknown as SharingComponents);
-    for (let i = 0; i < writers * BUSY_CHANGES_MIN; i++)
+    for (let i = 0; i < writers * BUSY_CHANGES_MIN; i++) {
       for (const ino of [TMP, NEW]) sharing.asked(i % writers, ino);
+    }
     for (let turn = 0; turn < 20; turn++) {
       sharing.turned(turn % writers, [TMP, NEW]);
       for (let i = 0; i < 5; i++) sharing.applied(turn % writers, DELIVERY, true);
