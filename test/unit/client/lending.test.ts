@@ -3,14 +3,11 @@ import { test } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { F_WRLCK } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { FILES_HELD_MAX } from '../../../src/client/meta/write-behind/held-files.ts';
 import { BUSY_MS, RECLAIMS_PER_CHANGE_MAX } from '../../../src/client/meta/write-behind/lending.ts';
-import { SPARING_MS } from '../../../src/client/meta/write-behind/sparing.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
-import type { Hello, Reclaimed } from '../../../src/gen/ringfs/v1/meta.ts';
-import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import { RECLAIMS_IN_A_ROW_MAX } from '../../../src/server/meta/leader/lender.ts';
-import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { LendingScene } from '../../support/meta/lending-scene.ts';
 import {
   bytes,
   inline,
@@ -24,58 +21,8 @@ import {
   write,
 } from '../../support/namespace/namespace-ops.ts';
 
-/** A writer that holds the root directory, and a reader. */
-class Scene {
-  latencyMs = 0.2;
-  readonly cluster = new MetaCluster({ latencyMs: () => this.latencyMs });
-  readonly timers = this.cluster.timers;
-  readonly looks = this.cluster.count('looked');
-  readonly reclaims = this.cluster.count('reclaim');
-  writer!: MetaClient;
-  reader!: MetaClient;
-
-  static async start(prepare?: (cluster: MetaCluster) => void): Promise<Scene> {
-    const scene = new Scene();
-    const { cluster, timers } = scene;
-    prepare?.(cluster);
-    scene.writer = await cluster.leased('a', { worksAhead: true });
-    scene.reader = await cluster.leased('b', { worksAhead: true });
-    await scene.make(mkdir(ROOT_INO, 'first'));
-    await timers.until(() => scene.writer.mayKeepNames(ROOT_INO), 1000, 'a delegation');
-    await timers.resolve(scene.writer.readdir(ROOT_INO, bytes(''), 100, true));
-    return scene;
-  }
-
-  async make(op: Op): Promise<Ino> {
-    return (await this.timers.resolve(this.writer.commit([op]))).results[0]!.ino as Ino;
-  }
-
-  /** Directories below the root with one file each. The writer is idle afterwards. */
-  async tree(count: number): Promise<Ino[]> {
-    const directories: Ino[] = [];
-    for (let i = 0; i < count; i++) {
-      directories.push(await this.make(mkdir(ROOT_INO, `d${i}`)));
-      await this.make(mkfile(directories[i]!, 'f'));
-    }
-    await this.timers.resolve(Promise.all([this.writer.durable(), this.timers.sleep(2 * BUSY_MS)]));
-    return directories;
-  }
-
-  async list(directory: Ino): Promise<string> {
-    const { entries } = await this.timers.resolve(this.reader.readdir(directory, bytes(''), 1000, true));
-    return entries.map(({ name }) => text(name)).join();
-  }
-
-  /** Makes a file, and asserts that the writer has not waited for a commit. */
-  async makeAhead(directory: Ino, name: string): Promise<void> {
-    const before = this.writer.stats().changesAhead;
-    await this.make(mkfile(directory, name));
-    assert.equal(this.writer.stats().changesAhead, before + 1);
-  }
-}
-
 test('one look serves a whole tree, and ends neither a delegation nor the names in the kernel', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const directories = await scene.tree(20);
   await scene.list(ROOT_INO);
   for (const directory of directories) assert.equal(await scene.list(directory), 'f');
@@ -86,7 +33,7 @@ test('one look serves a whole tree, and ends neither a delegation nor the names 
 });
 
 test('a directory and its files are exclusive to their holder while they are not lent', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const [directory] = await scene.tree(1);
   const file = await scene.make(mkfile(directory!, 'g'));
   const exclusive = (client: MetaClient): boolean[] =>
@@ -99,7 +46,7 @@ test('a directory and its files are exclusive to their holder while they are not
 });
 
 test('a directory is lent too if its writer has ended just before the look', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const [directory] = await scene.tree(1);
   scene.latencyMs = BUSY_MS / 3;
   await scene.makeAhead(directory!, 'g');
@@ -109,7 +56,7 @@ test('a directory is lent too if its writer has ended just before the look', asy
 });
 
 test('after each look the writer goes on ahead, and the reader sees that at once', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const [directory] = await scene.tree(1);
   for (let round = 1; round <= 5; round++) {
     for (let i = 0; i < 10; i++) await scene.makeAhead(directory!, `${round}-${i}`);
@@ -119,7 +66,7 @@ test('after each look the writer goes on ahead, and the reader sees that at once
 });
 
 test('a read that waits for a look is sent once, and its answer stays in the cache', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, reader } = scene;
   const [directory] = await scene.tree(1);
   await scene.makeAhead(directory!, 'g');
@@ -129,7 +76,7 @@ test('a read that waits for a look is sent once, and its answer stays in the cac
 });
 
 test('a path through a busy directory costs one request, and no listing of its parent', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, reader } = scene;
   const [directory] = await scene.tree(1);
   await scene.list(ROOT_INO);
@@ -141,7 +88,7 @@ test('a path through a busy directory costs one request, and no listing of its p
 });
 
 test('a move reclaims both directories at once, also one that is lent meanwhile', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, reader, writer } = scene;
   const [from, to] = (await scene.tree(2)) as [Ino, Ino];
   await scene.makeAhead(to, 'busy');
@@ -152,7 +99,7 @@ test('a move reclaims both directories at once, also one that is lent meanwhile'
 });
 
 test('a reader of old directories does not stop a writer in busy and new ones', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const [busy, ...old] = await scene.tree(10);
   await scene.makeAhead(busy!, 'before');
   for (const [at, directory] of old.entries()) {
@@ -163,7 +110,7 @@ test('a reader of old directories does not stop a writer in busy and new ones', 
 });
 
 test('a reclaim leaves the other leases, until the writer walks through the tree', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const directories = await scene.tree(20);
   for (const directory of directories) await scene.list(directory);
   await scene.makeAhead(directories[0]!, 'g');
@@ -175,7 +122,7 @@ test('a reclaim leaves the other leases, until the writer walks through the tree
 
 /** Works once in each millisecond. Resolves with the number of times. */
 async function repeat(
-  timers: Scene['timers'],
+  timers: LendingScene['timers'],
   forMs: number,
   work: (at: number) => Promise<unknown>,
 ): Promise<number> {
@@ -186,7 +133,7 @@ async function repeat(
 }
 
 test('a writer and a reader that never pause both go on, and the writer has most of the time', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, writer, reader } = scene;
   const [directory] = await scene.tree(1);
   const [written, read] = await timers.resolve(
@@ -200,7 +147,7 @@ test('a writer and a reader that never pause both go on, and the writer has most
 });
 
 test('a reader that only uses its cache of a busy directory gets its share of the time too', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, writer, reader } = scene;
   const [directory] = (await scene.tree(1)) as [Ino];
   scene.latencyMs = 1;
@@ -215,7 +162,7 @@ test('a reader that only uses its cache of a busy directory gets its share of th
 
 test('a reader does not wait for the turn of a writer that has ended', async () => {
   for (let writesMs = 200; writesMs < 400; writesMs += 20) {
-    const scene = await Scene.start();
+    const scene = await LendingScene.start();
     const { timers, writer, reader } = scene;
     const [directory] = (await scene.tree(1)) as [Ino];
     scene.latencyMs = 1;
@@ -234,7 +181,7 @@ test('a reader does not wait for the turn of a writer that has ended', async () 
 });
 
 test('a reader gets the pauses between the bursts of a writer', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, writer, reader } = scene;
   const [directory] = (await scene.tree(1)) as [Ino];
   scene.latencyMs = 1;
@@ -253,7 +200,7 @@ test('a reader gets the pauses between the bursts of a writer', async () => {
 });
 
 test('one look lends both ends of a move that waits for one of them', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, reader, writer } = scene;
   const [from, to] = (await scene.tree(2)) as [Ino, Ino];
   await scene.makeAhead(to, 'busy');
@@ -264,7 +211,7 @@ test('one look lends both ends of a move that waits for one of them', async () =
 });
 
 test('a reader that changes many files gets their directory at once', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, reader } = scene;
   const files: Ino[] = [];
   for (let i = 0; i < 50; i++) files.push(await scene.make(mkfile(ROOT_INO, `f${i}`)));
@@ -273,118 +220,8 @@ test('a reader that changes many files gets their directory at once', async () =
   assert.ok(reader.stats().changesAhead >= 38, `${reader.stats().changesAhead} changes ahead`);
 });
 
-test('a file that is written all the time does not stop the reader of its neighbours', async () => {
-  const scene = await Scene.start();
-  const { timers, writer, reader } = scene;
-  const [directory] = (await scene.tree(1)) as [Ino];
-  const log = await scene.make(mkfile(directory, 'log'));
-  let size = 0;
-  const rounds = async (count: number): Promise<void> => {
-    for (let i = 0; i < count; i++) {
-      await scene.make(write(log, [inline(size++, 'x')]));
-      assert.ok(await timers.resolve(reader.lookup(directory, bytes('f'))));
-      await timers.advance(5);
-    }
-  };
-  await rounds(10);
-  const [{ requests }, { changesAhead }] = [reader.stats(), writer.stats()];
-  await rounds(30);
-  assert.deepEqual([reader.stats().requests - requests, writer.stats().changesAhead - changesAhead], [0, 30]);
-  // The second pause ends the delegation of the file.
-  for (const pauseMs of [0, 3_000, 0]) {
-    await timers.advance(pauseMs);
-    await rounds(1);
-    assert.equal((await timers.resolve(reader.getattr(log))).size, size);
-  }
-  await scene.makeAhead(directory, 'g');
-  assert.equal(await scene.list(directory), 'f,g,log');
-});
-
-for (const synced of [true, false]) {
-  test(`a file with a follower is ${synced ? 'committed for fsync' : 'reclaimed for other writes'}`, async () => {
-    const scene = await Scene.start();
-    const { timers, writer, reader } = scene;
-    const log = await scene.make(mkfile(ROOT_INO, 'log'));
-    const add = (at: number) => timers.resolve(writer.commit([write(log, [inline(at, 'x')])], { synced }));
-    for (let size = 1; size <= 30; size++) {
-      await add(size - 1);
-      assert.equal((await timers.resolve(reader.getattr(log))).size, size);
-    }
-    assert.ok(synced ? scene.reclaims() < 3 : scene.reclaims() > 20, `${scene.reclaims()} reclaims`);
-    for (let ms = 0; ms < SPARING_MS; ms += 100) await add(0).then(() => timers.advance(100));
-    const { changesAhead } = writer.stats();
-    await add(0);
-    assert.equal(writer.stats().changesAhead, changesAhead + 1, 'ahead again without the follower');
-  });
-}
-
-/** A writer makes a file every 20 ms, beside a reader that looks every `everyFiles` files. */
-async function slowWriter(everyFiles: number) {
-  const scene = await Scene.start();
-  const [directory] = (await scene.tree(1)) as [Ino];
-  const file = (await scene.timers.resolve(scene.reader.lookup(directory, bytes('f'))))!.ino as Ino;
-  for (let i = 1; i <= 5 * everyFiles; i++) {
-    await scene.make(write(await scene.make(mkfile(directory, `n${i}`)), [inline(0, 'x')]));
-    if (i % everyFiles === 0) assert.equal((await scene.list(directory)).split(',').length, 1 + i);
-    await scene.timers.advance(20);
-  }
-  return { scene, directory, file };
-}
-
-test('a slow writer leaves a steady reader its leases, until the reader has left', async () => {
-  const { scene, directory, file } = await slowWriter(1);
-  await scene.make(mkfile(directory, 'g'));
-  assert.ok(scene.reader.watches(file));
-  for (let ms = 0; ms < SPARING_MS; ms += 100) {
-    await scene.make(mkfile(directory, `at${ms}`));
-    await scene.timers.advance(100);
-  }
-  await scene.makeAhead(directory, 'h');
-});
-
-test('files that are read as soon as they are written need no reclaims, and leave no loans', async () => {
-  const scene = await Scene.start();
-  const { cluster, timers, reader } = scene;
-  const { onDeliver } = cluster.network;
-  let loans = 0;
-  cluster.network.onDeliver = (message) => {
-    if (message.body.$case === 'reclaimed') {
-      loans = Math.max(loans, (message.body.value as Reclaimed).inos.length);
-    }
-    return onDeliver?.(message);
-  };
-  for (let i = 0; i < 3 * FILES_HELD_MAX; i++) {
-    const ino = await scene.make(mkfile(ROOT_INO, `${i}`));
-    await scene.make(write(ino, [inline(0, 'new')]));
-    assert.equal((await timers.resolve(reader.lookup(ROOT_INO, bytes(`${i}`))))?.size, 3);
-  }
-  assert.ok(scene.reclaims() < 10, `${scene.reclaims()} reclaims`);
-  assert.ok(loans > 0 && loans < 2 * FILES_HELD_MAX, `${loans} loans`);
-});
-
-test('a slow writer that becomes fast is soon ahead again', async () => {
-  const { scene, directory } = await slowWriter(1);
-  for (let i = 0; i < 20; i++) await scene.make(mkfile(directory, `burst${i}`));
-  await scene.makeAhead(directory, 'g');
-});
-
-test('a slow writer stays ahead beside a reader that looks twice a second', async () => {
-  const { scene, directory } = await slowWriter(25);
-  await scene.makeAhead(directory, 'g');
-});
-
-test('a writer of many files of a lent directory reclaims it, and waits for no commit', async () => {
-  const scene = await Scene.start();
-  const files: Ino[] = [];
-  for (let i = 0; i < 10; i++) files.push(await scene.make(mkfile(ROOT_INO, `f${i}`)));
-  await scene.list(ROOT_INO);
-  const { changesAhead } = scene.writer.stats();
-  for (const file of [...files, ...files]) await scene.make(write(file, [inline(0, 'x')]));
-  assert.deepEqual([scene.reclaims(), scene.writer.stats().changesAhead - changesAhead], [1, 20]);
-});
-
 test('a change by the reader recalls the delegation, also in a new directory', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const [directory] = await scene.tree(1);
   await scene.list(directory!);
   await scene.timers.resolve(scene.reader.commit([unlink(directory!, 'f')]));
@@ -393,7 +230,7 @@ test('a change by the reader recalls the delegation, also in a new directory', a
 });
 
 test('a change that waits for readers goes to the cluster as soon as its directory is recalled', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, writer, reader } = scene;
   const [directory] = (await scene.tree(1)) as [Ino];
   const file = await scene.make(mkfile(directory, 'e'));
@@ -411,7 +248,7 @@ test('a change that waits for readers goes to the cluster as soon as its directo
 });
 
 test('a change goes on waiting for readers while other directories are recalled', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { cluster, timers, writer, reader } = scene;
   const plain = await cluster.leased('plain');
   const names = ['lent', ...Array.from({ length: RECLAIMS_PER_CHANGE_MAX }, (_, i) => `other${i}`)];
@@ -431,7 +268,7 @@ test('a change goes on waiting for readers while other directories are recalled'
 });
 
 test('a listing does not stop a writer in a subdirectory', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const [directory] = await scene.tree(1);
   await scene.list(ROOT_INO);
   await scene.makeAhead(directory!, 'g');
@@ -441,7 +278,7 @@ test('a listing does not stop a writer in a subdirectory', async () => {
 });
 
 test('a listing has all subdirectories once the delegation above them has ended', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, reader } = scene;
   const [directory, other] = await scene.tree(2);
   await scene.make(mkdir(directory!, 'below'));
@@ -456,7 +293,7 @@ test('a listing has all subdirectories once the delegation above them has ended'
 });
 
 test('the subdirectories that a listing has left out come together, once one of them is read', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { cluster, timers, reader } = scene;
   const plain = await cluster.leased('plain');
   const names = Array.from({ length: 12 }, (_, i) => `d${i}`);
@@ -474,7 +311,7 @@ test('the subdirectories that a listing has left out come together, once one of 
 });
 
 test('the reader of a growing log does not list its directory each time', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const ino = await scene.make(mkfile(ROOT_INO, 'log'));
   const listings = scene.cluster.count('readDir');
   for (let size = 1; size <= 30; size++) {
@@ -486,7 +323,7 @@ test('the reader of a growing log does not list its directory each time', async 
 });
 
 test('a question about locks sees one that was taken in a lent directory', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const ino = await scene.make(mkfile(ROOT_INO, 'db'));
   await scene.list(ROOT_INO);
   const range = rangeMessage(0n, LOCK_END_MAX);
@@ -497,7 +334,7 @@ test('a question about locks sees one that was taken in a lent directory', async
 });
 
 test('a holder of the last release gets a recall instead of a look', async () => {
-  const scene = await Scene.start(({ network }) => {
+  const scene = await LendingScene.start(({ network }) => {
     const { onDeliver } = network;
     network.onDeliver = (message) => {
       if (message.kind === 'request' && message.body.$case === 'hello') {
@@ -512,7 +349,7 @@ test('a holder of the last release gets a recall instead of a look', async () =>
 });
 
 test('a new leader shows what the writer changed after a reclaim', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const [directory] = await scene.tree(1);
   await scene.list(directory!);
   await scene.makeAhead(directory!, 'g');
@@ -523,7 +360,7 @@ test('a new leader shows what the writer changed after a reclaim', async () => {
 });
 
 test('a change in a directory of another client is proposed once, after the recall', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { timers, reader, writer } = scene;
   await scene.make(mkfile(ROOT_INO, 'f'));
   await timers.resolve(writer.durable());
@@ -533,7 +370,7 @@ test('a change in a directory of another client is proposed once, after the reca
 });
 
 test('a change of a removed directory is not answered ahead, because the leader may delete it', async () => {
-  const scene = await Scene.start();
+  const scene = await LendingScene.start();
   const { writer, timers } = scene;
   const directory = (await timers.resolve(writer.lookup(ROOT_INO, bytes('first'))))!.ino as Ino;
   await timers.until(() => writer.isExclusive(directory), 1000, 'its own delegation');
