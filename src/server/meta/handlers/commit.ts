@@ -36,10 +36,10 @@ import { proposeWithinQuotas } from '../usage/commit-gate.ts';
  */
 export async function commit(ctx: SessionContext, request: CommitRequest): Promise<CommitResult> {
   const decoded = checkCommand(request.command, ctx.session.id);
-  const { space, turns, mirror } = ctx.lead;
+  const { space, returns, mirror } = ctx.lead;
   if (mirror.row?.writer === ctx.session.id && importsInodes(decoded)) checkImports(ctx.replica);
   const answer = space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
-  if (decoded.$case === 'batch') turns.returning(ctx.session.id, decoded.value.giveBack, answer);
+  if (decoded.$case === 'batch') returns.add(ctx.session.id, decoded.value.giveBack, answer);
   return await answer;
 }
 
@@ -97,7 +97,8 @@ async function clearWay(
   if (delegations.ready() !== undefined || delegations.mayAffect(session.id, ends)) {
     await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
   }
-  await turns.returned(session.id);
+  // A commit after the batch that ends a turn belongs to the next turn.
+  await lead.returns.underway(session.id, (inos) => inos.some((ino) => turns.isAwaited(ino)));
   const lockers = await lockersOf(ctx, ops);
   const turn =
     turns.beforeCommit(session.id, units, lockers) ??
@@ -117,11 +118,12 @@ async function unitsOf({ lead, session, replica }: SessionContext, { ops }: Comm
   );
 }
 
-/** The sessions with locks in the file that a commit locks, if sessions take turns there. */
+/** The sessions that have or await locks in the file that a commit locks, if it has turns. */
 async function lockersOf({ lead, replica }: SessionContext, [op]: readonly Op[]): Promise<number[]> {
   const ino = op && lockRequestedBy(op)?.ino;
   if (ino === undefined || !lead.sharing.hasTurns(ino)) return [];
-  return [...new Set((await readLocks(replica.state, ino)).held.map(({ session }) => session))];
+  const { held, waiting } = await readLocks(replica.state, ino);
+  return [...new Set([...held, ...waiting].map(({ session }) => session))];
 }
 
 /** The command for the log. It may also delegate the files that it makes, except in a replay. */

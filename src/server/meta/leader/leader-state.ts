@@ -47,6 +47,7 @@ import { poolableBelow } from './pool-siblings.ts';
 import { RecallPrices } from './recall-prices.ts';
 import { RegistryFeed } from './registry-feed.ts';
 import { Repacker } from './repacker.ts';
+import { Returns } from './returns.ts';
 import { SentRows } from './sent-rows.ts';
 import { SessionTable } from './sessions.ts';
 import { Sharing } from './sharing.ts';
@@ -96,6 +97,7 @@ export class LeaderState {
   readonly sentRows: SentRows;
   readonly sessions: SessionTable;
   readonly delegations: DelegationTable;
+  readonly returns = new Returns();
   readonly loans: Loans;
   readonly #fileLoans: FileLoans;
   readonly grants: GrantPolicy;
@@ -227,6 +229,7 @@ export class LeaderState {
     this.loans = new Loans({
       timers,
       prices,
+      returns: this.returns,
       fileLoans: this.#fileLoans,
       sessions: this.sessions,
       delegations: this.delegations,
@@ -399,6 +402,7 @@ export class LeaderState {
       // A client that is not connected asks for its locks when it connects again.
       for (const { session, ino, ticket } of outcome.grants ?? []) {
         this.sessions.get(session)?.link?.lockGranted({ ino, ticket });
+        this.sharing.lockGranted(session, ino);
       }
       if (outcome.changes !== undefined) {
         this.entries.applied(outcome.changes);

@@ -134,6 +134,8 @@ export class Lender {
       releases.push(() => loan.readers--);
     }
     if (needs.length > 0 && needs.every((need) => this.lend(need, Number.MAX_SAFE_INTEGER))) return true;
+    const pending = this.#pendingLookAt(inos);
+    if (pending !== undefined) return await pending.answered.promise;
     const id = ++this.#lastLook;
     const answered = deferred<boolean>();
     this.#looks.set(id, { inos, reclaims: this.#reclaims, answered });
@@ -145,6 +147,13 @@ export class Lender {
     timer.cancel();
     this.#looks.delete(id);
     return isAnswered;
+  }
+
+  /** The look of another read, whose answer will begin these loans. */
+  #pendingLookAt(inos: readonly number[]): PendingLook | undefined {
+    const begins = ([id, look]: [number, PendingLook]): boolean =>
+      inos.every((ino) => look.inos.includes(ino) && this.#loans.get(ino)!.look <= id);
+    return inos.length === 0 ? undefined : [...this.#looks].find(begins)?.[1];
   }
 
   /** The cluster has all changes that the holder had answered when it got the look. */

@@ -6,12 +6,14 @@ import type { DelegationTable } from './delegation-table.ts';
 import type { FileLoans } from './file-loans.ts';
 import { Lender, LOOK_DIRECTORIES_MAX, type Need } from './lender.ts';
 import type { RecallPrices } from './recall-prices.ts';
+import type { Returns } from './returns.ts';
 import type { SessionTable } from './sessions.ts';
 
 export interface LoansComponents {
   readonly timers: Timers;
   readonly fileLoans: FileLoans;
   readonly prices: RecallPrices;
+  readonly returns: Returns;
   readonly sessions: Pick<SessionTable, 'get'>;
   readonly delegations: Pick<DelegationTable, 'recall' | 'holderOf'>;
 }
@@ -73,6 +75,9 @@ export class Loans {
     const byHolder = new SetMap<number, Obstacle>();
     for (const obstacle of obstacles) byHolder.add(obstacle.holder, obstacle);
     const ask = async (holder: number, own: readonly Obstacle[]): Promise<void> => {
+      const endsAll = (inos: readonly number[]): boolean => own.every(({ root }) => inos.includes(root));
+      const returning = this.#c.returns.underway(holder, endsAll);
+      if (returning !== undefined) return await returning;
       const needs = own.slice(0, LOOK_DIRECTORIES_MAX);
       const mayLend = !own.some(({ needsRecall }) => needsRecall);
       if (mayLend && (await this.#lenderOf(holder)?.look(needs, releases))) return;

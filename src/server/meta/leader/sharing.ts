@@ -38,7 +38,7 @@ interface Writer {
   askedMs: number;
   /** The value of `commits` of the unit at its last change. */
   lastCommit: number;
-  /** When its last turn began. The wait for that was no pause of the program. */
+  /** When its last turn began, or it got a lock. The wait for that was no pause of the program. */
   turnMs: number;
   /** How long its commits have lately waited for their answers. */
   commitMs: number;
@@ -129,6 +129,13 @@ export class Sharing {
     if (writer === undefined) return;
     writer.lastMs = this.#c.timers.nowMs();
     writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
+  }
+
+  /** The session has waited in the queue of a lock. A longer wait means long locks. */
+  lockGranted(session: number, file: number): void {
+    const writer = this.#units.peek(file)?.writers.get(session);
+    const now = this.#c.timers.nowMs();
+    if (writer !== undefined && now - writer.lastMs <= BUSY_MS) writer.turnMs = now;
   }
 
   /**

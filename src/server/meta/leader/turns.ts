@@ -56,8 +56,6 @@ export class Turns {
   readonly #c: TurnsComponents;
   /** By unit, in the order of service. A session has one request for a unit at most. */
   readonly #queues = new Map<number, Request[]>();
-  /** By session. */
-  readonly #returning = new Map<number, Promise<void>>();
   readonly #lastTurns = new LruMap<number, LastTurn>(DELEGATION_MEMORY_MAX);
 
   constructor(components: TurnsComponents) {
@@ -69,30 +67,13 @@ export class Turns {
     return this.#queues.has(unit);
   }
 
-  /** A batch of the session gives these units back, and has done so when `applied` settles. */
-  returning(session: number, units: readonly number[], applied: Promise<unknown>): void {
-    if (!units.some((unit) => this.isAwaited(unit))) return;
-    const forget = (): void => {
-      if (this.#returning.get(session) === returned) this.#returning.delete(session);
-    };
-    const returned = applied.then(forget, forget);
-    this.#returning.set(session, returned);
-  }
-
-  /**
-   * Resolves when the session has ended the turn that it is giving back. A commit that it has sent
-   * after that batch belongs to its next turn. Never rejects.
-   */
-  returned(session: number): Promise<void> | undefined {
-    return this.#returning.get(session);
-  }
-
   /**
    * A commit of the session will use these units. Resolves when it should be proposed. Undefined:
    * now.
    *
-   * `lockers` have locks in the file that the commit will lock. A client decides about locks only
-   * where no other client has any. So the lockers go first, and end their turns without locks.
+   * `lockers` have or await locks in the file that the commit will lock, in the order of service.
+   * A client decides about locks only where no other client has any. So the lockers go first, and
+   * end their turns without locks.
    */
   beforeCommit(
     session: number,
@@ -102,13 +83,13 @@ export class Turns {
     const { sharing, delegations } = this.#c;
     for (const unit of units) sharing.asked(session, unit);
     if (lockers.includes(session)) return undefined;
-    const first = lockers.find((locker) => units.some((unit) => sharing.wantsTurn(locker, unit)));
-    if (first === undefined) return this.#requestFor(session, this.#lacking(session, units))?.begun;
+    const earlier = lockers.filter((locker) => units.some((unit) => sharing.wantsTurn(locker, unit)));
+    if (earlier.length === 0) return this.#requestFor(session, this.#lacking(session, units))?.begun;
     void delegations.recall(
       units.filter((unit) => delegations.holderOf(unit) === session),
       0,
     );
-    this.#requestFor(first, this.#lacking(first, units), false);
+    for (const locker of earlier) this.#requestFor(locker, this.#lacking(locker, units), false);
     return this.#requestFor(session, units, false)?.begun;
   }
 
@@ -138,20 +119,22 @@ export class Turns {
     // A read meets a delegation once for each directory that it covers.
     const wanted = [...new Set(units)].filter((unit) => sharing.wantsTurn(session, unit));
     if (wanted.length === 0 || !delegations.accepts(session)) return undefined;
-    const queued = (unit: number): Request | undefined =>
-      this.#queues.get(unit)?.find((request) => request.session === session);
-    if (wanted.every(queued)) return queued(wanted[0]!);
-    const goesFirst = mayGoFirst && this.#isInTurn(session);
+    if (this.#unqueued(session, wanted).length === 0) return this.#queued(session, wanted[0]!);
+    const goesFirst = mayGoFirst && this.#isAwaitedHolder(session);
     const all = goesFirst ? wanted : sharing.unitsOfTurn(session, wanted);
-    return this.#enqueue(
-      session,
-      all.filter((unit) => queued(unit) === undefined),
-      goesFirst,
-    );
+    return this.#enqueue(session, this.#unqueued(session, all), goesFirst);
+  }
+
+  #queued(session: number, unit: number): Request | undefined {
+    return this.#queues.get(unit)?.find((request) => request.session === session);
+  }
+
+  #unqueued(session: number, units: readonly number[]): number[] {
+    return units.filter((unit) => this.#queued(session, unit) === undefined);
   }
 
   /** Whether others wait for a unit of the session. It must not wait for them then. */
-  #isInTurn(session: number): boolean {
+  #isAwaitedHolder(session: number): boolean {
     const isWaiting = (request: Request): boolean => request.session !== session && !request.isDue;
     return [...this.#queues].some(
       ([unit, requests]) => this.#c.delegations.holderOf(unit) === session && requests.some(isWaiting),
@@ -160,19 +143,16 @@ export class Turns {
 
   #enqueue(session: number, units: readonly number[], goesFirst: boolean): Request {
     const [begun, told] = [deferred(), deferred()];
-    const request = {
+    const request: Request = {
       session,
-      units: [...units],
+      units: [],
       begun: begun.promise,
       isDue: false,
       hasBegun: false,
       told: told.promise,
     };
     const earlier = goesFirst ? [] : units.flatMap((unit) => this.#queues.get(unit)?.at(-1)?.told ?? []);
-    for (const unit of units) {
-      const others = this.#queues.get(unit) ?? [];
-      this.#queues.set(unit, goesFirst ? [request, ...others] : [...others, request]);
-    }
+    this.#insert(request, units, goesFirst);
     void Promise.all(earlier).then(async () => {
       const endMs = goesFirst ? undefined : await this.#waitForTurns(request);
       request.isDue = true;
@@ -193,11 +173,15 @@ export class Turns {
    * these would go round by themselves, and a member might never have both ends of a rename.
    */
   #widen(request: Request): void {
-    for (const unit of this.#c.sharing.wantedUnits(request.session)) {
+    const { session } = request;
+    this.#insert(request, this.#unqueued(session, this.#c.sharing.wantedUnits(session)), true);
+  }
+
+  #insert(request: Request, units: readonly number[], goesFirst: boolean): void {
+    for (const unit of units) {
       const others = this.#queues.get(unit) ?? [];
-      if (others.some(({ session }) => session === request.session)) continue;
       request.units.push(unit);
-      this.#queues.set(unit, [request, ...others]);
+      this.#queues.set(unit, goesFirst ? [request, ...others] : [...others, request]);
     }
   }
 
