@@ -345,7 +345,7 @@ export class ClientState {
     } else if (body.$case === 'recallDelegations') {
       void this.writeBehind?.recalled(body.value);
     } else if (body.$case === 'look') {
-      const looked = this.writeBehind?.lending.look(body.value);
+      const looked = this.writeBehind?.look(body.value);
       void looked?.then((value) => this.#tell(connection, { $case: 'looked', value }));
     } else if (body.$case === 'recallCredit') {
       void this.credit

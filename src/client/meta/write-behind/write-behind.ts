@@ -2,7 +2,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import type { AnsweredChangeSet } from '../../../core/namespace/change-set.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { lockRequestedBy } from '../../../core/namespace/operations.ts';
-import type { Granted, RecallDelegations } from '../../../gen/ringfs/v1/meta.ts';
+import type { Granted, Look, Looked, RecallDelegations } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, CommitResult, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -20,6 +20,7 @@ import { Lending, type LendingHooks, RECLAIMS_PER_CHANGE_MAX } from './lending.t
 import { commitLocally, type DelegatedTree, editedDirectories } from './local-commit.ts';
 import { missingFile, missingRows } from './missing-rows.ts';
 import { Moves, type MovesHooks } from './moves.ts';
+import { NewFiles } from './new-files.ts';
 import { TurnKeeper, type TurnKeeperHooks } from './turn-keeper.ts';
 
 export interface WriteBehindHooks
@@ -77,6 +78,7 @@ export class WriteBehind {
   readonly #tree: DelegatedTree;
   readonly #timers: Timers;
   readonly #moves: Moves;
+  readonly #newFiles = new NewFiles();
   readonly #hooks: WriteBehindHooks;
   /** Further directories to give back with recalled ones. */
   yieldedWith: (recalled: readonly number[]) => readonly number[] = () => [];
@@ -179,7 +181,8 @@ export class WriteBehind {
     checkLocks?.();
     void this.#giveBack([...new Set(this.#moves.queuing(ops))]);
     // A batch is sent now anyway, so giving files back costs no further one.
-    void this.#giveBack(this.delegations.files.surplus());
+    const finished = this.#returnable(this.#newFiles.takeForCommit());
+    void this.#giveBack([...new Set([...this.delegations.files.surplus(), ...finished])]);
     // The commit must come after every change that was answered, so nothing is awaited in between.
     log.seal();
     const startMs = this.#timers.nowMs();
@@ -223,6 +226,8 @@ export class WriteBehind {
     log.append({ time, ops: local.ops, uploadedAt, uid, blocks, inos, directories, footprint }, reliesOn);
     const crowded = delegations.crowded();
     if (crowded.length > 0) void this.#giveBack(crowded);
+    const finished = this.#newFiles.answered(changes, options.synced === true);
+    if (finished !== undefined) void this.#giveBack(this.#returnable([finished]));
     return footprint.ok;
   }
 
@@ -243,6 +248,7 @@ export class WriteBehind {
   applied(ops: readonly Op[], changes: AnsweredChangeSet): void {
     this.delegations.files.named(changes.edits?.entries ?? []);
     this.#moves.applied(ops, changes);
+    this.#newFiles.applied(changes);
   }
 
   /**
@@ -324,6 +330,16 @@ export class WriteBehind {
     return root !== undefined && !this.turns.isShared(root);
   }
 
+  /** See `Lending.look`. */
+  look(look: Look): Promise<Looked> {
+    this.#newFiles.wanted(look.inos);
+    return this.lending.look(look);
+  }
+
+  #returnable(files: readonly number[]): number[] {
+    return files.filter((ino) => this.delegations.files.has(ino) && !this.locks.holdsAny([ino]));
+  }
+
   /** Never rejects. */
   async recalled({ inos, holdMs }: RecallDelegations): Promise<void> {
     this.recalls++;
@@ -331,7 +347,8 @@ export class WriteBehind {
     if (holdMs !== undefined) await this.turns.hold(inos, { holdMs, commitMs: this.log.answerMs, isLocked });
     // A turn ends as the leader has planned it.
     const yielded = holdMs ? [] : this.yieldedWith(inos);
-    const returned = this.#giveBack([...new Set([...inos, ...yielded])]);
+    const finished = this.#newFiles.wanted(inos) ? this.#returnable(this.#newFiles.finished) : [];
+    const returned = this.#giveBack([...new Set([...inos, ...yielded, ...finished])]);
     this.lending.retry();
     await returned;
   }
