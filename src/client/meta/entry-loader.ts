@@ -2,13 +2,15 @@ import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
-import { S_IFDIR } from '../../base/posix.ts';
+import { S_IFDIR, S_IFREG } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Deadline } from '../deadline.ts';
 import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { ListingChoice } from './cache/listing-choice.ts';
 import type { DirectoryPage, MetaCache } from './cache/meta-cache.ts';
 import type { Flights } from './flights.ts';
+import type { FollowedFiles } from './read-ahead/followed-files.ts';
+import { HeldEntries } from './read-ahead/held-entries.ts';
 import { HugeDirectories } from './read-ahead/huge-directories.ts';
 import type { PageRequest } from './read-ahead/next-pages.ts';
 import type { ReadAhead } from './read-ahead/read-ahead.ts';
@@ -26,6 +28,7 @@ export interface EntryLoaderComponents {
   readonly cache: MetaCache;
   readonly flights: Flights;
   readonly ahead: Pick<ReadAhead, 'listing' | 'nextAttrs' | 'walking'>;
+  readonly followed: Pick<FollowedFiles, 'found'>;
   /** Whether a lookup or a page would first wait for changes of this client. */
   readonly hasPendingEntries: (directory: Ino) => boolean;
   readonly deadline: (signal: AbortSignal | undefined) => Deadline;
@@ -43,24 +46,30 @@ export class EntryLoader {
   readonly #c: EntryLoaderComponents;
   readonly #listing = new ListingChoice();
   readonly #huge = new HugeDirectories();
+  readonly #held: HeldEntries;
 
   constructor(components: EntryLoaderComponents) {
     this.#c = components;
+    this.#held = new HeldEntries(components.cache);
   }
 
   /** Brings an entry into the cache. Undefined if a lookup at the leader is the cheapest way. */
   load(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<unknown> | undefined {
-    const { cache, hasPendingEntries } = this.#c;
+    const { cache, flights, followed, getattr, hasPendingEntries } = this.#c;
     // The answer to a lookup brings a recalled listing up to date.
     if (cache.entriesSince(parent) !== undefined) return undefined;
     const directory = cache.attr(parent);
     const entry = cache.entry(parent, name);
+    if (entry && flights.underway(`a${entry.ino}`) !== undefined) {
+      return getattr(entry.ino as Ino, signal).catch(ignoreStale);
+    }
+    if (entry?.type === S_IFREG) followed.found(parent, entry.ino);
     if (entry && cache.entriesSince(entry.ino) !== undefined) {
-      return this.#loadAttrs(parent, entry.ino as Ino, signal).then(() => this.#loadSiblings(parent));
+      return this.#loadAttrs(parent, name, entry.ino as Ino, signal).then(() => this.#loadSiblings(parent));
     }
     // A listing would leave out a subdirectory or a file in which another client is busy.
     if (entry && cache.lacksFewAttrs(parent, entry.type === S_IFDIR ? FEW_ATTRS_MAX : 1)) {
-      return this.#loadAttrs(parent, entry.ino as Ino, signal);
+      return this.#loadAttrs(parent, name, entry.ino as Ino, signal);
     }
     const isHuge = directory !== undefined && cache.isHuge(directory);
     if (isHuge && entry === undefined) return this.#loadInHuge(directory, name, signal);
@@ -70,9 +79,13 @@ export class EntryLoader {
     const isInVain = isHuge || (entry !== undefined && size > CACHED_ATTRS_MAX);
     if (!isInVain && this.#listing.shouldList(directory, isSlow)) {
       // A program that adds names to a large directory only needs to know that they are new.
-      return this.#list(parent, !isSlow || size <= READDIR_ENTRIES_MAX, signal);
+      return this.#list(parent, !isSlow || size <= READDIR_ENTRIES_MAX, signal).then(() =>
+        this.#loadLeftOut(parent, name, signal),
+      );
     }
-    return entry ? this.#loadAttrs(parent, entry.ino as Ino, signal) : this.#loadEntry(parent, name, signal);
+    return entry
+      ? this.#loadAttrs(parent, name, entry.ino as Ino, signal)
+      : this.#loadEntry(parent, name, signal);
   }
 
   /**
@@ -124,8 +137,16 @@ export class EntryLoader {
     if (isUnknown()) await this.#loadEntry(ino, name, signal);
   }
 
+  /** A listing leaves out the attributes of an entry in which another client is busy. */
+  #loadLeftOut(parent: Ino, name: Uint8Array, signal: AbortSignal | undefined): Promise<void> | undefined {
+    const entry = this.#c.cache.entry(parent, name);
+    if (!entry || this.#c.cache.has(entry.ino)) return undefined;
+    if (entry.type === S_IFREG) this.#listing.wasInVain(parent);
+    return this.#loadAttrs(parent, name, entry.ino as Ino, signal);
+  }
+
   /** Brings the attributes of an entry into the cache, with those that probably come next. */
-  async #loadAttrs(parent: Ino, ino: Ino, signal: AbortSignal | undefined): Promise<void> {
+  async #loadAttrs(parent: Ino, name: Uint8Array, ino: Ino, signal: AbortSignal | undefined): Promise<void> {
     const { cache, flights, ahead, getattr, askAttrs } = this.#c;
     const [key, deadline] = [`n${parent}`, this.#c.deadline(signal)];
     const underway = flights.underway(key);
@@ -135,6 +156,9 @@ export class EntryLoader {
     const loading =
       next.length === 0 ? getattr(ino, signal) : flights.share(key, () => cache.attr(ino), ask, deadline);
     await loading.catch(ignoreStale);
+    void Promise.allSettled(
+      this.#held.after(parent, name, next).map((held) => getattr(held as Ino, undefined)),
+    );
   }
 
   /**

@@ -2,7 +2,7 @@ import { EMPTY_BYTES, toBinary } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
 import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
-import type { MetaRequest, NextInodes, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
+import type { GetChunksRequest, MetaRequest, NextInodes, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { QuotaPlace } from '../../gen/ringfs/v1/usage.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
@@ -15,6 +15,7 @@ import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
 import { EntryLoader, WHOLE_PAGE } from './entry-loader.ts';
 import { Flights } from './flights.ts';
+import { FollowedFiles } from './read-ahead/followed-files.ts';
 import { NextPages, type PageRequest } from './read-ahead/next-pages.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
 import type { Subject, WriteBehind } from './write-behind/write-behind.ts';
@@ -39,6 +40,7 @@ export class MetaReads {
   readonly #c: MetaReadsComponents;
   readonly #flights = new Flights();
   readonly #rows = new ReceivedRows();
+  readonly #followed = new FollowedFiles();
   readonly #entries: EntryLoader;
   readonly #ahead: ReadAhead;
   readonly #pages: NextPages;
@@ -67,6 +69,7 @@ export class MetaReads {
       cache: components.cache,
       flights: this.#flights,
       ahead: this.#ahead,
+      followed: this.#followed,
       hasPendingEntries: (directory) => components.writeBehind?.log.touchesEntriesOf(directory) === true,
       deadline: (signal) => components.deadline('lookup', signal),
       getattr: (ino, signal) => this.getattr(ino, signal),
@@ -130,9 +133,20 @@ export class MetaReads {
     return await this.#flights.share(
       `a${ino}`,
       () => this.#c.cache.attr(ino),
-      (deadline) => this.#askAttr(ino, deadline),
+      (deadline) => this.#fetchAttr(ino, deadline),
       this.#c.deadline('getattr', signal),
     );
+  }
+
+  /** A guess must not fail the read. For a client with a path, a layout needs the block nodes. */
+  async #fetchAttr(ino: Ino, deadline: Deadline): Promise<Attr> {
+    const first = this.#followed.takeGuess(ino);
+    const guess =
+      first === undefined ? undefined : this.#askLayout({ ino, first, count: 1, nextFiles: [] }, deadline);
+    const attr =
+      (guess && (await guess.catch(() => undefined))?.attr) ?? (await this.#askAttr(ino, deadline));
+    this.#followed.fetched(attr);
+    return attr;
   }
 
   /** The answer brings a recalled listing up to date too. */
@@ -186,6 +200,7 @@ export class MetaReads {
   }
 
   async getChunks(ino: Ino, first: number, count: number, signal?: AbortSignal): Promise<Layout> {
+    this.#followed.read(ino, first);
     const known = this.#count(this.#c.cache.layout(ino, first, count));
     if (known !== undefined) {
       this.#ahead.layouts.used(ino);
@@ -194,17 +209,26 @@ export class MetaReads {
     return await this.#flights.share(
       `c${ino}/${first}/${count}`,
       () => this.#c.cache.layout(ino, first, count),
-      async (deadline) => {
+      (deadline) => {
         const nextFiles = first === 0 ? this.#ahead.nextLayouts(ino) : [];
-        const row = this.#rows.get(ino, first);
-        const request = { ino, first, count, nextFiles, knownRow: row?.id };
-        const { value, token } = await this.#ask(ino, 'getChunks', request, deadline);
-        this.#rows.complete(ino, value, row);
-        this.#c.cache.putLayout(token, first, count, value);
-        return { chunks: value.chunks, attr: requireAttr(value.attr) };
+        return this.#askLayout({ ino, first, count, nextFiles }, deadline);
       },
       this.#c.deadline('getchunks', signal),
     );
+  }
+
+  async #askLayout(request: GetChunksRequest, deadline: Deadline): Promise<Layout> {
+    const { ino, first, count } = request;
+    const row = this.#rows.get(ino, first);
+    const { value, token } = await this.#ask(
+      ino as Ino,
+      'getChunks',
+      { ...request, knownRow: row?.id },
+      deadline,
+    );
+    this.#rows.complete(ino, value, row);
+    this.#c.cache.putLayout(token, first, count, value);
+    return { chunks: value.chunks, attr: requireAttr(value.attr) };
   }
 
   async firstChunks(files: readonly SizedFile[]): Promise<Chunk[]> {
@@ -226,6 +250,7 @@ export class MetaReads {
   }
 
   cachedChunks(file: Attr, first: number, count: number): readonly Chunk[] | undefined {
+    this.#followed.read(file.ino, first);
     const known = this.#countHit(this.#c.cache.chunksOf(file, first, count));
     if (known !== undefined) this.#ahead.layouts.used(file.ino);
     return known;

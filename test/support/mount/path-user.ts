@@ -103,6 +103,17 @@ export class PathUser {
     return text(concatBytes(await this.vfs.read(ROOT, ino, handle, 0, 1 << 20)));
   }
 
+  async cat(path: string): Promise<string> {
+    return await this.#content(await this.ino(path));
+  }
+
+  async #content(ino: Ino): Promise<string> {
+    const { handle } = await this.vfs.open(ROOT, ino, O_RDONLY);
+    const content = await this.read({ ino, handle });
+    await this.vfs.release(ino, handle);
+    return content;
+  }
+
   /** The content of each file by its path. An empty directory has the content `/`. */
   async tree(directory = ROOT_INO, prefix = ''): Promise<Record<string, string>> {
     const found: Record<string, string> = {};
@@ -114,9 +125,7 @@ export class PathUser {
         Object.assign(found, attr.size === 0 ? { [path]: '/' } : await this.tree(ino, `${path}/`));
         continue;
       }
-      const { handle } = await this.vfs.open(ROOT, ino, O_RDONLY);
-      found[path] = await this.read({ ino, handle });
-      await this.vfs.release(ino, handle);
+      found[path] = await this.#content(ino);
     }
     return found;
   }

@@ -9,6 +9,8 @@ const ENTRIES_PER_LOOKUP = 16;
 const FIRST_LOOKUP_COUNTS = 4;
 /** A lookup that first waits for a batch counts as so many. */
 const SLOW_LOOKUP_COUNTS = 32;
+/** A listing that has not served its lookup delays the next one by so many lookups. */
+const VAIN_LISTING_LOOKUPS = 8;
 
 /**
  * Decides when a lookup lists the whole directory instead. Programs that ask for one name often ask
@@ -27,5 +29,10 @@ export class ListingChoice {
     const lists = lookups * ENTRIES_PER_LOOKUP >= size;
     this.#lookups.set(ino, lists ? 0 : lookups);
     return lists;
+  }
+
+  /** The listing has left out the wanted file, because another client keeps changing it. */
+  wasInVain(directory: number): void {
+    this.#lookups.set(directory, -VAIN_LISTING_LOOKUPS);
   }
 }

@@ -1,0 +1,114 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { RETURNS_PER_WANT } from '../../../src/client/meta/write-behind/new-files.ts';
+import { type Team, withTeam } from '../../support/mount/team.ts';
+import { bytes, ROOT } from '../../support/mount/vfs-fixture.ts';
+
+const JOBS = 2 * (RETURNS_PER_WANT + 1);
+const WARM_JOBS = 30;
+
+/** The requests of each kind that one job takes, once it has become a habit. */
+async function costOf({ cluster, users }: Team, kinds: string[], job: (name: string) => Promise<unknown>) {
+  const repeat = async (from: number, jobs: number): Promise<void> => {
+    for (let i = from; i < from + jobs; i++) {
+      await job(`shared/${i}`);
+      await cluster.timers.sleep(60);
+    }
+    await users[0].meta.durable();
+  };
+  await repeat(0, WARM_JOBS);
+  const counts = kinds.map((kind) => cluster.count(kind));
+  await repeat(WARM_JOBS, JOBS);
+  return Object.fromEntries(kinds.map((kind, i) => [kind, Math.round(counts[i]!() / JOBS)]));
+}
+
+describe('a new file that another mount takes', () => {
+  for (const [how, changes, isMoved] of [
+    ['written', 0, false],
+    ['written and renamed', 0, true],
+    ['written, given its mode, and renamed', 2, true],
+  ] as const) {
+    it(`needs no look and no recall if it is ${how}`, () =>
+      withTeam(2, async (team) => {
+        const [writer, reader] = team.users;
+        const cost = await costOf(team, ['commit', 'looked'], async (name) => {
+          const first = isMoved ? 'shared/tmp' : name;
+          await writer.put(first, name);
+          for (let i = 0; i < changes; i++) await writer.chmod(first, 0o600 + i);
+          if (isMoved) await writer.mv(first, name);
+          assert.equal(await reader.cat(name), name);
+          await reader.rm(name);
+        });
+        assert.deepEqual(cost, { commit: isMoved ? 4 : 3, looked: 0 });
+      }));
+  }
+
+  it('stays with its writer once no mount takes such files any more', () =>
+    withTeam(2, async (team) => {
+      const [writer, reader] = team.users;
+      const held: boolean[] = [];
+      await costOf(team, [], async (name) => {
+        await reader.mkdir(`${name}.d`);
+        await writer.put(name, name);
+        held.push(writer.meta.answersAhead(await writer.stat(name)));
+        if (held.length === WARM_JOBS) await reader.rm(name);
+      });
+      assert.deepEqual(
+        [held.indexOf(false), held.lastIndexOf(false)],
+        [WARM_JOBS, WARM_JOBS + RETURNS_PER_WANT - 1],
+      );
+    }));
+
+  it('comes back with the other finished ones', () =>
+    withTeam(2, async ({ cluster, users: [writer, reader] }) => {
+      const names = Array.from({ length: 10 }, (_, i) => `shared/${i}`);
+      for (const name of names) {
+        await writer.put(name, name);
+        await reader.mkdir(`${name}.d`);
+        await cluster.timers.sleep(60);
+      }
+      const before = writer.meta.stats().delegationsRecalled;
+      for (const name of names) await reader.rm(name);
+      assert.equal(writer.meta.stats().delegationsRecalled - before, 1);
+    }));
+
+  it('comes with one request, beside that for its directory', () =>
+    withTeam(2, async (team) => {
+      const [writer, reader] = team.users;
+      const cost = await costOf(team, ['getAttr', 'getChunks', 'readDir', 'lookup'], async (name) => {
+        await writer.put(name, name);
+        assert.equal(await reader.cat(name), name);
+      });
+      assert.deepEqual(cost, { getAttr: 1, getChunks: 1, readDir: 0, lookup: 0 });
+    }));
+});
+
+describe('a file that another mount keeps changing', () => {
+  it('is read with one request, and without its layout once a program only asks for its size', () =>
+    withTeam(2, async (team) => {
+      const [writer, reader] = team.users;
+      const costBy = (check: (content: string) => Promise<void>) =>
+        costOf(team, ['getAttr', 'getChunks', 'readDir'], async (content) => {
+          for (const name of ['a', 'b']) await writer.put(`shared/${name}`, content);
+          await check(content);
+        });
+      const read = await costBy(async (content) => assert.equal(await reader.cat('shared/b'), content));
+      assert.deepEqual(read, { getAttr: 0, getChunks: 1, readDir: 0 });
+      const stat = await costBy(async ({ length }) =>
+        assert.equal((await reader.stat('shared/b')).size, length),
+      );
+      assert.deepEqual(stat, { getAttr: 1, getChunks: 0, readDir: 0 });
+    }));
+
+  it('stays lent if each change is synced', () =>
+    withTeam(2, async (team) => {
+      const [writer, reader] = team.users;
+      const { ino, handle } = await writer.open('shared/log');
+      const cost = await costOf(team, ['reclaim', 'looked'], async (content) => {
+        await writer.vfs.write(ROOT, ino, handle, 0, bytes(content));
+        await writer.vfs.fsync(ROOT, ino, handle, false);
+        assert.equal(await reader.cat('shared/log'), content);
+      });
+      assert.deepEqual(cost, { reclaim: 0, looked: 0 });
+    }));
+});
