@@ -5,7 +5,8 @@
  *
  *     node dist/test/bench/looks.js [--rounds 3] [--files 2000] [--only a,b] NAME=DIR,SECOND ...
  *
- * DIR and SECOND are separate mounts of one tree (RingFS: `-o nosharecache`).
+ * DIR and SECOND are separate mounts of one tree (RingFS: `-o nosharecache`). More may follow, for
+ * the cases that begin with "all mounts".
  */
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
@@ -13,7 +14,7 @@ import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
-import { type Case, SIDE_BY_SIDE } from './side-by-side.ts';
+import { type Case, onAll, SIDE_BY_SIDE } from './side-by-side.ts';
 import { median, printRow, systemsOf } from './systems.ts';
 
 const { values, positionals } = parseArgs({
@@ -261,6 +262,19 @@ const CASES: Readonly<Record<string, Case>> = {
         fs.readFileSync(`${b}/${i}`);
       }
     }),
+  'read and remove 50 files, each as soon as it is renamed (ms)': (a, b) =>
+    elapsedMs(() => {
+      for (let i = 0; i < 50; i++) {
+        fs.writeFileSync(`${a}/tmp`, CONTENT);
+        fs.renameSync(`${a}/tmp`, `${a}/${i}`);
+        fs.readFileSync(`${b}/${i}`);
+        fs.unlinkSync(`${b}/${i}`);
+      }
+    }),
+  'all mounts fill a directory each: ls -lR (ms)': async (a, b, more) => {
+    await onAll('true', 'mkdir $1; for i in 1 2 3 4 5; do echo $i > $1/$i; done')(a, b, more);
+    return shellMs('ls -lR', a);
+  },
   ...SIDE_BY_SIDE,
 };
 
@@ -283,10 +297,16 @@ for (const [at, [name, run]] of Object.entries(CASES).entries()) {
   if (!only.some((part) => name.includes(part))) continue;
   const results = systems.map((): number[] => []);
   for (let round = 0; round < Number(values.rounds); round++) {
-    for (const [system, { a, b }] of systems.entries()) {
+    for (const [system, { a, b, more }] of systems.entries()) {
       const place = `${top}/${at}-${round}`;
       fs.mkdirSync(`${a}/${place}`, { recursive: true });
-      results[system]!.push(await run(`${a}/${place}`, `${b}/${place}`));
+      results[system]!.push(
+        await run(
+          `${a}/${place}`,
+          `${b}/${place}`,
+          more.map((mount) => `${mount}/${place}`),
+        ),
+      );
     }
   }
   printRow([name, ...results.map((all) => median(all).toFixed(1))]);

@@ -1,14 +1,14 @@
-/** Cases of `looks.ts` in which both mounts run the same program at the same time. */
+/** Cases of `looks.ts` in which the mounts run the same program at the same time. */
 import { execFileSync, spawn } from 'node:child_process';
 import { once } from 'node:events';
 
-/** One new directory, through two mounts. */
-export type Case = (a: string, b: string) => Promise<number> | number;
+/** One new directory, through two mounts or more. */
+export type Case = (a: string, b: string, more: readonly string[]) => Promise<number> | number;
 
-/** `script` runs on both mounts, with 0 and 1 as $1. `after` checks the result. */
-const onBoth =
+/** `script` runs on each mount, with 0, 1, ... as $1. `after` checks, with their count as $1. */
+export const onAll =
   (before: string, script: string, after = 'true'): Case =>
-  async (a, b) => {
+  async (a, b, more) => {
     execFileSync('sh', ['-ec', before], { cwd: a });
     const startMs = performance.now();
     const run = async (cwd: string, mount: number): Promise<void> => {
@@ -19,11 +19,16 @@ const onBoth =
       const [status] = await once(child, 'exit');
       if (status !== 0) throw new Error(`${script} has ended with ${status}`);
     };
-    await Promise.all([a, b].map(run));
+    await Promise.all([a, b, ...more].map(run));
     const tookMs = performance.now() - startMs;
-    execFileSync('sh', ['-ec', after], { cwd: b });
+    execFileSync('sh', ['-ec', after, 'sh', String(2 + more.length)], { cwd: b });
     return tookMs;
   };
+
+const onBoth =
+  (...scripts: Parameters<typeof onAll>): Case =>
+  (a, b) =>
+    onAll(...scripts)(a, b, []);
 
 const TABLE = 'sqlite3 db "create table t(a); insert into t values(1)"';
 const sqlite = (statement: string, times: number): string =>
@@ -39,10 +44,18 @@ for i in range(300):
     f.write(str(n + 1))`;
 
 const LOCKER = `
-import fcntl
+import fcntl, os
 for i in range(300):
   with open("lock") as f:
     fcntl.flock(f, fcntl.LOCK_EX)`;
+
+const LOCKED_SAVE = `${LOCKER}
+    with open("count") as old, open("tmp", "w") as new:
+      new.write(str(int(old.read()) + 1))
+    os.rename("tmp", "count")`;
+
+const countOnAll = (program: string): Case =>
+  onAll('echo 0 > count; : > lock', `python3 -Sc '${program}'`, '[ $(cat count) = $((300 * $1)) ]');
 
 /** As the cache of a compiler or of a package manager is filled. */
 const CACHE_FILLER = `
@@ -105,11 +118,9 @@ export const SIDE_BY_SIDE: Readonly<Record<string, Case>> = {
     ': > log',
     'for i in $(seq 300); do echo $i >> log; done',
   ),
-  'both count to 300 under flock (ms)': onBoth(
-    'echo 0 > count',
-    `python3 -Sc '${COUNTER}'`,
-    '[ $(cat count) = 600 ]',
-  ),
+  'both count to 300 under flock (ms)': (a, b) => countOnAll(COUNTER)(a, b, []),
+  'all mounts count to 300 under flock (ms)': countOnAll(COUNTER),
+  'all mounts save one file 300 times under flock (ms)': countOnAll(LOCKED_SAVE),
   'both take one lock 300 times in each of two processes (ms)': onBoth(
     ': > lock',
     `python3 -Sc '${LOCKER}' & python3 -Sc '${LOCKER}'; wait $!`,

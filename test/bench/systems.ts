@@ -7,13 +7,16 @@ export interface System {
   readonly name: string;
   readonly a: string;
   readonly b: string;
+  /** Further mounts, which few cases use. */
+  readonly more: readonly string[];
 }
 
 /** Parses each `NAME=DIR,SECOND`, or `NAME=DIR` if one mount is enough. Exits on other words. */
 export function systemsOf(words: readonly string[], mounts: 1 | 2, usage: string): System[] {
   const systems = words.flatMap((word) => {
-    const [, name, a, b = mounts === 1 ? a : undefined] = /^([^=]+)=([^,]+)(?:,([^,]+))?$/.exec(word) ?? [];
-    return name && a && b ? [{ name, a, b }] : [];
+    const [, name, directories = ''] = /^([^=]+)=([^,]+(?:,[^,]+)*)$/.exec(word) ?? [];
+    const [a, b = mounts === 1 ? a : undefined, ...more] = directories.split(',');
+    return name && a && b ? [{ name, a, b, more }] : [];
   });
   if (systems.length === 0 || systems.length < words.length) exitWithUsage(usage);
   return systems;
