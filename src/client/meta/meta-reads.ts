@@ -141,10 +141,12 @@ export class MetaReads {
   /** A guess must not fail the read. For a client with a path, a layout needs the block nodes. */
   async #fetchAttr(ino: Ino, deadline: Deadline): Promise<Attr> {
     const first = this.#followed.takeGuess(ino);
-    const guess =
-      first === undefined ? undefined : this.#askLayout({ ino, first, count: 1, nextFiles: [] }, deadline);
-    const attr =
-      (guess && (await guess.catch(() => undefined))?.attr) ?? (await this.#askAttr(ino, deadline));
+    let guessed: Layout | undefined;
+    if (first !== undefined) {
+      const request = { ino, first, count: 1, nextFiles: [] };
+      guessed = await this.#askLayout(request, deadline).catch(() => undefined);
+    }
+    const attr = guessed?.attr ?? (await this.#askAttr(ino, deadline));
     this.#followed.fetched(attr);
     return attr;
   }

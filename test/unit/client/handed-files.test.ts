@@ -100,6 +100,18 @@ describe('a file that another mount keeps changing', () => {
       assert.deepEqual(stat, { getAttr: 1, getChunks: 0, readDir: 0 });
     }));
 
+  it('is not taken for finished if other files have had as many changes', () =>
+    withTeam(2, async (team) => {
+      const [writer, reader] = team.users;
+      const logs = ['shared/a', 'shared/b', 'shared/c', 'shared/d'];
+      const cost = await costOf(team, ['commit'], async (name) => {
+        await reader.mkdir(name);
+        for (const log of logs) await writer.append(log, name);
+        assert.ok((await reader.cat(logs[0]!)).endsWith(name));
+      });
+      assert.ok(cost.commit! < logs.length, `${cost.commit} commits`);
+    }));
+
   it('stays lent if each change is synced', () =>
     withTeam(2, async (team) => {
       const [writer, reader] = team.users;

@@ -7,6 +7,8 @@ import { FILES_HELD_MAX } from './held-files.ts';
 export const RETURNS_PER_WANT = 16;
 /** The last files that are compared. Programs side by side have several unfinished ones. */
 const COMPARED_FILES = 16;
+/** A file with more changes is a log or a database, and no longer new. */
+const CHANGES_MAX = 8;
 
 /**
  * Guesses when a file that was delegated with its creation is finished. While other clients want
@@ -34,7 +36,7 @@ export class NewFiles {
   /** A change was answered ahead. Returns the file to give back now. `isSynced`: it is sent now. */
   answered(changes: AnsweredChangeSet, isSynced: boolean): number | undefined {
     const ino = this.#count(changes);
-    if (ino === undefined || this.#returnsLeft === 0 || !this.#isFinished(ino)) return undefined;
+    if (ino === undefined || this.#returnsLeft === 0 || !this.isFinished(ino)) return undefined;
     this.#returnsLeft--;
     const awaitsMove = this.#wasMoved && !isSynced;
     this.#wasMoved = false;
@@ -54,21 +56,17 @@ export class NewFiles {
     return true;
   }
 
-  /** All finished files, also those that were given back. */
-  get finished(): number[] {
-    return [...this.#files.keys()].filter((ino) => this.#isFinished(ino));
-  }
-
   #count({ inodes }: AnsweredChangeSet): number | undefined {
     const ino = inodes.length === 1 ? inodes[0]!.attr.ino : 0;
     const file = this.#files.peek(ino);
     if (file === undefined) return undefined;
-    file.changes++;
+    if (++file.changes > CHANGES_MAX) this.#files.delete(ino);
     return ino;
   }
 
   /** A program treats its files alike. A file with more changes than the others stays in use. */
-  #isFinished(ino: number): boolean {
+  isFinished(ino: number): boolean {
+    if (!this.#files.has(ino)) return false;
     const changesOf = (file: number): number => this.#files.peek(file)!.changes;
     const others = [...this.#files.keys()].filter((other) => other !== ino).slice(-COMPARED_FILES);
     return changesOf(ino) === Math.max(...others.map(changesOf));

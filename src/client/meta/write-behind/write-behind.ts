@@ -347,7 +347,8 @@ export class WriteBehind {
     if (holdMs !== undefined) await this.turns.hold(inos, { holdMs, commitMs: this.log.answerMs, isLocked });
     // A turn ends as the leader has planned it.
     const yielded = holdMs ? [] : this.yieldedWith(inos);
-    const finished = this.#newFiles.wanted(inos) ? this.#returnable(this.#newFiles.finished) : [];
+    const candidates = this.#newFiles.wanted(inos) ? this.delegations.files.inos : [];
+    const finished = this.#returnable(candidates.filter((ino) => this.#newFiles.isFinished(ino)));
     const returned = this.#giveBack([...new Set([...inos, ...yielded, ...finished])]);
     this.lending.retry();
     await returned;
