@@ -34,6 +34,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['pools', 2],
   ['huge', 4],
   ['contended', 1],
+  ['queues', 2],
   ['failover', 1],
   ['rests', 2],
   ['calm', 1],
@@ -100,7 +101,9 @@ describe('the simulated metadata cluster', () => {
       assert.equal(total.undecided, 0);
       assert.ok(total.operations > 40 * seeds, `${total.operations} operations`);
       if (profile === 'busy') assert.ok(total.changesAhead > 100, `${total.changesAhead} changes ahead`);
-      if (profile === 'contended') assert.ok(total.locksAhead > 30, `${total.locksAhead} locks ahead`);
+      if (profile === 'contended' || profile === 'queues') {
+        assert.ok(total.locksAhead > 30, `${total.locksAhead} locks ahead`);
+      }
       if (profile === 'relayed') assert.ok(total.relayed > 0, 'no follower carried a stream');
       if (profile === 'backlog') assert.ok(total.backlogReads > 0, 'no follower needed the backlog');
       if (profile !== 'mixed') return;

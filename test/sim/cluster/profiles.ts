@@ -305,6 +305,17 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     delayMs: 0.5,
     transfers: 0.3,
   },
+  /** Busy clients wait in the queue of one lock, and then take turns in its file. */
+  queues: {
+    ...TURNS,
+    clients: 4,
+    locking: 1,
+    lockHoldMs: 3,
+    slowReads: 0,
+    seconds: 0.7,
+    delayMs: 0.5,
+    transfers: 0.3,
+  },
   /** Leaders change while clients are cut off, and these go on reading under their old leases. */
   failover: {
     ...NO_FAULTS,
