@@ -8,7 +8,7 @@ import type { Deadline } from '../deadline.ts';
 import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { ListingChoice } from './cache/listing-choice.ts';
 import type { DirectoryPage, MetaCache } from './cache/meta-cache.ts';
-import type { Flights } from './flights.ts';
+import { attrFlight, type Flights } from './flights.ts';
 import type { FollowedFiles } from './read-ahead/followed-files.ts';
 import { HeldEntries } from './read-ahead/held-entries.ts';
 import { HugeDirectories } from './read-ahead/huge-directories.ts';
@@ -60,7 +60,7 @@ export class EntryLoader {
     if (cache.entriesSince(parent) !== undefined) return undefined;
     const directory = cache.attr(parent);
     const entry = cache.entry(parent, name);
-    if (entry && flights.underway(`a${entry.ino}`) !== undefined) {
+    if (entry && flights.underway(attrFlight(entry.ino)) !== undefined) {
       return getattr(entry.ino as Ino, signal).catch(ignoreStale);
     }
     if (entry?.type === S_IFREG) followed.found(parent, entry.ino);

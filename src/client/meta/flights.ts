@@ -1,5 +1,8 @@
 import type { Deadline } from '../deadline.ts';
 
+/** The key of a getattr. */
+export const attrFlight = (ino: number): string => `a${ino}`;
+
 /** The requests under way, by what they read. */
 export class Flights {
   readonly #flights = new Map<string, Promise<unknown>>();

@@ -14,7 +14,7 @@ import { ReceivedRows } from './cache/received-rows.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
 import { EntryLoader, WHOLE_PAGE } from './entry-loader.ts';
-import { Flights } from './flights.ts';
+import { attrFlight, Flights } from './flights.ts';
 import { FollowedFiles } from './read-ahead/followed-files.ts';
 import { NextPages, type PageRequest } from './read-ahead/next-pages.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
@@ -89,7 +89,7 @@ export class MetaReads {
   protected catchUp(directories: readonly number[]): void {
     if (directories.length > CAUGHT_UP_DIRECTORIES_MAX) return;
     const isDue = (ino: number): boolean =>
-      this.#c.cache.entriesSince(ino) !== undefined && this.#flights.underway(`a${ino}`) === undefined;
+      this.#c.cache.entriesSince(ino) !== undefined && this.#flights.underway(attrFlight(ino)) === undefined;
     void Promise.allSettled(directories.filter(isDue).map((ino) => this.getattr(ino as Ino)));
   }
 
@@ -131,7 +131,7 @@ export class MetaReads {
     const known = this.#count(this.#c.cache.attr(ino));
     if (known !== undefined) return known;
     return await this.#flights.share(
-      `a${ino}`,
+      attrFlight(ino),
       () => this.#c.cache.attr(ino),
       (deadline) => this.#fetchAttr(ino, deadline),
       this.#c.deadline('getattr', signal),

@@ -1,4 +1,4 @@
-import { S_IFDIR } from '../../base/posix.ts';
+import { isRegular, S_IFDIR } from '../../base/posix.ts';
 import type { RecalledInode } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, Edits, Op, TouchedInode } from '../../gen/ringfs/v1/namespace.ts';
 import { placedExtents } from './content.ts';
@@ -88,4 +88,10 @@ export function renamesDirectory({ entries }: Edits): boolean {
 export function recallOf(inode: ChangedInode): RecalledInode {
   const { attr, removed } = inode;
   return { ino: attr.ino, version: attr.version, dataChanged: hasNewData(inode), removed };
+}
+
+/** The regular file that is the only inode of a change. */
+export function loneFile({ inodes }: Pick<ChangeSet, 'inodes'>): number | undefined {
+  const attr = inodes.length === 1 ? inodes[0]!.attr : undefined;
+  return attr !== undefined && isRegular(attr) ? attr.ino : undefined;
 }

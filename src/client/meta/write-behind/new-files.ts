@@ -1,6 +1,6 @@
 import { LruMap } from '../../../base/lru-map.ts';
 import { isRegular } from '../../../base/posix.ts';
-import { type AnsweredChangeSet, isCreated } from '../../../core/namespace/change-set.ts';
+import { type AnsweredChangeSet, isCreated, loneFile } from '../../../core/namespace/change-set.ts';
 import { FILES_HELD_MAX } from './held-files.ts';
 
 /** A file that another client has wanted pays for so many early returns. */
@@ -56,8 +56,8 @@ export class NewFiles {
     return true;
   }
 
-  #count({ inodes }: AnsweredChangeSet): number | undefined {
-    const ino = inodes.length === 1 ? inodes[0]!.attr.ino : 0;
+  #count(changes: AnsweredChangeSet): number | undefined {
+    const ino = loneFile(changes) ?? 0;
     const file = this.#files.peek(ino);
     if (file === undefined) return undefined;
     if (++file.changes > CHANGES_MAX) this.#files.delete(ino);

@@ -1,6 +1,5 @@
 import { LruMap } from '../../../base/lru-map.ts';
-import { isRegular } from '../../../base/posix.ts';
-import { isCreated } from '../../../core/namespace/change-set.ts';
+import { isCreated, loneFile } from '../../../core/namespace/change-set.ts';
 import { BUSY_DIRECTORIES_MAX } from '../../../core/namespace/lending.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -97,10 +96,4 @@ export class Sparing {
   get #freeMs(): number {
     return this.#c.timers.nowMs() - this.#waitedMs;
   }
-}
-
-/** The regular file that is the only inode of a change. */
-function loneFile({ inodes }: ChangeSet): number | undefined {
-  const attr = inodes.length === 1 ? inodes[0]!.attr : undefined;
-  return attr !== undefined && isRegular(attr) ? attr.ino : undefined;
 }
