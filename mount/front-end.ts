@@ -42,6 +42,8 @@ export interface FrontEnd {
   stop(options?: StopOptions): Promise<void>;
   /** Mount points that still show the file system. `stop` ends only one of them. */
   mountPoints(): Promise<readonly string[]>;
+  /** Whether no further request can come. Then `unmounted` follows. */
+  hasEnded(): Promise<boolean>;
   /**
    * Resolves once the file system is unmounted, by `stop` or by umount(8), and no request is
    * pending.

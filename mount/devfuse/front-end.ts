@@ -1,5 +1,6 @@
 import { endianness } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
+import { settlesWithin } from '../../src/base/async.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { CpuSharing } from '../../src/ports/cpu-sharing.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
@@ -270,13 +271,7 @@ export class DevfuseFrontEnd implements FrontEnd {
 
   /** Whether the connection outlives the last mount, as after `umount -l` with open files. */
   async #isDetached(): Promise<boolean> {
-    await new Promise<void>((resolve) => {
-      const timer = this.#components.timers.after(CONNECTION_END_MS_MAX, resolve);
-      void this.unmounted.then(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+    await settlesWithin(this.unmounted, CONNECTION_END_MS_MAX, this.#components.timers);
     if (this.#ended || this.#deviceNumber === undefined) return false;
     return !(await isDeviceMounted(this.#deviceNumber));
   }
@@ -288,6 +283,12 @@ export class DevfuseFrontEnd implements FrontEnd {
     if (mounted?.device !== this.#deviceNumber) return false;
     // An aborted connection leaves its mount behind.
     return !this.#ended || (await isDead(directory, mounted));
+  }
+
+  async hasEnded(): Promise<boolean> {
+    // The event loop may have found the device closed in this very turn.
+    await this.#components.timers.sleep(0);
+    return this.#ended;
   }
 
   async mountPoints(): Promise<readonly string[]> {

@@ -103,7 +103,7 @@ export class FuseNativeFrontEnd implements FrontEnd {
     this.#releaseNative = () => new Promise((resolve) => fuse.unmount(() => resolve()));
     // The package cannot invalidate caches of the kernel, see LIMITS.md.
     this.#components.fileSystem.onInvalidate(() => {});
-    void this.#watch(directory);
+    void this.#watch();
     // libfuse mounts without mount(8), which records the helper.
     if (isRoot && hasHelper) await setMountFlags(directory, this.#options);
     this.#components.logger.info({ directory }, 'mounted');
@@ -117,12 +117,14 @@ export class FuseNativeFrontEnd implements FrontEnd {
   }
 
   /** Detects an unmount by another program, on systems that show it. Never rejects. */
-  async #watch(directory: string): Promise<void> {
+  async #watch(): Promise<void> {
     if (process.platform !== 'linux') return;
-    while (!this.#finished && (await findMount(directory)) !== undefined) {
-      await this.#components.timers.sleep(MOUNT_CHECK_INTERVAL_MS);
-    }
-    await this.#finish();
+    while (!(await this.hasEnded())) await this.#components.timers.sleep(MOUNT_CHECK_INTERVAL_MS);
+  }
+
+  async hasEnded(): Promise<boolean> {
+    if (process.platform === 'linux' && (await findMount(this.directory)) === undefined) await this.#finish();
+    return this.#finished;
   }
 
   async #finish(): Promise<void> {

@@ -43,6 +43,22 @@ export function raceAbort<T>(
   });
 }
 
+/** Resolves with true once `promise` settles, or with false after `ms`. */
+export function settlesWithin(
+  promise: Promise<unknown>,
+  ms: number,
+  timers: { after(ms: number, callback: () => void): { cancel(): void } },
+): Promise<boolean> {
+  return new Promise((resolve) => {
+    const timer = timers.after(ms, () => resolve(false));
+    const settled = (): void => {
+      timer.cancel();
+      resolve(true);
+    };
+    promise.then(settled, settled);
+  });
+}
+
 /**
  * Runs `task` for each item, at most `limit` at a time. Rejects with the first failure. No further
  * item begins after it, but tasks that run already go on.

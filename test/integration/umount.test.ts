@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { spawn, spawnSync } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { findMount } from '../../mount/mount-point.ts';
@@ -22,32 +22,31 @@ describe('unmounting', () => {
   });
   after(() => cluster.remove());
 
-  it('with umount(8) stores all files, so that the process may be killed at once', () => {
-    const root = path.dirname(cluster.mount);
-    mkdirSync(path.join(root, 'second'));
-    // On a normal machine the helper is in /sbin. Here an overlay in a mount namespace provides it.
-    const script = `
-mkdir sbin && mount -t tmpfs none sbin && mkdir sbin/upper sbin/work
+  for (const option of ['fuseblk=off', 'fuseblk=auto', 'driver=fuse-native']) {
+    it(`with umount(8) and ${option} lets the process be killed at once, and no mount waits for it`, () => {
+      const root = path.dirname(cluster.mount);
+      // On a normal machine the helper is in /sbin. Here an overlay in a mount namespace provides it.
+      const script = `
+mkdir -p second sbin && mount -t tmpfs none sbin && mkdir sbin/upper sbin/work
 mount -t overlay none -o lowerdir=/usr/sbin,upperdir=sbin/upper,workdir=sbin/work /usr/sbin
-ln -sf ${REPO}/umount.ringfs /usr/sbin/umount.ringfs
-for type in off auto; do
-  ${COMMAND} mount ${cluster.addresses[0]} second -o nosharecache,fuseblk=$type,log=${root}/log
-  pid=$(head -n 1 /run/ringfs/mounts/$(mountpoint -d second | tr : -) | cut -d ' ' -f 1)
-  mkdir second/$type
-  for i in $(seq 30); do echo $i > second/$type/$i; done
-  umount second
-  kill -9 $pid || true
-done`;
-    const { status, stderr } = spawnSync('unshare', ['-m', 'sh', '-eu', '-c', script], {
-      cwd: root,
-      encoding: 'utf8',
+for helper in ringfs fuse.ringfs; do ln -sf ${REPO}/umount.ringfs /usr/sbin/umount.$helper; done
+${COMMAND} mount ${cluster.addresses[0]} second -o nosharecache,${option},log=${root}/log
+pid=$(sed -n '/"msg":"mounted"/s/.*"pid":\\([0-9]*\\).*/\\1/p' log | tail -n 1)
+kill -0 $pid
+mkdir second/${option}
+for i in $(seq 30); do echo $i > second/${option}/$i; done
+umount second
+kill -9 $pid || true`;
+      const { status, stderr } = spawnSync('unshare', ['-m', 'sh', '-eu', '-c', script], {
+        cwd: root,
+        encoding: 'utf8',
+      });
+      assert.equal(status, 0, stderr);
+      // The delegations of a killed process would outlast the timeout of this mount.
+      assert.equal(readdirSync(cluster.path(option)).length, 30);
+      assert.equal(readFileSync(cluster.path(option, '30'), 'utf8'), '30\n');
     });
-    assert.equal(status, 0, stderr);
-    for (const type of ['off', 'auto']) {
-      assert.equal(readdirSync(cluster.path(type)).length, 30);
-      assert.equal(readFileSync(cluster.path(type, '30'), 'utf8'), '30\n');
-    }
-  });
+  }
 
   it('without servers keeps closed files on the local disk, and the next mount stores them', async () => {
     const root = path.dirname(cluster.mount);

@@ -17,6 +17,7 @@ import {
   untilSharedEnds,
 } from '../../../mount/shared-mount.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
+import { deferred } from '../../base/async.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { MetaClientComponents } from '../../client/meta/options.ts';
 import { CLIENT_NAME_BYTES_MAX } from '../../core/rules/limits.ts';
@@ -39,7 +40,7 @@ import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
 import { raisePriority } from './mount-priority.ts';
-import { stopMount } from './stop-mount.ts';
+import { answerCommand, stopMount } from './stop-mount.ts';
 import { deliverUnsent, localKeeping } from './unsent-changes.ts';
 import { untilStored } from './until-stored.ts';
 
@@ -222,7 +223,9 @@ async function stopping(
     timers,
   );
   const ask = keeper.ask.bind(keeper);
-  const control = new ControlServer(timers, ask, converse);
+  const stopped = deferred();
+  const answering = { frontEnd, keeper, stopped: stopped.promise, timers };
+  const control = new ControlServer(timers, (request) => answerCommand(answering, request), converse);
   try {
     if (mounted !== undefined) await control.listen(mounted);
   } catch (error) {
@@ -240,6 +243,7 @@ async function stopping(
     async stop(servesOthers) {
       const parts = { frontEnd, store, keeper, close, timers, logger };
       const report = await stopMount({ ...parts, ...(servesOthers && { servesOthers }) });
+      stopped.resolve();
       await control.close(report);
       return report;
     },

@@ -1,12 +1,16 @@
-import type { StoreReport } from '../../../mount/control-socket.ts';
+import type { ControlRequest, StoreReport } from '../../../mount/control-socket.ts';
 import type { FrontEnd } from '../../../mount/front-end.ts';
 import { MountError } from '../../../mount/mount-point.ts';
+import { settlesWithin } from '../../base/async.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { DataKeeper } from './data-keeper.ts';
 
 /** Time that programs have to close their files in a detached mount. */
 export const DETACHED_WAIT_MS_MAX = 30_000;
+
+/** A command waits this long for the end of the session. The data is stored by then. */
+export const SESSION_END_MS_MAX = 5_000;
 
 export interface StopMountComponents {
   readonly frontEnd: Pick<FrontEnd, 'stop' | 'unmounted' | 'mountPoints'>;
@@ -39,6 +43,29 @@ export async function stopMount(components: StopMountComponents): Promise<StoreR
   // Closing would wait for the servers again.
   if (keeper.isGivenUp) await frontEnd.stop({ force: true, lazy: true }).catch(ignoreMountError);
   if (report.state === 'stored' || (!keeper.isGivenUp && report.file === undefined)) await close();
+  return report;
+}
+
+export interface AnswerComponents {
+  readonly frontEnd: Pick<FrontEnd, 'hasEnded'>;
+  readonly keeper: Pick<DataKeeper, 'ask'>;
+  /** Settles when stopMount does. */
+  readonly stopped: Promise<unknown>;
+  readonly timers: Pick<Timers, 'after'>;
+}
+
+/**
+ * Answers a request of the control socket. After the last unmount, the answer waits for the end of
+ * the session. The machine may be turned off next, and its delegations would stall other mounts.
+ */
+export async function answerCommand(
+  { frontEnd, keeper, stopped, timers }: AnswerComponents,
+  request: ControlRequest,
+): Promise<StoreReport> {
+  const report = await keeper.ask(request);
+  if (report.state !== 'pending' && (await frontEnd.hasEnded())) {
+    await settlesWithin(stopped, SESSION_END_MS_MAX, timers);
+  }
   return report;
 }
 
@@ -75,14 +102,7 @@ async function unmount(components: StopMountComponents): Promise<void> {
 }
 
 async function detached({ frontEnd, timers, logger }: StopMountComponents): Promise<void> {
-  const inUse = await new Promise<boolean>((resolve) => {
-    const timer = timers.after(DETACHED_WAIT_MS_MAX, () => resolve(true));
-    void frontEnd.unmounted.then(() => {
-      timer.cancel();
-      resolve(false);
-    });
-  });
-  if (inUse) {
+  if (!(await settlesWithin(frontEnd.unmounted, DETACHED_WAIT_MS_MAX, timers))) {
     logger.error({}, 'programs are still using the detached mount; their open files fail from now on');
   }
 }

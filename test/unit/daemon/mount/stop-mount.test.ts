@@ -8,7 +8,12 @@ import { deferred } from '../../../../src/base/async.ts';
 import { FsError } from '../../../../src/base/errno.ts';
 import { interruptible } from '../../../../src/client/vfs/wait.ts';
 import { DataKeeper, GIVE_UP_AFTER_MS, LEAVE_MS } from '../../../../src/daemon/mount/data-keeper.ts';
-import { DETACHED_WAIT_MS_MAX, stopMount } from '../../../../src/daemon/mount/stop-mount.ts';
+import {
+  answerCommand,
+  DETACHED_WAIT_MS_MAX,
+  SESSION_END_MS_MAX,
+  stopMount,
+} from '../../../../src/daemon/mount/stop-mount.ts';
 import { NOTICE_AFTER_MS, STORE_RETRY_MS, untilStored } from '../../../../src/daemon/mount/until-stored.ts';
 import { HandTimers, settle } from '../../../support/mount/vfs-fixture.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
@@ -235,5 +240,32 @@ describe('stopping a mount whose servers are away', () => {
     storing = async () => {};
     timers.advance(STORE_RETRY_MS);
     assert.deepEqual(await stopped, { state: 'stored' });
+  });
+});
+
+describe('the answer to a command', () => {
+  async function asking(hasEnded: boolean, report: StoreReport = { state: 'stored' }) {
+    const [timers, stopped] = [new HandTimers(), deferred()];
+    const parts = { frontEnd: { hasEnded: async () => hasEnded }, keeper: { ask: async () => report } };
+    const answer = answerCommand({ ...parts, stopped: stopped.promise, timers }, 'store');
+    const state = async () => (await Promise.race([answer, settle()]))?.state;
+    return { timers, stopped, state, first: await state() };
+  }
+
+  it('waits after the last unmount until the session has ended', async () => {
+    const { first, stopped, state } = await asking(true);
+    stopped.resolve();
+    assert.deepEqual([first, await state()], [undefined, 'stored']);
+  });
+
+  it('comes even if the session cannot be ended', async () => {
+    const { first, timers, state } = await asking(true);
+    timers.advance(SESSION_END_MS_MAX);
+    assert.deepEqual([first, await state()], [undefined, 'stored']);
+  });
+
+  it('comes at once from a process that stays', async () => {
+    assert.equal((await asking(false)).first, 'stored');
+    assert.equal((await asking(true, { state: 'pending', reason: 'full' })).first, 'pending');
   });
 });
