@@ -48,6 +48,7 @@ export class ClientState {
   readonly writeBehind: WriteBehind | undefined;
   readonly listeners: Listeners;
   root: Ino = ROOT_INO;
+  hasPath = false;
   /** See `MetaService.blockCredit`. It counts while the lease is held. */
   blockCredit = 0;
   /** See `MetaService.sparesMetadata`. */
@@ -262,6 +263,7 @@ export class ClientState {
   async topology(signal?: AbortSignal, request: TopologyRequest = {}): Promise<Topology> {
     const reply = await this.requests.ask('topology', request, this.deadline('topology', signal));
     this.leader.learnTopology(reply.value);
+    this.hasPath = reply.value.rights?.subtree !== undefined;
     this.root = (reply.value.rights?.subtree?.ino ?? ROOT_INO) as Ino;
     return reply.value;
   }

@@ -26,6 +26,8 @@ export interface MetaReadsComponents {
   readonly runningTime: { nowMs(): number };
   /** Undefined if this client waits for the cluster with each change. */
   readonly writeBehind: WriteBehind | undefined;
+  /** The key of this client is limited to a path. Its layouts may need the block nodes. */
+  readonly hasPath: boolean;
   deadline(what: string, signal: AbortSignal | undefined): Deadline;
 }
 
@@ -138,9 +140,9 @@ export class MetaReads {
     );
   }
 
-  /** A guess must not fail the read. For a client with a path, a layout needs the block nodes. */
+  /** A guess must neither fail the read nor make it wait for a block node. */
   async #fetchAttr(ino: Ino, deadline: Deadline): Promise<Attr> {
-    const first = this.#followed.takeGuess(ino);
+    const first = this.#c.hasPath ? undefined : this.#followed.takeGuess(ino);
     let guessed: Layout | undefined;
     if (first !== undefined) {
       const request = { ino, first, count: 1, nextFiles: [] };

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { RETURNS_PER_WANT } from '../../../src/client/meta/write-behind/new-files.ts';
+import { HistorySite } from '../../support/meta/history-site.ts';
 import { type Team, withTeam } from '../../support/mount/team.ts';
 import { bytes, ROOT } from '../../support/mount/vfs-fixture.ts';
 
@@ -98,6 +99,18 @@ describe('a file that another mount keeps changing', () => {
         assert.equal((await reader.stat('shared/b')).size, length),
       );
       assert.deepEqual(stat, { getAttr: 1, getChunks: 0, readDir: 0 });
+    }));
+
+  it('needs no layout, and so no block node, for the stat of a client with a path', () =>
+    HistorySite.run(async (site) => {
+      await site.make('/d/', '/d/f');
+      const [guest, ino] = [await site.clientWith('guest', '/d'), await site.ino('/d/f')];
+      for (const content of ['a', 'bb', 'ccc']) {
+        await site.write('/d/f', content);
+        const layouts = site.cluster.count('getChunks');
+        assert.deepEqual([(await guest.getattr(ino)).size, layouts()], [content.length, 0]);
+        await guest.getChunks(ino, 0, 1);
+      }
     }));
 
   it('is not taken for finished if other files have had as many changes', () =>

@@ -17,7 +17,10 @@ import { MetaReads } from '../meta-reads.ts';
 const GUARD_CACHED_MS = 1_000;
 const GUARDS_CACHED_MAX = 1_024;
 
-type Connection = Pick<ClientState, 'requests' | 'lease' | 'runningTime' | 'deadline' | 'time' | 'session'>;
+type Connection = Pick<
+  ClientState,
+  'requests' | 'lease' | 'runningTime' | 'deadline' | 'time' | 'session' | 'hasPath'
+>;
 
 /** Sends each read of MetaReads as a read of the snapshot. */
 const askerOf =
@@ -60,6 +63,7 @@ export class PastTree extends MetaReads implements PastService {
       requests: { ask: askerOf(connection, snapshot, cache) },
       runningTime: connection.runningTime,
       writeBehind: undefined,
+      hasPath: connection.hasPath,
       deadline: (what, signal) => connection.deadline(what, signal),
     });
     this.root = snapshot.root as Ino;
