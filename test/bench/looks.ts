@@ -280,7 +280,7 @@ const CASES: Readonly<Record<string, Case>> = {
 
 const systems = systemsOf(
   positionals,
-  2,
+  '2 or more',
   'looks.js [--rounds N] [--files N] [--only a,b] NAME=DIR,SECOND ...',
 );
 /** Shared by all cases, as a project folder is. */

@@ -12,10 +12,11 @@ export interface System {
 }
 
 /** Parses each `NAME=DIR,SECOND`, or `NAME=DIR` if one mount is enough. Exits on other words. */
-export function systemsOf(words: readonly string[], mounts: 1 | 2, usage: string): System[] {
+export function systemsOf(words: readonly string[], mounts: 1 | 2 | '2 or more', usage: string): System[] {
   const systems = words.flatMap((word) => {
     const [, name, directories = ''] = /^([^=]+)=([^,]+(?:,[^,]+)*)$/.exec(word) ?? [];
     const [a, b = mounts === 1 ? a : undefined, ...more] = directories.split(',');
+    if (more.length > 0 && mounts !== '2 or more') return [];
     return name && a && b ? [{ name, a, b, more }] : [];
   });
   if (systems.length === 0 || systems.length < words.length) exitWithUsage(usage);
