@@ -179,10 +179,10 @@ export class WriteBehind {
       throw error;
     }
     checkLocks?.();
-    void this.#giveBack([...new Set(this.#moves.queuing(ops))]);
+    void this.#giveBack(this.#moves.queuing(ops));
     // A batch is sent now anyway, so giving files back costs no further one.
     const finished = this.#returnable(this.#newFiles.takeForCommit());
-    void this.#giveBack([...new Set([...this.delegations.files.surplus(), ...finished])]);
+    void this.#giveBack([...this.delegations.files.surplus(), ...finished]);
     // The commit must come after every change that was answered, so nothing is awaited in between.
     log.seal();
     const startMs = this.#timers.nowMs();
@@ -349,7 +349,7 @@ export class WriteBehind {
     const yielded = holdMs ? [] : this.yieldedWith(inos);
     const candidates = this.#newFiles.wanted(inos) ? this.delegations.files.inos : [];
     const finished = this.#returnable(candidates.filter((ino) => this.#newFiles.isFinished(ino)));
-    const returned = this.#giveBack([...new Set([...inos, ...yielded, ...finished])]);
+    const returned = this.#giveBack([...inos, ...yielded, ...finished]);
     this.lending.retry();
     await returned;
   }
@@ -425,8 +425,9 @@ export class WriteBehind {
   }
 
   /** Gives delegations back with the open batch, after all changes so far. Never rejects. */
-  async #giveBack(inos: readonly number[]): Promise<void> {
-    if (inos.length === 0) return;
+  async #giveBack(listed: readonly number[]): Promise<void> {
+    if (listed.length === 0) return;
+    const inos = [...new Set(listed)];
     this.#keepFileNames();
     this.#end(inos);
     await this.delegations.files.returning(inos, () => this.log.giveBack(inos));

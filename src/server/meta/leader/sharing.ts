@@ -39,7 +39,7 @@ interface Writer {
   /** The value of `commits` of the unit at its last change. */
   lastCommit: number;
   /** When its last turn began, or it got a lock. The wait for that was no pause of the program. */
-  turnMs: number;
+  resumedMs: number;
   /** How long its commits have lately waited for their answers. */
   commitMs: number;
 }
@@ -108,7 +108,7 @@ export class Sharing {
     const gapMs = writer.changes < BUSY_CHANGES_MIN ? rowGapMs : BUSY_MS;
     const now = this.#c.timers.nowMs();
     const returns = writer.changes > 0 && now - writer.lastMs <= BUSY_MS;
-    writer.changes = now - Math.max(writer.lastMs, writer.turnMs) <= gapMs ? writer.changes + 1 : 1;
+    writer.changes = now - Math.max(writer.lastMs, writer.resumedMs) <= gapMs ? writer.changes + 1 : 1;
     // In a further unit, the commits of members never meet, and each wait would end their row.
     if (returns && writer.changes < BUSY_CHANGES_MIN && this.#isInTurn(session)) {
       writer.changes = BUSY_CHANGES_MIN;
@@ -135,7 +135,7 @@ export class Sharing {
   lockGranted(session: number, file: number): void {
     const writer = this.#units.peek(file)?.writers.get(session);
     const now = this.#c.timers.nowMs();
-    if (writer !== undefined && now - writer.lastMs <= BUSY_MS) writer.turnMs = now;
+    if (writer !== undefined && now - writer.lastMs <= BUSY_MS) writer.resumedMs = now;
   }
 
   /**
@@ -229,7 +229,7 @@ export class Sharing {
   turned(session: number, inos: readonly number[]): void {
     const units = inos.flatMap((ino) => this.#unpooled(ino) ?? []);
     for (const unit of units) {
-      this.#writer(unit, session).turnMs = this.#c.timers.nowMs();
+      this.#writer(unit, session).resumedMs = this.#c.timers.nowMs();
       unit.lastTurn = session;
     }
     joinYields(units.filter(({ writers }) => writers.size > 1));
@@ -322,7 +322,7 @@ export class Sharing {
       changes: 0,
       lastMs: now,
       askedMs: now,
-      turnMs: now,
+      resumedMs: now,
       commitMs: 0,
       lastCommit: unit.commits,
     };
