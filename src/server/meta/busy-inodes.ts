@@ -11,12 +11,14 @@ export async function busyAmong(
 ): Promise<Set<Attr>> {
   if (ctx.session === undefined) return new Set();
   const { lead, session } = ctx;
-  const busy = extras.filter((attr) =>
-    lead.loans.isBusy(session.id, attr.ino, isDirectory(attr) ? attr.parent : 0),
+  const reach = new Reach(ctx);
+  const busy = extras.filter(
+    (attr) =>
+      reach.rivalFor(attr) !== undefined ||
+      lead.loans.isBusy(session.id, attr.ino, isDirectory(attr) ? attr.parent : 0),
   );
   if (busy.length === 0) return new Set();
   // The hint does not know which subdirectories a delegation covers.
-  const reach = new Reach(ctx);
   await reach.learn([named, ...busy]);
   return new Set(busy.filter((attr) => reach.foreignRootsOf(attr).length > 0));
 }

@@ -1,3 +1,4 @@
+import { settlesWithin } from '../../base/async.ts';
 import { LEVEL, levelOf } from '../../core/namespace/level.ts';
 import { findAttrs } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
@@ -18,6 +19,8 @@ export interface CurrentRead<T> {
   readonly read: () => Promise<ReadResult<T>>;
   /** A loan is not enough. The holder of a lent directory goes on deciding about locks. */
   readonly needsRecall?: boolean;
+  /** `read` can leave out the inodes that the request does not name, while they are busy. */
+  readonly hasExtras?: boolean;
   /** A try begins. Changes that the leader announces from now on may be missing in its rows. */
   readonly onBegin?: () => void;
   /** Called in the turn of the event loop in which the inodes of the result may be leased. */
@@ -26,6 +29,8 @@ export interface CurrentRead<T> {
 
 /** A read that has lost its loans this often recalls the delegations. */
 const LOOKS_PER_READ_MAX = 6;
+/** A read waits this long for the holders of its extras. A busy one answers sooner. */
+const EXTRAS_WAIT_MS = 250;
 
 /**
  * Reads rows that have all changes of all sessions. The holder of a delegation can make changes
@@ -41,22 +46,33 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
   lead.check();
   const reach = new Reach(ctx);
   const releases: (() => void)[] = [];
+  const release = (): void => {
+    for (const each of releases.splice(0)) each();
+  };
+  const isExtra = ({ directory }: Obstacle): boolean =>
+    request.hasExtras === true && !request.inos.includes(directory);
   try {
     for (let looks = 0; ; ) {
       const outcome = await tryRead(ctx, request, reach);
       if (!Array.isArray(outcome)) return outcome;
       if (outcome.length === 0) continue;
       const isPatient = looks++ < LOOKS_PER_READ_MAX;
-      const isEnough = isPatient && request.needsRecall !== true;
+      const mayBorrow = isPatient && request.needsRecall !== true;
       const roots = outcome.map(({ root }) => root);
       const turn = isPatient ? lead.turns.takeForRead(ctx.session.id, roots) : undefined;
-      if (turn !== undefined) await turn;
-      else if (isEnough && (await mayLook(ctx))) await lead.loans.borrow(outcome, releases);
-      else await lead.delegations.recall(roots);
+      const freed =
+        turn ??
+        (mayBorrow && (await mayLook(ctx))
+          ? lead.loans.borrow(outcome, releases)
+          : lead.delegations.recall(roots));
+      const mayGiveUp = isPatient && outcome.every(isExtra);
+      if (!mayGiveUp || (await settlesWithin(freed, EXTRAS_WAIT_MS, ctx.timers))) await freed;
+      // The look may begin after the end of this read.
+      else freed.then(release, release);
       lead.check();
     }
   } finally {
-    for (const release of releases) release();
+    release();
   }
 }
 

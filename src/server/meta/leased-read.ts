@@ -22,6 +22,7 @@ export async function leasedRead<T extends LeasedReply>(
   ctx: SessionContext,
   inos: readonly number[],
   read: () => Promise<ReadResult<T>>,
+  { hasExtras = false } = {},
 ): Promise<T> {
   const { lead, session } = ctx;
   const { leases } = lead;
@@ -41,7 +42,7 @@ export async function leasedRead<T extends LeasedReply>(
         // Outdated rows may have the former directory of a file. No client caches them.
         if (!unseen && !ticket.invalidated) leases.noteDirectories(attrs);
       };
-      const result = await currentRead(ctx, { inos, read, onBegin, onRead });
+      const result = await currentRead(ctx, { inos, read, hasExtras, onBegin, onRead });
       const settled = leases.settled(ticket.inos, session.id);
       if (settled !== undefined) {
         await settled;

@@ -50,6 +50,16 @@ export const LOAN_MUTATIONS = {
       });
     },
   },
+  /** The leader takes all directories of a holder for lent once its stream has ended. */
+  'lend-detached': {
+    methods: (mock) => {
+      const { close } = Lender.prototype;
+      mock.method(Lender.prototype, 'close', function (this: Lender) {
+        close.call(this);
+        this.lend = () => true;
+      });
+    },
+  },
   /** The end of any delegation ends the loans under the others too. */
   'end-all-loans': {
     methods: (mock) => {

@@ -162,6 +162,7 @@ const CASES: readonly Case[] = [
     options: { filesPerReclaim: 0.3 },
   },
   { mistake: 'free-unrecalled', checks: ['stale-cache'], profile: 'lent', from: 3 },
+  { mistake: 'lend-detached', checks: ['linearizability'], profile: 'looks', from: 20 },
   { mistake: 'end-all-loans', checks: ['linearizability'], profile: 'looks', from: 2 },
   { mistake: 'reclaim-all', checks: ['linearizability'], profile: 'looks', from: 5, options: { seconds: 2 } },
   {

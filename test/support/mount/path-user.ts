@@ -76,6 +76,15 @@ export class PathUser {
     for (const { ino, handle } of [source, target]) await this.vfs.release(ino, handle);
   }
 
+  /** Asks for attributes, as the kernel does for the first page. */
+  async ls(path: string): Promise<string[]> {
+    const ino = await this.ino(path);
+    const handle = await this.vfs.opendir(ROOT, ino);
+    const entries = await this.vfs.readdir(ROOT, ino, handle, 0, 1024, true);
+    await this.vfs.releasedir(ino, handle);
+    return entries.slice(2).map(({ name }) => text(name));
+  }
+
   async mkdir(path: string): Promise<void> {
     await this.vfs.mkdir(ROOT, ...(await this.#entry(path)), 0o755);
   }

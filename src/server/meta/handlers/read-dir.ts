@@ -4,6 +4,7 @@ import { readdir } from '../../../core/namespace/read.ts';
 import type { ReadDirReply, ReadDirRequest } from '../../../gen/ringfs/v1/meta.ts';
 import { busyAmong } from '../busy-inodes.ts';
 import type { SessionContext } from '../context.ts';
+import type { ReadResult } from '../current-read.ts';
 import { leasedRead } from '../leased-read.ts';
 
 /**
@@ -13,7 +14,7 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
   const { ino, after, withAttrs } = request;
   const limit = request.limit === 0 ? READDIR_ENTRIES_MAX : Math.min(request.limit, READDIR_ENTRIES_MAX);
   let sparesFiles = request.sparesFiles === true;
-  return leasedRead(ctx, [ino], async () => {
+  const read = async (): Promise<ReadResult<ReadDirReply>> => {
     const { entries, end, attr } = await readdir(ctx.replica.state, ino, after, limit, withAttrs);
     // Leaves out the attributes of subdirectories that are not lent, because a listing should not
     // stop their holders. A client that needs the attributes asks for them.
@@ -26,5 +27,6 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
     sparesFiles = true;
     const attrs = children.filter((child) => !spared.has(child));
     return { reply: { entries, end, attr, leased: false }, attrs: [attr, ...attrs] };
-  });
+  };
+  return leasedRead(ctx, [ino], read, { hasExtras: true });
 }

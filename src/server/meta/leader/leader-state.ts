@@ -152,7 +152,7 @@ export class LeaderState {
       },
       {
         onAttached: (session) => {
-          this.loans.detached(session.id);
+          this.loans.forget(session.id);
           this.gracePeriod.heard(session.id);
           this.space.countMounts();
         },
@@ -163,7 +163,7 @@ export class LeaderState {
         },
         onExpired: (session) => {
           this.gracePeriod.heard(session.id);
-          this.loans.detached(session.id);
+          this.loans.forget(session.id);
           this.delegations.expired(session.id);
           this.reaper.onExpired(session);
           this.quotas.holders.expired(session.id);

@@ -223,12 +223,9 @@ export class Lender {
     this.#byRoot.delete(root);
   }
 
-  /** The stream has ended. */
+  /** The stream has ended. What is lent stays so, because the holder cannot reclaim it. */
   close(): void {
     this.#closed = true;
-    this.#except = undefined;
-    this.#loans.clear();
-    this.#byRoot.clear();
     for (const { answered } of this.#looks.values()) answered.resolve(false);
   }
 

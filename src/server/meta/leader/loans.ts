@@ -136,15 +136,20 @@ export class Loans {
 
   /**
    * The stream of the session has ended. Its client keeps its word until it notices that, and then
-   * gives all delegations back. So the leases of readers may stay.
+   * uses none of its delegations. So the loans stay, and their readers wait for no dead client.
    */
   detached(session: number): void {
     this.#lenders.get(session)?.close();
+  }
+
+  /** The session has a new stream, or has ended. The leases of readers stay until the next grant. */
+  forget(session: number): void {
+    this.detached(session);
     this.#lenders.delete(session);
   }
 
   close(): void {
-    for (const session of [...this.#lenders.keys()]) this.detached(session);
+    for (const session of [...this.#lenders.keys()]) this.forget(session);
   }
 
   #lenderOf(session: number): Lender | undefined {

@@ -1,0 +1,174 @@
+/** A mount that falls silent holds up only the programs that need what it may have changed. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { isDirectory } from '../../../src/base/posix.ts';
+import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
+import { PathUser } from '../../support/mount/path-user.ts';
+import { ROOT } from '../../support/mount/vfs-fixture.ts';
+
+const HELD = 'top/m';
+const OTHERS = [...'abcdefghijklnopqrstuvwxyz'].map((name) => `top/${name}`);
+/** Longer than a lease, and far shorter than the patience with a holder. */
+const PROMPT_MS = 1_500;
+
+type Visit = (user: PathUser, path: string, isFile: boolean) => unknown;
+
+/** Visits all but HELD, each directory after its entries. */
+const walk = (visit: Visit) => async (user: PathUser) => {
+  const enter = async (path: string): Promise<void> => {
+    const isFile = !isDirectory(await user.stat(path));
+    for (const name of isFile ? [] : await user.ls(path)) await enter(`${path}/${name}`);
+    await visit(user, path, isFile);
+  };
+  for (const path of OTHERS) await enter(path);
+};
+
+const READS = {
+  ls: async (user: PathUser) => assert.equal((await user.ls('top')).length, OTHERS.length + 1),
+  df: (user: PathUser) => user.vfs.statfs(ROOT),
+  'stat of an absent name': (user: PathUser) => assert.rejects(user.stat('top/absent'), { code: 'ENOENT' }),
+  du: walk(() => {}),
+  'grep -r': walk(async (user, path, isFile) => isFile && assert.equal(await user.cat(path), path)),
+  'getfattr -R': walk(async (user, path) => user.vfs.listxattr(ROOT, await user.ino(path))),
+};
+
+const CHANGES = {
+  'rm -r': walk((user, path) => user.rm(path)),
+  'chmod -R': walk((user, path) => user.chmod(path, 0o770)),
+  appends: walk((user, path, isFile) => isFile && user.append(path, 'more')),
+  renames: walk((user, path) => user.mv(path, `${path}.old`)),
+  'new files': walk((user, path) => user.put(`${path}.new`, 'new')),
+};
+
+type Work = (user: PathUser) => Promise<unknown>;
+
+/** A holder, a bystander, and a mount that takes no delegations. */
+class Site {
+  readonly scene = new MountScene();
+  readonly timers = this.scene.cluster.timers;
+  plain!: PathUser;
+  holder!: PathUser;
+  bystander!: PathUser;
+  #holding!: SceneMount;
+
+  static run(test: (site: Site) => Promise<void>): Promise<void> {
+    const site = new Site();
+    site.timers.skipTurns();
+    return site.timers.resolve(site.#start().then(() => test(site)));
+  }
+
+  async #start(): Promise<void> {
+    const userOf = ({ vfs, meta }: SceneMount): PathUser => new PathUser(vfs, meta);
+    this.#holding = await this.scene.mount('holder');
+    this.holder = userOf(this.#holding);
+    this.bystander = userOf(await this.scene.mount('bystander'));
+    this.plain = userOf(await this.scene.mount('plain', { worksAhead: false }));
+    await this.plain.mkdir('top');
+  }
+
+  async fill(user: PathUser): Promise<void> {
+    for (const path of [...OTHERS, HELD].sort()) {
+      await user.mkdir(path);
+      for (const name of '123') await user.put(`${path}/${name}`, `${path}/${name}`);
+    }
+  }
+
+  silence(fate: string): void {
+    if (fate === 'loses its stream') this.#holding.cut();
+    this.#holding.isolate();
+  }
+
+  async assertPrompt(work: Work): Promise<void> {
+    const startMs = this.timers.nowMs();
+    await work(this.bystander);
+    await this.bystander.meta.durable();
+    const waitMs = this.timers.nowMs() - startMs;
+    assert.ok(waitMs < PROMPT_MS, `${waitMs} ms`);
+  }
+}
+
+/** Each returns a file that the holder changes ahead of the cluster. */
+const HOLDINGS = {
+  async directory(site: Site) {
+    await site.fill(site.plain);
+    await site.holder.put(`${HELD}/log`, 'first');
+    await site.timers.sleep(50);
+    return `${HELD}/log`;
+  },
+  async file({ plain, holder, timers }: Site) {
+    for (const path of OTHERS) await plain.put(path, path);
+    await holder.mkdir('top/contended');
+    await timers.sleep(50);
+    await plain.rm('top/contended');
+    await holder.put(HELD, 'first');
+    return HELD;
+  },
+};
+
+for (const fate of ['loses its stream', 'sleeps']) {
+  for (const [what, hold] of Object.entries(HOLDINGS)) {
+    describe(`beside a ${what} whose holder ${fate}`, () => {
+      const begin = async (site: Site, hasLooked: boolean): Promise<string> => {
+        const log = await hold(site);
+        if (hasLooked) await site.bystander.tree();
+        await site.holder.append(log, ', last');
+        assert.ok(site.holder.meta.stats().changesPending > 0);
+        site.silence(fate);
+        return log;
+      };
+
+      for (const [name, work] of Object.entries({ ...READS, ...CHANGES })) {
+        it(`${name} goes on`, async () => {
+          for (const hasLooked of [false, true]) {
+            await Site.run((site) => begin(site, hasLooked).then(() => site.assertPrompt(work)));
+          }
+        });
+      }
+
+      it('a read of its last change waits until it is back', () =>
+        Site.run(async (site) => {
+          const log = await begin(site, true);
+          site.timers.after(2 * PROMPT_MS, () => site.scene.cluster.network.heal());
+          await site.bystander.ls('top');
+          assert.equal(await site.bystander.cat(log), 'first, last');
+        }));
+    });
+  }
+
+  it(`the holder of a directory lists it beside a lent file whose holder ${fate}`, () =>
+    Site.run(async (site) => {
+      await site.plain.cat(await HOLDINGS.file(site));
+      site.silence(fate);
+      await site.timers.sleep(PROMPT_MS);
+      await CHANGES.renames(site.bystander);
+      assert.ok(site.bystander.meta.answersAhead(await site.bystander.stat('top')));
+      await site.assertPrompt(READS.ls);
+    }));
+
+  describe(`in a lent tree whose holder ${fate}`, () => {
+    const begin = async (site: Site): Promise<void> => {
+      await site.fill(site.holder);
+      await site.timers.sleep(50);
+      await site.plain.ls('top');
+      assert.ok(site.holder.meta.answersAhead(await site.holder.stat('top')));
+      site.silence(fate);
+    };
+
+    for (const [name, work] of Object.entries(READS)) {
+      it(`${name} goes on`, () => Site.run((site) => begin(site).then(() => site.assertPrompt(work))));
+    }
+
+    it('a reader sees each change that the holder makes when it is back', () =>
+      Site.run(async (site) => {
+        await begin(site);
+        await site.bystander.tree();
+        site.scene.cluster.network.heal();
+        for (const content of 'abcdef') {
+          await site.holder.put(`${HELD}/1`, content);
+          await site.holder.mkdir(`${HELD}/${content}`);
+          assert.equal(await site.bystander.cat(`${HELD}/1`), content);
+          assert.equal((await site.bystander.ls(HELD)).at(-1), content);
+        }
+      }));
+  });
+}
