@@ -30,6 +30,7 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['walks', 1],
   ['turns', 1],
   ['lent', 3],
+  ['idle', 2],
   ['busy', 1],
   ['pools', 2],
   ['huge', 4],

@@ -34,6 +34,8 @@ export const DEFAULTS = {
   cachedNames: 0,
   /** If set, it replaces FILES_PER_RECLAIM. The files of small directories then stay lent too. */
   filesPerReclaim: 0,
+  /** A lent delegation that its holder does not use for this long is recalled. 0: the default. */
+  loanIdleMs: 0,
   /** The directories of each group that are used: 1 to 26. */
   directories: 2,
   /** Names in each directory. */

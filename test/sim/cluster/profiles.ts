@@ -219,6 +219,22 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     locking: 0.02,
     nesting: 0.5,
   },
+  /** The leader asks for lent delegations after the shortest pause, and streams break often. */
+  idle: {
+    ...NO_FAULTS,
+    loanIdleMs: 30,
+    streamBreaks: 1,
+    transfers: 0.1,
+    slowReads: 0.2,
+    groups: 3,
+    straying: 0.4,
+    looking: 0.97,
+    workingAhead: 1,
+    seconds: 2,
+    thinkMs: 12,
+    locking: 0.03,
+    nesting: 0.4,
+  },
   /** Clients walk trees that others change, and so read ahead and get delegations ahead. */
   walks: {
     ...NO_FAULTS,

@@ -124,6 +124,7 @@ export class SimServer {
       {
         recalledFilesMax: world.options.cachedNames > 0 ? 1 : undefined,
         filesPerReclaim: world.options.filesPerReclaim || undefined,
+        loanIdleMs: world.options.loanIdleMs || undefined,
         resting:
           world.options.restAfterMs > 0 ? { awakeMax: 0, afterMs: world.options.restAfterMs } : undefined,
       },

@@ -1,7 +1,10 @@
 /** A mount that falls silent holds up only the programs that need what it may have changed. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
+import { listGrants } from '../../../src/core/namespace/read.ts';
+import { LOAN_IDLE_MS } from '../../../src/server/meta/leader/idle-roots.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { PathUser } from '../../support/mount/path-user.ts';
 import { ROOT } from '../../support/mount/vfs-fixture.ts';
@@ -54,7 +57,10 @@ class Site {
   static run(test: (site: Site) => Promise<void>): Promise<void> {
     const site = new Site();
     site.timers.skipTurns();
-    return site.timers.resolve(site.#start().then(() => test(site)));
+    return site.timers.resolve(
+      site.#start().then(() => test(site)),
+      5 * LOAN_IDLE_MS,
+    );
   }
 
   async #start(): Promise<void> {
@@ -172,3 +178,47 @@ for (const fate of ['loses its stream', 'sleeps']) {
       }));
   });
 }
+
+describe('a delegation', () => {
+  const holds = async ({ holder }: Site): Promise<boolean> =>
+    holder.meta.answersAhead(await holder.stat('top'));
+
+  it('that only readers use goes back, so that no writer waits for its holder', () =>
+    Site.run(async (site) => {
+      await site.fill(site.holder);
+      await site.bystander.tree();
+      await site.timers.sleep(2 * LOAN_IDLE_MS + 100);
+      site.silence('sleeps');
+      await site.assertPrompt(CHANGES['rm -r']);
+    }));
+
+  it('that no other mount reads stays', () =>
+    Site.run(async (site) => {
+      await site.fill(site.holder);
+      await site.timers.sleep(2 * LOAN_IDLE_MS + 100);
+      assert.ok(await holds(site));
+    }));
+
+  it('that is lent stays while its holder works below it', () =>
+    Site.run(async (site) => {
+      await site.fill(site.holder);
+      await site.bystander.ls('top');
+      for (const name of 'abcde') {
+        await site.timers.sleep(LOAN_IDLE_MS / 2);
+        await site.holder.put(`${HELD}/${name}`, name);
+      }
+      assert.ok(await holds(site));
+    }));
+
+  it('is not revoked if its holder sleeps through that recall', () =>
+    Site.run(async (site) => {
+      await site.fill(site.holder);
+      await site.holder.meta.durable();
+      await site.bystander.ls('top');
+      await site.timers.sleep(LOAN_IDLE_MS - 1_000);
+      site.silence('sleeps');
+      await site.timers.sleep(SESSION_TTL_MS - 5_000);
+      const grants = await listGrants(site.scene.cluster.machine.store);
+      assert.ok(grants.flatMap(({ delegated }) => delegated).includes(await site.plain.ino('top')));
+    }));
+});

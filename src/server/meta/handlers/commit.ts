@@ -36,10 +36,13 @@ import { proposeWithinQuotas } from '../usage/commit-gate.ts';
  */
 export async function commit(ctx: SessionContext, request: CommitRequest): Promise<CommitResult> {
   const decoded = checkCommand(request.command, ctx.session.id);
-  const { space, returns, mirror } = ctx.lead;
+  const { space, returns, loans, mirror } = ctx.lead;
   if (mirror.row?.writer === ctx.session.id && importsInodes(decoded)) checkImports(ctx.replica);
   const answer = space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
-  if (decoded.$case === 'batch') returns.add(ctx.session.id, decoded.value.giveBack, answer);
+  if (decoded.$case === 'batch') {
+    returns.add(ctx.session.id, decoded.value.giveBack, answer);
+    for (const { ino } of decoded.value.reliesOn) loans.used(ctx.session.id, ino);
+  }
   return await answer;
 }
 

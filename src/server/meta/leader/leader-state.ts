@@ -82,6 +82,7 @@ export interface LeaderStateOptions {
   readonly leasesPerSessionMax?: number;
   readonly recalledFilesMax?: number | undefined;
   readonly filesPerReclaim?: number | undefined;
+  readonly loanIdleMs?: number | undefined;
 }
 
 /**
@@ -226,14 +227,17 @@ export class LeaderState {
       timers,
       sharedFiles: (directory, session, most) => directoryRecalls.sharedFiles(directory, session, most),
     });
-    this.loans = new Loans({
-      timers,
-      prices,
-      returns: this.returns,
-      fileLoans: this.#fileLoans,
-      sessions: this.sessions,
-      delegations: this.delegations,
-    });
+    this.loans = new Loans(
+      {
+        timers,
+        prices,
+        returns: this.returns,
+        fileLoans: this.#fileLoans,
+        sessions: this.sessions,
+        delegations: this.delegations,
+      },
+      options.loanIdleMs,
+    );
     this.grants = new GrantPolicy({
       timers,
       prices,

@@ -4,6 +4,7 @@ import { type Exceptions, isExcepted } from '../../../core/namespace/lending.ts'
 import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { FileLoans } from './file-loans.ts';
+import { IdleRoots } from './idle-roots.ts';
 import { LoanPace } from './loan-pace.ts';
 import { FILES_PER_COMMIT } from './recall-prices.ts';
 import type { SessionLink } from './sessions.ts';
@@ -26,6 +27,8 @@ export interface LenderComponents {
   /** See RecallPrices. */
   readonly priceOf: (directory: number, most: number) => number;
   readonly link: Pick<SessionLink, 'look' | 'reclaimed'>;
+  /** See IdleRoots. */
+  readonly onIdle: (roots: number[]) => void;
   /** Counts the answers to looks, of all holders. */
   readonly tick: () => number;
 }
@@ -65,6 +68,7 @@ interface PendingLook {
 export class Lender {
   readonly #c: LenderComponents;
   readonly #pace: LoanPace;
+  readonly #idle: IdleRoots;
   readonly #loans = new Map<number, Loan>();
   /** The lent directories of each root. */
   readonly #byRoot = new SetMap<number, number>();
@@ -80,9 +84,11 @@ export class Lender {
   #returning: Promise<void> | undefined;
   #closed = false;
 
-  constructor(components: LenderComponents) {
+  constructor(components: LenderComponents, idleMs?: number) {
+    const { timers, onIdle } = components;
     this.#c = components;
-    this.#pace = new LoanPace(components.timers);
+    this.#pace = new LoanPace(timers);
+    this.#idle = new IdleRoots({ timers, lentRoots: () => this.#byRoot.keys(), onIdle }, idleMs);
   }
 
   /** Whether the holder has said that it goes on in the directory. */
@@ -213,6 +219,11 @@ export class Lender {
     if (inos.some(isLent) && !inos.some(isRead)) void this.#takeBack(inos);
   }
 
+  /** A batch of the holder relies on this delegation. */
+  used(root: number): void {
+    this.#idle.forget(root);
+  }
+
   /** A delegation has ended. The leases of readers stay, because a new grant recalls them. */
   ended(root: number): void {
     for (const directory of this.#byRoot.get(root) ?? []) {
@@ -221,11 +232,13 @@ export class Lender {
       if (roots.size === 0) this.#loans.delete(directory);
     }
     this.#byRoot.delete(root);
+    this.#idle.forget(root);
   }
 
   /** The stream has ended. What is lent stays so, because the holder cannot reclaim it. */
   close(): void {
     this.#closed = true;
+    this.#idle.close();
     for (const { answered } of this.#looks.values()) answered.resolve(false);
   }
 
@@ -240,6 +253,7 @@ export class Lender {
     }
     loan.roots.add(root);
     this.#byRoot.add(root, directory);
+    this.#idle.watch();
     return loan;
   }
 

@@ -34,10 +34,12 @@ export interface Obstacle extends Need {
 export class Loans {
   readonly #c: LoansComponents;
   readonly #lenders = new Map<number, Lender>();
+  readonly #idleMs: number | undefined;
   #tick = 0;
 
-  constructor(components: LoansComponents) {
+  constructor(components: LoansComponents, idleMs?: number) {
     this.#c = components;
+    this.#idleMs = idleMs;
   }
 
   /** Number of answered looks. A read takes it before its barrier, and passes it to `lend`. */
@@ -118,6 +120,10 @@ export class Loans {
     this.#lenders.get(holder)?.granted(inos);
   }
 
+  used(holder: number, root: number): void {
+    this.#lenders.get(holder)?.used(root);
+  }
+
   ended(holder: number, root: number): void {
     this.#lenders.get(holder)?.ended(root);
     this.#c.fileLoans.ended(holder, root);
@@ -157,15 +163,25 @@ export class Loans {
     if (link === undefined || lends !== true) return undefined;
     const known = this.#lenders.get(session);
     if (known !== undefined) return known;
-    const { timers, fileLoans, prices } = this.#c;
-    const lender = new Lender({
-      timers,
-      link,
-      tick: () => ++this.#tick,
-      priceOf: (directory, most) => prices.of(directory, session, most),
-      session,
-      fileLoans,
-    });
+    const { timers, fileLoans, prices, delegations } = this.#c;
+    const onIdle = (roots: number[]): void => {
+      // A look can begin a loan after the end of its delegation.
+      const inos = roots.filter((root) => delegations.holderOf(root) === session);
+      // No session waits for this recall. So a holder that does not answer has nothing revoked.
+      if (inos.length > 0) link.recallDelegations({ inos });
+    };
+    const lender = new Lender(
+      {
+        timers,
+        link,
+        onIdle,
+        tick: () => ++this.#tick,
+        priceOf: (directory, most) => prices.of(directory, session, most),
+        session,
+        fileLoans,
+      },
+      this.#idleMs,
+    );
     this.#lenders.set(session, lender);
     return lender;
   }

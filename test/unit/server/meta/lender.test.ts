@@ -27,6 +27,7 @@ class Holder {
     link: { look: (look) => this.looks.push(look), reclaimed: ({ inos }) => this.answers.push(inos) },
     tick: () => ++this.tick,
     priceOf: () => 0,
+    onIdle: () => {},
     session: 1,
     fileLoans: new FileLoans({
       clock: this.timers,
