@@ -1,9 +1,11 @@
+import { settlesWithin } from '../../base/async.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { S_IFDIR, S_IFREG } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../ports/clock.ts';
 import type { Deadline } from '../deadline.ts';
 import { CACHED_ATTRS_MAX } from '../limits.ts';
 import { ListingChoice } from './cache/listing-choice.ts';
@@ -24,7 +26,11 @@ const FEW_ATTRS_MAX = 3;
 /** If a page still lacks more attributes, it is read anew. An old leader brings none in advance. */
 const BUSY_ENTRIES_MAX = 16;
 
+/** Lookups wait this long for the request of another entry. Its holder may be silent. */
+const OTHER_ENTRY_WAIT_MS = 250;
+
 export interface EntryLoaderComponents {
+  readonly timers: Pick<Timers, 'after'>;
   readonly cache: MetaCache;
   readonly flights: Flights;
   readonly ahead: Pick<ReadAhead, 'listing' | 'nextAttrs' | 'walking'>;
@@ -147,15 +153,19 @@ export class EntryLoader {
 
   /** Brings the attributes of an entry into the cache, with those that probably come next. */
   async #loadAttrs(parent: Ino, name: Uint8Array, ino: Ino, signal: AbortSignal | undefined): Promise<void> {
-    const { cache, flights, ahead, getattr, askAttrs } = this.#c;
+    const { cache, flights, ahead, getattr, askAttrs, timers } = this.#c;
     const [key, deadline] = [`n${parent}`, this.#c.deadline(signal)];
     const underway = flights.underway(key);
     if (underway !== undefined) await deadline.race(underway);
     const next = cache.has(ino) ? [] : ahead.nextAttrs(parent, ino);
-    const ask = (): Promise<Attr> => askAttrs(ino, next, deadline);
-    const loading =
-      next.length === 0 ? getattr(ino, signal) : flights.share(key, () => cache.attr(ino), ask, deadline);
-    await loading.catch(ignoreStale);
+    let asked: Promise<Attr> | undefined;
+    const ask = (): Promise<unknown> => {
+      asked = askAttrs(ino, next, deadline);
+      return settlesWithin(asked, OTHER_ENTRY_WAIT_MS, timers);
+    };
+    if (next.length === 0) asked = getattr(ino, signal);
+    else await flights.share<unknown>(key, () => cache.attr(ino), ask, deadline);
+    await asked?.catch(ignoreStale);
     void Promise.allSettled(
       this.#held.after(parent, name, next).map((held) => getattr(held as Ino, undefined)),
     );

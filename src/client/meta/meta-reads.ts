@@ -5,6 +5,7 @@ import { countsByBlock } from '../../core/namespace/read-reclaim.ts';
 import type { GetChunksRequest, MetaRequest, NextInodes, StatFsReply } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { QuotaPlace } from '../../gen/ringfs/v1/usage.ts';
+import type { Timers } from '../../ports/clock.ts';
 import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
@@ -23,7 +24,7 @@ import type { Subject, WriteBehind } from './write-behind/write-behind.ts';
 export interface MetaReadsComponents {
   readonly cache: MetaCache;
   readonly requests: Pick<MetaRequests, 'ask'>;
-  readonly runningTime: { nowMs(): number };
+  readonly runningTime: Pick<Timers, 'nowMs' | 'after'>;
   /** Undefined if this client waits for the cluster with each change. */
   readonly writeBehind: WriteBehind | undefined;
   /** The key of this client is limited to a path. Its layouts may need the block nodes. */
@@ -68,6 +69,7 @@ export class MetaReads {
       loadXattrs: (ino) => this.#askXattrs(ino, undefined),
     });
     this.#entries = new EntryLoader({
+      timers: components.runningTime,
       cache: components.cache,
       flights: this.#flights,
       ahead: this.#ahead,

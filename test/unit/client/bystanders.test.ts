@@ -1,18 +1,21 @@
 /** A mount that falls silent holds up only the programs that need what it may have changed. */
 import assert from 'node:assert/strict';
+import { basename } from 'node:path';
 import { describe, it } from 'node:test';
 import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import { listGrants } from '../../../src/core/namespace/read.ts';
 import { LOAN_IDLE_MS } from '../../../src/server/meta/leader/idle-roots.ts';
+import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { PathUser } from '../../support/mount/path-user.ts';
 import { ROOT } from '../../support/mount/vfs-fixture.ts';
+import { rename } from '../../support/namespace/namespace-ops.ts';
 
 const HELD = 'top/m';
 const OTHERS = [...'abcdefghijklnopqrstuvwxyz'].map((name) => `top/${name}`);
-/** Longer than a lease, and far shorter than the patience with a holder. */
-const PROMPT_MS = 1_500;
+/** A program may wait for the holder's lease, but not for the revocation of its delegations. */
+const PROMPT_MS = DELEGATION_PATIENCE_MS / 3;
 
 type Visit = (user: PathUser, path: string, isFile: boolean) => unknown;
 
@@ -134,7 +137,7 @@ for (const fate of ['loses its stream', 'sleeps']) {
       it('a read of its last change waits until it is back', () =>
         Site.run(async (site) => {
           const log = await begin(site, true);
-          site.timers.after(2 * PROMPT_MS, () => site.scene.cluster.network.heal());
+          site.timers.after(PROMPT_MS, () => site.scene.cluster.network.heal());
           await site.bystander.ls('top');
           assert.equal(await site.bystander.cat(log), 'first, last');
         }));
@@ -177,6 +180,46 @@ for (const fate of ['loses its stream', 'sleeps']) {
         }
       }));
   });
+}
+
+/** Each prepares a call that will need the silent holder of `log`. */
+const STUCK: Record<string, (site: Site, log: string) => Promise<() => Promise<unknown>>> = {
+  async 'ls -l'({ plain, bystander }) {
+    for (const path of ['top/l', 'top/z']) await plain.chmod(path, 0o700);
+    return () => bystander.stat('top/l').then(() => bystander.stat(HELD));
+  },
+  async rename({ bystander: { meta }, plain }, log) {
+    const { parent } = await plain.stat(log);
+    return () => meta.commit([rename(parent, basename(log), parent, 'moved')]);
+  },
+  async write({ bystander }, log) {
+    const file = await bystander.open(log);
+    return () => bystander.write(file, 0, 'x');
+  },
+};
+
+for (const [what, hold] of Object.entries(HOLDINGS)) {
+  for (const [call, prepare] of Object.entries(STUCK)) {
+    describe(`while ${call} waits for the holder of a ${what}, on the same mount`, () => {
+      for (const [name, work] of Object.entries({ du: READS.du, appends: CHANGES.appends })) {
+        it(`${name} goes on`, () =>
+          Site.run(async (site) => {
+            const log = await hold(site);
+            await site.bystander.ls('top');
+            const stuck = await prepare(site, log);
+            await site.holder.append(log, ', last');
+            site.silence('sleeps');
+            let hasEnded = false;
+            void Promise.allSettled([stuck()]).then(() => {
+              hasEnded = true;
+            });
+            await site.timers.sleep(50);
+            await site.assertPrompt(work);
+            assert.ok(!hasEnded);
+          }));
+      }
+    });
+  }
 }
 
 describe('a delegation', () => {
