@@ -27,10 +27,11 @@ directory, count, size, first = sys.argv[1], *map(int, sys.argv[2:])
 order = random.Random(1).sample(range(count), count)
 for i in order[first::${READERS}]: assert len(open(f"{directory}/{i}", "rb").read()) == size`;
 
-const CLAIM_JOBS = `top = sys.argv[1]
+const CLAIM_JOBS = `top, claims = sys.argv[1], 0
 for job in sorted(os.listdir(f"{top}/jobs")):
-  try: os.rename(f"{top}/jobs/{job}", f"{top}/claimed/{job}")
-  except FileNotFoundError: pass`;
+  try: os.rename(f"{top}/jobs/{job}", f"{top}/claimed/{job}"); claims += 1
+  except FileNotFoundError: pass
+print(claims)`;
 
 /** Work in a directory that two mounts share. The other mount has never seen what it reads. */
 export const twoMountCases = (sizes: Sizes): Record<string, Case> => ({
@@ -100,7 +101,12 @@ function nameCases({ scaled }: Sizes): Record<string, Case> {
     'two mounts claim jobs by rename': (a, b) => {
       writeDurably(`${a}/jobs`, count, 100);
       fs.mkdirSync(`${a}/claimed`);
-      return rate(count, () => sideBySide(CLAIM_JOBS, [[a], [b]]));
+      return rate(count, async () => {
+        const [first, second] = await sideBySide(CLAIM_JOBS, [[a], [b]]);
+        // Both renames succeed if one kernel finds the file under both names.
+        const twice = Number(first) + Number(second) - count;
+        process.stderr.write(`${a}: ${twice} of ${count} jobs were claimed twice\n`);
+      });
     },
     'move directories': (a) => {
       for (const name of ['from', 'to']) fs.mkdirSync(`${a}/${name}`);

@@ -3,6 +3,7 @@ import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes, randomFillSync, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
+import { text } from 'node:stream/consumers';
 import { KIB, MIB } from '../../../src/base/limits.ts';
 import { dropKernelCaches, withFile } from '../systems.ts';
 
@@ -60,20 +61,27 @@ export const shell = (script: string, ...args: string[]): string =>
     stdio: ['ignore', 'pipe', 'inherit'],
   });
 
-/** Runs the program once for each list of arguments. Python starts faster than Node.js. */
+/**
+ * Runs the program once for each list of arguments, and returns the outputs. Python starts faster
+ * than Node.js.
+ */
 export async function sideBySide(
   program: string,
   runs: readonly (readonly (string | number)[])[],
-): Promise<void> {
-  const ends = runs.map((args) => {
+): Promise<string[]> {
+  const ends = runs.map(async (args) => {
     const words = ['-S', '-c', `import os, sys\n${program}`, ...args.map(String)];
-    return once(spawn('/usr/bin/python3', words, { stdio: ['ignore', 'ignore', 'inherit'] }), 'exit');
+    const child = spawn('/usr/bin/python3', words, { stdio: ['ignore', 'pipe', 'inherit'] });
+    const [output, [status]] = await Promise.all([text(child.stdout), once(child, 'exit')]);
+    return { output, status };
   });
-  if ((await Promise.all(ends)).some(([status]) => status !== 0)) throw new Error('a process has failed');
+  const ended = await Promise.all(ends);
+  if (ended.some(({ status }) => status !== 0)) throw new Error('a process has failed');
+  return ended.map(({ output }) => output);
 }
 
 /** Each directory gets `count` files of 4 KiB from a process of its own. */
-export const writeSideBySide = (directories: readonly string[], count: number): Promise<void> =>
+export const writeSideBySide = (directories: readonly string[], count: number): Promise<unknown> =>
   sideBySide(
     `for i in range(int(sys.argv[2])):
   with open(f"{sys.argv[1]}/{os.getpid()}-{i}", "wb") as f: f.write(os.urandom(4096))`,
