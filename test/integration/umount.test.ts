@@ -25,7 +25,7 @@ describe('unmounting', () => {
   for (const option of ['fuseblk=off', 'fuseblk=auto', 'driver=fuse-native']) {
     it(`with umount(8) and ${option} lets the process be killed at once, and no mount waits for it`, () => {
       const root = path.dirname(cluster.mount);
-      // On a normal machine the helper is in /sbin. Here an overlay in a mount namespace provides it.
+      // The helper is normally in /sbin. Here an overlay in a mount namespace provides it.
       const script = `
 mkdir -p second sbin && mount -t tmpfs none sbin && mkdir sbin/upper sbin/work
 mount -t overlay none -o lowerdir=/usr/sbin,upperdir=sbin/upper,workdir=sbin/work /usr/sbin

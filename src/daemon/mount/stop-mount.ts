@@ -49,7 +49,7 @@ export async function stopMount(components: StopMountComponents): Promise<StoreR
 export interface AnswerComponents {
   readonly frontEnd: Pick<FrontEnd, 'hasEnded'>;
   readonly keeper: Pick<DataKeeper, 'ask'>;
-  /** Settles when stopMount does. */
+  /** Resolves after stopMount. */
   readonly stopped: Promise<unknown>;
   readonly timers: Pick<Timers, 'after'>;
 }

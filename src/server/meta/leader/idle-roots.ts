@@ -12,7 +12,7 @@ export interface IdleRootsComponents {
 
 /**
  * Finds the delegations of one holder that only readers use, after twice `idleMs` at the latest. A
- * new leader knows no loans. So their readers would wait for a holder that has died with the leader.
+ * new leader knows no loans. So their readers would wait for a holder that dies with a leader.
  */
 export class IdleRoots {
   readonly #c: IdleRootsComponents;

@@ -148,7 +148,7 @@ export class Loans {
     this.#lenders.get(session)?.close();
   }
 
-  /** The session has a new stream, or has ended. The leases of readers stay until the next grant. */
+  /** The session has a new stream, or has ended. Readers keep their leases until a new grant. */
   forget(session: number): void {
     this.detached(session);
     this.#lenders.delete(session);
