@@ -13,6 +13,8 @@ import { leasedRead } from '../leased-read.ts';
 export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<ReadDirReply> {
   const { ino, after, withAttrs } = request;
   const limit = request.limit === 0 ? READDIR_ENTRIES_MAX : Math.min(request.limit, READDIR_ENTRIES_MAX);
+  // The Redis gateway of RingFS 0.1.0 skips a file without attributes. Later clients take credit.
+  const hasExtras = ctx.session.worksAhead || ctx.session.takesCredit === true;
   let sparesFiles = request.sparesFiles === true;
   const read = async (): Promise<ReadResult<ReadDirReply>> => {
     const { entries, end, attr } = await readdir(ctx.replica.state, ino, after, limit, withAttrs);
@@ -24,9 +26,9 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
       if (entry.attr !== undefined && spared.has(entry.attr)) entry.attr = undefined;
     }
     // Delegated files are borrowed together, and only once. Their holder may go on making new ones.
-    sparesFiles = true;
+    sparesFiles ||= hasExtras;
     const attrs = children.filter((child) => !spared.has(child));
     return { reply: { entries, end, attr, leased: false }, attrs: [attr, ...attrs] };
   };
-  return leasedRead(ctx, [ino], read, { hasExtras: true });
+  return leasedRead(ctx, [ino], read, { hasExtras });
 }
