@@ -75,6 +75,7 @@ if [ "${skipped:-0}" -ne 0 ]; then
   echo "skipped ${skipped}:"
   grep '﹣' "$output"
 fi
+awk '/ℹ seed .* in vain$/ { n += $5 } END { if (n) print "seeds tried in vain: " n " (npm run sim:seeds)" }' "$output"
 if [ -s "$scratch/slow" ]; then
   echo 'longest files:'
   cat "$scratch/slow"

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { BLOCKS_MUTATIONS } from './mutations.ts';
 import { type BlocksOptions, DEFAULTS } from './options.ts';
@@ -52,7 +53,6 @@ interface Case {
   readonly mistake: keyof typeof BLOCKS_MUTATIONS;
   /** The checks that have to find the mistake. All others are off. */
   readonly checks: readonly string[];
-  readonly from?: number;
   readonly options?: Partial<BlocksOptions>;
 }
 
@@ -76,26 +76,22 @@ const CASES: readonly Case[] = [
   { mistake: 'shift-leaves', checks: ['unreadable'] },
   { mistake: 'forget-compression', checks: ['unreadable'] },
   { mistake: 'forget-writes', checks: ['lost'] },
-  { mistake: 'delete-without-fence', checks: ['lost'], from: 21, options: { ...BUSY, seconds: 90 } },
+  { mistake: 'delete-without-fence', checks: ['lost'], options: { ...BUSY, seconds: 90 } },
   { mistake: 'remove-too-early', checks: ['removed'], options: { replicas: 1, drains: 0.2 } },
-  { mistake: 'drop-with-fewer', checks: ['excess'], from: 4 },
-  { mistake: 'confirm-all', checks: ['excess'], from: 3 },
-  { mistake: 'confirm-without-index', checks: ['excess'], from: 3 },
+  { mistake: 'drop-with-fewer', checks: ['excess'] },
+  { mistake: 'confirm-all', checks: ['excess'] },
+  { mistake: 'confirm-without-index', checks: ['excess'] },
   { mistake: 'commit-without-index', checks: ['lost'], options: { ...BUSY, seconds: 90 } },
 ];
 
 describe('the checkers of the simulated block nodes notice', () => {
-  for (const { mistake, checks, from = 1, options } of CASES) {
+  for (const { mistake, checks, options } of CASES) {
     it(`${mistake}, by ${checks.join(' or ')}`, async (t) => {
-      for (let seed = from; seed < from + MUTATION_SEEDS_MAX; seed++) {
+      await searchSeed(t, MUTATION_SEEDS_MAX, async (seed) => {
         const mutation = BLOCKS_MUTATIONS[mistake];
         const { violation } = await runBlocks(seed, { ...DEFAULTS, ...options }, { mutation, only: checks });
-        if (violation === undefined) continue;
-        assert.ok(checks.includes(violation.check));
-        t.diagnostic(`seed ${seed}: ${violation.message.slice(0, 120)}`);
-        return;
-      }
-      assert.fail(`no violation from seed ${from} on`);
+        return violation !== undefined && checks.includes(violation.check);
+      });
     });
   }
 });

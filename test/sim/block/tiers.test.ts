@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { BlockGet } from '../../../src/client/blocks/block-get.ts';
 import { Forms } from '../../../src/server/block/tiers/forms.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { type BlocksOptions, DEFAULTS, FAULTS, PROFILES } from './options.ts';
 import { runBlocks } from './simulation.ts';
@@ -57,36 +58,28 @@ const DRAINS = {
   thinkMs: 5_000,
 };
 
-const CASES: readonly (readonly [
-  keyof typeof TIER_MUTATIONS,
-  check: string,
-  from: number,
-  Partial<BlocksOptions>,
-])[] = [
-  ['name-without-index', 'lost', 1, { ...BUSY, ...THROUGH, lateRequests: 0.2 }],
-  ['row-before-form', 'lost', 2, THROUGH],
-  ['throttled-is-missing', 'unreadable', 9, { ...THROUGH, throttling: 0.7, large: 0 }],
-  ['no-parity', 'liveness', 1, { coding: 1, seconds: 10, tierChanges: 0.001 }],
-  ['sweep-only-form', 'liveness', 1, { restores: 1, seconds: 10, tierChanges: 0.001 }],
-  ['stale-row', 'lost', 1, { ...BUSY, ...THROUGH }],
+const CASES: readonly (readonly [keyof typeof TIER_MUTATIONS, check: string, Partial<BlocksOptions>])[] = [
+  ['name-without-index', 'lost', { ...BUSY, ...THROUGH, lateRequests: 0.2 }],
+  ['row-before-form', 'lost', THROUGH],
+  ['throttled-is-missing', 'unreadable', { ...THROUGH, throttling: 0.7, large: 0 }],
+  ['no-parity', 'liveness', { coding: 1, seconds: 10, tierChanges: 0.001 }],
+  ['sweep-only-form', 'liveness', { restores: 1, seconds: 10, tierChanges: 0.001 }],
+  ['stale-row', 'lost', { ...BUSY, ...THROUGH }],
   [
     'replace-while-draining',
     'lost',
-    33,
     { ...DRAINS, tierChanges: 0.3, bucketMs: 40, lateChanges: 0.3, contents: 30, coding: 0.5 },
   ],
-  ['drop-without-fence', 'lost', 16, DRAINS],
+  ['drop-without-fence', 'lost', DRAINS],
 ];
 
 describe('the checkers of tiers notice', () => {
-  for (const [mistake, check, from, options] of CASES) {
+  for (const [mistake, check, options] of CASES) {
     it(`${mistake}, by ${check}`, async (t) => {
-      for (let seed = from; seed < from + MUTATION_SEEDS_MAX; seed++) {
+      await searchSeed(t, MUTATION_SEEDS_MAX, async (seed) => {
         const run = { mutation: TIER_MUTATIONS[mistake], only: [check] };
-        const { violation } = await runBlocks(seed, { ...TIERS, ...options }, run);
-        if (violation !== undefined) return t.diagnostic(`seed ${seed}: ${violation.message.slice(0, 120)}`);
-      }
-      assert.fail(`no violation from seed ${from} on`);
+        return (await runBlocks(seed, { ...TIERS, ...options }, run)).violation !== undefined;
+      });
     });
   }
 });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import type { Mistake } from './machine.ts';
 import { type BootstrapOptions, DEFAULTS } from './options.ts';
@@ -45,14 +46,12 @@ describe('the bootstrap of a simulated cluster', () => {
   for (const mistake of ['says-blank', 'same-instance', 'asks-once'] satisfies Mistake[]) {
     it(`is checked so that ${mistake} is noticed`, async (t) => {
       const options = { ...DEFAULTS, wipes: 1.5, restartMs: 300, startSeconds: 1 };
-      for (let seed = 1; seed <= 400; seed++) {
-        const { violation } = await runBootstrap(seed, options, { mistake });
-        if (violation?.check !== 'amnesia') continue;
-        t.diagnostic(`seed ${seed}: ${violation.message}`);
-        assert.equal((await runBootstrap(seed, options)).violation, undefined);
-        return;
-      }
-      assert.fail('unnoticed');
+      const found = await searchSeed(
+        t,
+        400,
+        async (seed) => (await runBootstrap(seed, options, { mistake })).violation?.check === 'amnesia',
+      );
+      assert.equal((await runBootstrap(found, options)).violation, undefined);
     });
   }
 });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { RING_MUTATIONS } from './mutations.ts';
 import { DEFAULTS, type RingOptions } from './options.ts';
@@ -100,15 +101,11 @@ const CASES: readonly Case[] = [
 describe('the checkers of the simulated ring notice', () => {
   for (const { mistake, checks, options } of CASES) {
     it(`${mistake}, by ${checks.join(' or ')}`, async (t) => {
-      for (let seed = 1; seed <= MUTATION_SEEDS_MAX; seed++) {
+      await searchSeed(t, MUTATION_SEEDS_MAX, async (seed) => {
         const makeCore = RING_MUTATIONS[mistake];
         const { violation } = await runRing(seed, { ...DEFAULTS, ...options }, { makeCore, only: checks });
-        if (violation === undefined) continue;
-        assert.ok(checks.includes(violation.check));
-        t.diagnostic(`seed ${seed}: ${violation.message.slice(0, 120)}`);
-        return;
-      }
-      assert.fail('unnoticed');
+        return violation !== undefined && checks.includes(violation.check);
+      });
     });
   }
 });

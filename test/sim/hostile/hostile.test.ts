@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, type TestContext } from 'node:test';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts, type RunResult } from '../harness/simulator.ts';
 import { type CommitMistake, runHostileCommits } from './commits.ts';
 import { type MessageMistake, runHostileMessages } from './messages.ts';
@@ -17,9 +18,12 @@ async function clean(seeds: number, run: (seed: number) => Promise<RunResult>): 
   return total;
 }
 
-async function noticed(check: string, run: (seed: number) => Promise<RunResult>): Promise<void> {
-  for (let seed = 1; seed <= 100; seed++) if ((await run(seed)).violation?.check === check) return;
-  assert.fail('unnoticed');
+async function noticed(
+  t: TestContext,
+  check: string,
+  run: (seed: number) => Promise<RunResult>,
+): Promise<void> {
+  await searchSeed(t, 100, async (seed) => (await run(seed)).violation?.check === check);
 }
 
 describe('hostile commits', () => {
@@ -41,8 +45,8 @@ describe('hostile commits', () => {
     ['unchecked', 'sequence'],
   ];
   for (const [mistake, check] of mistakes) {
-    it(`are checked so that ${mistake} is noticed`, () =>
-      noticed(check, (seed) => runHostileCommits(seed, COMMITS, { mistake })));
+    it(`are checked so that ${mistake} is noticed`, (t) =>
+      noticed(t, check, (seed) => runHostileCommits(seed, COMMITS, { mistake })));
   }
 });
 
@@ -59,7 +63,7 @@ describe('hostile messages', () => {
     ['asserts', 'thrown'],
   ];
   for (const [mistake, check] of mistakes) {
-    it(`are checked so that ${mistake} is noticed`, () =>
-      noticed(check, (seed) => runHostileMessages(seed, MESSAGES, { mistake })));
+    it(`are checked so that ${mistake} is noticed`, (t) =>
+      noticed(t, check, (seed) => runHostileMessages(seed, MESSAGES, { mistake })));
   }
 });

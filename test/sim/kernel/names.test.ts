@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { GivenNames } from '../../../mount/devfuse/given-names.ts';
 import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
 import { NAME_VALIDITY_MS } from '../../../mount/devfuse/limits.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { ModelKernel } from './model-kernel.ts';
 import { NamesSimulation } from './names-simulation.ts';
 
@@ -55,12 +56,11 @@ describe('names in the kernel', () => {
   for (const [name, plant] of Object.entries(MISTAKES)) {
     it(`are found to be old if ${name}`, async (t) => {
       plant(t.mock);
-      for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+      await searchSeed(t, SEEDS_MAX, async (seed) => {
         const simulation = new NamesSimulation(seed);
         await simulation.run();
-        if (simulation.violations.length > 0) return t.diagnostic(`seed ${seed}`);
-      }
-      assert.fail('no violation');
+        return simulation.violations.length > 0;
+      });
     });
   }
 });

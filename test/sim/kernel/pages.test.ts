@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { KernelCache } from '../../../src/client/vfs/kernel-cache.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { PagesSimulation } from './pages-simulation.ts';
 
 const SEEDS = Number(process.env['MODEL_RUNS'] ?? 10);
@@ -44,12 +45,11 @@ describe('the pages of a file after an open', () => {
   for (const [name, plant] of Object.entries(MISTAKES)) {
     it(`are found to be wrong if ${name}`, async (t) => {
       plant(t.mock);
-      for (let seed = 1; seed <= SEEDS_MAX; seed++) {
+      await searchSeed(t, SEEDS_MAX, async (seed) => {
         const simulation = new PagesSimulation(seed);
         await simulation.run();
-        if (simulation.violations.length > 0) return t.diagnostic(`seed ${seed}`);
-      }
-      assert.fail('no violation');
+        return simulation.violations.length > 0;
+      });
     });
   }
 });

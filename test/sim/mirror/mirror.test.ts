@@ -7,59 +7,41 @@ import { DirectoryMover } from '../../../src/mirror/directory-mover.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { MirrorState } from '../../../src/server/meta/mirror/mirror-state.ts';
 import { orLong } from '../../support/long.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { World } from '../harness/world.ts';
 import { runMirror } from './simulation.ts';
 
 const SEEDS = orLong(6, 60);
 
-/** Each with the first seed that finds it. */
-const MISTAKES: Readonly<Record<string, readonly [seed: number, plant: (t: TestContext) => unknown]>> = {
-  'changes deep in a tree are overlooked': [
-    1,
-    (t) => t.mock.method(MomentBaseline.prototype, 'hasChangesBelow', () => false),
-  ],
-  'a file counts as unchanged': [
-    1,
-    (t) => t.mock.method(MomentBaseline.prototype, 'before', NOTHING_CHANGED.before),
-  ],
-  'a deleted directory stays': [
-    1,
-    (t) => t.mock.method(DirectoryMover.prototype, 'deleteParked', async () => undefined),
-  ],
-  'a block is not sent': [
-    1,
-    (t) =>
-      t.mock.method(MirrorClient.prototype, 'knownBlocks', async (ids: readonly unknown[]) =>
-        ids.map(() => true),
-      ),
-  ],
-  'mounts see an unfinished delta': [1, (t) => t.mock.getter(MirrorState.prototype, 'row', () => undefined)],
-  'an unfinished delta is forgotten': [
-    5,
-    (t) => {
-      const { read } = MirrorClient.prototype;
-      t.mock.method(MirrorClient.prototype, 'read', async function (this: MirrorClient) {
-        const state = await read.call(this);
-        return { ...state, row: { ...state.row, writer: 0 } };
-      });
-    },
-  ],
-  'the way back overlooks what the old source had not sent': [
-    10,
-    (t) => {
-      const sinceIndex = MomentBaseline.sinceIndex;
-      t.mock.method(MomentBaseline, 'sinceIndex', async (...args: Parameters<typeof sinceIndex>) =>
-        args[2] === undefined ? NOTHING_CHANGED : await sinceIndex(...args),
-      );
-    },
-  ],
-  'a switch leaves a mount its delegations': [
-    4,
-    (t) => {
-      t.mock.method(DelegationTable.prototype, 'bySession', () => new SetMap());
-      t.mock.method(DelegationTable.prototype, 'recallAll', () => undefined);
-    },
-  ],
+const MISTAKES: Readonly<Record<string, (t: TestContext) => unknown>> = {
+  'changes deep in a tree are overlooked': (t) =>
+    t.mock.method(MomentBaseline.prototype, 'hasChangesBelow', () => false),
+  'a file counts as unchanged': (t) =>
+    t.mock.method(MomentBaseline.prototype, 'before', NOTHING_CHANGED.before),
+  'a deleted directory stays': (t) =>
+    t.mock.method(DirectoryMover.prototype, 'deleteParked', async () => undefined),
+  'a block is not sent': (t) =>
+    t.mock.method(MirrorClient.prototype, 'knownBlocks', async (ids: readonly unknown[]) =>
+      ids.map(() => true),
+    ),
+  'mounts see an unfinished delta': (t) => t.mock.getter(MirrorState.prototype, 'row', () => undefined),
+  'an unfinished delta is forgotten': (t) => {
+    const { read } = MirrorClient.prototype;
+    t.mock.method(MirrorClient.prototype, 'read', async function (this: MirrorClient) {
+      const state = await read.call(this);
+      return { ...state, row: { ...state.row, writer: 0 } };
+    });
+  },
+  'the way back overlooks what the old source had not sent': (t) => {
+    const sinceIndex = MomentBaseline.sinceIndex;
+    t.mock.method(MomentBaseline, 'sinceIndex', async (...args: Parameters<typeof sinceIndex>) =>
+      args[2] === undefined ? NOTHING_CHANGED : await sinceIndex(...args),
+    );
+  },
+  'a switch leaves a mount its delegations': (t) => {
+    t.mock.method(DelegationTable.prototype, 'bySession', () => new SetMap());
+    t.mock.method(DelegationTable.prototype, 'recallAll', () => undefined);
+  },
 };
 
 describe('a mirror under random changes and faults', () => {
@@ -69,14 +51,14 @@ describe('a mirror under random changes and faults', () => {
     }
   });
 
-  for (const [name, [first, plant]] of Object.entries(MISTAKES)) {
+  for (const [name, plant] of Object.entries(MISTAKES)) {
     it(`is checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
-      for (let seed = first; seed < first + 100; seed++) {
-        const { violation } = await runMirror(new World(seed, {}));
-        if (violation !== undefined) return;
-      }
-      assert.fail('no seed has found it');
+      await searchSeed(
+        t,
+        100,
+        async (seed) => (await runMirror(new World(seed, {}))).violation !== undefined,
+      );
     });
   }
 });

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { MISTAKES, type Mistake } from './mistakes.ts';
 import { DEFAULTS, type OperatorOptions, STEP_WEIGHTS } from './options.ts';
@@ -72,11 +73,10 @@ describe('a cluster with an operator', () => {
   for (const { name, step, check, servers, plant } of MISTAKES) {
     it(`is checked so that ${check} notices if ${name}`, async (t) => {
       plant(t.mock);
-      for (let seed = 1; seed <= SEEDS_PER_MISTAKE_MAX; seed++) {
+      await searchSeed(t, SEEDS_PER_MISTAKE_MAX, async (seed) => {
         const { violation } = await runOperator(seed, optionsFor(step, servers), { only: [check] });
-        if (violation !== undefined) return;
-      }
-      assert.fail('unnoticed');
+        return violation !== undefined;
+      });
     });
   }
 });

@@ -8,6 +8,7 @@ import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
 import { Repacker } from '../../../src/server/meta/leader/repacker.ts';
 import { orLong } from '../../support/long.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PACKS } from './simulation.ts';
 
@@ -96,10 +97,7 @@ describe('small files in a simulated cluster', () => {
   for (const [name, check, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
-      for (let seed = 1; seed <= SEARCH_SEEDS_MAX; seed++) {
-        if ((await run(seed)).violation?.check === check) return;
-      }
-      assert.fail('unnoticed');
+      await searchSeed(t, SEARCH_SEEDS_MAX, async (seed) => (await run(seed)).violation?.check === check);
     });
   }
 });

@@ -4,6 +4,7 @@ import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { VfsCore } from '../../../src/client/vfs/core.ts';
 import { Tenures } from '../../../src/client/vfs/locks/tenures.ts';
 import type { CommitOutcome } from '../../../src/ports/meta-service.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PROGRAM_KINDS } from './programs.ts';
 import { PROGRAMS } from './simulation.ts';
@@ -27,41 +28,25 @@ const everyDoubtEnds = (outcome: CommitOutcome) => (t: TestContext) => {
 
 const noTenures = (t: TestContext) => t.mock.method(Tenures.prototype, 'of', () => []);
 
-/** `seed` is where the search begins. */
 const MISTAKES = [
   {
     name: 'an append in doubt is repeated',
     program: 1,
     check: 'repeated',
-    seed: 1,
     plant: everyDoubtEnds('unapplied'),
   },
   {
     name: 'equal bytes are taken for an append',
     program: 2,
     check: 'lost',
-    seed: 21,
     plant: everyDoubtEnds('unknown'),
   },
-  {
-    name: 'a write in doubt is dropped',
-    program: 3,
-    check: 'lost',
-    seed: 133,
-    plant: everyDoubtEnds('applied'),
-  },
-  {
-    name: 'a write in doubt is repeated',
-    program: 4,
-    check: 'repeated',
-    seed: 87,
-    plant: everyDoubtEnds('unapplied'),
-  },
+  { name: 'a write in doubt is dropped', program: 3, check: 'lost', plant: everyDoubtEnds('applied') },
+  { name: 'a write in doubt is repeated', program: 4, check: 'repeated', plant: everyDoubtEnds('unapplied') },
   {
     name: 'data outlives its lock',
     program: 5,
     check: 'exclusion',
-    seed: 20,
     plant: (t: TestContext) => {
       noTenures(t);
       t.mock.method(VfsCore.prototype, 'dropUnflushed', () => undefined);
@@ -71,24 +56,16 @@ const MISTAKES = [
     name: 'fsync of a directory does not wait for a save',
     program: 7,
     check: 'lost',
-    seed: 9,
     plant: (t: TestContext) => t.mock.method(VfsCore.prototype, 'durable', async () => undefined),
   },
   {
     name: 'fsync of a directory does not wait for a claim',
     program: 8,
     check: 'exclusion',
-    seed: 5,
     plant: (t: TestContext) => t.mock.method(VfsCore.prototype, 'durable', async () => undefined),
   },
-  {
-    name: 'a journal outlives the lock of its database',
-    program: 9,
-    check: 'lost',
-    seed: 19,
-    plant: noTenures,
-  },
-  { name: 'a log outlives the lock of its index', program: 10, check: 'lost', seed: 6, plant: noTenures },
+  { name: 'a journal outlives the lock of its database', program: 9, check: 'lost', plant: noTenures },
+  { name: 'a log outlives the lock of its index', program: 10, check: 'lost', plant: noTenures },
 ];
 
 describe('programs that share files, in a simulation with long outages', () => {
@@ -105,13 +82,14 @@ describe('programs that share files, in a simulation with long outages', () => {
     assert.ok(total['steps']! > 2 * total['failures']!, 'most steps succeed');
   });
 
-  for (const { name, program, check, seed: first, plant } of MISTAKES) {
+  for (const { name, program, check, plant } of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
-      for (let seed = first; seed < first + SEARCHED_SEEDS; seed++) {
-        if ((await run(seed, program)).violation?.check === check) return t.diagnostic(`seed ${seed}`);
-      }
-      assert.fail('unnoticed');
+      await searchSeed(
+        t,
+        SEARCHED_SEEDS,
+        async (seed) => (await run(seed, program)).violation?.check === check,
+      );
     });
   }
 });

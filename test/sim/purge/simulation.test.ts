@@ -5,6 +5,7 @@ import { TABLE } from '../../../src/core/namespace/keys.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { PackEraser } from '../../../src/server/meta/purge/pack-eraser.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PURGE } from './simulation.ts';
 
@@ -68,8 +69,7 @@ describe('a purge in a simulated cluster', () => {
   for (const [name, check, plant] of MISTAKES) {
     it(`is checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
-      for (let seed = 1; seed <= SEEDS; seed++) if ((await run(seed)).violation?.check === check) return;
-      assert.fail('unnoticed');
+      await searchSeed(t, SEEDS, async (seed) => (await run(seed)).violation?.check === check);
     });
   }
 });

@@ -4,6 +4,7 @@ import { WriteBack } from '../../../src/client/vfs/write-back.ts';
 import { Charges } from '../../../src/core/namespace/usage/charge.ts';
 import { Sums } from '../../../src/core/namespace/usage/sums.ts';
 import { Account } from '../../../src/server/meta/usage/account.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { QUOTA } from './simulation.ts';
 
@@ -11,23 +12,16 @@ const SEEDS = 3;
 const SEARCHED_SEEDS = 60;
 const run = (seed: number) => QUOTA.run(seed, QUOTA.defaults, {});
 
-/** Each mistake, the check that has to find it, and the seed at which the search begins. */
-const MISTAKES: readonly (readonly [
-  name: string,
-  check: string,
-  seed: number,
-  plant: (t: TestContext) => void,
-])[] = [
+/** Each mistake with the check that has to find it. */
+const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: TestContext) => void])[] = [
   [
     'a move takes the sum of a directory, and not what it has reported',
     'usage',
-    1,
     (t) => t.mock.method(Sums.prototype, 'reportedBy', Sums.prototype.sumOf),
   ],
   [
     'an inode is counted at its change, and again by the count after an upgrade',
     'usage',
-    2,
     (t) => {
       const { of } = Charges;
       t.mock.method(Charges, 'of', (changes: Parameters<typeof of>[0]) => of(changes, () => true));
@@ -36,19 +30,16 @@ const MISTAKES: readonly (readonly [
   [
     'the same room is granted twice',
     'limit',
-    1,
     (t) => t.mock.method(Account.prototype, 'take', () => undefined),
   ],
   [
     'credit goes back before the written data is committed',
     'limit',
-    1,
     (t) => t.mock.method(WriteBack.prototype, 'flushAll', async () => undefined),
   ],
   [
     'unused credit counts as usage',
     'fill',
-    1,
     (t) => t.mock.method(Account.prototype, 'exceededBy', Account.prototype.shortOf),
   ],
 ];
@@ -72,13 +63,10 @@ describe('usage and quotas in a simulation', () => {
     assert.equal((await run(1080110767)).violation, undefined);
   });
 
-  for (const [name, check, first, plant] of MISTAKES) {
+  for (const [name, check, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
-      for (let seed = first; seed < first + SEARCHED_SEEDS; seed++) {
-        if ((await run(seed)).violation?.check === check) return t.diagnostic(`seed ${seed}`);
-      }
-      assert.fail('unnoticed');
+      await searchSeed(t, SEARCHED_SEEDS, async (seed) => (await run(seed)).violation?.check === check);
     });
   }
 });

@@ -1,25 +1,23 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { orLong } from '../../support/long.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { runRaftSimulation } from './raft-simulation.ts';
 import { noCounts, type PlantedBug, type SimulationCounts } from './world.ts';
 
 const SEEDS = orLong(120, 300);
 const IMAGE_SEEDS = 60;
 const SEEDS_RUN_TWICE = 25;
-/**
- * A planted bug must be found within this many seeds. The given seed was the first that found it
- * when the case was written.
- */
+/** A planted bug must be found within this many seeds. */
 const BUG_SEEDS_MAX = 400;
-const BUGS: readonly (readonly [PlantedBug, number])[] = [
-  ['send-before-persist', 40],
-  ['count-unpersisted-self', 11],
-  ['forget-vote', 95],
-  ['skip-fsync', 1],
-  ['read-without-lease', 2],
-  ['read-before-apply', 5],
-  ['no-vote-floor', 1],
+const BUGS: readonly PlantedBug[] = [
+  'send-before-persist',
+  'count-unpersisted-self',
+  'forget-vote',
+  'skip-fsync',
+  'read-without-lease',
+  'read-before-apply',
+  'no-vote-floor',
 ];
 
 function add(total: SimulationCounts, counts: SimulationCounts): void {
@@ -59,17 +57,14 @@ describe('Raft simulation', () => {
     assert.equal(hashes.size, SEEDS_RUN_TWICE);
   });
 
-  for (const [bug, from] of BUGS) {
-    it(`detects the planted mistake ${bug} of a driver`, (t) => {
+  for (const bug of BUGS) {
+    it(`detects the planted mistake ${bug} of a driver`, async (t) => {
       const options = { bug, strikeOneIn: 150, oldImages: bug === 'no-vote-floor' };
-      let seed = from;
-      let { violation } = runRaftSimulation(seed, options);
-      while (violation?.name !== 'SafetyViolation' && seed < from + BUG_SEEDS_MAX) {
-        seed += 1;
-        violation = runRaftSimulation(seed, options).violation;
-      }
-      assert.equal(violation?.name, 'SafetyViolation', `no violation from seed ${from} to ${seed}`);
-      t.diagnostic(`seed ${seed}: ${violation?.message}`);
+      await searchSeed(
+        t,
+        BUG_SEEDS_MAX,
+        (seed) => runRaftSimulation(seed, options).violation?.name === 'SafetyViolation',
+      );
     });
   }
 });

@@ -16,6 +16,7 @@ import { Expiry } from '../../../src/server/meta/snapshots/expiry.ts';
 import { Sweeper } from '../../../src/server/meta/snapshots/sweeper.ts';
 import { Ticker } from '../../../src/server/meta/snapshots/ticker.ts';
 import { findProfile } from '../harness/profiles.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 
 const SEARCHED_SEEDS = 40;
@@ -171,11 +172,11 @@ describe('snapshots in a simulation', () => {
   for (const [name, profile, check, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name} (${profile})`, async (t) => {
       plant(t);
-      for (let seed = 1; seed <= SEARCHED_SEEDS; seed++) {
-        const { violation } = await run(profile, seed);
-        if (violation?.check === check) return;
-      }
-      assert.fail('unnoticed');
+      await searchSeed(
+        t,
+        SEARCHED_SEEDS,
+        async (seed) => (await run(profile, seed)).violation?.check === check,
+      );
     });
   }
 });

@@ -3,6 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
 import { DiskRoom } from '../../../src/server/meta/raft/disk-room.ts';
 import { RaftLogStore } from '../../../src/server/meta/raft/log-store.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import type { Options } from '../harness/simulator.ts';
 import { SPACE } from './simulation.ts';
 
@@ -48,12 +49,12 @@ describe('metadata disks in a simulated cluster', () => {
   for (const [name, check, plant] of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
-      for (let seed = 1; seed <= SEEDS; seed++) {
-        if ((await run(seed, { otherData: 0, transfers: 0, streamBreaks: 0 })).violation?.check === check) {
-          return;
-        }
-      }
-      assert.fail('unnoticed');
+      await searchSeed(
+        t,
+        SEEDS,
+        async (seed) =>
+          (await run(seed, { otherData: 0, transfers: 0, streamBreaks: 0 })).violation?.check === check,
+      );
     });
   }
 });

@@ -18,24 +18,24 @@ const CALM = {
 };
 
 /**
- * Changes to the product that the checks must find. Each has the check that finds it, options that
- * make it likely, and the seed at which the search begins.
+ * Changes to the product that the checks must find. Each has the check that finds it, and options
+ * that make it likely.
  */
 export const MISTAKES = {
-  'forgets-versions': ['lost', CALM, 1],
-  'overwrites-local': ['lost', CALM, 28],
-  'removes-changed': ['lost', CALM, 3],
-  'misses-restores': ['lost', { ...CALM, restores: 0.3 }, 1],
-  'persists-nothing': ['lost', { ...CALM, crashes: 0.8 }, 7],
-  'sees-no-disks': ['lost', { ...CALM, disks: 0.3 }, 5],
-  'hides-errors': ['deleted', { ...CALM, errors: 0.6 }, 3],
-  'keeps-ignored-rows': ['lost', { ...CALM, patterns: 0.5 }, 1],
-  'stops-at-errors': ['exception', { ...CALM, errors: 0.6 }, 1],
-  'follows-links': ['outside', { ...CALM, links: 0.3 }, 12],
-  'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }, 4],
-  'misses-writes': ['equal', { ...CALM, journal: 1 }, 24],
-  'skips-expired-changes': ['equal', { ...CALM, journal: 1, expiries: 0.4 }, 15],
-  'waits-for-moments': ['equal', { ...CALM, journal: 1 }, 1],
+  'forgets-versions': ['lost', CALM],
+  'overwrites-local': ['lost', CALM],
+  'removes-changed': ['lost', CALM],
+  'misses-restores': ['lost', { ...CALM, restores: 0.3 }],
+  'persists-nothing': ['lost', { ...CALM, crashes: 0.8 }],
+  'sees-no-disks': ['lost', { ...CALM, disks: 0.3 }],
+  'hides-errors': ['deleted', { ...CALM, errors: 0.6 }],
+  'keeps-ignored-rows': ['lost', { ...CALM, patterns: 0.5 }],
+  'stops-at-errors': ['exception', { ...CALM, errors: 0.6 }],
+  'follows-links': ['outside', { ...CALM, links: 0.3 }],
+  'reads-only-local-patterns': ['ignored', { ...CALM, patterns: 1 }],
+  'misses-writes': ['equal', { ...CALM, journal: 1 }],
+  'skips-expired-changes': ['equal', { ...CALM, journal: 1, expiries: 0.4 }],
+  'waits-for-moments': ['equal', { ...CALM, journal: 1 }],
 } as const;
 
 export type Mistake = keyof typeof MISTAKES;

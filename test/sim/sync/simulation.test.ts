@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { orLong } from '../../support/long.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { MISTAKES, type Mistake } from './mistakes.ts';
 import { DEFAULTS } from './options.ts';
@@ -51,16 +52,14 @@ describe('folders that are synced with a simulated cluster', () => {
 
   for (const mistake of Object.keys(MISTAKES) as Mistake[]) {
     it(`is checked so that ${mistake} is noticed`, async (t) => {
-      const [check, likely, firstSeed] = MISTAKES[mistake];
+      const [check, likely] = MISTAKES[mistake];
       const options = { ...DEFAULTS, ...likely };
-      for (let seed = firstSeed; seed <= 200; seed++) {
-        const { violation } = await runSync(seed, options, { mistake });
-        if (violation?.check !== check) continue;
-        t.diagnostic(`seed ${seed}: ${violation.message}`);
-        assert.equal((await runSync(seed, options)).violation, undefined);
-        return;
-      }
-      assert.fail('unnoticed');
+      const found = await searchSeed(
+        t,
+        200,
+        async (seed) => (await runSync(seed, options, { mistake })).violation?.check === check,
+      );
+      assert.equal((await runSync(found, options)).violation, undefined);
     });
   }
 });

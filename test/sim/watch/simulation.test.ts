@@ -10,6 +10,7 @@ import { TABLE } from '../../../src/core/namespace/keys.ts';
 import { RowView } from '../../../src/core/namespace/row-view.ts';
 import type { EntryEdit } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { MemoryKvStore } from '../../support/namespace/memory-kv-store.ts';
+import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts, type Options } from '../harness/simulator.ts';
 import { WATCH } from './simulator.ts';
 
@@ -159,11 +160,11 @@ describe('watchers in a simulation', () => {
   for (const [name, check, plant, likely] of MISTAKES) {
     it(`are checked so that it is noticed if ${name}`, async (t) => {
       plant(t);
-      for (let seed = 1; seed <= SEARCHED_SEEDS; seed++) {
-        const { violation } = await run(seed, likely);
-        if (violation?.check === check) return;
-      }
-      assert.fail('unnoticed');
+      await searchSeed(
+        t,
+        SEARCHED_SEEDS,
+        async (seed) => (await run(seed, likely)).violation?.check === check,
+      );
     });
   }
 });
