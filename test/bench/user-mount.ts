@@ -10,7 +10,7 @@
  */
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { freePorts } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
 import { UserMachine } from '../support/processes/user-machine.ts';
 import { printRow } from './systems.ts';
 

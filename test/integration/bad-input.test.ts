@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
-import { type Finished, freePorts, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { type Finished, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 function refuses(result: Finished, status: number, pattern: RegExp): void {
   assert.match(result.stderr, pattern);

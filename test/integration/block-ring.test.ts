@@ -17,7 +17,7 @@ import type { RpcConnection } from '../../src/ports/rpc.ts';
 import { BlockServer } from '../../src/server/block/block-server.ts';
 import { blockIdOf, contentIn, type TestBlock, testBlock } from '../support/blocks/test-blocks.ts';
 import { RecordingLogger } from '../support/output/recording-logger.ts';
-import { freePorts } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
 
 interface RealNode {
   readonly name: string;

@@ -3,8 +3,9 @@ import { tmpdir } from 'node:os';
 import { after, before, describe, it } from 'node:test';
 import { seededRandom } from '../../src/base/random.ts';
 import { BlockChurn, type Disturbance } from '../support/processes/block-churn.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
 import { ServerProcesses } from '../support/processes/server-processes.ts';
-import { freePorts, until, useDefaultRing } from '../support/processes/test-cluster.ts';
+import { until, useDefaultRing } from '../support/processes/test-cluster.ts';
 import { VerifiedLoad } from '../support/processes/verified-load.ts';
 
 useDefaultRing();

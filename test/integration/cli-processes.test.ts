@@ -15,7 +15,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Readable } from 'node:stream';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { environment, freePorts, RINGFS_MAIN, ringfs, until } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { environment, RINGFS_MAIN, ringfs, until } from '../support/processes/test-cluster.ts';
 
 /** A ringfs process with its output and its exit status. */
 class Running {

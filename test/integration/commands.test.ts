@@ -13,7 +13,8 @@ import { program } from '../../src/cli/program.ts';
 import { CliError } from '../../src/text/cli-error.ts';
 import { KEY_VARIABLE } from '../../src/text/settings.ts';
 import { allCommands, hasFlag, requiredWords } from '../support/cli/all-commands.ts';
-import { freePorts, RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 describe('commands for a running cluster', () => {
   let cluster: TestCluster;

@@ -3,7 +3,8 @@ import { randomBytes } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, afterEach, before, describe, it } from 'node:test';
-import { freePorts, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 /** Small files share packs. One name is not UTF-8. */
 const FILES = [

@@ -18,7 +18,8 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { freePorts, ringfs, sha256, until } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { ringfs, sha256, until } from '../support/processes/test-cluster.ts';
 
 describe('a full disk', () => {
   let root = '';

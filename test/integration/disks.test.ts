@@ -8,15 +8,9 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { clusterReport } from '../../src/admin/health/cluster-report.ts';
 import { connect } from '../../src/library/index.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
-import {
-  environment,
-  freePorts,
-  isAlive,
-  RINGFS_MAIN,
-  sh,
-  until,
-} from '../support/processes/test-cluster.ts';
+import { environment, isAlive, RINGFS_MAIN, sh, until } from '../support/processes/test-cluster.ts';
 
 describe('a server with several disks', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'ringfs-disks-'));

@@ -11,7 +11,8 @@ import { gatewayAssets } from '../../src/daemon/gateway/gateway-assets.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { GatewayFixture } from '../support/mount/gateway-fixture.ts';
 import { GatewayHistory } from '../support/mount/gateway-history.ts';
-import { freePorts, TestCluster } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { TestCluster } from '../support/processes/test-cluster.ts';
 
 /** The web page in a real browser, over a gateway with a cluster in memory. */
 

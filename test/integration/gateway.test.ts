@@ -11,9 +11,9 @@ import { after, before, describe, it } from 'node:test';
 import { CreateBucketCommand, GetObjectCommand, PutObjectCommand, S3Client } from '@aws-sdk/client-s3';
 import { defined } from '../../src/base/assert.ts';
 import type { StatusJson } from '../support/processes/cluster-status.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
 import {
   environment,
-  freePorts,
   RINGFS_MAIN,
   ringfs,
   sha256,

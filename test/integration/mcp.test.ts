@@ -12,13 +12,8 @@ import { Client } from '@modelcontextprotocol/sdk/client/index.js';
 import { StdioClientTransport } from '@modelcontextprotocol/sdk/client/stdio.js';
 import { StreamableHTTPClientTransport } from '@modelcontextprotocol/sdk/client/streamableHttp.js';
 import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
-import {
-  environment,
-  freePorts,
-  RINGFS_MAIN,
-  ringfs,
-  TestCluster,
-} from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { environment, RINGFS_MAIN, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 const TOKEN = 'a-token-of-this-test';
 

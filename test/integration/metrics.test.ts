@@ -6,7 +6,8 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
 import { Scrape } from '../support/output/prometheus-text.ts';
-import { freePorts, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const SERVERS = ['s1', 's2', 's3'];
 const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/operate/metrics.md');

@@ -1,7 +1,7 @@
 /** A user who is not root starts a cluster, and mounts it through fusermount3. */
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
-import { freePorts } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
 import { UserMachine } from '../support/processes/user-machine.ts';
 
 const RUN_CASES = 'node $CLONE/dist/test/posix/run-cases.js';

@@ -15,7 +15,8 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { environment, freePorts, TestCluster } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { environment, TestCluster } from '../support/processes/test-cluster.ts';
 
 const REPO = path.resolve(import.meta.dirname, '../../..');
 

@@ -15,7 +15,8 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { environment, freePorts, RINGFS_MAIN, ringfs, sh, until } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { environment, RINGFS_MAIN, ringfs, sh, until } from '../support/processes/test-cluster.ts';
 
 const REPO = path.resolve(import.meta.dirname, '../../..');
 const read = (file: string): string => readFileSync(path.join(REPO, 'packaging', file), 'utf8');

@@ -7,14 +7,9 @@ import { setTimeout } from 'node:timers/promises';
 import { createClient } from '@redis/client';
 import { defined } from '../../src/base/assert.ts';
 import { LEASE_TTL_MS } from '../../src/server/meta/limits.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
 import { ServerGroup } from '../support/processes/server-group.ts';
-import {
-  environment,
-  freePorts,
-  RINGFS_MAIN,
-  TestCluster,
-  until,
-} from '../support/processes/test-cluster.ts';
+import { environment, RINGFS_MAIN, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 describe('the key-value store of a cluster, with a client library', () => {
   let cluster: TestCluster;

@@ -8,9 +8,9 @@ import { ownClusters } from '../../src/io/os/own-clusters.ts';
 import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { connect } from '../../src/library/index.ts';
 import { cliError } from '../support/cli/cli-errors.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
 import {
   environment,
-  freePorts,
   isAlive,
   RINGFS_MAIN,
   ringfs,

@@ -14,13 +14,8 @@ import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
 import { createClient } from '@redis/client';
 import { ownKeyFile } from '../../src/io/os/own-clusters.ts';
 import { certificateFor } from '../support/net/test-certificate.ts';
-import {
-  environment,
-  freePorts,
-  RINGFS_MAIN,
-  ringfs,
-  TestCluster,
-} from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { environment, RINGFS_MAIN, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 const [STRANGER, FRIEND] = [65_534, 65_533];
 const certificate = certificateFor('localhost');

@@ -25,14 +25,8 @@ import { createClient } from '@redis/client';
 import { defined } from '../../src/base/assert.ts';
 import { metaConnector } from '../../src/io/grpc/connectors.ts';
 import { connect } from '../../src/library/index.ts';
-import {
-  environment,
-  freePorts,
-  RINGFS_MAIN,
-  ringfs,
-  TestCluster,
-  until,
-} from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { environment, RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const withCode = (code: string) => (error: unknown) => (error as NodeJS.ErrnoException).code === code;
 

@@ -6,14 +6,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
 import { isDeepStrictEqual } from 'node:util';
-import {
-  environment,
-  freePorts,
-  RINGFS_MAIN,
-  ringfs,
-  TestCluster,
-  until,
-} from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { environment, RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const data = mkdtempSync(path.join(tmpdir(), 'ringfs-mode-'));
 after(() => {

@@ -8,7 +8,8 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
 import { readCluster } from '../../src/daemon/local-cluster/run-state.ts';
 import { storedIdentity } from '../../src/daemon/server/identity.ts';
-import { environment, freePorts, RINGFS_MAIN, ringfs } from '../support/processes/test-cluster.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { environment, RINGFS_MAIN, ringfs } from '../support/processes/test-cluster.ts';
 
 const S3_KEYS = `keys:\n  - accessKey: RINGFSTEST\n    secretKey: ${'s'.repeat(40)}\n`;
 

@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import type { Bucket } from '../../../src/gen/ringfs/v1/tiers.ts';
 import { S3Store } from '../../../src/io/objects/s3-store.ts';
-import { freePorts, RINGFS_MAIN, shAsync, until } from '../processes/test-cluster.ts';
+import { freePorts } from '../processes/free-ports.ts';
+import { RINGFS_MAIN, shAsync, until } from '../processes/test-cluster.ts';
 
 const SCRIPTS = path.resolve(import.meta.dirname, '../../../../scripts');
 const ACCESS_KEY = `GK${'0123456789ab'.repeat(2)}`;

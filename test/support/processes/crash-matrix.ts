@@ -7,7 +7,8 @@ import path from 'node:path';
 import { defined } from '../../../src/base/assert.ts';
 import { FAILPOINT_VARIABLE } from '../../../src/daemon/server/failpoint.ts';
 import { clusterStatus, type StatusJson } from './cluster-status.ts';
-import { environment, freePorts, RINGFS_MAIN, ringfs, sh, sha256, until } from './test-cluster.ts';
+import { freePorts } from './free-ports.ts';
+import { environment, RINGFS_MAIN, ringfs, sh, sha256, until } from './test-cluster.ts';
 
 /**
  * Three servers and a mount as separate processes. A server can be made to kill itself at a named

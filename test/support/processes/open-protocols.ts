@@ -7,7 +7,8 @@ import type { Transport } from '@modelcontextprotocol/sdk/shared/transport.js';
 import { createClient, RESP_TYPES } from '@redis/client';
 import { connect } from '../../../src/library/index.ts';
 import { READ_BYTES_MAX } from '../../../src/protocols/mcp/limits.ts';
-import { environment, freePorts, RINGFS_MAIN, type TestCluster } from './test-cluster.ts';
+import { freePorts } from './free-ports.ts';
+import { environment, RINGFS_MAIN, type TestCluster } from './test-cluster.ts';
 
 /** One way to reach the files of a cluster. A write is durable when it has returned. */
 export interface Protocol {

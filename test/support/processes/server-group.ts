@@ -5,7 +5,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { FAILPOINT_VARIABLE } from '../../../src/daemon/server/failpoint.ts';
 import { clusterStatus, type StatusJson } from './cluster-status.ts';
-import { environment, freePorts, RINGFS_MAIN, until } from './test-cluster.ts';
+import { freePorts } from './free-ports.ts';
+import { environment, RINGFS_MAIN, until } from './test-cluster.ts';
 
 /** A server process and its output. */
 class ServerHandle {

@@ -1,7 +1,6 @@
 import { type ChildProcess, execFileSync, spawn, spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
-import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { readRun } from '../../../src/daemon/local-cluster/run-state.ts';
@@ -12,6 +11,7 @@ import { KEY_VARIABLE } from '../../../src/text/settings.ts';
 import { orLong } from '../long.ts';
 import { clusterStatus, type ServerStatusJson, type StatusJson } from './cluster-status.ts';
 import { type Finished, inThreadSync, takesThread } from './command-thread.ts';
+import { freePorts } from './free-ports.ts';
 import { pollPause } from './poll-pause.ts';
 
 /** Real processes: a cluster started with the user's command, in its own directory. */
@@ -22,9 +22,6 @@ export const RINGFS_SCRIPT = path.resolve(import.meta.dirname, '../../../../ring
 const READY_TIMEOUT_MS = 120_000;
 /** The metrics ports follow three server ports and two ports for tests. */
 const METRICS_PORT_OFFSET = 5;
-const PORTS_PER_PROCESS = 200;
-/** Within the range of this process. Two processes can have the same range. */
-let nextPort = Math.floor(Math.random() * PORTS_PER_PROCESS);
 
 export type { Finished };
 
@@ -48,31 +45,6 @@ export function environment(): NodeJS.ProcessEnv {
  */
 export function useDefaultRing(): void {
   delete process.env['RINGFS_VIRTUAL_NODES'];
-}
-
-/**
- * The first of `count` consecutive free ports. They are below the ephemeral range: an outgoing
- * connection could otherwise take the port of a restarting server.
- */
-export async function freePorts(count: number): Promise<number> {
-  // Test processes that run at the same time have ranges of their own.
-  const first = 12_000 + (process.pid % 100) * PORTS_PER_PROCESS;
-  for (;;) {
-    // Ports that an earlier call has returned may not be bound yet, so they are passed over.
-    if (nextPort + count > PORTS_PER_PROCESS) nextPort = 0;
-    const base = first + nextPort;
-    nextPort += count;
-    const free = await Promise.all(Array.from({ length: count }, (_, i) => portIsFree(base + i)));
-    if (free.every(Boolean)) return base;
-  }
-}
-
-function portIsFree(port: number): Promise<boolean> {
-  return new Promise((resolve) => {
-    const probe = createServer();
-    probe.once('error', () => resolve(false));
-    probe.listen({ host: '127.0.0.1', port }, () => probe.close(() => resolve(true)));
-  });
 }
 
 /** Polls until `condition` holds. Throws after `timeoutMs`. */

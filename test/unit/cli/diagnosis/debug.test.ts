@@ -12,7 +12,8 @@ import { writeCluster } from '../../../../src/daemon/local-cluster/run-state.ts'
 import { formatClientKey, issueClientKey } from '../../../../src/io/tls/client-key.ts';
 import { ClusterKey, formatClusterKey } from '../../../../src/io/tls/cluster-key.ts';
 import { formatContentKey } from '../../../../src/io/tls/content-key.ts';
-import { freePorts, RINGFS_MAIN } from '../../../support/processes/test-cluster.ts';
+import { freePorts } from '../../../support/processes/free-ports.ts';
+import { RINGFS_MAIN } from '../../../support/processes/test-cluster.ts';
 
 const folder = mkdtempSync(path.join(tmpdir(), 'ringfs-debug-'));
 after(() => rmSync(folder, { recursive: true }));
