@@ -16,11 +16,10 @@ images=$!
 linters
 
 # Tests without clusters only compute. They use the time in which real processes wait for timers and
-# disks. The three processes of the simulations run side by side, so that they end together.
+# disks. The simulations are three long processes. The short ones come last, to keep all cores busy.
 without_clusters() {
+  (export JOBS=3 && tests sim)
   tests unit contract model
-  export JOBS=3
-  tests sim
 }
 in_background without_clusters
 

@@ -19,6 +19,7 @@ import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts
 useCommandThread();
 
 const MIB = 1024 * 1024;
+const DELETED_MIB = orLong(128, 256);
 
 interface GcJson {
   readonly cluster: {
@@ -71,11 +72,11 @@ describe('deleted data', () => {
 
   it('frees its space, even if a server is killed meanwhile', async () => {
     mkdirSync(cluster.path('dir'));
-    for (let i = 0; i < 32; i++) write(cluster.path('dir', `f${i}`), randomBytes(8 * MIB));
+    for (let i = 0; i < DELETED_MIB / 8; i++) write(cluster.path('dir', `f${i}`), randomBytes(8 * MIB));
     const kept = randomBytes(5 * MIB);
     write(cluster.path('kept'), kept);
     const full = await until('all servers report their space', () => gc(cluster, '--dry-run'));
-    assert.ok(fileBytes(full) > 2 * 256 * MIB, `${fileBytes(full)} bytes in segments`);
+    assert.ok(fileBytes(full) > 2 * DELETED_MIB * MIB, `${fileBytes(full)} bytes in segments`);
     rmSync(cluster.path('dir'), { recursive: true });
     const victim = (await cluster.status()).servers.find((server) => server.raft?.role !== 'leader');
     assert.ok(victim?.pid);
@@ -87,7 +88,7 @@ describe('deleted data', () => {
     });
     await until('every row is deleted', () => {
       const now = gc(cluster);
-      return now !== undefined && now.cluster.reclaimedBytes >= 256 * MIB ? now : undefined;
+      return now !== undefined && now.cluster.reclaimedBytes >= DELETED_MIB * MIB ? now : undefined;
     });
     assert.ok(readFileSync(cluster.path('kept')).equals(kept));
   });
