@@ -27,6 +27,7 @@ export interface LenderComponents {
   /** See RecallPrices. */
   readonly priceOf: (directory: number, most: number) => number;
   readonly link: Pick<SessionLink, 'look' | 'reclaimed'>;
+  readonly holds: (root: number) => boolean;
   /** See IdleRoots. */
   readonly onIdle: (roots: number[]) => void;
   /** Counts the answers to looks, of all holders. */
@@ -38,6 +39,10 @@ export interface Need {
   readonly root: number;
   readonly directory: number;
 }
+
+const directoriesOf = (needs: readonly Need[]): number[] => [
+  ...new Set(needs.map(({ directory }) => directory)),
+];
 
 interface Loan {
   /** The delegations under which the holder may have the directory. The loan ends with the last. */
@@ -122,24 +127,29 @@ export class Lender {
    * waits until the functions that are added to `releases` were called.
    */
   async look(
-    needs: readonly Need[],
+    wanted: readonly Need[],
     releases: (() => void)[],
     patienceMs = LOOK_PATIENCE_MS,
   ): Promise<boolean> {
-    const inos = [...new Set(needs.map(({ directory }) => directory))];
-    if (this.#loans.size + inos.length > LOANS_MAX) {
+    if (this.#loans.size + directoriesOf(wanted).length > LOANS_MAX) {
       await this.#takeBack([...this.#loans.keys()].slice(0, LOOK_DIRECTORIES_MAX));
     }
     await this.#returning;
     await this.#pace.holdersTurn();
     while (this.#returning !== undefined) await this.#returning;
     if (this.#closed) return false;
+    // Nothing would end a loan whose delegation has ended during the wait.
+    const needs = wanted.filter(({ root }) => this.#c.holds(root));
     for (const need of needs) {
       const loan = this.#loanOf(need);
       loan.readers++;
       releases.push(() => loan.readers--);
     }
-    if (needs.length > 0 && needs.every((need) => this.lend(need, Number.MAX_SAFE_INTEGER))) return true;
+    if (wanted.length > 0 && needs.every((need) => this.lend(need, Number.MAX_SAFE_INTEGER))) return true;
+    return await this.#ask(directoriesOf(needs), patienceMs);
+  }
+
+  async #ask(inos: number[], patienceMs: number): Promise<boolean> {
     const pending = this.#pendingLookAt(inos);
     if (pending !== undefined) return await pending.answered.promise;
     const id = ++this.#lastLook;

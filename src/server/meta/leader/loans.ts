@@ -164,17 +164,13 @@ export class Loans {
     const known = this.#lenders.get(session);
     if (known !== undefined) return known;
     const { timers, fileLoans, prices, delegations } = this.#c;
-    const onIdle = (roots: number[]): void => {
-      // A look can begin a loan after the end of its delegation.
-      const inos = roots.filter((root) => delegations.holderOf(root) === session);
-      // No session waits for this recall. So a holder that does not answer has nothing revoked.
-      if (inos.length > 0) link.recallDelegations({ inos });
-    };
     const lender = new Lender(
       {
         timers,
         link,
-        onIdle,
+        holds: (root) => delegations.holderOf(root) === session,
+        // No session waits for this recall. So a holder that does not answer has nothing revoked.
+        onIdle: (inos) => link.recallDelegations({ inos }),
         tick: () => ++this.#tick,
         priceOf: (directory, most) => prices.of(directory, session, most),
         session,

@@ -20,6 +20,7 @@ class Holder {
   /** The lent directories of each answer to a reclaim. */
   readonly answers: number[][] = [];
   readonly recalled: number[] = [];
+  readonly endedRoots = new Set<number>();
   tick = 0;
   recall: Promise<void> | undefined;
   readonly lender = new Lender({
@@ -28,6 +29,7 @@ class Holder {
     tick: () => ++this.tick,
     priceOf: () => 0,
     onIdle: () => {},
+    holds: (root) => !this.endedRoots.has(root),
     session: 1,
     fileLoans: new FileLoans({
       clock: this.timers,
@@ -169,4 +171,19 @@ test('with too many loans, the next look takes the oldest back first', async () 
     [LOANS_MAX - LOOK_DIRECTORIES_MAX],
   );
   assert.deepEqual(holder.lends(LOANS_MAX + 1), [true]);
+});
+
+test('a look that has waited past the end of a delegation begins no loan of it', async () => {
+  const holder = new Holder();
+  const alone = holder.lender.look([own(1)], []);
+  const withAnother = holder.look([1, 2]);
+  holder.endedRoots.add(1);
+  holder.lender.ended(1);
+  const answer = await withAnother;
+  assert.deepEqual(
+    holder.looks.map(({ inos }) => inos),
+    [[2]],
+  );
+  assert.deepEqual([await alone, await answer()], [true, true]);
+  assert.deepEqual([holder.lender.hasLent(1), holder.lender.hasLent(2)], [false, true]);
 });
