@@ -1,3 +1,4 @@
+import { settlesWithin } from '../../base/async.ts';
 import { fromHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, CALL_SILENCE_MS, LOCATE_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
@@ -58,18 +59,12 @@ export class LocalCopies {
     const unknown = ids.filter((id) => !this.#copies.has(id) && !this.#locating.has(id));
     const asked = unknown.slice(0, LOCATE_BLOCKS_PER_CALL_MAX);
     if (asked.length < 2 || this.#locating.size >= LOCAL_PLACES_MAX) return;
-    const { timers } = this.#c;
-    // A reader does not wait longer for a slow node than it would for a copy.
-    const located = new Promise<void>((resolve) => {
-      const timer = timers.after(HEDGE_DELAY_MS_DEFAULT, resolve);
-      const end = (): void => {
-        timer.cancel();
-        for (const id of asked) this.#locating.delete(id);
-        resolve();
-      };
-      // After a failure, each read finds its block by itself.
-      this.#locate(asked).then(end, end);
+    // After a failure, each read finds its block by itself.
+    const answered = this.#locate(asked).finally(() => {
+      for (const id of asked) this.#locating.delete(id);
     });
+    // A reader does not wait longer for a slow node than it would for a copy.
+    const located = settlesWithin(answered, HEDGE_DELAY_MS_DEFAULT, this.#c.timers);
     for (const id of asked) this.#locating.set(id, located);
   }
 

@@ -57,14 +57,11 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
       if (!Array.isArray(outcome)) return outcome;
       if (outcome.length === 0) continue;
       const isPatient = looks++ < LOOKS_PER_READ_MAX;
-      const mayBorrow = isPatient && request.needsRecall !== true;
-      const roots = outcome.map(({ root }) => root);
-      const turn = isPatient ? lead.turns.takeForRead(ctx.session.id, roots) : undefined;
-      const freed =
-        turn ??
-        (mayBorrow && (await mayLook(ctx))
-          ? lead.loans.borrow(outcome, releases)
-          : lead.delegations.recall(roots));
+      const freed = clearWay(ctx, outcome, {
+        isPatient,
+        needsRecall: request.needsRecall === true,
+        releases,
+      });
       const mayGiveUp = isPatient && outcome.every(isExtra);
       if (!mayGiveUp || (await settlesWithin(freed, EXTRAS_WAIT_MS, ctx.timers))) await freed;
       // The look may begin after the end of this read.
@@ -74,6 +71,24 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
   } finally {
     release();
   }
+}
+
+/** Resolves when the obstacles are gone: by a turn, a loan or a recall, in that order of choice. */
+async function clearWay(
+  ctx: SessionContext,
+  obstacles: readonly Obstacle[],
+  {
+    isPatient,
+    needsRecall,
+    releases,
+  }: { isPatient: boolean; needsRecall: boolean; releases: (() => void)[] },
+): Promise<void> {
+  const { turns, loans, delegations } = ctx.lead;
+  const roots = obstacles.map(({ root }) => root);
+  const turn = isPatient ? turns.takeForRead(ctx.session.id, roots) : undefined;
+  if (turn !== undefined) await turn;
+  else if (isPatient && !needsRecall && (await mayLook(ctx))) await loans.borrow(obstacles, releases);
+  else await delegations.recall(roots);
 }
 
 /** At level 1, a leader may follow that lets a commit pass the cover of a lent directory. */

@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts';
+import { settlesWithin } from '../../../base/async.ts';
 import { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Random } from '../../../base/random.ts';
@@ -226,13 +227,7 @@ export class CommitQueue {
   /** Resolves when every commit is answered, or after `waitMs`. */
   async drain(waitMs: number): Promise<void> {
     if (this.pending === 0) return;
-    await new Promise<void>((resolve) => {
-      const timer = this.#c.timers.after(waitMs, resolve);
-      this.#idle.push(() => {
-        timer.cancel();
-        resolve();
-      });
-    });
+    await settlesWithin(new Promise<void>((resolve) => this.#idle.push(resolve)), waitMs, this.#c.timers);
   }
 
   close(): void {

@@ -1,3 +1,4 @@
+import { settlesWithin } from '../../../base/async.ts';
 import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
@@ -75,13 +76,8 @@ export class QuietChunks {
     this.#closing = true;
     this.#timer?.cancel();
     if (this.#due.size > 0 || this.#worker !== undefined) {
-      await new Promise<void>((resolve) => {
-        this.#timer = this.#core.timers.after(CLOSE_WAIT_MS, resolve);
-        void this.idle()
-          .then(() => this.#work())
-          .then(resolve);
-      });
-      this.#timer?.cancel();
+      const worked = this.idle().then(() => this.#work());
+      await settlesWithin(worked, CLOSE_WAIT_MS, this.#core.timers);
     }
     this.#closed = true;
   }

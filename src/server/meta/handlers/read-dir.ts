@@ -5,6 +5,7 @@ import type { ReadDirReply, ReadDirRequest } from '../../../gen/ringfs/v1/meta.t
 import { busyAmong } from '../busy-inodes.ts';
 import type { SessionContext } from '../context.ts';
 import type { ReadResult } from '../current-read.ts';
+import { fetchesMissingAttrs } from '../leader/sessions.ts';
 import { leasedRead } from '../leased-read.ts';
 
 /**
@@ -13,8 +14,7 @@ import { leasedRead } from '../leased-read.ts';
 export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<ReadDirReply> {
   const { ino, after, withAttrs } = request;
   const limit = request.limit === 0 ? READDIR_ENTRIES_MAX : Math.min(request.limit, READDIR_ENTRIES_MAX);
-  // The Redis gateway of RingFS 0.1.0 skips a file without attributes. Later clients take credit.
-  const hasExtras = ctx.session.worksAhead || ctx.session.takesCredit === true;
+  const hasExtras = fetchesMissingAttrs(ctx.session);
   let sparesFiles = request.sparesFiles === true;
   const read = async (): Promise<ReadResult<ReadDirReply>> => {
     const { entries, end, attr } = await readdir(ctx.replica.state, ino, after, limit, withAttrs);

@@ -1,5 +1,5 @@
 import { assert } from '../../../base/assert.ts';
-import { type Deferred, deferred } from '../../../base/async.ts';
+import { type Deferred, deferred, settlesWithin } from '../../../base/async.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { ORPHAN_QUERIES_MAX, ORPHAN_QUERY_TIMEOUT_MS } from '../limits.ts';
 import type { Session } from './sessions.ts';
@@ -64,9 +64,7 @@ export class OpenQueries {
     this.#wait = wait;
     for (const session of sessions) this.#send(query, session);
     if (wait.sessions.size > 0) {
-      const timeout = this.#timers.after(ORPHAN_QUERY_TIMEOUT_MS, () => wait.ended.resolve());
-      await wait.ended.promise;
-      timeout.cancel();
+      await settlesWithin(wait.ended.promise, ORPHAN_QUERY_TIMEOUT_MS, this.#timers);
     }
     this.#wait = undefined;
   }
