@@ -1,6 +1,6 @@
 /**
- * Searches for a seed with which a check finds a planted mistake. Most changes of the product change
- * what each seed does. So the search begins at the seed of the last find, which REWRITE=1 records.
+ * Searches for a seed with which a check finds a planted mistake. The search begins at the seed of
+ * the last find, which REWRITE=1 records. A change of the product can move the find.
  */
 import assert from 'node:assert/strict';
 import { readFileSync, writeFileSync } from 'node:fs';
