@@ -90,7 +90,9 @@ describe('the checkers of the simulated block nodes notice', () => {
       await searchSeed(t, MUTATION_SEEDS_MAX, async (seed) => {
         const mutation = BLOCKS_MUTATIONS[mistake];
         const { violation } = await runBlocks(seed, { ...DEFAULTS, ...options }, { mutation, only: checks });
-        return violation !== undefined && checks.includes(violation.check);
+        if (violation === undefined) return false;
+        assert.ok(checks.includes(violation.check));
+        return true;
       });
     });
   }

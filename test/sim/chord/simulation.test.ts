@@ -104,7 +104,9 @@ describe('the checkers of the simulated ring notice', () => {
       await searchSeed(t, MUTATION_SEEDS_MAX, async (seed) => {
         const makeCore = RING_MUTATIONS[mistake];
         const { violation } = await runRing(seed, { ...DEFAULTS, ...options }, { makeCore, only: checks });
-        return violation !== undefined && checks.includes(violation.check);
+        if (violation === undefined) return false;
+        assert.ok(checks.includes(violation.check));
+        return true;
       });
     });
   }
