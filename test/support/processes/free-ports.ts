@@ -3,7 +3,9 @@
  * restart. So each test process claims a range, by listening on its first port until it exits.
  */
 import { createServer, type Server } from 'node:net';
+import { isPortFree } from '../../../src/daemon/local-cluster/processes.ts';
 
+const HOST = '127.0.0.1';
 /** All ranges are below the ephemeral ports, which outgoing connections take. */
 const FIRST_PORT = 12_000;
 const RANGES = 100;
@@ -21,7 +23,7 @@ export async function freePorts(count: number): Promise<number> {
     if (nextOffset + count > PORTS_PER_RANGE) nextOffset = 1;
     const base = range + nextOffset;
     nextOffset += count;
-    const free = await Promise.all(Array.from({ length: count }, (_, i) => isFree(base + i)));
+    const free = await Promise.all(Array.from({ length: count }, (_, i) => isPortFree(HOST, base + i)));
     if (free.every(Boolean)) return base;
   }
   throw new Error(`no ${count} free ports above ${range}`);
@@ -36,16 +38,10 @@ async function claimRange(): Promise<number> {
   throw new Error('all ranges of ports are claimed');
 }
 
-async function isFree(port: number): Promise<boolean> {
-  const probe = await listenAt(port);
-  if (probe !== undefined) await new Promise((resolve) => probe.close(resolve));
-  return probe !== undefined;
-}
-
 function listenAt(port: number): Promise<Server | undefined> {
   return new Promise((resolve) => {
     const server = createServer((socket) => socket.destroy());
     server.once('error', () => resolve(undefined));
-    server.listen({ host: '127.0.0.1', port }, () => resolve(server));
+    server.listen({ host: HOST, port }, () => resolve(server));
   });
 }
