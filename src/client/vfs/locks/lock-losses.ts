@@ -7,7 +7,7 @@ import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import type { WriteBack } from '../write-back.ts';
-import type { LockOwners } from './lock-owners.ts';
+import type { LockOwner, LockOwners } from './lock-owners.ts';
 import type { LockWaiters } from './lock-waiters.ts';
 import { isLost } from './tenure.ts';
 
@@ -74,10 +74,7 @@ export class LockLosses {
     for (const owner of owners) {
       if (owner.idle) continue;
       inos.add(owner.ino);
-      for (const handle of owner.handles) {
-        const file = this.#c.core.handles.openFile(handle);
-        if (file !== undefined) file.locksLost = true;
-      }
+      this.failHandles(owner);
       if (owner.exclusive) this.#dropUnflushed(owner.state);
       owner.loseLocks();
       this.#c.owners.collect(owner);
@@ -86,6 +83,14 @@ export class LockLosses {
       this.#c.core.logger.error({ inos: [...inos] }, 'locks were lost, because this mount was cut off');
     }
     this.#flushBeside();
+  }
+
+  /** The handles through which the owner has locked refuse writes and locks from now on. */
+  failHandles({ handles }: LockOwner): void {
+    for (const handle of handles) {
+      const file = this.#c.core.handles.openFile(handle);
+      if (file !== undefined) file.locksLost = true;
+    }
   }
 
   /** Stores or drops the data that was written beside the files of lost locks. */

@@ -53,8 +53,9 @@ export class LockedData {
   }
 
   /**
-   * After close(2). Tries until the data is stored or dropped. Data that does not fit is dropped at
-   * once. A full cluster may stay full, and no program is left that could release the lock.
+   * Before a release for which no program waits, as after close(2). Tries until the data is stored
+   * or dropped. Data that does not fit is dropped at once. A full cluster may stay full, and no
+   * program is left that could release the lock.
    */
   async flushOrDrop(owner: LockOwner, state: InodeState): Promise<void> {
     do {

@@ -321,10 +321,14 @@ export class Locks {
     // The request may have replaced earlier locks of the owner in this range. Nothing may rely on
     // them any more.
     const replaced = before.some((own) => own.first <= lock.last && lock.first <= own.last);
-    if (replaced) file.locksLost = true;
+    if (replaced) {
+      file.locksLost = true;
+      this.#losses.failHandles(owner);
+    }
     if (lock.ticket !== 0) {
       await this.#sendUntilAnswered(op.cancelLock({ ino: owner.ino, ticket: lock.ticket }));
     }
+    if (replaced) for (const state of this.#data.filesOf(owner)) await this.#data.flushOrDrop(owner, state);
     const range = replaced ? WHOLE_FILE : lock;
     await this.#sendUntilAnswered(
       op.setLock(lockMessage(owner.ino, owner.id, { ...unlockOf(owner), ...range })),

@@ -3,7 +3,11 @@ import { describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { O_RDWR } from '../../../../src/base/posix.ts';
-import { LOCK_POLL_MS, LOCK_RELEASE_RETRY_MS } from '../../../../src/client/vfs/limits.ts';
+import {
+  LOCK_CANCEL_WAIT_MS,
+  LOCK_POLL_MS,
+  LOCK_RELEASE_RETRY_MS,
+} from '../../../../src/client/vfs/limits.ts';
 import { FALLOC_ZERO_RANGE } from '../../../../src/client/vfs/ops/fallocate.ts';
 import type { VfsOptions } from '../../../../src/client/vfs/options.ts';
 import { lockRequestedBy } from '../../../../src/core/namespace/operations.ts';
@@ -347,6 +351,38 @@ describe('locks of a mount', () => {
       assert.equal(await read(b), 'data');
     });
   }
+
+  for (const how of ['a timeout', 'a signal'] as const) {
+    it(`that are given up after ${how} of a further request pass on behind their data`, async () => {
+      const { cluster, a, b } = await twoMounts({ writeBackDelayMs: 10 * LOCK_CANCEL_WAIT_MS });
+      await set(a, request('write', { last: 9n }));
+      await write(a, 'old');
+      const [answer, signal] = [gate(), new AbortController()];
+      if (how === 'a timeout') a.mount.meta.failNextCommit(new FsError('ETIMEDOUT'));
+      else cluster.meta.hooks.afterCommit = answer.wait;
+      const failed = errnoOf(set(a, request('write'), true, signal.signal));
+      await settle();
+      signal.abort();
+      await settle();
+      a.mount.timers.advance(LOCK_CANCEL_WAIT_MS);
+      assert.equal(await failed, how === 'a timeout' ? 'ETIMEDOUT' : 'EINTR');
+      answer.open();
+      await set(b, request('write'), true);
+      await write(b, 'new');
+      await set(b, request('unlock'));
+      await a.mount.vfs.quiesce();
+      assert.equal(await read(b), 'new');
+    });
+  }
+
+  it('that are given up after a further request fail each descriptor of their owner', async () => {
+    const { a } = await twoMounts();
+    const second = { ...a, handle: (await a.mount.vfs.open(ROOT, a.ino, O_RDWR)).handle };
+    await set(a, request('write', { last: 9n }));
+    a.mount.meta.failNextCommit(new FsError('ETIMEDOUT'));
+    await assert.rejects(set(second, request('write')), { code: 'ETIMEDOUT' });
+    assert.deepEqual([await errnoOf(write(a, 'x')), await errnoOf(write(second, 'x'))], ['EIO', 'EIO']);
+  });
 
   it('that are lost after a close has timed out do not let its data overwrite later data', async () => {
     const { cluster, a, b } = await twoMounts();
