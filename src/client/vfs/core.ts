@@ -178,7 +178,10 @@ export class VfsCore {
   #lost(inos: readonly Ino[], error: FsError): void {
     this.lossCounts.changes++;
     for (const ino of inos) {
-      this.inodes.get(ino)?.recordError(error);
+      const state = this.inodes.get(ino);
+      state?.recordError(error);
+      // Its version counts the lost change. The cluster may give that number to another one.
+      state?.forgetVersion();
       for (const directory of this.handles.directoriesOf(ino)) directory.loss = error;
       this.#losses.set(ino, error);
     }

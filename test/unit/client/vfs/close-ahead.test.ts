@@ -107,6 +107,25 @@ describe('close(2) under a delegation', () => {
     await timers.resolve(expect((await mount('other')).vfs, 'file'));
   });
 
+  it('shows an open file as the cluster has it, if puts are refused afterwards', async () => {
+    const { timers, mount, meta, blocks, vfs, stopPuts, expect } = await open();
+    const { attr, handle } = await timers.resolve(vfs.create(ROOT, ROOT_INO, bytes('file'), 0o644, O_RDWR));
+    const ino = attr.ino as Ino;
+    const goOn = stopPuts();
+    await timers.resolve(vfs.write(ROOT, ino, handle, 0, contentOf('lost', MIB)));
+    await timers.resolve(vfs.flush(ROOT, ino, handle));
+    blocks.failNextPut(new FsError('EACCES'));
+    goOn();
+    await timers.advance(1_000);
+    assert.equal(meta.stats().changesLost, 1);
+    const other = (await mount('other')).vfs;
+    const opened = await timers.resolve(other.open(ROOT, ino, O_RDWR));
+    await timers.resolve(other.write(ROOT, ino, opened.handle, 0, contentOf('file')));
+    await timers.resolve(other.flush(ROOT, ino, opened.handle));
+    assert.equal((await timers.resolve(vfs.getattr(ROOT, ino))).size, MIB / 2);
+    await timers.resolve(expect(vfs, 'file'));
+  });
+
   it('waits for space if its blocks are collected meanwhile', async () => {
     const { cluster, timers, ring, mount, meta, blocks, vfs, save, expect } = await open();
     await timers.resolve(save('temporary'));
