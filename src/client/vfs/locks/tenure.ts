@@ -40,9 +40,10 @@ export class LocksInDoubt extends FsError {
 /** Whether another mount has written, removed or locked the file of a lost lock. Throws FsError. */
 export async function hasSuccessor(
   meta: MetaService,
-  { file, atLoss }: Tenure,
+  tenure: Tenure,
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
+  const { file, atLoss } = tenure;
   if (atLoss === undefined) return false;
   // No other program can open a file that this mount has removed.
   if (atLoss.nlink === 0) return file.stale;
@@ -52,7 +53,10 @@ export async function hasSuccessor(
       if ((await meta.getLock(wanted, signal))?.ownSession === false) return true;
     }
     const now = await meta.getattr(file.ino, signal);
-    return file.stale || now.nlink === 0 || !hasSameContent(now, atLoss);
+    // A commit of this mount may have changed the file during these reads.
+    const own = tenure.atLoss ?? atLoss;
+    if (own !== atLoss && own.version >= now.version) return file.stale;
+    return file.stale || now.nlink === 0 || !hasSameContent(now, own);
   } catch (error) {
     if (error instanceof FsError && (error.code === 'ESTALE' || error.code === 'ENOENT')) return true;
     throw error;

@@ -25,7 +25,7 @@ export class Tenures {
   /** The size of `#written` after the last call of `#dirty`. */
   #dirtyFiles = 0;
   #losses = 0;
-  /** The lost ones of `#byDirectory`. */
+  /** The lost ones of `#all`. */
   #lost = NO_TENURES;
 
   constructor(components: Components) {
@@ -56,7 +56,7 @@ export class Tenures {
     const isInUse = (tenure: Tenure): boolean =>
       !isLost(tenure) || [...tenure.handles].some((handle) => this.#c.handles.openFile(handle));
     for (const directory of this.#byDirectory.keys()) this.#keep(directory, isInUse);
-    this.#lost = [...this.#byDirectory.values()].flat().filter(isLost);
+    this.#lost = this.#all().filter(isLost);
   }
 
   /** This mount has changed an inode. A holder may touch or remove the file of its lock. */
@@ -104,6 +104,13 @@ export class Tenures {
     return [...this.#written];
   }
 
+  /** With those of released locks, if data that was written under them is unflushed. */
+  #all(): Tenure[] {
+    return [
+      ...new Set([...this.#byDirectory.values(), ...this.#dirty().map(({ tenures }) => tenures)].flat()),
+    ];
+  }
+
   /** The files with unflushed data that was written under such a tenure. */
   writtenUnder(isMeant: (tenure: Tenure) => boolean): InodeState[] {
     return this.#dirty().filter(({ tenures }) => tenures.some(isMeant));
@@ -115,8 +122,7 @@ export class Tenures {
    */
   lose(ino?: Ino, { isTakenOver = false } = {}): void {
     this.#losses++;
-    const all = [...this.#byDirectory.values(), ...this.#dirty().map(({ tenures }) => tenures)];
-    for (const tenure of all.flat()) {
+    for (const tenure of this.#all()) {
       const { file } = tenure;
       if (ino !== undefined && file.ino !== ino) continue;
       tenure.atLoss ??= (this.#c.inodes.get(file.ino) ?? file).attr;

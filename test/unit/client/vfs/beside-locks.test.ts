@@ -62,6 +62,11 @@ const CALLS: Record<string, (s: Awaited<ReturnType<typeof setUp>>) => Promise<un
 
 const takeLock = async (mount: SceneMount) => (await openFile(mount, '/d/lock', STRANGER)).lock();
 
+async function toucher({ vfs, files }: SceneMount): Promise<() => Promise<unknown>> {
+  const ino = (await files.stat('/d/lock')).ino as Ino;
+  return () => vfs.setattr(by(HOLDER), ino, { mtime: 'now' });
+}
+
 const TAKEOVERS = {
   locked: takeLock,
   written: async (mount: SceneMount) => (await openFile(mount, '/d/lock')).truncate(),
@@ -133,6 +138,37 @@ describe('a change beside a lost lock', () => {
         }));
     }
   }
+
+  for (const how of ['held', 'released'] as const) {
+    it(`that is unflushed is stored if its mount touches the file of the ${how} lock in the outage`, () =>
+      MountScene.run(async (scene) => {
+        const { first, lock, log, outage, contents } = await setUp(scene);
+        const touch = await toucher(first);
+        const write = () => log.write('x'.repeat(64 * KIB));
+        const upload = gate();
+        if (how === 'released') {
+          scene.blocks.hooks.beforePut = upload.wait;
+          await write().then(lock.unlock);
+        }
+        const ended = outage();
+        await first.pause(20_000);
+        if (how === 'held') await write();
+        await Promise.all([touch(), ended]);
+        upload.open();
+        await log.fsync();
+        assert.equal((await contents())['log']?.length, 64 * KIB);
+      }));
+  }
+
+  it('works while a touch of the locked file by its own mount waits for a silent one', () =>
+    MountScene.run(async (scene) => {
+      const s = await setUp(scene);
+      const touch = await toucher(s.first);
+      await s.outage();
+      await s.other.files.stat('/d/lock');
+      s.other.isolate();
+      await Promise.all([touch(), s.first.pause(100).then(() => CALLS['write']!(s))]);
+    }));
 
   it('that is unflushed is stored if its process has released and removed the locked file', () =>
     MountScene.run(async (scene) => {
