@@ -19,6 +19,8 @@ export class WriteMemory {
   readonly #idle: { readonly bytes: number; readonly buffer: WeakRef<ArrayBufferLike> }[] = [];
   /** Committed content that the cluster does not have yet. It is not unflushed data any more. */
   pinnedBytes = 0;
+  /** Ranges of unflushed data. Each has a buffer of its own. */
+  dirtyRuns = 0;
 
   /** The result may have old content. */
   take(bytes: number): Uint8Array {

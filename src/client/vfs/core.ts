@@ -74,7 +74,7 @@ export class VfsCore {
     this.inodes = new InodeTable(options);
     this.tenures = new Tenures({ ...components, handles: this.handles, inodes: this.inodes });
     this.kernel = new KernelCache(() => this.timers.nowMs(), components.meta.root);
-    this.budget = new DirtyBudget(options.dirtyBytesMax);
+    this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory);
     this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
     this.meta.onLoss((inos, error) => this.#lost(inos, error));

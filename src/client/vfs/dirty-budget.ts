@@ -1,11 +1,16 @@
-/** Limits the unflushed bytes of all files of a mount. */
+import type { WriteMemory } from '../../content/write-memory.ts';
+import { VFS_MOUNT_RUNS_MAX } from './limits.ts';
+
+/** Limits the unflushed bytes of all files of a mount, and the number of their ranges. */
 export class DirtyBudget {
   readonly #limitBytes: number;
+  readonly #memory: Pick<WriteMemory, 'dirtyRuns'>;
   #used = 0;
   #released = 0;
   #waiting: (() => void)[] = [];
 
-  constructor(limitBytes: number) {
+  constructor(limitBytes: number, memory: Pick<WriteMemory, 'dirtyRuns'>) {
+    this.#memory = memory;
     this.#limitBytes = limitBytes;
   }
 
@@ -28,7 +33,8 @@ export class DirtyBudget {
    * succeeds.
    */
   tryReserve(bytes: number): boolean {
-    if (this.#used > 0 && this.#used + bytes > this.#limitBytes) return false;
+    const isFull = this.#used + bytes > this.#limitBytes || this.#memory.dirtyRuns >= VFS_MOUNT_RUNS_MAX;
+    if (this.#used > 0 && isFull) return false;
     this.#used += bytes;
     return true;
   }

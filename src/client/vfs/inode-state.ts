@@ -185,7 +185,7 @@ export class InodeState {
       sequential && offset >= this.#blockSizeBytes && this.#sequentialBytes >= this.#blockSizeBytes / 4;
     this.#writeEnd = offset + data.length;
     this.#written += data.length;
-    const grown = open.buffer.write(offset, data, streaming);
+    const grown = this.#copyIn(open, offset, data, streaming);
     if (open.buffer.hasFullWindows) this.#freeze(open, open.buffer.takeFullWindows());
     if (open.buffer.empty) this.open = undefined;
     else if (open.buffer.runCount > VFS_DIRTY_RUNS_MAX) this.freezeAll();
@@ -211,8 +211,15 @@ export class InodeState {
    */
   append(data: Uint8Array, mtime: Instant, clearSuidSgid: boolean): void {
     const open = this.#openSlice('append', mtime, clearSuidSgid);
-    open.buffer.write(open.buffer.end, data, open.buffer.end >= this.#blockSizeBytes / 4);
+    this.#copyIn(open, open.buffer.end, data, open.buffer.end >= this.#blockSizeBytes / 4);
     if (open.buffer.bytes >= this.#blockSizeBytes) this.freezeAll();
+  }
+
+  #copyIn({ buffer }: OpenSlice, offset: number, data: Uint8Array, streaming: boolean): number {
+    const runs = buffer.runCount;
+    const grown = buffer.write(offset, data, streaming);
+    this.#memory.dirtyRuns += buffer.runCount - runs;
+    return grown;
   }
 
   /** Freezes everything written so far into slices. Later writes go into a new slice. */
@@ -263,8 +270,10 @@ export class InodeState {
   removeSlices(gone: ReadonlySet<WriteSlice>): number {
     let bytes = 0;
     const kept = this.slices.filter((slice) => {
-      if (gone.has(slice)) bytes += slice.bytes;
-      return !gone.has(slice);
+      if (!gone.has(slice)) return true;
+      bytes += slice.bytes;
+      this.#memory.dirtyRuns -= slice.buffer.runCount;
+      return false;
     });
     this.slices.splice(0, this.slices.length, ...kept);
     return bytes;
@@ -274,6 +283,7 @@ export class InodeState {
   dropAll(): number {
     let bytes = this.removeSlices(new Set(this.slices));
     bytes += this.open?.buffer.bytes ?? 0;
+    this.#memory.dirtyRuns -= this.open?.buffer.runCount ?? 0;
     this.open = undefined;
     this.doubt = undefined;
     this.resetAttempts();

@@ -23,6 +23,8 @@ export const TENURES_PER_DIRECTORY_MAX = 64;
 export const VFS_DIRTY_BYTES_MAX = 128 * MIB;
 /** Ranges in one dirty buffer. This bounds the bookkeeping for many tiny writes. */
 export const VFS_DIRTY_RUNS_MAX = 16_384;
+/** Ranges of one mount that are not committed yet. Each takes at least 4 KiB of memory. */
+export const VFS_MOUNT_RUNS_MAX = 32_768;
 /** Interval of the background write-back. Unflushed data is sent after this time at the latest. */
 export const VFS_WRITE_BACK_DELAY_MS = 500;
 /**

@@ -1,7 +1,16 @@
 /** Writes that wait for the memory of unflushed data. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Cluster, createFile, ROOT, readPath, SMALL } from '../../../support/mount/vfs-fixture.ts';
+import { VFS_MOUNT_RUNS_MAX } from '../../../../src/client/vfs/limits.ts';
+import {
+  Cluster,
+  createFile,
+  gate,
+  ROOT,
+  readPath,
+  SMALL,
+  settle,
+} from '../../../support/mount/vfs-fixture.ts';
 
 describe('more writers than the memory has room for', () => {
   for (const files of [1, 3]) {
@@ -32,5 +41,28 @@ describe('more writers than the memory has room for', () => {
         }
       });
     }
+  }
+});
+
+describe('tiny writes at scattered places', () => {
+  for (const files of [1, 4]) {
+    it(`wait when they have too many buffers, in ${files} files`, async () => {
+      const cluster = new Cluster();
+      const { vfs } = cluster.mount();
+      const opened = await Promise.all(Array.from({ length: files }, (_, i) => createFile(vfs, `f${i}`)));
+      const servers = gate();
+      cluster.meta.hooks.beforeCommit = servers.wait;
+      const writeAll = async (): Promise<void> => {
+        for (let i = 0; i < VFS_MOUNT_RUNS_MAX + 100; i++) {
+          const { ino, handle } = opened[i % files]!;
+          await vfs.write(ROOT, ino, handle, i * 2 ** 20, Uint8Array.of(1));
+        }
+      };
+      const written = writeAll();
+      await settle();
+      assert.equal(vfs.stats().dirtyBytes, VFS_MOUNT_RUNS_MAX);
+      servers.open();
+      await written;
+    });
   }
 });

@@ -43,6 +43,19 @@ describe('the memory of writes', () => {
     assert.equal(memory.taken, BLOCK_SIZE_BYTES_MAX + 10 * PAGE);
   });
 
+  it('counts the ranges that are unflushed', () => {
+    const { memory, state, write } = file();
+    for (let i = 0; i < 1000; i++) write(2 * i, 1);
+    write(0, 4);
+    write(BLOCK_SIZE_BYTES_MAX, BLOCK_SIZE_BYTES_MAX);
+    state.append(new Uint8Array(1), { sec: 0, nsec: 0 }, false);
+    assert.equal(memory.dirtyRuns, 1001);
+    state.removeSlices(new Set(state.slices.slice(0, 1)));
+    assert.equal(memory.dirtyRuns, 1000);
+    state.dropAll();
+    assert.equal(memory.dirtyRuns, 0);
+  });
+
   for (const length of [128 * KIB, MIB]) {
     it(`is taken once for each later block of a stream of ${length} bytes at a time`, () => {
       const { memory, write } = file();
