@@ -5,6 +5,7 @@ import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { BATCH_DELAY_MS } from '../../../../src/client/limits.ts';
+import { LOCK_END_MAX } from '../../../../src/core/namespace/locks/ranges.ts';
 import { deliverUnsent, keepUnsent } from '../../../../src/daemon/mount/unsent-changes.ts';
 import { ClientRights } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { lockFile } from '../../../../src/io/folder/lock-file.ts';
@@ -16,11 +17,13 @@ import {
   CASES,
   EVERY_KIND,
   LARGE,
+  look,
   put,
   Scene,
   START,
   type Work,
 } from '../../../support/mount/replay-scene.ts';
+import { ROOT } from '../../../support/mount/vfs-fixture.ts';
 import { collectGarbage } from '../../../support/namespace/collect-garbage.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 import { REPOSITORY } from '../../../support/releases/fixtures.ts';
@@ -64,6 +67,28 @@ describe('changes that a mount has left on the local disk', () => {
       await deliver();
       await scene.checkTree(scene.b, tree);
       assert.deepEqual([endings(), scene.a.meta.stats().changesLost], [[], 0]);
+    });
+  }
+
+  for (const [what, others, tree] of [
+    ['has written', put('d/f', 'B'), { ...START, 'd/f': 'B', 'd/journal!': 'A' }],
+    ['has not used', look, { ...START, 'd/journal': 'A' }],
+  ] as const) {
+    it(`remember the lock beside them, whose file another mount ${what}`, async (t) => {
+      const { scene, deliver, end, folder } = await begin(t);
+      const { ino, handle } = await scene.run(scene.a.open('d/f'));
+      const lock = { owner: 1n, flock: true, type: 'write', first: 0n, last: LOCK_END_MAX } as const;
+      await scene.run(scene.a.vfs.setlk(ROOT, ino, handle, { ...lock, pid: ROOT.caller.pid }, false));
+      await end(put('d/journal', 'A'));
+      const changes = readUnsent(listUnsent(folder)[0]!).batches.flatMap((batch) => batch.changes);
+      assert.deepEqual(
+        changes.map(({ lockedFiles }) => lockedFiles.map((attr) => attr.ino)),
+        [[ino], [ino]],
+      );
+      await scene.expire();
+      await scene.run(others(scene.b));
+      await deliver();
+      await scene.checkTree(scene.b, tree);
     });
   }
 
