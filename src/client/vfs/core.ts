@@ -152,7 +152,7 @@ export class VfsCore {
 
   /**
    * A program that has a file open relies on its content, which may have gone back. Its further
-   * writes could damage the file, so they fail.
+   * writes could damage the file, so they fail. So could the unflushed data of a closed file.
    */
   #recovered(): void {
     for (const state of this.inodes.takeStale()) {

@@ -32,7 +32,7 @@ export class InodeState {
   handles = 0;
   /** The user that has last changed the content here. The journal names it for the next commit. */
   writer: number | undefined;
-  /** The file was open during a recovery of the cluster. Its handles can only be closed. */
+  /** The file was open or dirty during a recovery of the cluster. Handles can only be closed. */
   stale = false;
   /**
    * Number of lock owners on this mount with an exclusive lock in this inode. If such a lock is

@@ -48,19 +48,15 @@ export class InodeTable {
     return state;
   }
 
-  /**
-   * Marks the open inodes as stale and removes them, so that the next open(2) begins anew. Returns
-   * them.
-   */
+  /** Marks all inodes as stale and removes them, so that the next open(2) begins anew. */
   takeStale(): InodeState[] {
     const all = [...this.#states.values()];
-    for (const state of all) state.forgetVersion();
-    const open = all.filter((state) => state.handles > 0);
-    for (const state of open) {
+    this.#states.clear();
+    for (const state of all) {
+      state.forgetVersion();
       state.stale = true;
-      this.#states.delete(state.ino);
     }
-    return open;
+    return all;
   }
 
   /** Removes the inode from the table, unless it is open or dirty. */

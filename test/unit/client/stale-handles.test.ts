@@ -64,6 +64,22 @@ describe('a file that is open during a recovery', () => {
   }
 });
 
+it('data whose close(2) has failed is not written into the content after a recovery', async () => {
+  const scene = await Scene.begin();
+  const { a, b, cluster } = scene;
+  const file = await scene.run(a.open('d/f'));
+  scene.cut();
+  await scene.expire();
+  await assert.rejects(scene.run(a.write(file, 1, 'A')), { code: 'ETIMEDOUT' });
+  await scene.run(a.vfs.release(file.ino, file.handle));
+  await scene.recover();
+  await scene.run(b.put('d/f', 'restored'));
+  await scene.heal();
+  await cluster.timers.until(() => a.vfs.stats().dirtyBytes === 0, 120_000, 'the end of the flush');
+  await scene.checkTree(b, { ...START, 'd/f': 'restored' });
+  assert.deepEqual([a.vfs.lossCounts.files, a.vfs.stats().openInodes], [1, 0]);
+});
+
 it('a commit that waits for its blocks during a recovery is not sent after it', async () => {
   const scene = await Scene.begin();
   const { a, cluster } = scene;
