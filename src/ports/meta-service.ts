@@ -268,8 +268,11 @@ export interface UnstoredBlocks {
 
 /** The exclusive locks that the program of a commit has in the directory of its change. */
 export interface LockGuard {
-  /** A replay gives a new file a conflict name if another client has used one of these. */
-  readonly lockedFiles: readonly number[];
+  /**
+   * As the mount has last seen them. A replay gives a new file a conflict name if another client
+   * has used one of these since.
+   */
+  readonly lockedFiles: readonly Attr[];
   /** Asked right before the commit is answered ahead, or enters a session. */
   refusal(): FsError | undefined;
 }

@@ -104,7 +104,7 @@ export function commitLocally(
     const bases = basesOf(cache, original, ok, attrs);
     const copied = copiedChunks(rows, changes);
     const lockedFiles = guard?.lockedFiles
-      .flatMap((ino) => ownAttr(ino) ?? [])
+      .map((seen) => cache.attr(seen.ino) ?? seen)
       .filter(({ nlink }) => nlink > 0);
     const footprint = { attrs, entries, xattrs, bases, copied, ok, underLock, lockedFiles };
     return { ops, changes, reliesOn, footprint };

@@ -123,9 +123,8 @@ export class Tenures {
   lose(ino?: Ino, { isTakenOver = false } = {}): void {
     this.#losses++;
     for (const tenure of this.#all()) {
-      const { file } = tenure;
-      if (ino !== undefined && file.ino !== ino) continue;
-      tenure.atLoss ??= (this.#c.inodes.get(file.ino) ?? file).attr;
+      if (ino !== undefined && tenure.file.ino !== ino) continue;
+      tenure.atLoss ??= this.#lastSeen(tenure);
       if (isTakenOver) this.#takeOver(tenure);
     }
     this.closed();
@@ -139,9 +138,14 @@ export class Tenures {
       if (tenure.isTakenOver) throw new LockTakenOver();
     }
     return {
-      lockedFiles: tenures.map(({ file }) => file.ino),
+      lockedFiles: tenures.map((tenure) => this.#lastSeen(tenure)),
       refusal: () => (losses === this.#losses ? undefined : new LocksInDoubt()),
     };
+  }
+
+  /** The locked file may have been closed, and opened again. */
+  #lastSeen({ file }: Tenure): Attr {
+    return (this.#c.inodes.get(file.ino) ?? file).attr;
   }
 
   #takeOver(tenure: Tenure): void {

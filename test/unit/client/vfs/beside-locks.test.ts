@@ -109,6 +109,23 @@ describe('a change beside a lost lock', () => {
         });
       }));
 
+    it(`that was answered in a shared directory is kept, if another mount has ${how} the locked file`, () =>
+      MountScene.run(async (scene) => {
+        const { first, other, directory, outage, contents } = await setUp(scene);
+        await other.put(directory, 'closed.2', 0);
+        await first.put(directory, 'journal', 0, by(HOLDER));
+        const journal = await openFile(first, '/d/journal', HOLDER);
+        const { changesAhead } = first.meta.stats();
+        const ended = outage(takeOver);
+        await journal.write('new');
+        await journal.flush();
+        assert.equal(first.meta.stats().changesAhead, changesAhead + 1);
+        assert.equal(first.meta.answersAhead(await first.meta.getattr(directory)), false);
+        await ended;
+        const journals = takeOver === undefined ? { journal: 'new' } : { journal: '', 'journal copy': 'new' };
+        assert.deepEqual(await contents(), { ...START, 'closed.2': '', ...journals });
+      }));
+
     it(`that is unflushed is ${takeOver ? 'dropped' : 'stored'}, if another mount has ${how} the locked file`, () =>
       MountScene.run(async (scene) => {
         const { first, log, outage, contents } = await setUp(scene);
