@@ -9,6 +9,7 @@ import {
 } from '../../base/limits.ts';
 import type { Pins } from '../../base/pins.ts';
 import type { Random } from '../../base/random.ts';
+import { SetMap } from '../../base/set-map.ts';
 import { hashBlock } from '../../content/block-hash.ts';
 import { decompressed, receivedBlock } from '../../content/compressed-block.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
@@ -139,6 +140,8 @@ export class BlockClient implements BlockService {
   readonly #window: PutWindow;
   readonly #getSlots: TransferSemaphore;
   readonly #flights = new Map<BlockId, Flight>();
+  /** The deadlines of the readers that wait for a fetch of each block. */
+  readonly #readers = new SetMap<BlockId, Deadline>();
   readonly #partial: PartialReads;
   readonly #repairs: CopyRepairs;
   readonly encryptedLength: BlockService['encryptedLength'];
@@ -243,7 +246,7 @@ export class BlockClient implements BlockService {
     if (cached !== undefined) return cached;
     const deadline = this.#deadline('reading a block', signal);
     deadline.check();
-    return await deadline.race(contentOf(this.#fetchShared(id), pins));
+    return await this.#waitFor(id, contentOf(this.#fetchShared(id), pins), deadline);
   }
 
   async read(id: BlockId, range: BlockRange, signal?: AbortSignal, pins?: Pins): Promise<Uint8Array> {
@@ -256,7 +259,17 @@ export class BlockClient implements BlockService {
     this.#counts.gets++;
     const deadline = this.#deadline('reading a part of a block', signal);
     deadline.check();
-    return await deadline.race(this.#partial.read(id, range));
+    return await this.#waitFor(id, this.#partial.read(id, range), deadline);
+  }
+
+  /** A shared fetch has a deadline of its own. Its progress counts for that of the reader too. */
+  async #waitFor(id: BlockId, fetched: Promise<Uint8Array>, deadline: Deadline): Promise<Uint8Array> {
+    this.#readers.add(id, deadline);
+    try {
+      return await deadline.race(fetched);
+    } finally {
+      this.#readers.remove(id, deadline);
+    }
   }
 
   peek(id: BlockId, range: BlockRange, pins?: Pins): Uint8Array | undefined {
@@ -379,7 +392,15 @@ export class BlockClient implements BlockService {
     const cached = this.#c.leafCache && (await this.#fromDisk(question));
     if (cached !== undefined) return { content: cached, bad: [] };
     const deadline = this.#deadline('reading a block');
+    const tellReaders = (): void => {
+      for (const reader of this.#readers.get(question.id) ?? []) reader.progress();
+    };
+    deadline.onProgress = tellReaders;
     if (!this.#getSlots.tryAcquire(1)) await this.#getSlots.acquire(1, deadline);
+    deadline.onProgress = () => {
+      tellReaders();
+      this.#getSlots.progress();
+    };
     try {
       const fetched = await this.#get.fetch(question, deadline);
       this.#counts.fetchedBytes += fetched.content.data.length;
