@@ -1,5 +1,5 @@
 import { FsError } from '../../../src/base/errno.ts';
-import type { Ino } from '../../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Entry, OpContext } from '../../../src/ports/file-system.ts';
@@ -28,11 +28,9 @@ import { attrValidities, entryValidities, NOT_KEPT } from './validities.ts';
  * references.
  */
 
-/** `entry`: the name, if the inode was found by one. */
-function entryReply(attr: Attr, ctx: OpContext, context: HandlerContext, entry?: Entry): Reply {
-  const validities = entry ? entryValidities(entry, attr, ctx, context) : attrValidities(attr.ino, context);
+function entryReply(attr: Attr, ctx: OpContext, context: HandlerContext, entry: Entry): Reply {
   return {
-    message: encodeEntry(attr, validities),
+    message: encodeEntry(attr, entryValidities(entry, attr, ctx, context)),
     undelivered: () => context.fileSystem.forget(attr.ino as Ino, 1),
   };
 }
@@ -91,8 +89,18 @@ async function movedReply(
 
 async function lookupInode({ ctx, ino }: Request, context: HandlerContext, name: string): Promise<Reply> {
   const { fileSystem } = context;
-  const wanted = name === 'self' ? ino : ((await fileSystem.getattr(ctx, ino)).parent as Ino);
-  return entryReply(await fileSystem.lookupInode(ctx, wanted), ctx, context);
+  const nodeId = name === 'self' ? ino : await parentOf(ino, ctx, context);
+  const attr = await fileSystem.lookupInode(ctx, nodeId);
+  return {
+    message: encodeEntry(attr, attrValidities(nodeId, context), nodeId),
+    undelivered: () => fileSystem.forget(nodeId, 1),
+  };
+}
+
+/** The node id of the parent. That of the root is 1, also if the key of the mount has a path. */
+async function parentOf(directory: Ino, ctx: OpContext, { fileSystem }: HandlerContext): Promise<Ino> {
+  const { parent } = await fileSystem.getattr(ctx, directory);
+  return parent === (await fileSystem.getattr(ctx, ROOT_INO)).ino ? ROOT_INO : (parent as Ino);
 }
 
 export const mknod: Handler = async ({ ctx, ino, body }, context) => {

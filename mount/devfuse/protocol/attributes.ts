@@ -59,8 +59,8 @@ function putAttr(out: MessageWriter, attr: Attr): void {
  * number. But after a restore from a backup, it assigns the numbers of later files again. The time
  * of birth tells the two files apart. The kernel expects 0 for the root.
  */
-function generationOf({ ino, btimeSec, btimeNsec }: Attr): number {
-  return ino === ROOT_INO ? 0 : (Math.imul(btimeSec, 1_000_000_007) + btimeNsec) >>> 0;
+function generationOf(nodeId: number, { btimeSec, btimeNsec }: Attr): number {
+  return nodeId === ROOT_INO ? 0 : (Math.imul(btimeSec, 1_000_000_007) + btimeNsec) >>> 0;
 }
 
 /**
@@ -76,7 +76,7 @@ export function putEntry(out: MessageWriter, attr: Attr, validities: Validities,
   const validity = attrValidity(attr, validities);
   out
     .u64(nodeId)
-    .u64(generationOf(attr))
+    .u64(generationOf(nodeId, attr))
     .u64(validities.entry.sec)
     .u64(validity.sec)
     .u32(validities.entry.nsec)

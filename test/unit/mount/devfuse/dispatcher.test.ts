@@ -198,6 +198,19 @@ describe('Dispatcher', () => {
     assert.equal((await h.call(OPCODE.LOOKUP, cstrings('.'), { nodeId: 999 })).errno, ERRNO.ESTALE);
   });
 
+  it('names the directory of a key with a path as the root, if the kernel asks for a parent', async () => {
+    const h = await new Harness().initialized();
+    const top = (await h.fileSystem.mkdir(CTX, ROOT_INO, Buffer.from('top'), 0o755)).ino as Ino;
+    const below = await h.fileSystem.mkdir(CTX, top, Buffer.from('d'), 0o755);
+    for (const method of ['getattr', 'lookupInode'] as const) {
+      const find = h.fileSystem[method].bind(h.fileSystem);
+      h.fileSystem[method] = (ctx, ino) => find(ctx, ino === ROOT_INO ? top : ino);
+    }
+    const root = await h.call(OPCODE.LOOKUP, cstrings('..'), { nodeId: below.ino });
+    const [generation, statIno] = [root.body.readBigUInt64LE(8), root.body.readBigUInt64LE(40)];
+    assert.deepEqual([inoOf(root), generation, statIno], [ROOT_INO, 0n, BigInt(top)]);
+  });
+
   it('refuses unknown requests with ENOSYS', async () => {
     const h = await new Harness().initialized();
     for (const opcode of [OPCODE.ACCESS, OPCODE.IOCTL, 49, 9999]) {
