@@ -1,8 +1,17 @@
 import type { BlockId } from '../../base/ids.ts';
+import { KIB } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import type { Pins } from '../../base/pins.ts';
 import type { BlockMemory } from './block-memory.ts';
 import { PartialBlock } from './partial-block.ts';
+
+/**
+ * The cache keeps one block for so many bytes of its size. The objects of a block take about 400
+ * bytes, and with encryption each small file and each synced line is a block.
+ */
+const BYTES_PER_BLOCK = 2 * KIB;
+/** Any cache may keep so many. */
+const BLOCKS_MIN = 1024;
 
 interface WholeBlock {
   readonly data: Uint8Array;
@@ -13,16 +22,16 @@ type Entry = WholeBlock | PartialBlock;
 
 const bytesOf = (entry: Entry): number => (entry instanceof PartialBlock ? entry.bytes : entry.data.length);
 
-/**
- * LRU cache of blocks, and of parts of them, whose hashes were checked. It has a limit in bytes.
- */
+/** LRU cache of blocks, and of parts of them, whose hashes were checked. */
 export class BlockCache {
   readonly #blocks = new LruMap<BlockId, Entry>(Number.POSITIVE_INFINITY, bytesOf);
   readonly #bytesMax: number;
+  readonly #blocksMax: number;
   hits = 0;
 
   constructor(bytesMax: number) {
     this.#bytesMax = bytesMax;
+    this.#blocksMax = Math.max(BLOCKS_MIN, bytesMax / BYTES_PER_BLOCK);
   }
 
   get bytes(): number {
@@ -77,7 +86,8 @@ export class BlockCache {
   }
 
   #shrink(bytes: number): void {
-    while (this.#blocks.weight > bytes) release(this.#blocks.takeOldest());
+    const blocks = this.#blocks;
+    while (blocks.weight > bytes || blocks.size > this.#blocksMax) release(blocks.takeOldest());
   }
 }
 
