@@ -202,6 +202,7 @@ export class DevfuseFrontEnd implements FrontEnd {
     fileSystem.onInvalidate(
       (list, reset) => {
         for (const { ino } of list) names.recalled(ino);
+        invalidations.dropAhead(list);
         invalidations.push(list);
         if (reset === undefined) return;
         names.recalledAll(reset.isUnchanged);

@@ -33,6 +33,16 @@ export class InvalidationQueue {
     this.#channel = components.channel;
   }
 
+  /**
+   * Call it before `push`. Drops the attributes at once if their notices could wait for pages. An
+   * open without a LOOKUP would otherwise read new data up to the old size.
+   */
+  dropAhead(invalidations: readonly CacheInvalidation[]): void {
+    if (this.#channel.ended || this.#held !== undefined) return;
+    if (this.#running === undefined && !invalidations.some(({ data }) => data)) return;
+    for (const { ino } of invalidations) dropAttributes(this.#channel, ino);
+  }
+
   push(invalidations: readonly CacheInvalidation[]): void {
     if (this.#channel.ended) return;
     for (const { ino, data } of invalidations) {

@@ -243,3 +243,31 @@ describe('a devfuse mount whose process is killed during a notice to the kernel'
     await rmdir(mounted.directory);
   });
 });
+
+describe('a devfuse mount whose notice waits for a page that is being read', { skip }, () => {
+  it('shows the new attributes of another file to an open that needs no lookup', async (t) => {
+    const mounted = await mountMemoryFs('devfuse');
+    const [slow, other] = [join(mounted.directory, 'slow'), join(mounted.directory, 'other')];
+    await writeFile(slow, Buffer.alloc(12_345));
+    await writeFile(other, 'old');
+    const file = await open(other, 'r');
+    await file.stat();
+    const waiting = execute('cat', [slow]);
+    t.after(async () => {
+      await file.close();
+      mounted.child.kill('SIGKILL');
+      await umountPath(mounted.directory, { force: true });
+      await Promise.allSettled([mounted.exited, waiting]);
+      await rmdir(mounted.directory);
+    });
+    assert.equal(await mounted.nextLine(), 'reading');
+    await mounted.ask({ command: 'invalidate', name: 'slow' });
+    await mounted.ask({ command: 'overwrite', name: 'other', content: 'new and longer' });
+    // An NFS server opens by a file handle, which needs no lookup either.
+    const link = `/proc/self/fd/${file.fd}`;
+    assert.equal(await readFile(link, 'utf8'), 'new and longer');
+    await file.stat();
+    await mounted.ask({ command: 'chmod', name: 'other', mode: 0o600, resets: false });
+    assert.equal((await stat(link)).mode & 0o777, 0o600);
+  });
+});
