@@ -57,6 +57,8 @@ export class DirectoryStream {
   #startVersion: number | undefined;
   /** A listing has begun through this handle. */
   #hasBegun = false;
+  /** The last read has returned nothing. Until then, the kernel may not have taken all entries. */
+  #hasEnded = false;
 
   constructor(source: DirectorySource, ino: Ino, positions: DirectoryPositions) {
     this.#source = source;
@@ -66,9 +68,7 @@ export class DirectoryStream {
 
   /** Called when the handle of this stream is closed. */
   close(): void {
-    if (this.#page?.end !== true || this.#page.at < this.#page.entries.length) {
-      this.#positions.unfinished = true;
-    }
+    if (!this.#hasEnded) this.#positions.unfinished = true;
   }
 
   /** Entries after `cookie`, at most `limit`, at least one unless the directory is at its end. */
@@ -79,6 +79,7 @@ export class DirectoryStream {
     signal?: AbortSignal,
   ): Promise<DirectoryEntry[]> {
     const out: DirectoryEntry[] = [];
+    this.#hasEnded = false;
     if (cookie === 0) {
       // rewinddir(3) starts a new listing. Cookies that were returned before stay valid
       // (seekdir(3)).
@@ -106,6 +107,7 @@ export class DirectoryStream {
       out.push(this.#entry(position, entry, withAttrs));
     }
     this.#lastNames = names;
+    this.#hasEnded = out.length === 0;
     return out;
   }
 

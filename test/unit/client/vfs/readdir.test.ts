@@ -153,6 +153,23 @@ describe('readdir', () => {
     assert.equal(new Set(seen).size, 102);
   });
 
+  it('continues through another handle if the kernel has taken only a part of the last reply', async () => {
+    const { a, ino, handle } = await directoryOf(4);
+    const entries = await a.readdir(ROOT, ino, handle, 0, 100, false);
+    await a.releasedir(ino, handle);
+    const rest = await a.readdir(ROOT, ino, await a.opendir(ROOT, ino), entries[3]!.cookie, 100, false);
+    assert.deepEqual(rest.map(nameOf), ['f0002', 'f0003']);
+  });
+
+  it('keeps no positions of a listing that was read to its end', async () => {
+    const { a, ino, handle } = await directoryOf(4);
+    const { cookie } = (await a.readdir(ROOT, ino, handle, 0, 100, false)).at(-1)!;
+    assert.deepEqual(await a.readdir(ROOT, ino, handle, cookie, 100, false), []);
+    await a.releasedir(ino, handle);
+    const later = a.readdir(ROOT, ino, await a.opendir(ROOT, ino), cookie, 100, false);
+    await assert.rejects(later, { code: 'EINVAL' });
+  });
+
   it('has all names of its own start while an older listing goes on', async () => {
     const { cluster, a, ino, handle } = await directoryOf(3);
     const begun = await a.readdir(ROOT, ino, handle, 0, 3, false);
