@@ -62,8 +62,7 @@ export async function scanSegment(
       continue;
     }
     const whole = !hasContent(header.type) || contentEnd({ ...header, offset }) <= size;
-    const good = content === undefined || contentIsGood(file, { ...header, offset }, content);
-    if (whole && (await good)) {
+    if (whole && (content === undefined || (await contentIsGood(file, { ...header, offset }, content)))) {
       damagedBytes += offset - goodEnd;
       await onRecord({ ...header, offset });
       goodEnd = offset + recordSize(header.type, header);

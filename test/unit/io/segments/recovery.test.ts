@@ -1,0 +1,31 @@
+import assert from 'node:assert/strict';
+import { stat, truncate } from 'node:fs/promises';
+import { describe, it } from 'node:test';
+import { SegmentFixture } from '../../../support/blocks/segment-fixture.ts';
+import { contentIn, testBlock } from '../../../support/blocks/test-blocks.ts';
+
+describe('the recovery of a segment store', () => {
+  it('leaves no read behind at a record that is cut off in an older segment', async (t) => {
+    const fixture = await SegmentFixture.make();
+    t.after(() => fixture.cleanup());
+    const options = { segmentSizeBytesMax: 10_000 };
+    const [old, torn, next] = [testBlock(1, 4000), testBlock(2, 4000), testBlock(3, 4000)];
+    const first = await fixture.open(options);
+    await first.put(old);
+    await first.close();
+    const index = new Map(fixture.kv.rows);
+    // The second put begins a new segment. The power fails before the first one is on the disk.
+    const second = await fixture.open(options);
+    await Promise.all([second.put(torn), second.put(next)]);
+    await second.close();
+    await truncate(fixture.path(1), (await stat(fixture.path(1))).size - 2000);
+    fixture.kv.rows.clear();
+    for (const [key, value] of index) fixture.kv.rows.set(key, value);
+
+    // A floating read would find its file closed. Its rejection would end the process.
+    const store = await fixture.open(options);
+    assert.deepEqual(await store.has([old.id, torn.id, next.id]), [true, false, true]);
+    assert.deepEqual(Buffer.from((await contentIn(store, next.id))!), Buffer.from(next.data));
+    await store.close();
+  });
+});
