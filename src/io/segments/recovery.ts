@@ -75,7 +75,7 @@ export async function recoverStore(
   const saved = await index.checkpoint();
   // Numbers are never used again, because the index may still refer to a segment that is gone.
   const quarantined = (await files.quarantined()).map(({ segment }) => segment);
-  const lastSegment = Math.max(0, ...numbers, ...quarantined, saved?.position.segment ?? 0);
+  const lastSegment = Math.max(numbers.at(-1) ?? 0, ...quarantined, saved?.position.segment ?? 0);
   if (numbers.length === 0) {
     if (saved !== undefined && saved.counters.blocks > 0) {
       logger.error(saved.counters, 'there are no segments for the index: all blocks of this node are lost');
