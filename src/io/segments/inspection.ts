@@ -98,6 +98,8 @@ export class Inspection {
       // A damaged segment may have no live records any more.
       const end = ends.get(segment) ?? (this.#known.has(segment) ? 0 : undefined);
       const damage = await this.#damageOf(segment, end);
+      // Compaction may have emptied and deleted the segment meanwhile.
+      if (usage.live(segment) === 0 && !this.#known.has(segment)) continue;
       if (damage !== undefined) damaged.set(segment, damage);
       // Recovery has met a bad sector behind the header.
       else if (this.#known.has(segment)) damaged.set(segment, 'unreadable');

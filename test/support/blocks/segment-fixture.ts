@@ -18,7 +18,7 @@ export class SegmentFixture {
   /** Called before every write of a record. Throw to make the write fail. */
   onWrite: ((segment: number, offset: number, bytes: number) => void | Promise<void>) | undefined;
   onSync: ((segment: number) => void | Promise<void>) | undefined;
-  onRead: ((segment: number, offset: number, bytes: number) => void) | undefined;
+  onRead: ((segment: number, offset: number, bytes: number) => void | Promise<void>) | undefined;
   syncs = 0;
 
   private constructor(directory: string) {
@@ -62,7 +62,7 @@ export class SegmentFixture {
         await file.write(parts, offset);
       },
       read: async (into, offset) => {
-        this.onRead?.(segment, offset, into.length);
+        await this.onRead?.(segment, offset, into.length);
         return await file.read(into, offset);
       },
       sync: async () => {

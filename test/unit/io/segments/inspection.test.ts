@@ -134,6 +134,19 @@ describe('inspection of segments', () => {
       await once.close();
     }));
 
+  it('does not take a segment for lost that compaction deletes meanwhile', () =>
+    withBlocks(async (fixture, store, blocks) => {
+      fixture.onRead = async () => {
+        fixture.onRead = undefined;
+        for (const { id } of blocks.slice(4, 8)) await store.delete(id);
+        await store.reclaim();
+      };
+      assert.deepEqual(await store.inspect(100), NOTHING);
+      assert.ok(!(await readdir(fixture.directory)).includes(path.basename(fixture.path(2))));
+      assert.ok(!fixture.logger.has('a segment is damaged: its good records are copied'));
+      await store.close();
+    }));
+
   it('ignores a file without records', () =>
     withBlocks(async (fixture, store) => {
       await store.close();
