@@ -116,7 +116,8 @@ export class Compaction {
 
   async #empty(segments: readonly number[]): Promise<void> {
     const { writer, store } = this.#c;
-    if (segments.includes(writer.active ?? 0)) await writer.seal();
+    // Without an active segment, no checkpoint lies behind the others.
+    if (writer.active === undefined || segments.includes(writer.active)) await writer.seal();
     for (const segment of segments) {
       if (this.#abort.signal.aborted) return;
       if (this.#mayRewrite(segment, await store.space())) await this.#rewrite(segment, true);

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { readdir, readFile } from 'node:fs/promises';
+import { readdir, readFile, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { it } from 'node:test';
 import { SegmentFixture } from '../../../support/blocks/segment-fixture.ts';
@@ -35,5 +35,21 @@ it('a segment store erases deleted blocks, however small their part of a segment
       deleted.includes(block) ? undefined : Buffer.from(block.data),
     );
   }
+  await store.close();
+});
+
+it('a segment store erases a dead segment before its first write, if it could not continue the last', async (t) => {
+  const fixture = await SegmentFixture.make();
+  t.after(() => fixture.cleanup());
+  const [block] = testBlocks(1);
+  let store = await fixture.open();
+  await store.put(block!);
+  await store.delete(block!.id);
+  await store.close();
+  // The process has died between the creation of a segment and its header.
+  await writeFile(fixture.path(2), '');
+  store = await fixture.open();
+  assert.equal(await store.erase!(), 0);
+  await assert.rejects(readFile(fixture.path(1)), { code: 'ENOENT' });
   await store.close();
 });
