@@ -105,6 +105,7 @@ export class FileLog implements KvStore {
       const chain = this.#chain ?? (await this.#resume());
       // This replaces the record of a write that has failed, which may be on disk.
       await chain.append([]);
+      await chain.idle();
       const { rows, stored } = contentOf(await readLog(this.#files));
       this.#assertWhole(stored);
       const pairs = [...rows.values()].sort(([a], [b]) => compareBytes(a, b));

@@ -141,8 +141,13 @@ export class SegmentChain {
     await this.#write(current, []).catch(() => undefined);
   }
 
+  /** Resolves when no file is being made or removed. Until then, a listed file may vanish. */
+  idle(): Promise<void> {
+    return this.#spares.idle();
+  }
+
   async close(): Promise<void> {
-    await this.#spares.idle();
+    await this.idle();
     for (const segment of this.#segments) await release(segment);
     if (this.#next !== undefined) await release(this.#next);
   }

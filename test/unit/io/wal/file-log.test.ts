@@ -1,9 +1,11 @@
 import { strict as assert } from 'node:assert';
 import { describe, it } from 'node:test';
+import { setImmediate } from 'node:timers/promises';
 import { toHex } from '../../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../../src/base/random.ts';
 import { MovableLog } from '../../../../src/io/rocksdb/movable-log.ts';
 import { FileLog } from '../../../../src/io/wal/file-log.ts';
+import type { LogFiles } from '../../../../src/io/wal/files.ts';
 import { endOf, readLog } from '../../../../src/io/wal/read-log.ts';
 import { KvDamagedError, type KvStore, type KvWrite } from '../../../../src/ports/kv-store.ts';
 import { entryKey, HARD_STATE_KEY, IDENTITY_KEY } from '../../../../src/server/meta/raft/log-codec.ts';
@@ -118,6 +120,21 @@ describe('FileLog', () => {
     );
     assert.deepEqual(found, [41, 42, 43, 44, 45]);
     assert.equal(await textOf(new FileLog(files, SEGMENT_BYTES)), before);
+  });
+
+  it('erases while files that have left the log are still being removed', async () => {
+    const files = new CrashLogFiles(seededRandom(1)).open();
+    // A removal takes one turn of the event loop, and so does a read.
+    const slow: LogFiles = {
+      ...files,
+      remove: (file) => setImmediate().then(() => files.remove(file)),
+      read: (file) => setImmediate().then(() => files.read(file)),
+    };
+    const log = await FileLog.create(slow, SEGMENT_BYTES);
+    for (let index = 1; index <= 100; index++) await log.write([entry(index)]);
+    await log.clear(upTo(99));
+    await log.erase();
+    assert.match(await textOf(log), /^650*64=\w+\n$/);
   });
 
   it('finds each damaged byte of a closed log, or loses nothing by it', async () => {
