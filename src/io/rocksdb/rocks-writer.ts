@@ -42,11 +42,19 @@ export class RocksWriter {
     this.#isWriting = true;
     while (this.#queue.length > 0) {
       const group = this.#queue.splice(0, GROUP_BATCHES_MAX);
+      let isCommitted = false;
       try {
         await this.#commit(group);
+        isCommitted = true;
+        // The commit is in RocksDB's log. Only this call syncs the log to the disk (fdatasync).
+        if (group.some(({ sync }) => sync)) await this.#db.syncWal();
         for (const { resolve } of group) resolve();
       } catch (error) {
-        for (const { reject } of group) reject(error);
+        // After a failed sync, reads show the rows. A batch that needs no sync has succeeded.
+        for (const { sync, resolve, reject } of group) {
+          if (isCommitted && !sync) resolve();
+          else reject(error);
+        }
       }
     }
     this.#isWriting = false;
@@ -63,8 +71,6 @@ export class RocksWriter {
       // The binding resolves with undefined if it aborted the transaction, as a shutdown does.
       if (committed !== true) throw new FsError('EIO', 'the write was aborted');
     }
-    // The commit is in RocksDB's log. Only this call syncs the log to the disk (fdatasync).
-    if (group.some(({ sync }) => sync)) await this.#db.syncWal();
   }
 }
 
