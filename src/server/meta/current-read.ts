@@ -73,15 +73,19 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
   }
 }
 
+interface ClearWayOptions {
+  /** The read may still wait for a turn or a loan. */
+  readonly isPatient: boolean;
+  readonly needsRecall: boolean;
+  /** See `Loans.borrow`. */
+  readonly releases: (() => void)[];
+}
+
 /** Resolves when the obstacles are gone: by a turn, a loan or a recall, in that order of choice. */
 async function clearWay(
   ctx: SessionContext,
   obstacles: readonly Obstacle[],
-  {
-    isPatient,
-    needsRecall,
-    releases,
-  }: { isPatient: boolean; needsRecall: boolean; releases: (() => void)[] },
+  { isPatient, needsRecall, releases }: ClearWayOptions,
 ): Promise<void> {
   const { turns, loans, delegations } = ctx.lead;
   const roots = obstacles.map(({ root }) => root);
