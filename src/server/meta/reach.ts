@@ -61,13 +61,22 @@ export class Reach {
    * noted as lent. `learn` must have been given them, and their rows were read after `tick`.
    */
   borrow(attrs: Iterable<Attr>, tick = this.#ctx.lead.loans.tick): Obstacle[] {
+    return this.#obstacles(attrs, (obstacle) => this.#ctx.lead.loans.lend(obstacle, tick));
+  }
+
+  /** Whether `borrow` would find no obstacle for rows that are read now. It notes no loan. */
+  canBorrow(attr: Attr): boolean {
+    return this.#obstacles([attr], (obstacle) => this.#ctx.lead.loans.canLend(obstacle)).length === 0;
+  }
+
+  #obstacles(attrs: Iterable<Attr>, isLent: (obstacle: Obstacle) => boolean): Obstacle[] {
     const { lead, session } = this.#ctx;
     const obstacles: Obstacle[] = [];
     const check = (root: number, directory: number): void => {
       const holder = lead.delegations.holderOf(root) ?? session.id;
       if (holder === session.id) return;
       const obstacle = { holder, root, directory };
-      if (!lead.loans.lend(obstacle, tick)) obstacles.push(obstacle);
+      if (!isLent(obstacle)) obstacles.push(obstacle);
     };
     let last = 0;
     for (const attr of attrs) {

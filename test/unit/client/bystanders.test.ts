@@ -5,6 +5,7 @@ import { describe, it } from 'node:test';
 import { settlesWithin } from '../../../src/base/async.ts';
 import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
+import { coveringDirectory } from '../../../src/core/namespace/delegations.ts';
 import { listGrants } from '../../../src/core/namespace/read.ts';
 import { LOAN_IDLE_MS } from '../../../src/server/meta/leader/idle-roots.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
@@ -113,6 +114,15 @@ const HOLDINGS = {
     await holder.put(HELD, 'first');
     return HELD;
   },
+  async 'hard link'({ plain, holder, timers }: Site) {
+    for (const path of OTHERS) await plain.put(path, path);
+    await plain.mkdir('home');
+    await plain.put('home/log', 'first');
+    await plain.ln('home/log', HELD);
+    await holder.mkdir('home/busy');
+    await timers.sleep(50);
+    return 'home/log';
+  },
 };
 
 for (const fate of ['loses its stream', 'sleeps']) {
@@ -190,7 +200,7 @@ const STUCK: Record<string, (site: Site, log: string) => Promise<() => Promise<u
     return () => bystander.stat('top/l').then(() => bystander.stat(HELD));
   },
   async rename({ bystander: { meta }, plain }, log) {
-    const { parent } = await plain.stat(log);
+    const parent = coveringDirectory(await plain.stat(log));
     return () => meta.commit([rename(parent, basename(log), parent, 'moved')]);
   },
   async write({ bystander }, log) {

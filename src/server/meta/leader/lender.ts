@@ -101,10 +101,6 @@ export class Lender {
     return this.#except !== undefined && isExcepted(this.#except, directory);
   }
 
-  hasLent(directory: number): boolean {
-    return this.#loans.has(directory);
-  }
-
   /** Whether the cluster has had all changes of the directory since `tick`, and will have them. */
   canLend(directory: number, tick: number): boolean {
     const loan = this.#loans.get(directory);

@@ -55,17 +55,16 @@ export class Loans {
     return this.#lenders.get(obstacle.holder)?.lend(obstacle, tick) === true;
   }
 
-  /**
-   * Whether a read of the inode by `session` probably needs a look. Only a hint. `parent` is that
-   * of a directory, whose cover it may share.
-   */
-  isBusy(session: number, ino: number, parent = 0): boolean {
+  /** Whether `lend` would agree for rows that are read now. */
+  canLend({ holder, directory }: Omit<Obstacle, 'root'>): boolean {
+    return this.#lenders.get(holder)?.canLend(directory, this.#tick) === true;
+  }
+
+  /** Whether a read of the inode by `session` probably needs a look. Only a hint. */
+  isBusy(session: number, ino: number): boolean {
     const holder = this.#c.delegations.holderOf(ino) ?? session;
-    if (holder !== session) return this.#lenders.get(holder)?.canLend(ino, this.#tick) !== true;
-    for (const [other, lender] of this.#lenders) {
-      if (other === session) continue;
-      if (lender.keeps(ino) || (lender.hasLent(parent) && !lender.canLend(ino, this.#tick))) return true;
-    }
+    if (holder !== session) return !this.canLend({ holder, directory: ino });
+    for (const [other, lender] of this.#lenders) if (other !== session && lender.keeps(ino)) return true;
     return false;
   }
 

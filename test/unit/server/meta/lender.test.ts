@@ -185,5 +185,6 @@ test('a look that has waited past the end of a delegation begins no loan of it',
     [[2]],
   );
   assert.deepEqual([await alone, await answer()], [true, true]);
-  assert.deepEqual([holder.lender.hasLent(1), holder.lender.hasLent(2)], [false, true]);
+  await holder.timers.resolve(holder.lender.reclaim([9]));
+  assert.deepEqual(holder.answers, [[2]]);
 });
