@@ -1,9 +1,8 @@
 import { settlesWithin } from '../../base/async.ts';
-import { LEVEL, levelOf } from '../../core/namespace/level.ts';
 import { findAttrs } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
-import type { Obstacle } from './leader/loans.ts';
+import { allowsLooks, type Obstacle } from './leader/loans.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
 import { creatorsOf, Reach } from './reach.ts';
 
@@ -95,8 +94,7 @@ async function clearWay(
   else await delegations.recall(roots);
 }
 
-/** At level 1, a leader may follow that lets a commit pass the cover of a lent directory. */
-const mayLook = async (ctx: SessionContext): Promise<boolean> => levelOf(await ctx.cluster()) >= LEVEL.epochs;
+const mayLook = async (ctx: SessionContext): Promise<boolean> => allowsLooks(await ctx.cluster());
 
 /** Returns the result, or what is in its way. Nothing in the way: the rows must be read again. */
 async function tryRead<T>(

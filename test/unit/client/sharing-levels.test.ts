@@ -6,22 +6,32 @@ import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { append, bytes, inline, mkfile } from '../../support/namespace/namespace-ops.ts';
 
+const subtree = { path: '/', ino: 0 };
+const RIGHTS = { name: 'c', keyId: 'c'.repeat(32), readOnly: false, added: undefined, subtree };
+
 // At level 1, a replica or the next leader may be of RingFS 0.1.0.
 for (const level of [LEVEL.base, LEVEL.epochs]) {
   const isNew = level === LEVEL.epochs;
 
   describe(`at level ${level}`, () => {
-    it(`a read ${isNew ? 'borrows' : 'recalls'} a delegated directory`, async () => {
-      const cluster = new MetaCluster({ level });
-      const { timers } = cluster;
-      const writer = await cluster.leased('a', { worksAhead: true });
-      await timers.resolve(writer.commit([mkfile(ROOT_INO, 'first')]));
-      await timers.until(() => writer.stats().delegations === 1, 1000, 'a delegation');
-      await timers.resolve(writer.commit([mkfile(ROOT_INO, 'new')]));
-      const reader = await cluster.leased('b');
-      assert.ok(await timers.resolve(reader.lookup(ROOT_INO, bytes('new'))));
-      assert.equal(writer.stats().delegationsRecalled, isNew ? 0 : 1);
-    });
+    for (const isFlushed of [false, true]) {
+      const when = isFlushed ? ', after a client with a path was added' : '';
+      it(`a read ${isNew ? 'borrows' : 'recalls'} a delegated directory${when}`, async () => {
+        const cluster = new MetaCluster({ level });
+        const { timers } = cluster;
+        const writer = await cluster.leased('a', { worksAhead: true });
+        await timers.resolve(writer.commit([mkfile(ROOT_INO, 'first')]));
+        await timers.until(() => writer.stats().delegations === 1, 1000, 'a delegation');
+        await timers.resolve(writer.commit([mkfile(ROOT_INO, 'new')]));
+        const reader = await cluster.leased('b');
+        if (isFlushed) {
+          const adding = cluster.member(0).server.clients({ change: { $case: 'add', value: RIGHTS } });
+          assert.equal((await timers.resolve(adding)).result?.$case, 'clients');
+        }
+        assert.ok(await timers.resolve(reader.lookup(ROOT_INO, bytes('new'))));
+        assert.equal(writer.stats().delegationsRecalled, isNew ? 0 : 1);
+      });
+    }
 
     it(`a file is ${isNew ? '' : 'not '}delegated by itself`, async (t) => {
       t.mock.method(GrantPolicy.prototype, 'proposeGrant', () => undefined);

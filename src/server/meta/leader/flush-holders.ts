@@ -1,8 +1,9 @@
+import { readCluster } from '../../../core/namespace/read.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { SNAPSHOT_FLUSH_MS_MAX, SNAPSHOT_FLUSH_RETRY_MS } from '../limits.ts';
 import type { Replica } from '../replica.ts';
 import type { DelegationTable } from './delegation-table.ts';
-import type { Loans } from './loans.ts';
+import { allowsLooks, type Loans } from './loans.ts';
 import type { SessionTable } from './sessions.ts';
 
 export interface FlushComponents {
@@ -26,6 +27,7 @@ export async function flushHolders(
 ): Promise<string[]> {
   const { delegations, loans, sessions } = lead;
   await delegations.ready();
+  const mayLook = allowsLooks(await readCluster(replica.state));
   const endMs = timers.nowMs() + patienceMs;
   const silent: string[] = [];
   const flush = async (holder: number, roots: readonly number[]): Promise<void> => {
@@ -36,9 +38,8 @@ export async function flushHolders(
       const session = sessions.get(holder);
       // The delegations of a silent client may have been revoked before its changes were sent.
       const hasGivenBack = session === undefined ? wasConnected : session.link !== undefined;
-      if (held.length === 0 ? hasGivenBack : await loans.flush(holder, held, endMs - timers.nowMs())) {
-        return;
-      }
+      const leftMs = endMs - timers.nowMs();
+      if (held.length === 0 ? hasGivenBack : await loans.flush(holder, held, leftMs, mayLook)) return;
       await timers.sleep(SNAPSHOT_FLUSH_RETRY_MS, lead.signal);
     }
     silent.push(name);

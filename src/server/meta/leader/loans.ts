@@ -1,6 +1,8 @@
 import { deferred } from '../../../base/async.ts';
 import { SetMap } from '../../../base/set-map.ts';
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import type { Looked } from '../../../gen/ringfs/v1/meta.ts';
+import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { FileLoans } from './file-loans.ts';
@@ -23,6 +25,9 @@ export interface Obstacle extends Need {
   /** A loan is not enough. */
   readonly needsRecall?: boolean;
 }
+
+/** At level 1, a leader may follow that lets a commit pass the cover of a lent directory. */
+export const allowsLooks = (cluster: ClusterRow | undefined): boolean => levelOf(cluster) >= LEVEL.epochs;
 
 /**
  * Lets sessions read and cache what is delegated to others, while the delegations stay. A holder
@@ -100,11 +105,17 @@ export class Loans {
   /**
    * Like `catchUp` for one holder, but it recalls nothing from a holder that is silent. Resolves
    * with false if the holder has not sent its changes within `patienceMs`, or is not connected.
+   * Without `mayLook`, it recalls the delegations, because each look lends directories.
    */
-  async flush(holder: number, roots: readonly number[], patienceMs: number): Promise<boolean> {
+  async flush(
+    holder: number,
+    roots: readonly number[],
+    patienceMs: number,
+    mayLook: boolean,
+  ): Promise<boolean> {
     const { sessions, delegations, timers } = this.#c;
     if (sessions.get(holder)?.link === undefined) return false;
-    const lender = this.#lenderOf(holder);
+    const lender = mayLook ? this.#lenderOf(holder) : undefined;
     const sent = deferred<boolean>();
     const timer = timers.after(patienceMs, () => sent.resolve(false));
     void (lender?.look([], [], patienceMs) ?? delegations.recall(roots).then(() => true)).then(sent.resolve);
