@@ -2,16 +2,22 @@ import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
 import { Reach } from './reach.ts';
 
-/** The `extras` whose read would need a look or a recall now. The request has named `named`. */
+/**
+ * The `extras` whose read would need a look, a recall or another try. The request has named
+ * `named`. A delegation that has ended since `mark` needs another try. Among many extras, that can
+ * happen in each one.
+ */
 export async function busyAmong(
   ctx: SessionContext,
   named: Attr,
   extras: readonly Attr[],
+  mark: number,
 ): Promise<Set<Attr>> {
   if (ctx.session === undefined || extras.length === 0) return new Set();
   const { delegations } = ctx.lead;
-  if (!delegations.mayAffect(ctx.session.id, delegations.ends)) return new Set();
+  if (!delegations.mayAffect(ctx.session.id, mark)) return new Set();
   const reach = new Reach(ctx);
   await reach.learn([named, ...extras]);
-  return new Set(extras.filter((attr) => !reach.canBorrow(attr)));
+  const hasEnded = (attr: Attr): boolean => delegations.endedSince(mark, reach.rootsOf([attr]));
+  return new Set(extras.filter((attr) => !reach.canBorrow(attr) || hasEnded(attr)));
 }

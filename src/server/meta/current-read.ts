@@ -15,7 +15,8 @@ export interface ReadResult<T> {
 export interface CurrentRead<T> {
   /** The inodes that the request names. */
   readonly inos: readonly number[];
-  readonly read: () => Promise<ReadResult<T>>;
+  /** `mark` is the value of `DelegationTable.ends` before the barrier of this try. */
+  readonly read: (mark: number) => Promise<ReadResult<T>>;
   /** A loan is not enough. The holder of a lent directory goes on deciding about locks. */
   readonly needsRecall?: boolean;
   /** `read` can leave out the inodes that the request does not name, while they are busy. */
@@ -114,7 +115,7 @@ async function tryRead<T>(
   let isUnsure = named.length === 0 || (await reach.learn(named));
   const early = reach.borrow(named, tick);
   if (early.length > 0) return early;
-  const outcome = await outcomeOf(read());
+  const outcome = await outcomeOf(read(mark));
   lead.check();
   if (delegations.mayAffect(session.id, mark)) {
     const attrs = 'value' in outcome ? [...named, ...outcome.value.attrs] : named;

@@ -1,5 +1,5 @@
 import type { SessionContext } from './context.ts';
-import { currentRead, type ReadResult } from './current-read.ts';
+import { type CurrentRead, currentRead, type ReadResult } from './current-read.ts';
 import type { LeasedReply } from './leader/reads-in-progress.ts';
 import { LEASED_READ_TRIES_MAX } from './limits.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
@@ -21,7 +21,7 @@ import { outcomeOf, unwrap } from './outcome.ts';
 export async function leasedRead<T extends LeasedReply>(
   ctx: SessionContext,
   inos: readonly number[],
-  read: () => Promise<ReadResult<T>>,
+  read: CurrentRead<T>['read'],
   { hasExtras = false } = {},
 ): Promise<T> {
   const { lead, session } = ctx;

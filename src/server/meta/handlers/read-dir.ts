@@ -16,12 +16,12 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
   const limit = request.limit === 0 ? READDIR_ENTRIES_MAX : Math.min(request.limit, READDIR_ENTRIES_MAX);
   const hasExtras = fetchesMissingAttrs(ctx.session);
   let sparesFiles = request.sparesFiles === true;
-  const read = async (): Promise<ReadResult<ReadDirReply>> => {
+  const read = async (mark: number): Promise<ReadResult<ReadDirReply>> => {
     const { entries, end, attr } = await readdir(ctx.replica.state, ino, after, limit, withAttrs);
     // Leaves out the attributes of subdirectories that are not lent, because a listing should not
     // stop their holders. A client that needs the attributes asks for them.
     const children = entries.flatMap((entry) => entry.attr ?? []);
-    const spared = await busyAmong(ctx, attr, sparesFiles ? children : children.filter(isDirectory));
+    const spared = await busyAmong(ctx, attr, sparesFiles ? children : children.filter(isDirectory), mark);
     for (const entry of entries) {
       if (entry.attr !== undefined && spared.has(entry.attr)) entry.attr = undefined;
     }
