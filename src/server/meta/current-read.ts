@@ -111,8 +111,9 @@ async function tryRead<T>(
   lead.check();
   const isAffected = delegations.mayAffect(session.id, mark);
   const named = isAffected ? await findAttrs(replica.state, inos) : [];
-  // Set if this try cannot name all delegations that were in its way when it began.
-  let isUnsure = named.length === 0 || (await reach.learn(named));
+  // Set if this try cannot name all delegations that were in its way when it began. An
+  // inode without a row has none: `creatorsOf` has brought the rows of unsent inodes.
+  let isUnsure = !isAffected || (await reach.learn(named));
   const early = reach.borrow(named, tick);
   if (early.length > 0) return early;
   const outcome = await outcomeOf(read(mark));

@@ -1,6 +1,7 @@
 /** A read ends although a delegation ends during each of its tries. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { ERRNO } from '../../../../src/base/errno.ts';
 import { ROOT_INO } from '../../../../src/base/ids.ts';
 import { proposeCommand } from '../../../../src/server/meta/propose.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
@@ -50,3 +51,10 @@ for (const [what, make] of Object.entries({ file: mkfile, subdirectory: mkdir })
     assert.deepEqual(next?.attrs, []);
   });
 }
+
+it('the read of an inode that does not exist fails at once', async () => {
+  const { reader, assertEnded } = await setUp(mkfile);
+  const { errno } = await reader.ask({ $case: 'getAttr', value: { ino: 2 ** 50 } }, 'error');
+  assertEnded();
+  assert.equal(errno, ERRNO.ESTALE);
+});
