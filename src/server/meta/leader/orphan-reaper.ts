@@ -48,8 +48,10 @@ export class OrphanReaper {
   readonly #queries: OpenQueries;
   /** Inodes that no client had open at the last query, and that have had no name since. */
   readonly #free = new Set<number>();
-  /** Some orphan rows may be missing in the queue. */
-  #rescan = true;
+  /** Counts the reasons for a scan: the start of the term, and each inode that did not fit. */
+  #misses = 1;
+  /** The value of `#misses` when the last complete scan began. */
+  #missesScanned = 0;
   #reaped = 0;
   /** `giveWay` was called since the last pause began. */
   #isInTheWay = false;
@@ -80,7 +82,7 @@ export class OrphanReaper {
   add(ino: number): void {
     this.#queries.onUnlinked(ino);
     this.#free.delete(ino);
-    if (!this.#c.signal.aborted && !this.#queue.add(ino)) this.#rescan = true;
+    if (!this.#c.signal.aborted && !this.#queue.add(ino)) this.#misses++;
   }
 
   /** An inode has a name. Clients can open it at any time, so their answers prove nothing. */
@@ -156,8 +158,9 @@ export class OrphanReaper {
    */
   async #rounds(): Promise<void> {
     if (!this.#c.sessions.loaded) return; // a session that is not known yet may have any inode open
-    if (this.#rescan && this.#queue.hasRoom) {
-      this.#rescan = !(await this.#scan());
+    const misses = this.#misses;
+    if (misses > this.#missesScanned && this.#queue.hasRoom && (await this.#scan())) {
+      this.#missesScanned = misses;
     }
     this.#queries.repeat();
     for (let isFull = true; !this.#c.signal.aborted; ) {

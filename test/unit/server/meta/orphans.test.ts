@@ -4,6 +4,7 @@ import { SESSION_TTL_MS } from '../../../../src/base/limits.ts';
 import { listOrphans } from '../../../../src/core/namespace/read.ts';
 import { BlockNodeInfo } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { OrphanQueue } from '../../../../src/server/meta/leader/orphan-queue.ts';
+import { OrphanReaper } from '../../../../src/server/meta/leader/orphan-reaper.ts';
 import {
   ORPHAN_BURST_MIN,
   ORPHAN_PAUSE_FACTOR,
@@ -343,6 +344,35 @@ describe('unlinked inodes', () => {
     again.openInodes.clear();
     await fixture.timers.advance(ORPHAN_RETRY_MS_MAX);
     assert.deepEqual(await orphans(fixture), []);
+  });
+
+  it('are found by a later scan if they overflow the queue during one', async () => {
+    const fixture = await leaderFixture();
+    const { replica, timers, logger } = fixture;
+    // The reaper of the server has no answer from this client, so only the one below deletes.
+    const a = await fixture.client();
+    a.openInodes = undefined;
+    let late = 2;
+    const reaper = new OrphanReaper(
+      {
+        replica,
+        timers,
+        logger,
+        signal: new AbortController().signal,
+        sessions: { loaded: true, values: () => [] },
+        listOrphans: async () => {
+          const found = await orphans(fixture);
+          for (; late > 0; late--) reaper.add(await unlinked(a, 'f'));
+          return found;
+        },
+        onReaped: () => {},
+        hasRoom: () => true,
+      },
+      { queueMax: 1 },
+    );
+    reaper.start();
+    await round(fixture, 4);
+    assert.deepEqual([reaper.reaped, await orphans(fixture)], [2, []]);
   });
 
   it('are retried after a failure', async () => {
