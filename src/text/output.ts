@@ -8,26 +8,55 @@ export function printJson(value: unknown): void {
   process.stdout.write(`${jsonText(value, 2)}\n`);
 }
 
-const cellsOf = (row: readonly (string | number)[]): string[] => row.map((cell) => printable(String(cell)));
+type Row = readonly (string | number)[];
 
-export function table(head: readonly string[], rows: readonly (readonly (string | number)[])[]): string {
-  const out = new Table({ head: [...head], style: { head: [], border: [] } });
-  out.push(...rows.map(cellsOf));
-  return out.toString();
+/** cli-table3 takes a time that grows with the square of its rows. So it gets so many at once. */
+const ROWS_PER_PART = 50;
+const STYLE = { head: [], border: [] };
+
+function render(rows: readonly Row[], options: Table.TableConstructorOptions): string[] {
+  const out = new Table({ style: STYLE, ...options });
+  out.push(...rows.map((row) => row.map((cell) => printable(String(cell)))));
+  return out.toString().split('\n');
+}
+
+function partsOf(rows: readonly Row[]): Row[][] {
+  const count = Math.ceil(rows.length / ROWS_PER_PART);
+  return Array.from({ length: count }, (_, i) => rows.slice(i * ROWS_PER_PART, (i + 1) * ROWS_PER_PART));
+}
+
+/** With a space on both sides. The top border of a part shows the width of its columns. */
+function columnWidths(parts: readonly Row[][]): number[] {
+  const widths: number[] = [];
+  for (const part of parts) {
+    const columns = render(part, {})[0]!.slice(1, -1).split('┬');
+    for (const [i, { length }] of columns.entries()) widths[i] = Math.max(widths[i] ?? 0, length);
+  }
+  return widths;
+}
+
+export function table(head: readonly string[], rows: readonly Row[]): string {
+  const parts = partsOf([head, ...rows]);
+  const colWidths = columnWidths(parts);
+  const joint = { 'top-left': '├', 'top-mid': '┼', 'top-right': '┤' };
+  return parts
+    .flatMap((part, i) => {
+      const lines = render(part, { colWidths, chars: i === 0 ? {} : joint });
+      return i === parts.length - 1 ? lines : lines.slice(0, -1);
+    })
+    .join('\n');
 }
 
 /** Lines of a table without borders, for small terminals. The first one is the head. */
-export function plainTable(
-  head: readonly string[],
-  rows: readonly (readonly (string | number)[])[],
-): readonly string[] {
+export function plainTable(head: readonly string[], rows: readonly Row[]): readonly string[] {
   const sides = ['top', 'bottom', 'left', 'right'].flatMap((side) =>
     ['', '-mid', '-left', '-right'].map((part) => [`${side}${part}`, '']),
   );
   const chars = { ...Object.fromEntries(sides), mid: '', 'mid-mid': '', middle: ' ' };
-  const out = new Table({ chars, style: { head: [], border: [], 'padding-left': 0, 'padding-right': 1 } });
-  out.push([...head], ...rows.map(cellsOf));
-  return out.toString().split('\n');
+  const style = { ...STYLE, 'padding-left': 0, 'padding-right': 1 };
+  const parts = partsOf([head, ...rows]);
+  const colWidths = columnWidths(parts).map((width) => width - 1);
+  return parts.flatMap((part) => render(part, { colWidths, chars, style }));
 }
 
 const UNITS = ['B', 'KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
