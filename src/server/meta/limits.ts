@@ -255,6 +255,11 @@ export const PACK_CACHE_BYTES = 16 * MIB;
 // Snapshots ---------------------------------------------------------------------------------------
 /** A snapshot waits so long for the pending changes of a mount. */
 export const SNAPSHOT_FLUSH_MS_MAX = 10_000;
+/**
+ * A change of a schedule or a retention waits so long. Its client gives a request up after 5 s, and
+ * the next one would wait anew.
+ */
+export const SETTING_FLUSH_MS_MAX = 3_000;
 /** Pause before a mount without a connection is asked again. */
 export const SNAPSHOT_FLUSH_RETRY_MS = 100;
 /** Names of silent mounts in the row of a snapshot. */

@@ -6,6 +6,7 @@ import { checkLevel } from '../check-level.ts';
 import { Pruner } from '../journal/pruner.ts';
 import { Watches } from '../journal/watches.ts';
 import { flushHolders } from '../leader/flush-holders.ts';
+import { SETTING_FLUSH_MS_MAX } from '../limits.ts';
 import { Purge, type PurgeComponents } from '../purge/purge.ts';
 import { Catalog } from './catalog.ts';
 import { History } from './history.ts';
@@ -60,17 +61,17 @@ export class Past {
     this.#pruner = new Pruner(shared);
     const sweeper = new Sweeper({ ...shared, ticker });
     this.sweeper = sweeper;
-    const prepare = (needs: string) => async (): Promise<string[]> => {
+    const prepare = (needs: string, patienceMs?: number) => async (): Promise<string[]> => {
       await replica.readBarrier();
       await checkLevel(replica.state, LEVEL.history, needs);
-      return await flushHolders(components);
+      return await flushHolders(components, patienceMs);
     };
     this.history = new History({
       ...shared,
       ticker,
       sweeper,
       pruner: this.#pruner,
-      prepareChange: prepare('history needs'),
+      prepareChange: prepare('history needs', SETTING_FLUSH_MS_MAX),
     });
     const preparePurge = async (): Promise<string[]> => {
       // The standby still shows the versions that the delta has replaced.

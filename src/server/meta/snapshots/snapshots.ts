@@ -15,7 +15,7 @@ import type { LeaseTable } from '../leader/leases.ts';
 import type { Loans } from '../leader/loans.ts';
 import type { SessionTable } from '../leader/sessions.ts';
 import type { SpaceAdmission } from '../leader/space-admission.ts';
-import { SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
+import { SETTING_FLUSH_MS_MAX, SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
 import type { MirrorState } from '../mirror/mirror-state.ts';
 import { proposeOrFail } from '../propose.ts';
 import type { Replica } from '../replica.ts';
@@ -80,7 +80,7 @@ export class Snapshots {
   async setSchedule(schedule: Schedule): Promise<void> {
     await this.#checkLevel();
     // A mount may have made the directory ahead of the cluster.
-    await flushHolders(this.#c);
+    await flushHolders(this.#c, SETTING_FLUSH_MS_MAX);
     const root = await directoryAt(this.#c.replica.state, schedule.path, PURPOSE);
     await this.#propose({ $case: 'setSchedule', value: { ...schedule, root } });
     this.#c.onSchedules();

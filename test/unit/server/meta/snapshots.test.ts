@@ -372,3 +372,25 @@ describe('a client with a path', () => {
     );
   });
 });
+
+describe('beside a silent mount', () => {
+  const withSilentMount = (test: (admin: MetaClient) => Promise<void>): Promise<void> =>
+    inCluster(async (cluster, admin) => {
+      await mountAhead(cluster);
+      cluster.network.onDeliver = ({ kind, body }) => kind !== 'request' || body.$case !== 'looked';
+      await test(admin);
+    });
+
+  it('a schedule is set', () =>
+    withSilentMount(async ({ snapshots }) => {
+      await snapshots.setSchedule({ name: 'hourly', path: '/d', everySeconds: 3600, keep: 2 });
+      assert.equal((await snapshots.overview()).schedules.length, 1);
+    }));
+
+  it('a retention is set and removed', () =>
+    withSilentMount(async ({ snapshots }) => {
+      await snapshots.changeRetention({ path: '/d', keepSeconds: 3600, force: false });
+      await snapshots.changeRetention({ path: '/d', force: true });
+      assert.deepEqual((await snapshots.history()).retentions, []);
+    }));
+});
