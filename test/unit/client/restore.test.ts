@@ -317,6 +317,21 @@ describe('a clone', () => {
       assert.deepEqual(await site.admin.snapshots.list(), []);
     }, false));
 
+  it('names a mount whose last changes it may lack', () =>
+    HistorySite.run(async (site) => {
+      const { network, timers } = site.cluster;
+      await site.make('/p/', '/p/d/');
+      const [mount, directory] = [site.cluster.client('mount', { worksAhead: true }), await site.ino('/p/d')];
+      await mount.commit([op.mkfile(directory, 'first')]);
+      await timers.sleep(3_000);
+      await mount.readdir(directory, op.bytes(''), 100, true);
+      assert.equal((await site.history.clone('/p', '/whole')).silentClients, undefined);
+      network.onDeliver = ({ from, body }) => from !== 'mount' || body.$case !== 'commit';
+      await mount.commit([op.mkfile(directory, 'last')]);
+      assert.deepEqual((await site.history.clone('/p', '/part')).silentClients, ['mount']);
+      assert.deepEqual(await pathsOf(site, '/part/d'), ['', '/first']);
+    }, false));
+
   it('has its snapshot deleted after its session, also by a new leader', () =>
     HistorySite.run(async (site) => {
       await site.admin.snapshots.take('clone-by-hand', '/', false);

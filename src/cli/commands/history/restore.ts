@@ -72,6 +72,9 @@ export async function runClone(source: string, target: string, flags: CopyFlags)
     const [from, to] = [await treePath(source), await treePath(target)];
     const done = await copying((options) => history.clone(from, to, { ...options, replace: flags.replace }));
     reportCopy(flags, done, `cloned to ${done.to}: ${sumsText(done)}`);
+    for (const client of done.silentClients ?? []) {
+      warn(printable(`${client} did not answer, so the clone may lack its last changes`));
+    }
   });
 }
 

@@ -61,6 +61,8 @@ export interface Restored extends RestoreOutcome {
   readonly replaced: string | undefined;
   /** Of an undelete, if other names were removed shortly before. This `at` brings them back too. */
   readonly earlier?: string;
+  /** Of a clone, if mounts did not answer. The copy may lack their last changes. */
+  readonly silentClients?: readonly string[];
 }
 
 type Options = CopyingOptions & GapOptions & ReplaceOptions;
@@ -149,7 +151,9 @@ export class Restoring {
         ? await past.meta.getattr(directory.ino, signal)
         : await past.meta.lookup(directory.ino, entry!.name, signal);
       if (source === undefined) throw new FsError('ENOENT');
-      return { ...(await this.#copy(past, source, names, to)), at: undefined };
+      const done = { ...(await this.#copy(past, source, names, to)), at: undefined };
+      const { silentClients } = snapshot;
+      return silentClients.length === 0 ? done : { ...done, silentClients };
     };
     return await versions.holding(directory, copy, signal);
   }
