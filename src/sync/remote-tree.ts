@@ -57,7 +57,7 @@ export class RemoteTree {
     if (!isRecent || !(await this.#catchUp())) {
       this.#cursor = undefined;
       this.#stale.all = true;
-      this.#cursor = (await this.#page('', ChangesUpTo.NOW))?.cursor;
+      this.#cursor = (await this.#page('', ChangesUpTo.UNSPECIFIED))?.cursor;
       this.#hasJournal = this.#cursor !== undefined;
       this.#walked = { ino, sec };
     }

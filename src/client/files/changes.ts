@@ -101,9 +101,12 @@ export class Changes {
   }
 
   /** The cursor of now. Take it before you read a tree, and watch from it afterwards. */
-  async cursor({ signal }: CallOptions = {}): Promise<string> {
-    return (await this.#page({ path: '/', names: [] }, { since: '', upTo: ChangesUpTo.UNSPECIFIED, signal }))
-      .cursor;
+  cursor({ signal }: CallOptions = {}): Promise<string> {
+    return this.#cursor(ChangesUpTo.UNSPECIFIED, signal);
+  }
+
+  async #cursor(upTo: ChangesUpTo, signal: AbortSignal | undefined): Promise<string> {
+    return (await this.#page({ path: '/', names: [] }, { since: '', upTo, signal })).cursor;
   }
 
   /**
@@ -114,7 +117,10 @@ export class Changes {
     const { since, follow = true, onCursor, signal } = options;
     if (since === '') throw new FsError('EINVAL', 'the cursor is empty');
     const watched = await this.#resolve(path, signal);
-    const now = since === undefined || !follow ? await this.cursor({ signal }) : since;
+    // A watch that ends has the mounts send their changes. One that goes on gets them anyway.
+    const now = follow
+      ? (since ?? (await this.cursor({ signal })))
+      : await this.#cursor(ChangesUpTo.NOW, signal);
     let told = since === undefined ? now : undefined;
     if (told !== undefined) await onCursor?.(told);
     // The first page does not wait, so a bad cursor is refused before `onCursor` tells it.

@@ -5,18 +5,17 @@ import { readHistory } from '../../../core/namespace/history/read.ts';
 import { earliestTime, Feed } from '../../../core/namespace/journal/feed.ts';
 import { type ChangesPage, ChangesUpTo, type ReadChanges } from '../../../gen/ringfs/v1/journal.ts';
 import type { ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Timers } from '../../../ports/clock.ts';
-import type { Replica } from '../replica.ts';
+import { type FlushComponents, flushHolders } from '../leader/flush-holders.ts';
 import type { Ticker } from '../snapshots/ticker.ts';
 
 /** A request waits so long for a change. Its client takes 5 s of silence for a failure. */
 const WAIT_MS = 3_000;
+/** The changes of a mount that is silent for this long come after the cursor. */
+const FLUSH_MS_MAX = 2_000;
 /** Pages that are read at the same time. Each may have a span of its own in memory. */
 const READS_MAX = 4;
 
-export interface WatchesComponents {
-  readonly replica: Replica;
-  readonly timers: Timers;
+export interface WatchesComponents extends FlushComponents {
   /** Aborted when the term ends. */
   readonly signal: AbortSignal;
   readonly ticker: Pick<Ticker, 'changed' | 'cut'>;
@@ -46,16 +45,19 @@ export class Watches {
   async read(request: ReadChanges, rights: ClientRights | undefined): Promise<ChangesPage> {
     try {
       if (request.cursor !== '') return await this.#next(request, rights);
-      return await this.#first(earliestTime(request, rights));
+      return await this.#first(earliestTime(request, rights), request.upTo === ChangesUpTo.NOW);
     } catch (error) {
       if (!(error instanceof FsError) || error.code === 'EAGAIN') throw error;
       return { changes: [], cursor: '', end: true, refusal: { errno: error.errno, reason: error.reason } };
     }
   }
 
-  async #first(earliest: Instant | undefined): Promise<ChangesPage> {
+  /** `isEnd`: the reader stops at this cursor, so it must follow all answered changes. */
+  async #first(earliest: Instant | undefined, isEnd: boolean): Promise<ChangesPage> {
     const { replica, ticker } = this.#c;
-    const time = (await readHistory(replica.state)).newest?.time;
+    const { newest, keepSeconds } = await readHistory(replica.state);
+    if (isEnd && keepSeconds > 0) await flushHolders(this.#c, FLUSH_MS_MAX);
+    const time = newest?.time;
     if (time !== undefined && earliest !== undefined && isBefore(time, earliest)) ticker.changed();
     return await this.#feed.first(await ticker.cut());
   }

@@ -231,6 +231,30 @@ describe('a watch', () => {
       await assert.rejects(watching, /enough/);
     }));
 
+  it('that ends has all changes that a mount has answered', () =>
+    withHistory(async (scene, admin, cursor) => {
+      const mount = await scene.mount('writer');
+      await admin.files.mkdir('/w/d');
+      const directory = await mount.busyIn('/w/d');
+      await mount.pause(3_000);
+      assert.equal(await mount.files.exists('/w/d/last'), false);
+      await mount.put(directory, 'last', 10);
+      assert.ok(mount.meta.stats().changesPending > 0);
+      assert.equal((await since(admin.files, '/w', cursor)).map(brief).at(-1), 'create /w/d/last');
+    }));
+
+  it('that goes on begins at once beside a silent mount', () =>
+    withHistory(async (scene, admin) => {
+      const mount = await scene.mount('writer');
+      await admin.files.mkdir('/other');
+      await mount.busyIn('/other');
+      mount.isolate();
+      const next = admin.files.changes.watch('/w').next();
+      await admin.pause(100);
+      await admin.files.mkdir('/w/new');
+      assert.equal(brief((await next).value!), 'create /w/new');
+    }));
+
   it('follows its path, through links, before it exists, and for one file', () =>
     withHistory(async (_scene, { files }, cursor) => {
       await files.symlink('w/../w', '/link');
