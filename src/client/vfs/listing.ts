@@ -2,6 +2,7 @@ import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { asFsError, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import { fileType } from '../../base/posix.ts';
 import type { DirEntry } from '../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
@@ -59,33 +60,40 @@ export interface ListedEntry {
 
 /**
  * The entries with their attributes. A page has none for an inode in which another client works
- * ahead. They are asked for here, and entries that are gone by now are left out. In the past, an
- * entry without attributes stays. It is a gap: a version that was not kept.
+ * ahead. They are asked for here. If that inode is gone by now, its name may lead to another one,
+ * and is left out only otherwise. In the past, an entry without attributes stays. It is a gap: a
+ * version that was not kept.
  */
 export async function completeEntries(
-  meta: Pick<MetaService, 'getattr' | 'isPast'>,
+  meta: Pick<MetaService, 'getattr' | 'lookup' | 'isPast'>,
+  directory: Ino,
   entries: readonly DirEntry[],
   signal?: AbortSignal,
 ): Promise<readonly DirEntry[]> {
   if (entries.every(({ attr }) => attr !== undefined) || meta.isPast === true) return entries;
   const complete = async (entry: DirEntry): Promise<DirEntry[]> => {
-    try {
-      return [{ ...entry, attr: entry.attr ?? (await meta.getattr(entry.ino as Ino, signal)) }];
-    } catch (thrown) {
-      if (asFsError(thrown).code === 'ESTALE') return [];
-      throw thrown;
-    }
+    const attr =
+      entry.attr ??
+      (await meta.getattr(entry.ino as Ino, signal).catch(ignoreStale)) ??
+      (await meta.lookup(directory, entry.name, signal).catch(ignoreStale));
+    return attr === undefined ? [] : [{ ...entry, ino: attr.ino, type: fileType(attr), attr }];
   };
   return (await Promise.all(entries.map(complete))).flat();
 }
 
+function ignoreStale(thrown: unknown): undefined {
+  if (asFsError(thrown).code !== 'ESTALE') throw thrown;
+  return undefined;
+}
+
 /** `completeEntries` for a caller that cannot show a gap. A gap gives ENODATA. */
 export async function withAttributes(
-  meta: Pick<MetaService, 'getattr' | 'isPast'>,
+  meta: Pick<MetaService, 'getattr' | 'lookup' | 'isPast'>,
+  directory: Ino,
   entries: readonly DirEntry[],
   signal?: AbortSignal,
 ): Promise<readonly ListedEntry[]> {
-  return (await completeEntries(meta, entries, signal)).map(({ name, attr }) => {
+  return (await completeEntries(meta, directory, entries, signal)).map(({ name, attr }) => {
     if (attr !== undefined) return { name, attr };
     throw new FsError('ENODATA', `this version of ${new TextDecoder().decode(name)} was not kept`);
   });
@@ -93,7 +101,7 @@ export async function withAttributes(
 
 /** All entries after a name, with their attributes, in parts of at most `limit`. */
 export async function* listAll(
-  meta: Pick<MetaService, 'getattr' | 'readdir' | 'isPast'>,
+  meta: Pick<MetaService, 'getattr' | 'lookup' | 'readdir' | 'isPast'>,
   ino: Ino,
   options: {
     readonly limit: number;
@@ -106,7 +114,7 @@ export async function* listAll(
   let from: ListingPosition = { after, startVersion: undefined };
   for (let end = false; !end; ) {
     const part = await listEntries(meta, ino, from, limit, true, signal);
-    yield await withAttributes(meta, part.entries, signal);
+    yield await withAttributes(meta, ino, part.entries, signal);
     from = part.next;
     end = part.end;
   }

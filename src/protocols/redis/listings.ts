@@ -1,6 +1,6 @@
 import { concatBytes, EMPTY_BYTES, toHex } from '../../base/bytes.ts';
 import { msOfInstant } from '../../base/instant.ts';
-import { S_IFREG } from '../../base/posix.ts';
+import { isRegular, S_IFREG } from '../../base/posix.ts';
 import type { Random } from '../../base/random.ts';
 import { withAttributes } from '../../client/vfs/listing.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
@@ -50,13 +50,14 @@ export class Listings {
     const { entries, end } = await meta.readdir(directory.ino, after, count, true);
     const files = await withAttributes(
       meta,
+      directory.ino,
       entries.filter(({ type }) => type === S_IFREG),
     );
     const nowMs = msOfInstant(meta.now());
     const keys: ListedKey[] = [];
     for (const { name, attr: file } of files) {
       const key = keyOfName(name);
-      if (key === undefined) continue;
+      if (key === undefined || !isRegular(file)) continue;
       const deadlineMs = deadlineOf(file);
       keys.push({ key, file, expired: deadlineMs !== undefined && deadlineMs <= nowMs });
     }

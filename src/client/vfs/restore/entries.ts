@@ -17,7 +17,7 @@ export interface TreeEntry {
   readonly attr: Attr | undefined;
 }
 
-export type ListedTree = Pick<MetaService, 'getattr' | 'readdir' | 'isPast'>;
+export type ListedTree = Pick<MetaService, 'getattr' | 'lookup' | 'readdir' | 'isPast'>;
 
 export interface Directory {
   readonly tree: ListedTree;
@@ -37,7 +37,7 @@ export async function pageOf(
       if (tree.isPast === true || asFsError(error).code !== 'ESTALE') throw error;
       return { entries: [], end: true };
     });
-  const found = await completeEntries(tree, entries, signal);
+  const found = await completeEntries(tree, ino as Ino, entries, signal);
   return found.length > 0 || end
     ? { entries: found, end }
     : await pageOf({ tree, ino }, entries.at(-1)!.name, limit, signal);

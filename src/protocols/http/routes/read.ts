@@ -77,7 +77,7 @@ export async function listDirectory(context: GatewayContext, request: HttpReques
   const { entries, end, next } = await listEntries(meta, attr.ino as Ino, from, limit, true, signal);
   return json(200, {
     path: shown,
-    entries: (await completeEntries(meta, entries, signal)).map(describeListed),
+    entries: (await completeEntries(meta, attr.ino as Ino, entries, signal)).map(describeListed),
     next: end ? null : `${encodeName(next.after)}/${next.startVersion}`,
   });
 }

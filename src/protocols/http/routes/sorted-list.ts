@@ -93,7 +93,7 @@ async function* partsOf(meta: TreeMeta, ino: Ino, signal: AbortSignal): AsyncIte
   let from: ListingPosition | undefined = { after: EMPTY_BYTES, startVersion: undefined };
   while (from !== undefined) {
     const { entries, next, end } = await listEntries(meta, ino, from, READDIR_ENTRIES_MAX, true, signal);
-    yield await completeEntries(meta, entries, signal);
+    yield await completeEntries(meta, ino, entries, signal);
     from = end ? undefined : next;
   }
 }

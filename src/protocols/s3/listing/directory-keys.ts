@@ -62,7 +62,7 @@ async function* entriesFrom(
   }
   for (let end = false; !end; ) {
     const page = await meta.readdir(ino, after, Math.min(pageEntries, READDIR_ENTRIES_MAX), true, signal);
-    for (const { name, attr } of await withAttributes(meta, page.entries, signal)) {
+    for (const { name, attr } of await withAttributes(meta, ino, page.entries, signal)) {
       const part = partOf(name, attr);
       if (part !== undefined && reaches(part.key, from)) yield part;
     }
