@@ -228,11 +228,10 @@ export class Files {
   async *usages(path: FilePath, options: UsageOptions = {}): AsyncGenerator<UsageInfo, void> {
     const { signal } = options;
     const top = { path: rootedPath(path), info: await this.stat(path, { signal }) };
-    const list = (ino: number): Listing => this.#list(ino, signal);
     const walk = (): AsyncIterable<WalkedFile> =>
       this.walk(path, { signal, directoriesAhead: DIRECTORIES_AHEAD });
     try {
-      yield* usagesBelow({ meta: this.#tree.meta, list, walk }, top, options);
+      yield* usagesBelow({ meta: this.#tree.meta, walk }, top, options);
     } catch (thrown) {
       failedAt(path, signal)(thrown);
     }

@@ -1,11 +1,15 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { Ino } from '../../base/ids.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
+import { S_IFDIR } from '../../base/posix.ts';
 import { apparentBytes } from '../../core/namespace/usage/charge.ts';
 import type { Usage } from '../../gen/ringfs/v1/usage.ts';
+import { type ListingPosition, listEntries } from '../vfs/listing.ts';
 import type { CallOptions } from './call-options.ts';
 import { type FileInfo, textOf } from './file-info.ts';
+import { LIST_ENTRIES } from './limits.ts';
 import type { TreeMeta } from './tree.ts';
-import type { Listing, WalkedFile } from './walk-tree.ts';
+import type { WalkedFile } from './walk-tree.ts';
 
 /** A directory with everything below it, or a file. */
 export interface UsageInfo {
@@ -35,8 +39,7 @@ export interface UsageOptions extends CallOptions {
 }
 
 export interface UsageSource {
-  readonly meta: Pick<TreeMeta, 'usage'>;
-  list(directory: number): Listing;
+  readonly meta: Pick<TreeMeta, 'usage' | 'readdir' | 'isPast'>;
   walk(): AsyncIterable<WalkedFile>;
 }
 
@@ -98,21 +101,25 @@ async function* counted(
   }
 }
 
+/** Lists only names. The attributes of an entry would wait for a silent mount that holds it. */
 async function* subdirectories(
   source: UsageSource,
   parent: Counted,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Counted, undefined> {
-  for await (const part of source.list(parent.ino)) {
-    const found = part.filter(({ type }) => type === 'directory');
+  let from: ListingPosition | undefined = { after: EMPTY_BYTES, startVersion: undefined };
+  while (from !== undefined) {
+    const part = await listEntries(source.meta, parent.ino as Ino, from, LIST_ENTRIES, false, signal);
+    from = part.end ? undefined : part.next;
+    const found = part.entries.filter(({ type }) => type === S_IFDIR);
     if (found.length === 0) continue;
     const inos = found.map(({ ino }) => ino as Ino);
     const sums = (await source.meta.usage?.(inos, false, signal))?.usages ?? [];
-    for (const [i, { ino, rawName }] of found.entries()) {
+    for (const [i, { ino, name }] of found.entries()) {
       const sum = sums[i];
       // A directory that was removed meanwhile does not count itself.
       if (sum === undefined || sum.directories === 0) continue;
-      yield { path: pathBelow(parent.path, rawName), ino, sum };
+      yield { path: pathBelow(parent.path, name), ino, sum };
     }
   }
   return undefined;

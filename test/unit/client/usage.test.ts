@@ -69,6 +69,21 @@ describe('the usage of a directory', () => {
       assert.deepEqual([bytes, told], [100, [1]]);
     }));
 
+  it('lists the directory of a silent mount, and leaves it its delegation', () =>
+    MountScene.run(async (scene) => {
+      const [silent, { files }] = [
+        await scene.mount('silent'),
+        await scene.mount('reader', { worksAhead: false }),
+      ];
+      await plant(files);
+      await silent.pause(3_000);
+      await silent.busyIn('/c');
+      silent.isolate();
+      assert.deepEqual(await du(files, '/'), PLANTED);
+      const { proposed } = scene.cluster.member(0).replica;
+      assert.ok(!proposed.some(({ body }) => body?.$case === 'revokeDelegations'));
+    }));
+
   it('is the same for each directory as that of a walk', () =>
     MountScene.run(async (scene) => {
       const { files } = await scene.mount('m');
