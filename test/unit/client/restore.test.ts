@@ -332,6 +332,21 @@ describe('a clone', () => {
       assert.deepEqual(await pathsOf(site, '/part/d'), ['', '/first']);
     }, false));
 
+  it('leaves no snapshot if it is given up while that waits for a mount', () =>
+    HistorySite.run(async (site) => {
+      const { network, timers } = site.cluster;
+      await site.make('/d/', '/held/');
+      const mount = site.cluster.client('mount', { worksAhead: true });
+      await mount.commit([op.mkfile(await site.ino('/held'), 'file')]);
+      await timers.sleep(3_000);
+      network.onDeliver = ({ kind, body }) => kind !== 'request' || body.$case !== 'looked';
+      const stop = new AbortController();
+      timers.after(1_000, () => stop.abort(new Error('enough')));
+      await assert.rejects(site.history.clone('/d', '/copy', { signal: stop.signal }), /enough/);
+      await timers.sleep(30_000);
+      assert.deepEqual(await site.admin.snapshots.list(), []);
+    }, false));
+
   it('has its snapshot deleted after its session, also by a new leader', () =>
     HistorySite.run(async (site) => {
       await site.admin.snapshots.take('clone-by-hand', '/', false);

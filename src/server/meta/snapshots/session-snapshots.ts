@@ -28,7 +28,7 @@ export class SessionSnapshots {
   readonly #c: SessionSnapshotsComponents;
   readonly #chore: Chore;
   /** The requests under way, which the catalog does not count yet. */
-  readonly #taking = new Set<{ readonly session: number }>();
+  readonly #taking = new Set<{ readonly session: number; readonly name: string; isReleased: boolean }>();
 
   constructor(components: SessionSnapshotsComponents) {
     this.#c = components;
@@ -55,17 +55,24 @@ export class SessionSnapshots {
     if (others.length + underWay.length >= SNAPSHOTS_PER_SESSION_MAX) {
       throw new FsError('EAGAIN', `a client can make ${SNAPSHOTS_PER_SESSION_MAX} clones at a time`);
     }
-    const taking = { session };
+    const taking = { session, name, isReleased: false };
     this.#taking.add(taking);
     try {
-      return await this.#c.take({ name, path, root: ino, request, schedule: scheduleOfSession(session) });
+      const schedule = scheduleOfSession(session);
+      const snapshot = await this.#c.take({ name, path, root: ino, request, schedule });
+      if (taking.isReleased) await this.release(session, request);
+      return snapshot;
     } finally {
       this.#taking.delete(taking);
       this.wake();
     }
   }
 
+  /** A snapshot that still waits for a mount is deleted when it is taken. */
   async release(session: number, request: Uint8Array): Promise<void> {
+    for (const taking of this.#taking) {
+      if (taking.session === session && taking.name === nameOf(request)) taking.isReleased = true;
+    }
     const snapshot = (await this.#of(session)).find(({ name }) => name === nameOf(request));
     if (snapshot !== undefined) await this.#c.remove(snapshot);
   }
