@@ -86,6 +86,26 @@ describe('the versions of a path', () => {
 });
 
 describe('a diff', () => {
+  it('has the changes of a mount that needs long to send them', () =>
+    HistorySite.run(async (site) => {
+      const { network, timers } = site.cluster;
+      await site.make('/p/', '/p/d/');
+      const [mount, directory] = [site.cluster.client('mount', { worksAhead: true }), await site.ino('/p/d')];
+      await mount.commit([op.mkfile(directory, 'first')]);
+      const from = await site.later(3_000);
+      await mount.readdir(directory, op.bytes(''), 100, true);
+      network.onDeliver = ({ from, body }) => from !== 'mount' || body.$case !== 'commit';
+      await mount.commit([op.mkfile(directory, 'last')]);
+      timers.after(3_000, () => {
+        network.onDeliver = () => true;
+      });
+      const differences = await site.history.diff('/p', { from });
+      assert.deepEqual(
+        differences.map(({ pathText }) => pathText),
+        ['/p/d/last'],
+      );
+    }));
+
   const linesOf = async (...asked: [History, ...Parameters<History['diff']>]): Promise<string[]> =>
     (await asked[0].diff(asked[1], asked[2])).map(({ change, fromText, pathText, aspects }) =>
       [change, fromText, pathText, ...aspects].filter(Boolean).join(' '),

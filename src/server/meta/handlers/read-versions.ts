@@ -25,12 +25,14 @@ export async function readVersions(ctx: SessionContext, request: ReadVersions): 
   const { replica, lead } = ctx;
   const question = request.question!;
   await replica.readBarrier();
+  let hasAllChanges = true;
   if (asksAboutNow(question)) {
     // A mount may have answered the `rm` that the user asks about, and not sent it yet.
-    await flushHolders(ctx, FLUSH_MS_MAX);
+    hasAllChanges = (await flushHolders(ctx, FLUSH_MS_MAX)).length === 0;
     if (question.$case !== 'changed') await lead.past.history.cut();
   }
-  const answer = await answerTo(await asVisitor(ctx, request.visitor), request.names, question);
+  const visited = await asVisitor(ctx, request.visitor);
+  const answer = await answerTo(visited, request.names, question, hasAllChanges);
   await lead.leases.allSettled(0);
   lead.check();
   return { answer };
@@ -66,6 +68,7 @@ async function answerTo(
   ctx: SessionContext,
   names: readonly Uint8Array[],
   { $case, value }: Question,
+  hasAllChanges: boolean,
 ): Promise<ReadVersionsReply['answer']> {
   const reader = readerOf(ctx);
   switch ($case) {
@@ -77,7 +80,10 @@ async function answerTo(
       return { $case, value: (await momentBeforeRemoval(reader, names)) ?? { moment: 0 } };
     case 'changed': {
       await requireReadable(ctx, value.from);
-      const directories = await changedDirectories(reader, value.from, value.to ?? END);
+      // The journal does not know the directories in which a silent mount has changes.
+      const directories = hasAllChanges
+        ? await changedDirectories(reader, value.from, value.to ?? END)
+        : undefined;
       await requireReadable(ctx, value.from);
       return { $case, value: { known: directories !== undefined, directories: directories ?? [] } };
     }
