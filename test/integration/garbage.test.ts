@@ -20,6 +20,7 @@ useCommandThread();
 
 const MIB = 1024 * 1024;
 const DELETED_MIB = orLong(128, 256);
+const LEFT_BYTES_MAX = orLong(50, 100) * MIB;
 
 interface GcJson {
   readonly cluster: {
@@ -84,7 +85,7 @@ describe('deleted data', () => {
     // The restarted server still has its copies, and must be told to delete them.
     await until('the space is free', () => {
       const now = gc(cluster);
-      return now !== undefined && now.nodes.length === 3 && fileBytes(now) < 100 * MIB ? now : undefined;
+      return now !== undefined && now.nodes.length === 3 && fileBytes(now) < LEFT_BYTES_MAX ? now : undefined;
     });
     await until('every row is deleted', () => {
       const now = gc(cluster);
