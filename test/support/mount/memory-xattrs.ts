@@ -79,8 +79,9 @@ export function setXattr(
 
 function setAcl(node: Node, kind: AclKind, value: Uint8Array, clearSgid: boolean): void {
   const acl = parseAcl(value);
-  if (kind === 'default' && acl !== undefined && (node.mode & S_IFMT) !== S_IFDIR)
+  if (kind === 'default' && acl !== undefined && (node.mode & S_IFMT) !== S_IFDIR) {
     throw new FsError('EACCES');
+  }
   if (kind === 'access' && acl !== undefined) {
     node.mode = (node.mode & ~0o777 & ~(clearSgid ? S_ISGID : 0)) | modeOf(acl);
   }
