@@ -101,9 +101,11 @@ fails(errno.EINVAL, os.fsync, r)
     `
 os.mkdir("d")
 write_file("d/f", b"x")
-a, b = os.statvfs("."), os.statvfs("d/f")
 fd = os.open("d/f", os.O_RDONLY)
-c = os.fstatvfs(fd)
+# The size is what is used and what still fits. So it changes while others write to the same disk.
+for _ in range(100):
+    a, b, c, last = os.statvfs("."), os.statvfs("d/f"), os.fstatvfs(fd), os.statvfs(".")
+    if last.f_blocks == a.f_blocks: break
 os.close(fd)
 for s in (a, b, c):
     assert s.f_namemax == 255 and s.f_bsize > 0 and s.f_frsize > 0
