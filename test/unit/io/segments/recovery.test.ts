@@ -22,7 +22,8 @@ describe('the recovery of a segment store', () => {
     const index = new Map(fixture.kv.rows);
     // The second put begins a new segment. The power fails before the first one is on the disk.
     const second = await fixture.open(options);
-    await Promise.all([second.put(torn), second.put(next)]);
+    await second.put(torn);
+    await second.put(next);
     await second.close();
     await truncate(fixture.path(1), (await stat(fixture.path(1))).size - 2000);
     fixture.kv.rows.clear();
