@@ -23,6 +23,9 @@ const DATE_MS_MAX = 8.64e15;
 export const dateOf = (time: Instant): Date =>
   new Date(Math.min(Math.max(msOfInstant(time), -DATE_MS_MAX), DATE_MS_MAX));
 
+/** The time of a moment in whole milliseconds. Rounded down, it would name the moment before. */
+export const roundedUp = ({ sec, nsec }: Instant): Instant => instantOfMs(sec * 1000 + Math.ceil(nsec / 1e6));
+
 /** The first second of the year 1, and the last one of 9999. */
 const [SEC_MIN, SEC_MAX] = [-62_135_596_800, 253_402_300_799];
 

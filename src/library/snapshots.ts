@@ -101,9 +101,9 @@ export class Snapshots {
    * existing target gives EEXIST.
    */
   async restore(name: string, options: RestoreOptions = {}): Promise<Restored> {
-    const { path = '/', to, signal, onProgress, skipMissing } = options;
+    const { path = '/', to, signal, onProgress, skipMissing, dryRun } = options;
     const components = historyComponents(this.#client, this.#owner);
-    const restoring = new Restoring(components, { signal, onProgress, skipMissing });
+    const restoring = new Restoring(components, { signal, onProgress, skipMissing, dryRun });
     const snapshot = await components.snapshots.find(name, signal);
     const above = treePath(snapshot.path).names;
     return await named(path, options, async (below) => {

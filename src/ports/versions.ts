@@ -1,6 +1,6 @@
 import type { Ino } from '../base/ids.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
-import type { PathEvent, Removal, Visitor } from '../gen/ringfs/v1/versions.ts';
+import type { CountLinks, PathEvent, Removal, Visitor } from '../gen/ringfs/v1/versions.ts';
 
 type Names = readonly Uint8Array[];
 
@@ -15,6 +15,8 @@ export interface VersionService {
   deleted(names: Names, signal?: AbortSignal): AsyncIterable<PathEvent>;
   /** The moment before the last run of removals in a directory. */
   beforeRemoval(names: Names, signal?: AbortSignal): Promise<Removal | undefined>;
+  /** The number of names of each inode. Undefined if the leader is too old to tell. */
+  links(question: CountLinks, signal?: AbortSignal): Promise<readonly number[] | undefined>;
   /** The directories of `from` with changes below them. Undefined: any may have some. */
   changed(
     from: number,

@@ -211,6 +211,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     placedAt: optional(logIndex),
     drain: optional(drainProgress),
     startId: free,
+    refusedPuts: free,
     clientsVersion: optional(logIndex),
     registry: free,
     known,

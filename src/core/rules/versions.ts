@@ -1,4 +1,4 @@
-import { NAME_BYTES_MAX } from '../../base/limits.ts';
+import { NAME_BYTES_MAX, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import type { HoldTree, ReadVersions } from '../../gen/ringfs/v1/versions.ts';
 import { SNAPSHOT_REQUEST_BYTES } from '../namespace/limits.ts';
 import { logIndex, nothing } from './fields.ts';
@@ -30,6 +30,7 @@ export const readVersions: Rule<ReadVersions> = message({
       versions: message({ before: optional(logIndex) }),
       deleted: message({ after: name }),
       removal: nothing,
+      links: message({ inos: listOf(judgedLater, READDIR_ENTRIES_MAX), moment: optional(logIndex) }),
       changed: message({ from: logIndex, to: optional(logIndex) }),
     }),
   ),

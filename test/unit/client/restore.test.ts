@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import type { History } from '../../../src/client/files/history/history.ts';
+import type { Restored } from '../../../src/client/files/history/restoring.ts';
 import { RELATIVE_INO_MAX } from '../../../src/core/namespace/limits.ts';
 import { ACL_DEFAULT_NAME, formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import { EARLIER_RUN_MS_MAX, REMOVAL_PAUSE_MS_MAX } from '../../../src/core/namespace/versions/removal.ts';
@@ -299,6 +301,107 @@ describe('an undelete', () => {
       );
       assert.deepEqual(await site.tree('/d'), before);
     }));
+});
+
+describe('an undelete of a directory', () => {
+  for (const removed of ['/p/d/a', '/p/d', '/p']) {
+    for (const namesTime of [false, true]) {
+      it(`omits what was moved before the removal of ${removed}, ${namesTime ? 'with' : 'without'} a time`, () =>
+        HistorySite.run(async (site) => {
+          await site.make(...TREE);
+          const at = await site.later();
+          await site.move('/p/d/b', '/b');
+          await site.move('/p/d/sub', '/sub');
+          await site.remove(removed);
+          const { omitted } = await site.history.undelete('/p', namesTime ? { at } : {});
+          assert.deepEqual(
+            omitted?.entries,
+            ['/p/d/b', '/p/d/sub'].map((path) => ({ path, reason: 'moved' })),
+          );
+          assert.deepEqual(await pathsOf(site, '/p/d'), ['', '/a', '/z']);
+          const { paths } = await site.history.undelete('/p', { at, all: true });
+          assert.deepEqual(paths, ['/p/d/b', '/p/d/sub/', '/p/d/sub/c']);
+        }));
+    }
+  }
+
+  it('omits a file that was moved after the removal, and replaced at its new place', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE, '/saved');
+      await site.later();
+      await site.remove('/p/d/a', 2_000);
+      await site.move('/p/d/b', '/b');
+      await site.move('/saved', '/b');
+      assert.deepEqual((await site.history.undelete('/p')).paths, ['/p/d/a']);
+    }));
+
+  it('copies all of it if the directory itself was moved', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      await site.later();
+      await site.move('/p', '/q');
+      assert.deepEqual((await site.history.undelete('/p')).paths, TREE);
+    }));
+
+  it('brings back a log only beside the version of the database that it belongs to', () =>
+    HistorySite.run(async (site) => {
+      const stale = ['/d/busy-journal', '/d/busy-shm', '/d/busy-wal', '/d/busy.wal'];
+      const wanted = ['/d/gone', '/d/gone-wal', '/d/idle-wal', '/d/my-journal'];
+      await site.make('/d/', '/d/busy', '/d/idle', ...stale, ...wanted);
+      const at = await site.later();
+      await site.write('/d/busy', 'checked');
+      for (const path of [...stale, ...wanted]) await site.remove(path);
+      const { paths, omitted } = await site.history.undelete('/d', { at });
+      assert.deepEqual(
+        [paths, omitted?.entries],
+        [wanted, stale.map((path) => ({ path, reason: 'stale-log' }))],
+      );
+      for (const path of stale) assert.equal(await site.attr(path), undefined);
+    }));
+
+  it('names the removal of the previous directory, however long a program has used the new one', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      const at = await site.later();
+      await site.remove('/p', 700);
+      await site.make('/p/');
+      for (let round = 0; round < 3; round++) {
+        await site.make('/p/lock');
+        await site.later(EARLIER_RUN_MS_MAX / 2);
+        await site.remove('/p/lock', 2_000);
+      }
+      const { paths, former } = await site.history.undelete('/p');
+      assert.deepEqual([paths, former], [['/p/lock'], at]);
+    }));
+});
+
+describe('a dry run', () => {
+  type Call = (history: History, at: string, dryRun: boolean) => Promise<Restored>;
+  for (const [what, call] of Object.entries<Call>({
+    'an undelete in two steps': (history, _, dryRun) => history.undelete('/p/d', { dryRun }),
+    'an undelete into a directory': (history, _, dryRun) => history.undelete('/p', { dryRun }),
+    'an undelete below missing directories': (history, _, dryRun) =>
+      history.undelete('/p/d/sub/c', { dryRun }),
+    'a rollback': (history, at, dryRun) => history.restore('/p', { at, replace: true, dryRun }),
+    'a clone': (history, _, dryRun) => history.clone('/p', '/q', { dryRun }),
+  })) {
+    it(`of ${what} commits nothing, and has the sums of the real run`, () =>
+      HistorySite.run(async (site) => {
+        await site.make(...TREE);
+        const at = await site.later();
+        await site.make('/p/d/new');
+        await site.remove('/p/d/a', 2_000);
+        await site.remove('/p/d');
+        const commits = site.cluster.count('commit');
+        const plan = await call(site.history, at, true);
+        assert.equal(commits(), 0);
+        const { files, directories, bytes } = await call(site.history, at, false);
+        assert.deepEqual(
+          [plan.files, plan.directories, plan.bytes, plan.paths?.length],
+          [files, directories, bytes, files + directories],
+        );
+      }));
+  }
 });
 
 describe('a clone', () => {

@@ -24,6 +24,7 @@ import {
 import {
   type CopyingOptions,
   type GapOptions,
+  type OmissionOptions,
   type ReplaceOptions,
   type Restored,
   Restoring,
@@ -42,7 +43,7 @@ export interface RestoreAtOptions extends CopyingOptions, GapOptions, ReplaceOpt
   readonly to?: FilePath | undefined;
 }
 
-export interface UndeleteOptions extends CopyingOptions, GapOptions {
+export interface UndeleteOptions extends CopyingOptions, GapOptions, OmissionOptions {
   /** Default: the moment before the last run of removals, else the last snapshot with the path. */
   readonly at?: When | undefined;
 }
@@ -134,7 +135,7 @@ export class History {
 
   /**
    * Brings back a deleted file or tree, with the directories above it. A directory that exists
-   * gets what it lacks, at any depth. Nothing that exists is replaced.
+   * gets what was removed from it, at any depth. Nothing that exists is replaced.
    */
   undelete(path: FilePath, options: UndeleteOptions = {}): Promise<Restored> {
     return named(path, options, (names) => new Restoring(this.#c, options).undelete(names, options.at));

@@ -1,15 +1,17 @@
 import { concatBytes, toHex } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { dateOf, utcText } from '../../../base/instant.ts';
+import { dateOf, roundedUp, utcText } from '../../../base/instant.ts';
 import { NAME_BYTES_MAX } from '../../../base/limits.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
-import { isDirectory } from '../../../base/posix.ts';
+import { fileType, isDirectory } from '../../../base/posix.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import { STAGING_PREFIX } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Removal } from '../../../gen/ringfs/v1/versions.ts';
 import { fillIn } from '../../vfs/restore/fill-in.ts';
+import { Omissions } from '../../vfs/restore/omissions.ts';
+import { type Omitted, Plan } from '../../vfs/restore/plan.ts';
 import {
   type RestoreComponents,
   type RestoreOutcome,
@@ -37,6 +39,8 @@ import {
 import { versionsOf } from './versions.ts';
 
 export interface CopyingOptions extends CallOptions {
+  /** Changes no file, and returns what the call would do. It does not check quotas. */
+  readonly dryRun?: boolean | undefined;
   /** `total` is the number of all files and directories that will be copied. */
   readonly onProgress?: ((sums: RestoreSums, total: number) => void) | undefined;
 }
@@ -51,6 +55,11 @@ export interface ReplaceOptions {
   readonly replace?: boolean | undefined;
 }
 
+export interface OmissionOptions {
+  /** Also copies files that were only moved, and logs of databases that have changed since. */
+  readonly all?: boolean | undefined;
+}
+
 export interface Restored extends RestoreOutcome {
   /** The path of the copy. */
   readonly to: string;
@@ -61,11 +70,20 @@ export interface Restored extends RestoreOutcome {
   readonly replaced: string | undefined;
   /** Of an undelete, if other names were removed shortly before. This `at` brings them back too. */
   readonly earlier?: string;
+  /** Of an undelete, if a previous directory with the path was removed. This `at` has its files. */
+  readonly former?: string;
+  /** Of an undelete or a dry run: the first 1,000 sources. A directory ends with a slash. */
+  readonly paths?: readonly string[];
+  /** Of an undelete or a dry run: the entries that only the option `all` brings back. */
+  readonly omitted?: Omitted;
   /** Of a clone, if mounts did not answer. The copy may lack their last changes. */
   readonly silentClients?: readonly string[];
 }
 
-type Options = CopyingOptions & GapOptions & ReplaceOptions;
+type Options = CopyingOptions & GapOptions & ReplaceOptions & OmissionOptions;
+
+/** The rules in which an undelete differs from a restore. */
+type Undeleting = Pick<RestoreComponents, 'relinks' | 'omissions'>;
 
 /** The directory that would hold a copy is missing. */
 export class NoDirectory extends FsError {
@@ -83,6 +101,7 @@ export class Restoring {
   readonly #options: Options;
   readonly #signal: AbortSignal | undefined;
   readonly #staging: StagingName;
+  readonly #plan = new Plan();
 
   /** Throws EROFS. */
   constructor(components: HistoryComponents, options: Options) {
@@ -105,32 +124,58 @@ export class Restoring {
     if (now !== undefined && !isDirectory(now)) throw new FsError('EEXIST', 'it exists');
     const removal = at === undefined ? await this.#c.versions.beforeRemoval(names, this.#signal) : undefined;
     if (removal === undefined) {
-      return await this.#bringBack(names, at ?? (await this.#lastVersion(names, now)), now);
+      return this.#withPlan(await this.#bringBack(names, at ?? (await this.#lastVersion(names, now)), now));
     }
-    const done = await this.#undo(names, removal, now);
-    return removal.earlier === undefined ? done : { ...done, earlier: momentName(removal.earlier) };
+    const { earlier, former } = removal;
+    return {
+      ...this.#withPlan(await this.#undo(names, removal, now)),
+      ...(earlier !== undefined && { earlier: momentName(earlier) }),
+      ...(former !== undefined && { former: momentName(former) }),
+    };
+  }
+
+  #withPlan(done: Restored): Restored {
+    const { sums, paths, omitted } = this.#plan;
+    return { ...done, ...(this.#options.dryRun === true && sums), paths, omitted };
   }
 
   async #undo(names: Names, removal: Removal, now: Attr | undefined): Promise<Restored> {
     const when = momentName(removal.moment);
-    if (removal.next === undefined) return await this.#bringBack(names, when, now);
+    if (removal.next === undefined) return await this.#bringBack(names, when, now, removal.end);
+    if (this.#options.dryRun === true) this.#plan.expectRepeats();
     // The next moment has what was written in the second in which the removal began.
-    const newer = await this.#bringBack(names, momentName(removal.next), now);
-    const rest = await this.#bringBack(names, when, await attrIn(presentOf(this.#c), names, this.#signal));
+    const newer = await this.#bringBack(names, momentName(removal.next), now, removal.end);
+    const filled = await attrIn(presentOf(this.#c), names, this.#signal);
+    const rest = await this.#bringBack(names, when, filled, removal.end);
     const sum = (field: keyof RestoreSums): number => newer[field] + rest[field];
     const paths = [...new Set([...newer.skipped.paths, ...rest.skipped.paths])];
     const skipped = { paths, count: Math.max(paths.length, newer.skipped.count, rest.skipped.count) };
     return { ...rest, files: sum('files'), directories: sum('directories'), bytes: sum('bytes'), skipped };
   }
 
-  /** `now` is the directory that has the path. */
-  async #bringBack(names: Names, at: When, now: Attr | undefined): Promise<Restored> {
+  /** `now` is the directory that has the path. `end` is the first moment after the removal. */
+  async #bringBack(names: Names, at: When, now: Attr | undefined, end?: number): Promise<Restored> {
     const past = await openPast(this.#c, at, names, this.#signal);
     const old = await this.#source(past, names);
-    if (now === undefined) return await this.#copy(past, old, names, undefined, true);
+    // The other name of a hard link may be outside the directory of a visitor by now.
+    const relinks = this.#c.visitor === undefined;
+    const rules = { relinks, omissions: await this.#omissions(old, now, end) };
+    if (now === undefined) return await this.#copy(past, old, names, undefined, rules);
     if (!isDirectory(old)) throw new FsError('EEXIST', 'a directory has its name now');
-    const outcome = await fillIn(this.#components(past, names, true), old, now, this.#staging);
+    const outcome = await fillIn(this.#components(past, names, rules), old, now, this.#staging);
     return restored(outcome, past, names, undefined);
+  }
+
+  /** If the path itself was moved away, the caller has asked for a copy of all that it had. */
+  async #omissions(
+    old: Attr,
+    now: Attr | undefined,
+    end: number | undefined,
+  ): Promise<Omissions | undefined> {
+    if (this.#options.all === true) return undefined;
+    const omissions = new Omissions((inos) => this.#c.versions.links({ inos, moment: end }, this.#signal));
+    if (now === undefined) await omissions.findMoved([{ ino: old.ino, type: fileType(old), attr: old }]);
+    return omissions.reasonFor(old.ino) === undefined ? omissions : undefined;
   }
 
   async clone(names: Names, to: Names): Promise<Restored> {
@@ -185,27 +230,38 @@ export class Restoring {
     source: Attr,
     names: Names,
     to: Names | undefined,
-    undeletes = false,
+    rules: Undeleting = {},
   ): Promise<Restored> {
     const path = to ?? names;
     const target =
       (to === undefined && (await this.#withAncestors(past, names))) || (await this.#freeEntry(path));
-    const outcome = await restore(
-      this.#components(past, names, undeletes),
-      source,
-      target,
-      this.#staging,
-    ).catch(failedAt(textOfNames(path), this.#signal));
-    return restored(outcome, past, path, target.aside);
+    for (const [above, { attr }] of (target.ancestors ?? []).entries()) {
+      const ancestor = bytesOfNames(names.slice(0, above - target.ancestors!.length));
+      if (!this.#plan.has(ancestor)) this.#plan.add(attr, ancestor);
+    }
+    const outcome = await restore(this.#components(past, names, rules), source, target, this.#staging).catch(
+      failedAt(textOfNames(path), this.#signal),
+    );
+    const done = restored(outcome, past, path, target.aside);
+    return this.#options.dryRun === true ? this.#withPlan(done) : done;
   }
 
-  #components({ meta }: Past, names: Names, undeletes: boolean): RestoreComponents {
-    const { present, squash, visitor } = this.#c;
-    const { signal, skipMissing, onProgress } = this.#options;
+  #components({ meta }: Past, names: Names, rules: Undeleting): RestoreComponents {
+    const { present, squash } = this.#c;
+    const { signal, skipMissing, onProgress, dryRun } = this.#options;
     const path = bytesOfNames(names);
-    // The other name of a hard link may be outside the directory of a visitor by now.
-    const relinks = undeletes && visitor === undefined;
-    return { past: meta, present, squash, signal, skipMissing, onProgress, path, relinks };
+    return {
+      past: meta,
+      present,
+      squash,
+      signal,
+      skipMissing,
+      onProgress,
+      dryRun,
+      path,
+      plan: this.#plan,
+      ...rules,
+    };
   }
 
   async #freeEntry(names: Names): Promise<RestoreTarget> {
@@ -266,7 +322,7 @@ function restored(
     ...outcome,
     to: textOfNames(to),
     at: snapshot.name,
-    time: dateOf({ sec, nsec }),
+    time: dateOf(roundedUp({ sec, nsec })),
     replaced: aside && textOfNames([...to.slice(0, -1), aside]),
   };
 }

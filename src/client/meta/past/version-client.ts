@@ -5,6 +5,7 @@ import type { Random } from '../../../base/random.ts';
 import { SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
+  CountLinks,
   HoldTree,
   PathEvent,
   ReadVersions,
@@ -54,6 +55,16 @@ export class VersionClient implements VersionService {
   async beforeRemoval(names: Names, signal?: AbortSignal): Promise<Removal | undefined> {
     const removal = await this.#ask(names, { $case: 'removal', value: {} }, signal);
     return removal.moment === 0 ? undefined : removal;
+  }
+
+  async links(value: CountLinks, signal?: AbortSignal): Promise<readonly number[] | undefined> {
+    try {
+      return (await this.#ask([], { $case: 'links', value }, signal)).counts;
+    } catch (error) {
+      // A leader of version 0.2 sees a request without a question.
+      if (error instanceof FsError && error.code === 'EINVAL') return undefined;
+      throw error;
+    }
   }
 
   async changed(

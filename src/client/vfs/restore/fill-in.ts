@@ -1,12 +1,15 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { asFsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
 import { pathBelow } from '../../../base/path-bytes.ts';
-import { isDirectory, S_IFDIR, S_ISGID } from '../../../base/posix.ts';
+import { isDirectory, isRegular, S_IFDIR, S_ISGID } from '../../../base/posix.ts';
 import { isStagingName } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { pairedEntries, type TreeEntry } from './entries.ts';
+import { databaseOf } from './omissions.ts';
 import { SMALL_FILE_EXTENTS_MAX } from './op-queue.ts';
-import { type RestoreComponents, type RestoreOutcome, refuseGaps } from './restore.ts';
+import { nothingCopied, type RestoreComponents, type RestoreOutcome, refuseGaps } from './restore.ts';
 import { PAGE_ENTRIES, type SourceEntry } from './source-tree.ts';
 import { Staging, type StagingName } from './staging.ts';
 import { Survey } from './survey.ts';
@@ -22,14 +25,14 @@ interface Pair {
 interface Visitor {
   /** Entries that the present directory lacks. */
   lacks(pair: Pair, entries: readonly TreeEntry[]): Promise<void>;
-  /** The present directory has no name that the old one lacks. */
+  /** The present directory will have the same names as the old one. */
   hasNoOthers?(pair: Pair, hasLacked: boolean): Promise<void>;
 }
 
 /**
- * Brings back what a directory had and lacks now, at any depth. All that exists stays as it is.
- * Each missing file or tree appears at once. After a failure, another call does the rest. Throws
- * GapsError before it changes anything, and FsError.
+ * Brings back what a directory had and lacks now, at any depth, except for `omissions`. All that
+ * exists stays as it is. Each missing file or tree appears at once. After a failure, another call
+ * does the rest. Throws GapsError before it changes anything, and FsError.
  */
 export async function fillIn(
   components: RestoreComponents,
@@ -37,15 +40,17 @@ export async function fillIn(
   now: Attr,
   stagingName: StagingName,
 ): Promise<RestoreOutcome> {
-  const { past, present, signal, path = EMPTY_BYTES, onProgress } = components;
+  const { present, omissions, signal, path = EMPTY_BYTES, onProgress } = components;
   const top = { old, now, path };
-  const survey = new Survey(past, signal);
+  const survey = new Survey(components);
   await compare(components, top, {
     async lacks(pair, entries) {
+      await findOmissions(components, pair, entries);
       for (const entry of entries) await survey.add(entry, pathBelow(pair.path, entry.name));
     },
   });
   refuseGaps(survey, components);
+  if (components.dryRun === true) return nothingCopied(survey);
   const staging = new Staging(present, now, stagingName, signal);
   const { queue } = staging;
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries);
@@ -54,7 +59,7 @@ export async function fillIn(
   const visitor: Visitor = {
     async lacks(pair, entries) {
       for (const entry of await builder.source.withContent(entries)) {
-        await place(builder, staging, entry, pair.now);
+        if (omissions?.reasonFor(entry.ino) === undefined) await place(builder, staging, entry, pair.now);
       }
     },
     async hasNoOthers(pair, hasLacked) {
@@ -71,6 +76,27 @@ export async function fillIn(
   });
   await present.durable();
   return { ...builder.sums, skipped: survey.gaps };
+}
+
+async function findOmissions(c: RestoreComponents, pair: Pair, lacking: readonly TreeEntry[]): Promise<void> {
+  const { omissions } = c;
+  if (omissions === undefined) return;
+  await omissions.findMoved(lacking);
+  for (const entry of lacking) {
+    const database = databaseOf(entry);
+    if (database !== undefined && (await hasChanged(c, pair, database))) omissions.addStaleLog(entry.ino);
+  }
+}
+
+/** Whether a file exists with other content than it had. A restored copy has the old time. */
+async function hasChanged(c: RestoreComponents, pair: Pair, name: Uint8Array): Promise<boolean> {
+  const now = await c.present.lookup(pair.now.ino as Ino, name, c.signal);
+  if (now === undefined || !isRegular(now)) return false;
+  const old = await c.past.lookup(pair.old.ino as Ino, name, c.signal).catch((error: unknown) => {
+    if (asFsError(error).code !== 'ENODATA') throw error;
+    return undefined;
+  });
+  return old?.size !== now.size || old.mtimeSec !== now.mtimeSec || old.mtimeNsec !== now.mtimeNsec;
 }
 
 /** Visits the directories that both trees have, each after those below it. */
@@ -90,6 +116,7 @@ async function compare(c: RestoreComponents, pair: Pair, visitor: Visitor): Prom
       await compare(c, { old: old.attr!, now: now.attr!, path: pathBelow(pair.path, old.name) }, visitor);
     }
     hasLacked ||= now === undefined;
+    hasOthers ||= now === undefined && c.omissions?.reasonFor(old!.ino) !== undefined;
     if (lacking.length === PAGE_ENTRIES) await visitor.lacks(pair, lacking.splice(0));
   }
   if (lacking.length > 0) await visitor.lacks(pair, lacking);

@@ -4,10 +4,12 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import * as op from '../op.ts';
 import { Staging, type StagingName } from './staging.ts';
-import { type Gaps, GapsError, Survey } from './survey.ts';
+import { type Gaps, GapsError, Survey, type SurveyComponents } from './survey.ts';
 import { type Ancestor, type BuilderComponents, type RestoreSums, TreeBuilder } from './tree-builder.ts';
 
-export interface RestoreComponents extends Omit<BuilderComponents, 'onCopied'> {
+export interface RestoreComponents extends Omit<BuilderComponents, 'onCopied'>, SurveyComponents {
+  /** Ends after the survey. */
+  readonly dryRun?: boolean | undefined;
   /** Of the source, for the list of gaps. */
   readonly path?: Uint8Array;
   /** `total` is the number of all files and directories. */
@@ -25,6 +27,13 @@ export interface RestoreOutcome extends RestoreSums {
   readonly skipped: Gaps;
 }
 
+export const nothingCopied = ({ gaps }: Survey): RestoreOutcome => ({
+  files: 0,
+  directories: 0,
+  bytes: 0,
+  skipped: gaps,
+});
+
 /** Throws GapsError. */
 export function refuseGaps({ gaps }: Survey, { skipMissing, path = EMPTY_BYTES }: RestoreComponents): void {
   if (gaps.count > 0 && skipMissing !== true) throw new GapsError(gaps, Buffer.from(path).toString() || '/');
@@ -40,11 +49,12 @@ export async function restore(
   { parent, name, aside, ancestors = [] }: RestoreTarget,
   stagingName: StagingName,
 ): Promise<RestoreOutcome> {
-  const { past, present, signal, path = EMPTY_BYTES, onProgress } = components;
+  const { present, signal, path = EMPTY_BYTES, onProgress } = components;
   const source = { name, ino: attr.ino, type: fileType(attr), attr };
-  const survey = new Survey(past, signal);
+  const survey = new Survey(components);
   await survey.add(source, path);
   refuseGaps(survey, components);
+  if (components.dryRun === true) return nothingCopied(survey);
   const staging = new Staging(present, await present.getattr(parent, signal), stagingName, signal);
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries + ancestors.length);
   const builder = new TreeBuilder({ ...components, onCopied }, staging.queue);

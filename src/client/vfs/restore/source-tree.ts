@@ -5,6 +5,7 @@ import { S_IFDIR, S_IFREG } from '../../../base/posix.ts';
 import type { Attr, Chunk, Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import { pageOf, type TreeEntry } from './entries.ts';
+import type { Omissions } from './omissions.ts';
 
 /** With its inline content, a page has at most 16 MiB. */
 export const PAGE_ENTRIES = 256;
@@ -28,23 +29,29 @@ function readAhead<T>(reading: Promise<T>): Promise<T> {
   return reading;
 }
 
+interface SourceOptions {
+  /** False for the survey, which comes first and so finds the moved entries. */
+  readonly withContent: boolean;
+  readonly signal?: AbortSignal | undefined;
+  readonly omissions?: Omissions | undefined;
+}
+
 /** Reads a tree of the past depth first, ahead of its caller and with few requests. */
 export class SourceTree {
   readonly #past: MetaService;
   readonly #withContent: boolean;
   readonly #signal: AbortSignal | undefined;
+  readonly #omissions: Omissions | undefined;
   readonly #ahead = new Map<number, Promise<Page>>();
 
-  constructor(
-    past: MetaService,
-    options: { readonly withContent: boolean; readonly signal: AbortSignal | undefined },
-  ) {
+  constructor(past: MetaService, options: SourceOptions) {
     this.#past = past;
     this.#withContent = options.withContent;
     this.#signal = options.signal;
+    this.#omissions = options.omissions;
   }
 
-  /** The caller must go into each subdirectory. */
+  /** The caller must go into each subdirectory that is not omitted. */
   async *entries(directory: number): AsyncGenerator<SourceEntry, void> {
     let next: Promise<Page> | undefined = this.#ahead.get(directory) ?? this.#page(directory, EMPTY_BYTES);
     this.#ahead.delete(directory);
@@ -82,13 +89,16 @@ export class SourceTree {
   #readAhead(directories: readonly TreeEntry[]): void {
     for (const { ino } of directories) {
       if (this.#ahead.size === DIRECTORIES_AHEAD_MAX) return;
+      if (this.#omissions?.reasonFor(ino) !== undefined) continue;
       if (!this.#ahead.has(ino)) this.#ahead.set(ino, readAhead(this.#page(ino, EMPTY_BYTES)));
     }
   }
 
   async #page(ino: number, after: Uint8Array): Promise<Page> {
     const page = await pageOf({ tree: this.#past, ino }, after, PAGE_ENTRIES, this.#signal);
-    return this.#withContent ? { entries: await this.withContent(page.entries), end: page.end } : page;
+    if (this.#withContent) return { entries: await this.withContent(page.entries), end: page.end };
+    await this.#omissions?.findMoved(page.entries);
+    return page;
   }
 }
 

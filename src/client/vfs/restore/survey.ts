@@ -1,8 +1,11 @@
 import { FsError } from '../../../base/errno.ts';
 import { pathBelow } from '../../../base/path-bytes.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { TreeEntry } from './entries.ts';
+import type { Omissions } from './omissions.ts';
+import type { Plan } from './plan.ts';
 import { SourceTree } from './source-tree.ts';
 
 /** Gaps that are named. All are counted. */
@@ -31,24 +34,40 @@ export class GapsError extends FsError {
   }
 }
 
+export interface SurveyComponents {
+  readonly past: MetaService;
+  readonly signal?: AbortSignal | undefined;
+  readonly omissions?: Omissions | undefined;
+  /** Gets each entry. */
+  readonly plan?: Plan | undefined;
+}
+
 /** Looks at all that a restore will copy, before it changes anything. */
 export class Survey {
   readonly gaps = { count: 0, paths: [] as string[] };
   /** Files and directories that can be copied. */
   entries = 0;
+  readonly #c: SurveyComponents;
   readonly #source: SourceTree;
 
-  constructor(past: MetaService, signal: AbortSignal | undefined) {
-    this.#source = new SourceTree(past, { withContent: false, signal });
+  constructor(components: SurveyComponents) {
+    this.#c = components;
+    this.#source = new SourceTree(components.past, { ...components, withContent: false });
   }
 
   async add({ ino, type, attr }: Omit<TreeEntry, 'name'>, path: Uint8Array): Promise<void> {
-    if (attr !== undefined) this.entries++;
-    else if (this.gaps.count++ < GAPS_LISTED_MAX) this.gaps.paths.push(Buffer.from(path).toString());
+    const { omissions, plan } = this.#c;
+    const reason = omissions?.reasonFor(ino);
+    if (reason !== undefined) return plan?.omit(path, reason);
+    if (plan?.has(path) !== true) this.#count(attr, path);
     if (type !== S_IFDIR) return;
-    for await (const entry of this.#source.entries(ino)) {
-      if (entry.type !== S_IFDIR && entry.attr !== undefined) this.entries++;
-      else await this.add(entry, pathBelow(path, entry.name));
-    }
+    for await (const entry of this.#source.entries(ino)) await this.add(entry, pathBelow(path, entry.name));
+  }
+
+  #count(attr: Attr | undefined, path: Uint8Array): void {
+    if (attr !== undefined) {
+      this.entries++;
+      this.#c.plan?.add(attr, path);
+    } else if (this.gaps.count++ < GAPS_LISTED_MAX) this.gaps.paths.push(Buffer.from(path).toString());
   }
 }

@@ -5,6 +5,7 @@ import { endOf } from '../../../core/namespace/extents.ts';
 import type { Attr, Extent, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import * as op from '../op.ts';
+import type { Omissions } from './omissions.ts';
 import type { NewInode, OpQueue } from './op-queue.ts';
 import { extentsOf, type SourceEntry, SourceTree } from './source-tree.ts';
 
@@ -30,6 +31,7 @@ export interface BuilderComponents {
   readonly onCopied: (sums: RestoreSums) => void;
   /** A hard link that still has another name gets its names back, unless it has changed. */
   readonly relinks?: boolean | undefined;
+  readonly omissions?: Omissions | undefined;
 }
 
 /** A directory of the past, of which only one entry is wanted. */
@@ -63,11 +65,12 @@ export class TreeBuilder {
   constructor(components: BuilderComponents, queue: OpQueue) {
     this.#c = components;
     this.#queue = queue;
-    this.source = new SourceTree(components.past, { withContent: true, signal: components.signal });
+    this.source = new SourceTree(components.past, { ...components, withContent: true });
   }
 
   /** `parent` must hand down neither a group nor an access list. Throws ENODATA for a gap. */
   async copy(entry: SourceEntry, parent: NewInode, ancestors: readonly Ancestor[] = []): Promise<void> {
+    if (this.#c.omissions?.reasonFor(entry.ino) !== undefined) return;
     const [outer, ...inner] = ancestors;
     const attr = outer?.attr ?? entry.attr;
     if (attr === undefined) {

@@ -45,16 +45,20 @@ export async function momentBeforeRemoval(
   reader: Reader,
   names: readonly Uint8Array[],
 ): Promise<Removal | undefined> {
+  let found: Removal | undefined;
   for await (const span of spansOf(reader.source, reader.root, names)) {
-    if (span.type !== S_IFDIR) return undefined;
+    if (span.type !== S_IFDIR) break;
     const last = await lastRemoval(reader, span);
     // A directory without removals may have been made in the place of the wanted one.
     if (last === undefined) continue;
     const run = await beginningOf(reader, span, last);
+    // A program may have made the directory again, and removed its own files there.
+    if (found !== undefined) return last.removals > 0 ? { ...found, former: run.moment } : found;
     const previous = await removalShortlyBefore(reader, span, run.moment);
-    return { ...run, earlier: previous && (await beginningOf(reader, span, previous)).moment };
+    const earlier = previous && (await beginningOf(reader, span, previous)).moment;
+    found = { ...run, earlier, end: (await momentAfter(reader.source, last.from.index))?.index };
   }
-  return undefined;
+  return found;
 }
 
 async function lastRemoval(reader: Reader, span: PathSpan): Promise<Interval | undefined> {

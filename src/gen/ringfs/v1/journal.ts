@@ -177,6 +177,8 @@ export interface PathChange {
   cursor: string;
   /** a directory was moved here or away, with all that is below it */
   withEntries: boolean;
+  /** of the first moment that has the change; absent: none has it yet */
+  momentTime?: Time | undefined;
 }
 
 function createBaseJournalRow(): JournalRow {
@@ -809,6 +811,7 @@ function createBasePathChange(): PathChange {
     author: undefined,
     cursor: "",
     withEntries: false,
+    momentTime: undefined,
   };
 }
 
@@ -837,6 +840,9 @@ export const PathChange: MessageFns<PathChange> = {
     }
     if (message.withEntries !== false) {
       writer.uint32(64).bool(message.withEntries);
+    }
+    if (message.momentTime !== undefined) {
+      Time.encode(message.momentTime, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -916,6 +922,14 @@ export const PathChange: MessageFns<PathChange> = {
             }
 
             message.withEntries = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.momentTime = Time.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -664,7 +664,11 @@ export interface BlockNodeReport {
     | number
     | undefined;
   /** as in Hello; absent before a cluster has accepted the node */
-  known?: KnownCluster | undefined;
+  known?:
+    | KnownCluster
+    | undefined;
+  /** for lack of space, since the start of the node */
+  refusedPuts?: number | undefined;
   holdsBlocks?:
     | boolean
     | undefined;
@@ -5417,6 +5421,7 @@ function createBaseBlockNodeReport(): BlockNodeReport {
     disk: undefined,
     startId: undefined,
     known: undefined,
+    refusedPuts: undefined,
     holdsBlocks: undefined,
     levelMax: undefined,
     registry: undefined,
@@ -5445,6 +5450,9 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     }
     if (message.known !== undefined) {
       KnownCluster.encode(message.known, writer.uint32(322).fork()).join();
+    }
+    if (message.refusedPuts !== undefined) {
+      writer.uint32(168).uint64(message.refusedPuts);
     }
     if (message.holdsBlocks !== undefined) {
       writer.uint32(328).bool(message.holdsBlocks);
@@ -5525,6 +5533,14 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
             }
 
             message.known = KnownCluster.decode(reader, reader.uint32());
+            continue;
+          }
+          case 21: {
+            if (tag !== 168) {
+              break;
+            }
+
+            message.refusedPuts = longToNumber(reader.uint64());
             continue;
           }
           case 41: {

@@ -40,7 +40,9 @@ export interface ReadVersions {
     value: FindRemoval;
   } | //
   /** about the whole tree of the client */
-  { $case: "changed"; value: FindChanged } | undefined;
+  { $case: "changed"; value: FindChanged } | //
+  /** also about the whole tree */
+  { $case: "links"; value: CountLinks } | undefined;
   visitor?: Visitor | undefined;
 }
 
@@ -58,6 +60,7 @@ export interface ReadVersionsReply {
     | { $case: "deleted"; value: DeletedPage }
     | { $case: "removal"; value: Removal }
     | { $case: "changed"; value: ChangedDirectories }
+    | { $case: "links"; value: LinkCounts }
     | undefined;
 }
 
@@ -121,7 +124,27 @@ export interface Removal {
     | number
     | undefined;
   /** the last one before the previous run, if that ended shortly before */
-  earlier?: number | undefined;
+  earlier?:
+    | number
+    | undefined;
+  /** the first one after the run */
+  end?:
+    | number
+    | undefined;
+  /** The last one before the removal of the previous directory with this path, if there was one. */
+  former?: number | undefined;
+}
+
+/** Asks how many names inodes have. An undelete tells a move from a removal by that. */
+export interface CountLinks {
+  inos: number[];
+  /** the count of this moment holds if it is higher than the present one */
+  moment?: number | undefined;
+}
+
+export interface LinkCounts {
+  /** in the order of `inos`; 0: gone, or outside the tree of the client */
+  counts: number[];
 }
 
 /** Asks which directories had something below them at `from` that was changed before `to`. */
@@ -173,6 +196,9 @@ export const ReadVersions: MessageFns<ReadVersions> = {
         break;
       case "changed":
         FindChanged.encode(message.question.value, writer.uint32(42).fork()).join();
+        break;
+      case "links":
+        CountLinks.encode(message.question.value, writer.uint32(58).fork()).join();
         break;
     }
     if (message.visitor !== undefined) {
@@ -232,6 +258,14 @@ export const ReadVersions: MessageFns<ReadVersions> = {
             }
 
             message.question = { $case: "changed", value: FindChanged.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.question = { $case: "links", value: CountLinks.decode(reader, reader.uint32()) };
             continue;
           }
           case 6: {
@@ -331,6 +365,9 @@ export const ReadVersionsReply: MessageFns<ReadVersionsReply> = {
       case "changed":
         ChangedDirectories.encode(message.answer.value, writer.uint32(42).fork()).join();
         break;
+      case "links":
+        LinkCounts.encode(message.answer.value, writer.uint32(58).fork()).join();
+        break;
     }
     return writer;
   },
@@ -378,6 +415,14 @@ export const ReadVersionsReply: MessageFns<ReadVersionsReply> = {
             }
 
             message.answer = { $case: "changed", value: ChangedDirectories.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.answer = { $case: "links", value: LinkCounts.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -779,7 +824,7 @@ export const FindRemoval: MessageFns<FindRemoval> = {
 };
 
 function createBaseRemoval(): Removal {
-  return { moment: 0, next: undefined, earlier: undefined };
+  return { moment: 0, next: undefined, earlier: undefined, end: undefined, former: undefined };
 }
 
 export const Removal: MessageFns<Removal> = {
@@ -792,6 +837,12 @@ export const Removal: MessageFns<Removal> = {
     }
     if (message.earlier !== undefined) {
       writer.uint32(24).uint64(message.earlier);
+    }
+    if (message.end !== undefined) {
+      writer.uint32(32).uint64(message.end);
+    }
+    if (message.former !== undefined) {
+      writer.uint32(40).uint64(message.former);
     }
     return writer;
   },
@@ -832,6 +883,153 @@ export const Removal: MessageFns<Removal> = {
 
             message.earlier = longToNumber(reader.uint64());
             continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.end = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.former = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCountLinks(): CountLinks {
+  return { inos: [], moment: undefined };
+}
+
+export const CountLinks: MessageFns<CountLinks> = {
+  encode(message: CountLinks, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.inos.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.moment !== undefined) {
+      writer.uint32(16).uint64(message.moment);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CountLinks {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCountLinks();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.moment = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseLinkCounts(): LinkCounts {
+  return { counts: [] };
+}
+
+export const LinkCounts: MessageFns<LinkCounts> = {
+  encode(message: LinkCounts, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.counts.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.counts) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): LinkCounts {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseLinkCounts();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.counts.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.counts.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -114,16 +114,33 @@ export async function restorePath(context: GatewayContext, request: HttpRequest)
 export async function undeletePath(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { query, signal } = request;
   const { names } = parsePath(request.rest);
-  const options = { at: atOf(request), skipMissing: flagOf(query['skipMissing'], 'skipMissing'), signal };
+  const options = {
+    at: atOf(request),
+    all: flagOf(query['all'], 'all'),
+    skipMissing: flagOf(query['skipMissing'], 'skipMissing'),
+    signal,
+  };
   const work = (): Promise<Restored> => context.history.undelete(bytesOfNames(names), options);
   return restoredReply(names, await inSlot(context.uploads, work));
 }
 
 function restoredReply(names: readonly Uint8Array[], restored: Restored): HttpReply {
-  const { at, time, files, directories, bytes, skipped, replaced, earlier } = restored;
+  const {
+    at,
+    time,
+    files,
+    directories,
+    bytes,
+    skipped,
+    replaced,
+    former,
+    earlier = former,
+    paths,
+    omitted,
+  } = restored;
   return json(201, {
     path: encodePath(names),
-    ...{ at, time: time.toISOString(), files, directories, bytes, skipped, earlier },
+    ...{ at, time: time.toISOString(), files, directories, bytes, skipped, earlier, paths, omitted },
     replaced: replaced ?? null,
   });
 }

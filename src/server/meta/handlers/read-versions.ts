@@ -2,17 +2,24 @@ import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { isBefore } from '../../../base/instant.ts';
 import { snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
+import { View } from '../../../core/namespace/history/view.ts';
 import { shownAuthor } from '../../../core/namespace/journal/read.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
 import { changedDirectories } from '../../../core/namespace/versions/changed.ts';
 import { listDeleted } from '../../../core/namespace/versions/deleted.ts';
 import { END } from '../../../core/namespace/versions/path-spans.ts';
 import type { Reader } from '../../../core/namespace/versions/reader.ts';
 import { momentBeforeRemoval } from '../../../core/namespace/versions/removal.ts';
 import { listVersions } from '../../../core/namespace/versions/versions.ts';
-import type { ReadVersions, ReadVersionsReply, Visitor } from '../../../gen/ringfs/v1/versions.ts';
+import type {
+  CountLinks,
+  ReadVersions,
+  ReadVersionsReply,
+  Visitor,
+} from '../../../gen/ringfs/v1/versions.ts';
 import type { SessionContext } from '../context.ts';
 import { flushHolders } from '../leader/flush-holders.ts';
-import { checkInside } from '../permission.ts';
+import { checkInside, onlyInside } from '../permission.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
 
 /** A search lets other work run after this time. */
@@ -61,7 +68,7 @@ type Question = NonNullable<ReadVersions['question']>;
 function asksAboutNow({ $case, value }: Question): boolean {
   if ($case === 'versions') return value.before === undefined;
   if ($case === 'deleted') return value.after.length === 0;
-  return $case === 'removal' || value.to === undefined;
+  return $case === 'changed' ? value.to === undefined : $case === 'removal';
 }
 
 async function answerTo(
@@ -78,6 +85,8 @@ async function answerTo(
       return { $case, value: await listDeleted(reader, names, value.after) };
     case 'removal':
       return { $case, value: (await momentBeforeRemoval(reader, names)) ?? { moment: 0 } };
+    case 'links':
+      return { $case, value: { counts: await linkCounts(ctx, reader, value) } };
     case 'changed': {
       await requireReadable(ctx, value.from);
       // The journal does not know the directories in which a silent mount has changes.
@@ -88,6 +97,24 @@ async function answerTo(
       return { $case, value: { known: directories !== undefined, directories: directories ?? [] } };
     }
   }
+}
+
+async function linkCounts(
+  ctx: SessionContext,
+  { source, scopes, root }: Reader,
+  { inos, moment }: CountLinks,
+): Promise<number[]> {
+  const present = await onlyInside(ctx, await findAttrs(source, inos));
+  const counts = new Map(present.map(({ ino, nlink }) => [ino, nlink]));
+  if (moment !== undefined) {
+    await requireReadable(ctx, moment);
+    for (const attr of await findAttrs(new View(source, moment), inos)) {
+      const isHigher = attr.nlink > (counts.get(attr.ino) ?? 0);
+      if (isHigher && (await scopes.hasInode({ moment, root }, attr, false)))
+        counts.set(attr.ino, attr.nlink);
+    }
+  }
+  return inos.map((ino) => counts.get(ino) ?? 0);
 }
 
 async function requireReadable(ctx: SessionContext, moment: number): Promise<void> {
