@@ -18,10 +18,12 @@ export const LEVEL = {
   tiers: 4,
   /** The same level: standbys. */
   mirror: 4,
+  /** After RingFS 0.2.0: the settings of a path pass to a restored directory. */
+  safetyNets: 5,
 } as const;
 
 /** The highest level that this program knows. */
-export const LEVEL_MAX: number = LEVEL.tiers;
+export const LEVEL_MAX: number = LEVEL.safetyNets;
 
 /**
  * The level is stored as the format version of the rows. So a release that knows nothing of levels
