@@ -43,6 +43,8 @@ done
 # Tests start processes without the `ringfs` script, which explains these settings.
 export UV_THREADPOOL_SIZE=16 MALLOC_TRIM_THRESHOLD_=33554432 MALLOC_MMAP_THRESHOLD_=33554432 MALLOC_TOP_PAD_=8388608
 export NODE_COMPILE_CACHE="$PWD/dist/test/.compile-cache"
+# No test may ask for the role of the machine that it runs on.
+export AWS_EC2_METADATA_DISABLED=true
 # See useDefaultRing().
 export RINGFS_VIRTUAL_NODES=2
 # A test process collects its garbage seldom, optimizes little, and keeps its compiled code.

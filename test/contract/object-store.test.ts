@@ -15,6 +15,21 @@ describe('objects in a folder', () => {
   after(() => rmSync(root, { recursive: true }));
   objectStoreSuite(() => new FolderStore(path.join(mkdtempSync(path.join(root, 'each')), 'store')));
 
+  it('are made by only one of two conditional writers', async () => {
+    const store = new FolderStore(path.join(root, 'conditional'));
+    for (const byte of [1, 2]) await store.put('a', Uint8Array.of(byte), { ifAbsent: true });
+    assert.deepEqual([...(await store.get('a'))!], [1]);
+  });
+
+  it('are not listed in part if their disk goes away', async () => {
+    const store = new FolderStore(path.join(root, 'leaving'));
+    for (const name of ['a/1', 'b/1']) await store.put(name, Uint8Array.of(1));
+    const listing = async (): Promise<void> => {
+      for await (const _ of store.list('')) rmSync(path.join(root, 'leaving'), { recursive: true });
+    };
+    await assert.rejects(listing, { name: 'ObjectStoreError' });
+  });
+
   it('are not written where the folder above is missing', async () => {
     const store = new FolderStore(path.join(root, 'unmounted/store'));
     await assert.rejects(store.put('a/b', Uint8Array.of(1)), { name: 'ObjectStoreError' });

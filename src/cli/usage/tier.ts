@@ -27,9 +27,13 @@ function parseCode(text: string): Code {
 /** The options that say where a bucket is. */
 export const ofBucket = (command: Command): Command =>
   command
-    .option('--endpoint <url>', 'of an S3-compatible store (default: Amazon S3)', parseEndpoint)
-    .option('--region <name>', 'of the bucket (default: us-east-1)')
-    .option('--profile <name>', 'take the key from this profile of ~/.aws/credentials');
+    .option(
+      '--endpoint <url>',
+      'of an S3-compatible store (default: AWS_ENDPOINT_URL, the profile, or Amazon S3)',
+      parseEndpoint,
+    )
+    .option('--region <name>', 'of the bucket (default: AWS_REGION, the profile, or us-east-1)')
+    .option('--profile <name>', 'take the key and the settings from this profile of ~/.aws');
 
 export function addTier(root: Command): void {
   const tier = root

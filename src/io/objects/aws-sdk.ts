@@ -9,3 +9,4 @@ export {
   S3Client,
 } from '@aws-sdk/client-s3';
 export { fromIni } from '@aws-sdk/credential-provider-ini';
+export { defaultProvider } from '@aws-sdk/credential-provider-node';

@@ -1,8 +1,13 @@
 import { randomBytes } from 'node:crypto';
-import { mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
+import { link, mkdir, open, readdir, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { assert } from '../../base/assert.ts';
-import { type ByteRange, type ObjectStore, ObjectStoreError } from '../../ports/object-store.ts';
+import {
+  type ByteRange,
+  type ObjectStore,
+  ObjectStoreError,
+  type PutOptions,
+} from '../../ports/object-store.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 
 const DRAFT = '.draft-';
@@ -10,6 +15,14 @@ const DRAFT = '.draft-';
 const DRAFT_AGE_MS_MAX = 3_600_000;
 
 const isAbsence = (error: unknown): boolean => (error as NodeJS.ErrnoException).code === 'ENOENT';
+
+async function renameIfAbsent(draft: string, target: string): Promise<void> {
+  await link(draft, target).catch(async (error: NodeJS.ErrnoException) => {
+    // Some file systems, such as FAT, have no hard links.
+    if (error.code !== 'EEXIST') await rename(draft, target);
+  });
+  await rm(draft, { force: true });
+}
 
 /**
  * Objects as files below a folder. It makes that folder, but none above it. So nothing is written
@@ -24,7 +37,7 @@ export class FolderStore implements ObjectStore {
     this.#root = path.resolve(root);
   }
 
-  async put(name: string, bytes: Uint8Array): Promise<void> {
+  async put(name: string, bytes: Uint8Array, { ifAbsent = false }: PutOptions = {}): Promise<void> {
     const target = this.#fileOf(name);
     const folder = path.dirname(target);
     const draft = path.join(folder, `${DRAFT}${randomBytes(8).toString('hex')}`);
@@ -37,7 +50,7 @@ export class FolderStore implements ObjectStore {
       } finally {
         await file.close();
       }
-      await rename(draft, target);
+      await (ifAbsent ? renameIfAbsent : rename)(draft, target);
       await syncDirectory(folder);
     } catch (error) {
       this.#made.clear();
@@ -93,7 +106,8 @@ export class FolderStore implements ObjectStore {
   async *#below(folder: string, prefix: string, after: string): AsyncIterableIterator<string> {
     const entries = await readdir(path.join(this.#root, folder), { withFileTypes: true }).catch(
       (error: unknown) => {
-        if (isAbsence(error)) return [];
+        // A deeper folder was just listed. If it is gone, its disk may be.
+        if (isAbsence(error) && folder.length <= prefix.length) return [];
         throw this.#failure(error);
       },
     );

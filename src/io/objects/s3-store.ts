@@ -1,50 +1,102 @@
 import { hash } from 'node:crypto';
+import { setMaxListeners } from 'node:events';
 import type { IncomingMessage } from 'node:http';
+import type {
+  ListObjectsV2Output,
+  PutObjectCommandInput,
+  ServerSideEncryption,
+  StorageClass,
+} from '@aws-sdk/client-s3';
 import { forEachLimited, Semaphore } from '../../base/async.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import { MIB } from '../../base/limits.ts';
+import { KIB, MIB } from '../../base/limits.ts';
 import { bucketUrl } from '../../core/tiers/names.ts';
 import type { Bucket } from '../../gen/ringfs/v1/tiers.ts';
-import { type ByteRange, type ObjectStore, ObjectStoreError } from '../../ports/object-store.ts';
-import type * as Sdk from './aws-sdk.ts';
-import { reasonOf, type S3Failure } from './s3-failure.ts';
+import {
+  type ByteRange,
+  type ObjectStore,
+  ObjectStoreError,
+  type PutOptions,
+} from '../../ports/object-store.ts';
+import { SystemTimers } from '../os/system-timers.ts';
+import { S3Connection } from './s3-connection.ts';
+import {
+  BrokenBodyError,
+  ListingError,
+  reasonOf,
+  rightRegionOf,
+  type S3Failure,
+  statusOf,
+} from './s3-failure.ts';
+import { S3Retries } from './s3-retries.ts';
+import { warningsOf } from './s3-warnings.ts';
 
 const REQUESTS_IN_FLIGHT_MAX = 32;
 const DELETES_IN_FLIGHT_MAX = 8;
-const CONNECT_TIMEOUT_MS = 5_000;
 const SILENCE_MS_DEFAULT = 30_000;
 /** RingFS writes no larger object. */
 const OBJECT_BYTES_MAX = 256 * MIB;
-/** A key file that has changed takes effect after this time. */
-const KEY_MS = 10_000;
-/** The SDK asks for a key again when it expires within this time. */
-const SDK_REFRESH_MS = 300_000;
+/** The cheaper storage classes charge for a smaller object as if it had this size. */
+const STORAGE_CLASS_BYTES_MIN = 128 * KIB;
 
-interface Opened {
-  readonly sdk: typeof Sdk;
-  readonly client: Sdk.S3Client;
+export interface S3WriteOptions {
+  readonly storageClass?: StorageClass;
+  readonly sse?: ServerSideEncryption;
+  readonly sseKmsKeyId?: string;
 }
 
-/**
- * Objects below a prefix of an S3 bucket. The SDK retries, and slows down when the store throttles.
- */
+interface S3StoreOptions extends S3WriteOptions {
+  readonly silenceMs?: number;
+  /** How long a request waits for a store that is busy or away. By default it has three tries. */
+  readonly patienceMs?: number;
+}
+
+type Request<T> = (connection: S3Connection) => Promise<T>;
+
+/** Objects below a prefix of an S3 bucket. The SDK slows down when the store throttles. */
 export class S3Store implements ObjectStore {
   readonly #bucket: Bucket;
   readonly #prefix: string;
   readonly #silenceMs: number;
+  readonly #writing: S3WriteOptions;
   readonly #requests = new Semaphore(REQUESTS_IN_FLIGHT_MAX);
-  #opened: Promise<Opened> | undefined;
+  readonly #waits = new AbortController();
+  readonly #retries: S3Retries;
+  #connection: S3Connection | undefined;
   #closed = false;
 
-  constructor(bucket: Bucket, { silenceMs = SILENCE_MS_DEFAULT }: { readonly silenceMs?: number } = {}) {
+  constructor(
+    bucket: Bucket,
+    { silenceMs = SILENCE_MS_DEFAULT, patienceMs = 0, ...writing }: S3StoreOptions = {},
+  ) {
     this.#bucket = bucket;
     this.#prefix = bucket.prefix === '' ? '' : `${bucket.prefix}/`;
     this.#silenceMs = silenceMs;
+    this.#writing = writing;
+    this.#retries = new S3Retries(new SystemTimers(), patienceMs, this.#waits.signal);
+    setMaxListeners(0, this.#waits.signal);
   }
 
-  async put(name: string, bytes: Uint8Array): Promise<void> {
-    const input = { ...this.#place(name), Body: bytes, ContentMD5: hash('md5', bytes, 'base64') };
-    await this.#ask(({ sdk, client }) => client.send(new sdk.PutObjectCommand(input)));
+  async put(name: string, bytes: Uint8Array, { ifAbsent = false }: PutOptions = {}): Promise<void> {
+    const { storageClass, sse, sseKmsKeyId } = this.#writing;
+    const input: PutObjectCommandInput = {
+      ...this.#place(name),
+      Body: bytes,
+      ContentMD5: hash('md5', bytes, 'base64'),
+      StorageClass: bytes.length < STORAGE_CLASS_BYTES_MIN ? undefined : storageClass,
+      ServerSideEncryption: sse,
+      SSEKMSKeyId: sseKmsKeyId,
+    };
+    await this.#ask(async ({ sdk, client }) => {
+      try {
+        await client.send(new sdk.PutObjectCommand({ ...input, IfNoneMatch: ifAbsent ? '*' : undefined }));
+      } catch (error) {
+        const status = ifAbsent ? statusOf(error) : undefined;
+        // Some stores know no conditions.
+        if (status === 501 || status === 400) await client.send(new sdk.PutObjectCommand(input));
+        else if (status !== 412) throw error;
+      }
+    });
   }
 
   get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
@@ -62,7 +114,7 @@ export class S3Store implements ObjectStore {
           : bytes;
       } catch (error) {
         if ((error as Error).name === 'NoSuchKey') return undefined;
-        if ((error as S3Failure).$metadata?.httpStatusCode === 416) return EMPTY_BYTES;
+        if (statusOf(error) === 416) return EMPTY_BYTES;
         throw error;
       }
     });
@@ -81,6 +133,8 @@ export class S3Store implements ObjectStore {
         if (bytes > OBJECT_BYTES_MAX) throw new Error('its answer is too long');
       }
       return Buffer.concat(parts);
+    } catch (cause) {
+      throw new BrokenBodyError((cause as Error).message, { cause });
     } finally {
       clearTimeout(silence);
     }
@@ -101,102 +155,87 @@ export class S3Store implements ObjectStore {
     const start = { Bucket: this.#bucket.name, Prefix: this.#prefix + prefix };
     let next: { StartAfter?: string; ContinuationToken?: string } | undefined =
       after === '' ? {} : { StartAfter: this.#prefix + after };
+    const tokens = new Set<string>();
     while (next !== undefined) {
-      const input: ConstructorParameters<typeof Sdk.ListObjectsV2Command>[0] = { ...start, ...next };
-      const page = await this.#ask(({ sdk, client }) => client.send(new sdk.ListObjectsV2Command(input)));
+      const input = { ...start, ...next };
+      const page: ListObjectsV2Output = await this.#ask(async ({ sdk, client }) =>
+        wholePage(await client.send(new sdk.ListObjectsV2Command(input)), tokens),
+      );
       for (const { Key = '' } of page.Contents ?? []) {
         const name = Key.slice(this.#prefix.length);
         if (Key.startsWith(start.Prefix) && name > after && !name.endsWith('/')) yield name;
       }
-      next =
-        page.IsTruncated && page.NextContinuationToken
-          ? { ContinuationToken: page.NextContinuationToken }
-          : undefined;
+      next = page.IsTruncated ? { ContinuationToken: page.NextContinuationToken! } : undefined;
+      tokens.add(page.NextContinuationToken ?? '');
     }
   }
 
-  /** Many stores lack these requests, and many keys the right. */
   async warnings(): Promise<string[]> {
     const input = { Bucket: this.#bucket.name };
-    const [versioning, lifecycle] = await Promise.all([
-      this.#ask(({ sdk, client }) => client.send(new sdk.GetBucketVersioningCommand(input))).catch(
-        () => undefined,
-      ),
-      this.#ask(({ sdk, client }) =>
-        client.send(new sdk.GetBucketLifecycleConfigurationCommand(input)),
-      ).catch(() => undefined),
+    const [versioning, lifecycle] = await Promise.allSettled([
+      this.#send(({ sdk, client }) => client.send(new sdk.GetBucketVersioningCommand(input))),
+      this.#send(({ sdk, client }) => client.send(new sdk.GetBucketLifecycleConfigurationCommand(input))),
     ]);
-    const acts = lifecycle?.Rules?.some(
-      ({ Status, Expiration, Transitions }) =>
-        Status === 'Enabled' && (Expiration?.Days ?? Expiration?.Date ?? Transitions),
-    );
-    return [
-      ...(versioning?.Status === 'Enabled' ? ['the bucket keeps versions, so deleted data stays in it'] : []),
-      ...(acts
-        ? ['the bucket has lifecycle rules; one that deletes or archives these objects loses their content']
-        : []),
-    ];
+    return warningsOf({ endpoint: this.#bucket.endpoint, prefix: this.#prefix, versioning, lifecycle });
+  }
+
+  /** Requests are still sent, but none waits for the store any more. */
+  stopWaiting(): void {
+    this.#waits.abort();
   }
 
   close(): void {
     this.#closed = true;
-    void this.#opened?.then(
-      ({ client }) => client.destroy(),
-      () => undefined,
-    );
+    this.stopWaiting();
+    this.#connection?.close();
   }
 
   #place(name: string): { readonly Bucket: string; readonly Key: string } {
     return { Bucket: this.#bucket.name, Key: this.#prefix + name };
   }
 
-  async #ask<T>(request: (opened: Opened) => Promise<T>): Promise<T> {
+  async #ask<T>(request: Request<T>): Promise<T> {
     try {
-      return await this.#requests.run(async () => {
-        if (this.#closed) throw new Error('closed');
-        this.#opened ??= this.#open();
-        return await request(await this.#opened);
-      });
+      return await this.#retries.run(() => this.#send(request));
     } catch (cause) {
-      const { endpoint, profile } = this.#bucket;
+      const { endpoint } = this.#bucket;
       const place = `${bucketUrl(this.#bucket)}${endpoint === '' ? '' : ` at ${endpoint}`}`;
-      throw new ObjectStoreError(`${place}: ${reasonOf(cause as S3Failure, profile)}`, { cause });
+      throw new ObjectStoreError(`${place}: ${reasonOf(cause as S3Failure)}`, { cause });
     }
   }
 
-  async #open(): Promise<Opened> {
+  #send<T>(request: Request<T>): Promise<T> {
+    return this.#requests.run(async () => {
+      const connection = this.#connection ?? (await this.#connect());
+      if (this.#closed) throw new Error('closed');
+      const { region } = connection;
+      return await request(connection).catch((error: S3Failure) => {
+        const right = rightRegionOf(error) ?? region;
+        if (right === region) throw error;
+        connection.moveTo(right);
+        return request(connection);
+      });
+    });
+  }
+
+  async #connect(): Promise<S3Connection> {
     // Otherwise the SDK warns of the age of Node.js 20.
     process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
     const sdk = await import('./aws-sdk.ts');
-    const { endpoint, region, profile } = this.#bucket;
-    const client = new sdk.S3Client({
-      region,
-      ...(endpoint !== '' && { endpoint, forcePathStyle: true }),
-      // All nodes must mean the same store, whatever their own settings say.
-      ignoreConfiguredEndpointUrls: true,
-      credentials: () => keyOf(sdk, profile),
-      defaultsMode: 'standard',
-      retryMode: 'adaptive',
-      // Some stores refuse the newer checksums.
-      requestChecksumCalculation: 'WHEN_REQUIRED',
-      responseChecksumValidation: 'WHEN_REQUIRED',
-      expectContinueHeader: false,
-      requestHandler: { connectionTimeout: CONNECT_TIMEOUT_MS, socketTimeout: this.#silenceMs },
-    });
-    return { sdk, client };
+    this.#connection ??= new S3Connection(sdk, this.#bucket, this.#silenceMs);
+    return this.#connection;
   }
 }
 
-/** Unlike the default of the SDK, it asks a metadata service only if the profile says so. */
-async function keyOf(sdk: typeof Sdk, profile: string): ReturnType<ReturnType<typeof Sdk.fromIni>> {
-  const {
-    AWS_ACCESS_KEY_ID: accessKeyId,
-    AWS_SECRET_ACCESS_KEY: secretAccessKey,
-    AWS_SESSION_TOKEN,
-  } = process.env;
-  if (profile === '' && accessKeyId && secretAccessKey) {
-    return { accessKeyId, secretAccessKey, ...(AWS_SESSION_TOKEN && { sessionToken: AWS_SESSION_TOKEN }) };
+/** Status 200 does not prove a listing (ListObjectsV2). `tokens` are those of the earlier pages. */
+function wholePage(page: ListObjectsV2Output, tokens: ReadonlySet<string>): ListObjectsV2Output {
+  const { IsTruncated, NextContinuationToken: token, KeyCount = 0, Contents = [] } = page;
+  if (IsTruncated === undefined) throw new ListingError('a page does not say whether it is the last');
+  if (Contents.length < KeyCount || Contents.some(({ Key }) => !Key)) {
+    throw new ListingError('a page has fewer names than it says');
   }
-  const key = await sdk.fromIni({ ...(profile !== '' && { profile }), ignoreCache: true })();
-  return { ...key, expiration: key.expiration ?? new Date(Date.now() + SDK_REFRESH_MS + KEY_MS) };
+  if (!IsTruncated) return page;
+  if (!token) throw new ListingError('a page does not lead to the next');
+  if (tokens.has(token)) throw new ListingError('its pages repeat');
+  return page;
 }

@@ -1,4 +1,4 @@
-import type { ByteRange, ObjectStore } from '../../../src/ports/object-store.ts';
+import type { ByteRange, ObjectStore, PutOptions } from '../../../src/ports/object-store.ts';
 
 /** Objects in a map, which several stores may share. */
 export class MemoryObjectStore implements ObjectStore {
@@ -8,7 +8,8 @@ export class MemoryObjectStore implements ObjectStore {
     this.objects = objects;
   }
 
-  async put(name: string, bytes: Uint8Array): Promise<void> {
+  async put(name: string, bytes: Uint8Array, options?: PutOptions): Promise<void> {
+    if (options?.ifAbsent === true && this.objects.has(name)) return;
     this.objects.set(name, new Uint8Array(bytes));
   }
 

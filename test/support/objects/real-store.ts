@@ -7,6 +7,7 @@ import type { Bucket } from '../../../src/gen/ringfs/v1/tiers.ts';
 import { S3Store } from '../../../src/io/objects/s3-store.ts';
 import { freePorts } from '../processes/free-ports.ts';
 import { RINGFS_MAIN, shAsync, until } from '../processes/test-cluster.ts';
+import { isolateAwsSettings } from './aws-settings.ts';
 
 const SCRIPTS = path.resolve(import.meta.dirname, '../../../../scripts');
 const ACCESS_KEY = `GK${'0123456789ab'.repeat(2)}`;
@@ -38,16 +39,11 @@ export class RealStore {
       'credentials',
       profile('default', SECRET_KEY) + profile('wrong', 'f'.repeat(64)),
     );
-    for (const name of Object.keys(process.env)) if (name.startsWith('AWS_')) delete process.env[name];
-    Object.assign(process.env, {
-      AWS_SHARED_CREDENTIALS_FILE: file,
-      AWS_CONFIG_FILE: file,
-      AWS_EC2_METADATA_DISABLED: 'true',
-    });
     const weed = process.env['RINGFS_TEST_WEED'];
     const garage = weed
       ? ''
       : execFileSync('sh', [path.join(SCRIPTS, 'garage.sh')], { encoding: 'utf8' }).trim();
+    isolateAwsSettings(file);
     await (weed ? store.#startWeed(weed) : garage ? store.#startGarage(garage) : store.#startGateway());
     const client = new S3Store(store.bucket('ready'));
     await until('the store works', () =>

@@ -36,7 +36,7 @@ export function ringfs(...args: string[]): Finished {
 }
 
 export function environment(): NodeJS.ProcessEnv {
-  return { ...process.env, UV_THREADPOOL_SIZE: '16' };
+  return { ...process.env, UV_THREADPOOL_SIZE: '16', AWS_EC2_METADATA_DISABLED: 'true' };
 }
 
 /**
