@@ -157,8 +157,14 @@ describe('a full cluster', () => {
       assert.ok(kept.length >= 10, `${kept.length} files fit in round ${round}`);
       for (const { name, content } of kept) assert.ok(readFileSync(name).equals(content));
       for (let i = 0; i <= kept.length; i++) rmSync(cluster.path(`r${round}-${i}`), { force: true });
-      await until('there is space again', () => {
+      await until('history has made room for a block', () => {
         const now = gc(cluster);
+        return now !== undefined && fileBytes(now) < (kept.length - 1) * 4 * MIB;
+      });
+      write(cluster.path('next'), randomBytes(4 * MIB));
+      await until('there is space again', () => {
+        // History has kept the files whose space no write has needed.
+        const now = gc(cluster, '--history', '0');
         return now !== undefined && fileBytes(now) < 20 * MIB ? now : undefined;
       });
     }

@@ -207,9 +207,13 @@ export class BlockServer {
   }
 
   /** Details for this node's next report to the registry. */
-  async registryDetails(): Promise<{ readonly placedAt: number; readonly drain: DrainProgress | undefined }> {
+  async registryDetails(): Promise<{
+    readonly placedAt: number;
+    readonly drain: DrainProgress | undefined;
+    readonly refusedPuts: number;
+  }> {
     const drain = await drainProgress(this.#context);
-    return { placedAt: this.#context.registry.placedAt, drain };
+    return { placedAt: this.#context.registry.placedAt, drain, refusedPuts: this.#context.local.refusedPuts };
   }
 
   /** Frees the space of deleted blocks, looks for unreferenced copies. Throws BlockStoreError. */

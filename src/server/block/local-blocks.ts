@@ -20,6 +20,7 @@ export class LocalBlocks {
   readonly #logger: Logger;
   #corruptFound = 0;
   #replaced = 0;
+  #refusedPuts = 0;
   #deleted = { blocks: 0, bytes: 0 };
   /** Copies known to be bad. They do not count, but their bytes stay until they are replaced. */
   readonly #bad = new Set<BlockId>();
@@ -104,6 +105,11 @@ export class LocalBlocks {
     });
   }
 
+  /** Puts that lacked space, since the start. History gives way to them. */
+  get refusedPuts(): number {
+    return this.#refusedPuts;
+  }
+
   /** Bad copies that were replaced because the block was put again. */
   get replaced(): number {
     return this.#replaced;
@@ -114,9 +120,14 @@ export class LocalBlocks {
    * finds a bad copy puts the block again, and this put must replace it.
    */
   async put(block: HashedBlock, uploadedAt = 0): Promise<{ existed: boolean }> {
-    const outcome = await this.#putInTurn(block, uploadedAt);
-    if (outcome === 'replaced') this.#replaced++;
-    return { existed: outcome === 'existed' };
+    try {
+      const outcome = await this.#putInTurn(block, uploadedAt);
+      if (outcome === 'replaced') this.#replaced++;
+      return { existed: outcome === 'existed' };
+    } catch (error) {
+      if (error instanceof BlockStoreError && error.code === 'no-space') this.#refusedPuts++;
+      throw error;
+    }
   }
 
   /** Replaces the copy if it is still bad. The new one gets the higher upload index of the two. */

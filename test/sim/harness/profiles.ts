@@ -10,6 +10,7 @@ import { PROGRAMS } from '../programs/simulation.ts';
 import { PURGE } from '../purge/simulation.ts';
 import { QUOTA } from '../quota/simulation.ts';
 import { PAST_ROWS } from '../snapshots/simulator.ts';
+import { HISTORY_SPACE } from '../space/history-simulation.ts';
 import { SPACE } from '../space/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
 import { WATCH } from '../watch/simulator.ts';
@@ -27,6 +28,7 @@ export const SIMULATORS: readonly Simulator[] = [
   WATCH,
   MIRROR,
   SPACE,
+  HISTORY_SPACE,
   BOOTSTRAP,
   HOSTILE_COMMITS,
   HOSTILE_MESSAGES,

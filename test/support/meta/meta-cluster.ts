@@ -129,19 +129,19 @@ export class MetaCluster {
   }
 
   /** A block node that only reports to the leader, every two seconds. The test may change it. */
-  addBlockNode(): BlockNodeInfo {
+  addBlockNode(details: { refusedPuts?: number } = {}): BlockNodeInfo {
     const node = { id: 'ring', address: 'ring:1', capacityBytes: 2 ** 40, usedBytes: 0, virtualNodes: 1 };
-    void this.#report(node);
+    void this.#report(node, details);
     return node;
   }
 
-  async #report(node: BlockNodeInfo): Promise<void> {
+  async #report(node: BlockNodeInfo, details: { refusedPuts?: number }): Promise<void> {
     const hello = { session: 0, nonce: EMPTY_BYTES, client: node.id, clusterId: '', observer: true };
     for (;;) {
       try {
         const connection = await this.network.connector(node.id).connect(this.leader!.address);
         await connection.call({ $case: 'hello', value: hello });
-        await connection.call({ $case: 'blockNodeReport', value: { node } });
+        await connection.call({ $case: 'blockNodeReport', value: { node, ...details } });
         connection.close();
       } catch {
         // The leader has changed.

@@ -10,12 +10,18 @@ export async function blockNodeReport(
   ctx: LeaderContext,
   report: BlockNodeReport,
 ): Promise<BlockNodeReportReply> {
-  const { node, placedAt, drain, disk, startId, clientsVersion } = report;
+  const { node, placedAt, drain, disk, startId, refusedPuts, clientsVersion } = report;
   if (node === undefined) throw new FsError('EINVAL', 'no block node');
   const cluster = await ctx.cluster();
   const stamp = cluster && (await ctx.lead.nodeGate.admit(node.id, report, cluster));
   ctx.lead.check();
-  const isNew = await ctx.lead.registry.report(node, { placedAt: placedAt ?? 0, drain, disk, startId });
+  const isNew = await ctx.lead.registry.report(node, {
+    placedAt: placedAt ?? 0,
+    drain,
+    disk,
+    startId,
+    refusedPuts,
+  });
   const { id, address } = node;
   if (isNew) ctx.noteDone?.({ action: 'node.register', target: id, details: { address } });
   ctx.lead.check();

@@ -7,6 +7,8 @@ import {
 } from '../../../base/limits.ts';
 import { availableBytes, decidedRow, reportedRow, takesBlocks } from '../../../core/namespace/block-nodes.ts';
 import type { RegistryRow } from '../../../core/namespace/read.ts';
+import type { NodeSpace } from '../../../core/space/history.ts';
+import { WriteDemand } from '../../../core/space/write-demand.ts';
 import type { BlockNodeDisk, BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import { type BlockNodeInfo, BlockNodeMode, type DrainProgress } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
@@ -40,11 +42,13 @@ export interface ReportDetails {
   readonly placedAt: number;
   readonly drain: DrainProgress | undefined;
   readonly startId?: number | undefined;
+  readonly refusedPuts?: number | undefined;
   readonly disk?: BlockNodeDisk | undefined;
 }
 
 interface Report extends ReportDetails {
   readonly info: BlockNodeInfo;
+  readonly demand: WriteDemand;
   readonly atMs: number;
 }
 
@@ -85,7 +89,10 @@ export class BlockNodeRegistry {
     const rows = await this.#load();
     const row = rows.get(info.id);
     if (row?.node.virtualNodes !== info.virtualNodes) checkRoom(rows, info);
-    this.#reports.set(info.id, { info, ...details, atMs: this.#c.timers.nowMs() });
+    const atMs = this.#c.timers.nowMs();
+    const demand = this.#reports.get(info.id)?.demand ?? new WriteDemand();
+    demand.note({ usedBytes: info.usedBytes, refusedPuts: details.refusedPuts }, atMs);
+    this.#reports.set(info.id, { info, ...details, demand, atMs });
     if (row !== undefined && !mustRewrite(row.node, info)) return false;
     await this.#register(rows, info);
     return row === undefined;
@@ -136,6 +143,15 @@ export class BlockNodeRegistry {
       if (report?.startId !== undefined) state.startId = report.startId;
       if (row.mode !== BlockNodeMode.DRAINING) return state;
       return { ...state, agreed: this.#isAgreed(rows, row.placedAt ?? 0), drain: report?.drain };
+    });
+  }
+
+  /** Of the living nodes that take blocks. */
+  async spaces(): Promise<NodeSpace[]> {
+    return (await this.states()).filter(takesBlocks).flatMap(({ info, alive }) => {
+      if (!alive || info === undefined) return [];
+      const { demand } = this.#reports.get(info.id)!;
+      return [{ capacityBytes: info.capacityBytes, leftBytes: availableBytes(info), demand }];
     });
   }
 

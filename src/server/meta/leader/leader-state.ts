@@ -286,7 +286,7 @@ export class LeaderState {
       lead: this,
       reaper: this.reaper,
       isFenced: () => this.nodeGate.fence() !== undefined,
-      nodes: () => servingNodes(this.registry),
+      nodes: () => this.registry.spaces(),
     });
     this.usage = new UsageCounter({ ...components, signal: this.signal });
     this.quotas = new Quotas({ ...components, lead: this });

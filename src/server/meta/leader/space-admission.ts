@@ -51,6 +51,7 @@ export class SpaceAdmission {
   readonly #refused = new LruMap<string, true>(REFUSALS_MAX);
   #mounts = 0;
   #full = false;
+  #grownMs = Number.NEGATIVE_INFINITY;
   #timer: TimerHandle | undefined;
 
   constructor(components: SpaceAdmissionComponents) {
@@ -79,6 +80,11 @@ export class SpaceAdmission {
     return this.#mounts;
   }
 
+  /** The time of the last commit that needed room. */
+  get grownMs(): number {
+    return this.#grownMs;
+  }
+
   /** Room for more metadata. 0 while growth is refused. */
   get roomBytes(): number {
     const bytes = this.#c.replica.roomBytes() - 2 * this.#underWayBytes;
@@ -101,6 +107,9 @@ export class SpaceAdmission {
     if (this.#refused.peek(key) === true || (this.#full && isRefusable(request, changes))) {
       await this.#refuseUnlessLogged(key, changes);
     }
+    const grows =
+      'ops' in changes ? needsRoom(changes.ops) : changes.changes.some(({ ops }) => needsRoom(ops));
+    if (grows) this.#grownMs = this.#c.timers.nowMs();
     this.#count(key, 1, request.command.length);
     try {
       return await decide();

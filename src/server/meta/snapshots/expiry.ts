@@ -1,46 +1,31 @@
-import { availableBytes } from '../../../core/namespace/block-nodes.ts';
 import { horizonOf, NEVER } from '../../../core/namespace/history/horizons.ts';
-import { listMoments } from '../../../core/namespace/history/moments.ts';
-import { readCluster } from '../../../core/namespace/read.ts';
-import { type Shortage, shortageOf } from '../../../core/space/history.ts';
-import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
+import { listMoments, momentAfter } from '../../../core/namespace/history/moments.ts';
+import { keepMsForRows } from '../../../core/space/history.ts';
 import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { Pruner } from '../journal/pruner.ts';
-import {
-  EXPIRY_CHECK_MS,
-  EXPIRY_SLACK_MS_MAX,
-  HISTORY_FLOOR_MS,
-  HISTORY_FREEING_MS,
-  MOMENTS_PER_DROP_MAX,
-} from '../limits.ts';
+import { EXPIRY_CHECK_MS, EXPIRY_SLACK_MS_MAX, MOMENTS_PER_DROP_MAX } from '../limits.ts';
 import { proposeCommand } from '../propose.ts';
-import type { Replica } from '../replica.ts';
-import type { Catalog } from './catalog.ts';
-import { Chore, type ChoreComponents } from './chore.ts';
-import type { Sweeper } from './sweeper.ts';
-import type { Ticker } from './ticker.ts';
+import { BlockShortage, type BlockShortageComponents } from './block-shortage.ts';
+import { Chore } from './chore.ts';
 
-export interface ExpiryComponents extends ChoreComponents {
-  readonly replica: Replica;
-  readonly catalog: Catalog;
-  readonly ticker: Ticker;
-  readonly sweeper: Sweeper;
+export interface ExpiryComponents extends BlockShortageComponents {
   readonly pruner: Pruner;
-  readonly nodes: () => Promise<readonly BlockNodeState[]>;
   readonly roomBytes: () => number;
+  /** The time of the last commit that needed room in the metadata. */
+  readonly grownMs: () => number;
 }
 
-/** Drops the moments that no retention keeps, and more of them while space is short. */
+/** Drops the moments that no retention keeps, and more of them while writes lack space. */
 export class Expiry {
   readonly #c: ExpiryComponents;
+  readonly #blocks: BlockShortage;
   readonly #chore: Chore;
   /** Moments before this time, as Moment.elapsedMs, were dropped for lack of space. */
   #gaveWayUpToMs = Number.NEGATIVE_INFINITY;
-  /** Blocks that history has given up, and that the nodes still have until `untilMs`. */
-  #freeing = { bytes: 0, untilMs: 0 };
 
   constructor(components: ExpiryComponents) {
     this.#c = components;
+    this.#blocks = new BlockShortage(components);
     this.#chore = new Chore(components, {
       intervalMs: EXPIRY_CHECK_MS,
       failure: 'old moments of history could not be dropped',
@@ -80,44 +65,40 @@ export class Expiry {
     const [, next] = await listMoments(replica.state, { limit: 2 });
     const spanMs = next === undefined ? 0 : ticker.elapsedMs() - next.elapsedMs;
     if (spanMs > keepMs + Math.min(keepMs / 10, EXPIRY_SLACK_MS_MAX)) await this.shorten(keepMs);
-    else await this.#giveWay(totals, spanMs);
+    else await this.#giveWay(spanMs);
     return true;
   }
 
-  /** Drops the older half. The next check sees what that has freed. */
-  async #giveWay(totals: HistoryRow, spanMs: number): Promise<void> {
-    const { catalog, ticker, sweeper, timers, logger, roomBytes } = this.#c;
-    if (timers.nowMs() > this.#freeing.untilMs) this.#freeing.bytes = 0;
-    const shortage = await this.#shortage(totals);
-    if (shortage === 'none') return;
-    const keepMs = Math.max(spanMs / 2, shortage === 'severe' ? 1 : HISTORY_FLOOR_MS);
+  async #giveWay(spanMs: number): Promise<void> {
+    const { replica, ticker, sweeper, pruner, logger, roomBytes } = this.#c;
     // Without any moment, deletions copy no rows. So they make room at once.
-    const dropsAll = roomBytes() === 0;
-    const dropped = dropsAll ? await this.#dropBefore(NEVER) : await this.shorten(keepMs);
+    const cut =
+      roomBytes() === 0 ? NEVER : Math.max(await this.#cutForRows(spanMs), await this.#blocks.cut());
+    const dropped = cut === 0 ? 0 : await this.#dropBefore(cut);
     if (dropped === 0) return;
-    if (dropsAll) ticker.changed();
-    this.#gaveWayUpToMs = ticker.elapsedMs() - keepMs;
-    logger.warn(
-      { moments: dropped, keptSeconds: Math.floor(keepMs / 1000) },
-      'history gives way: space is short',
-    );
-    await Promise.all([sweeper.sweepNow(), this.#c.pruner.wake()]);
-    const freed = Math.max(0, totals.heldBytes - (await catalog.read()).totals.heldBytes);
-    this.#freeing = { bytes: this.#freeing.bytes + freed, untilMs: timers.nowMs() + HISTORY_FREEING_MS };
+    const oldest = await momentAfter(replica.state, 0);
+    if (oldest === undefined) ticker.changed();
+    this.#gaveWayUpToMs = oldest?.elapsedMs ?? ticker.elapsedMs();
+    const keptSeconds = Math.floor((ticker.elapsedMs() - this.#gaveWayUpToMs) / 1000);
+    logger.warn({ moments: dropped, keptSeconds }, 'history gives way: space is short');
+    await Promise.all([sweeper.sweepNow(), pruner.wake()]);
   }
 
-  async #shortage(totals: HistoryRow): Promise<Shortage> {
-    const { replica, sweeper, nodes, roomBytes } = this.#c;
-    const living = (await nodes()).flatMap(({ info, alive }) => (alive && info !== undefined ? [info] : []));
-    const copies = (await readCluster(replica.state))?.replicas ?? 1;
-    const share = Math.min(1, copies / living.length);
-    return shortageOf({
-      nodes: living.map((node) => ({ capacityBytes: node.capacityBytes, leftBytes: availableBytes(node) })),
-      heldBytes: share * totals.heldBytes,
-      freeingBytes: share * this.#freeing.bytes,
-      rowBytes: sweeper.historyBytes(totals),
-      roomBytes: roomBytes(),
-    });
+  /** The end of the older half, or 0. The next check sees what dropping that has freed. */
+  async #cutForRows(spanMs: number): Promise<number> {
+    const { replica, ticker, sweeper } = this.#c;
+    if (((await this.#keepMsForRows()) ?? NEVER) > spanMs) return 0;
+    // The rows that no retention keeps may be enough.
+    await sweeper.sweepNow();
+    const keepMs = await this.#keepMsForRows();
+    if (keepMs === undefined) return 0;
+    return await horizonOf(replica.state, Math.max(spanMs / 2, keepMs) / 1000, ticker.elapsedMs());
+  }
+
+  async #keepMsForRows(): Promise<number | undefined> {
+    const { catalog, sweeper, timers, roomBytes, grownMs } = this.#c;
+    const rowBytes = sweeper.historyBytes((await catalog.read()).totals);
+    return keepMsForRows({ rowBytes, roomBytes: roomBytes(), idleMs: timers.nowMs() - grownMs() });
   }
 
   async #dropBefore(index: number): Promise<number> {

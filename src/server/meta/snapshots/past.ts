@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { Scopes } from '../../../core/namespace/history/scopes.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
-import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
+import type { NodeSpace } from '../../../core/space/history.ts';
 import { checkLevel } from '../check-level.ts';
 import { Pruner } from '../journal/pruner.ts';
 import { Watches } from '../journal/watches.ts';
@@ -17,7 +17,7 @@ import { Sweeper } from './sweeper.ts';
 import { Ticker } from './ticker.ts';
 
 export interface PastComponents extends Pick<SnapshotsComponents, 'replica' | 'timers' | 'logger'> {
-  readonly nodes: () => Promise<readonly BlockNodeState[]>;
+  readonly nodes: () => Promise<readonly NodeSpace[]>;
   readonly reaper: PurgeComponents['reaper'];
   readonly isFenced: () => boolean;
   readonly lead: SnapshotsComponents['lead'] & { readonly noticedIndex: number };
@@ -71,6 +71,7 @@ export class Past {
       ticker,
       sweeper,
       pruner: this.#pruner,
+      grownMs: () => lead.space.grownMs,
       prepareChange: prepare('history needs', SETTING_FLUSH_MS_MAX),
     });
     const preparePurge = async (): Promise<string[]> => {

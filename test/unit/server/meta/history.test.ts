@@ -267,23 +267,54 @@ describe('history, when space is short,', () => {
   it('gives way from its oldest end, only as far as it helps, and keeps snapshots', () =>
     Site.run(async (site) => {
       const times = await deleteSlowly(site);
-      const node = site.cluster.addBlockNode();
-      const kept = async (capacityMiB: number, leftMiB: number) => {
-        Object.assign(node, { capacityBytes: capacityMiB * MIB, usedBytes: (capacityMiB - leftMiB) * MIB });
-        await site.later(MINUTE_MS);
+      const details = { refusedPuts: 0 };
+      const node = site.cluster.addBlockNode(details);
+      const kept = async (capacityMiB: number, leftMiB: number, writtenMiB = 0) => {
+        node.usedBytes += writtenMiB * MIB;
+        Object.assign(node, { capacityBytes: capacityMiB * MIB, availableBytes: leftMiB * MIB });
+        await site.later(MINUTE_MS / 2);
         const found = await Promise.allSettled(times.map((time) => site.at(time)));
         return found.filter(({ status }) => status === 'fulfilled').length;
       };
-      assert.equal(await kept(100_000, 100), 6, 'it is too small to matter');
-      assert.equal(await kept(10, 3), 6, 'enough is left');
+      assert.equal(await kept(100, 0), 6, 'no write needs the space');
+      assert.equal(await kept(100, 8, 0.25), 6, 'the writes fit for a long time');
+      assert.equal(await kept(100_000, 100, 10), 6, 'it is too small to matter');
+      assert.equal(await kept(50, 15), 6, 'enough is left');
       assert.equal((await site.admin.snapshots.history()).hasGivenWay, false);
-      assert.equal(await kept(10, 1.875), 3, 'what is being freed counts as free');
-      await site.later(4 * MINUTE_MS);
-      assert.equal(await kept(10, 1.875), 1, 'it was not freed, and the last minutes stay');
-      assert.equal(await kept(10, 0.5), 0);
+      assert.equal(await kept(50, 8.5), 3, 'what is being freed counts as free');
+      assert.equal(await kept(50, 5.5), 1, 'the last minutes stay');
+      await site.later(5 * MINUTE_MS);
+      assert.equal(await kept(100, 3.5), 1, 'the writes have ended');
+      details.refusedPuts++;
+      assert.equal(await kept(100, 3.5), 0);
       const { hasGivenWay, heldBytes } = await site.admin.snapshots.history();
       assert.deepEqual([hasGivenWay, heldBytes], [true, MIB]);
       assert.notEqual(await (await site.at('s')).lookup(ROOT_INO, op.bytes('f')), undefined);
+    }));
+
+  it('gives way to a full node that does not count its refused puts', () =>
+    Site.run(async (site) => {
+      const file = await site.made(op.mkfile(ROOT_INO, 'f'));
+      await site.made(op.write(file, [op.block(0, MIB, 'content')]));
+      const time = await site.later(2_000);
+      await site.made(op.unlink(ROOT_INO, 'f'));
+      Object.assign(site.cluster.addBlockNode(), { capacityBytes: 10 * MIB, usedBytes: 10 * MIB });
+      await site.later(MINUTE_MS);
+      await assert.rejects(site.at(time), { code: 'ENOENT' });
+    }));
+
+  it('keeps a removal whose rows exceed the room of the metadata, until a write needs that', () =>
+    Site.run(async (site) => {
+      const file = await site.made(op.mkfile(ROOT_INO, 'f'));
+      const text = 'x'.repeat(30_000);
+      const time = await site.saved(file, text);
+      site.cluster.member(0).replica.room = 20_000;
+      await site.made(op.unlink(ROOT_INO, 'f'));
+      await site.later(3 * MINUTE_MS);
+      assert.equal(await site.text(time, file), text);
+      await site.made(op.mkfile(ROOT_INO, 'g'));
+      await site.later(MINUTE_MS);
+      await assert.rejects(site.at(time), { code: 'ENOENT' });
     }));
 
   it('ends while the metadata has no room, and begins again by itself', () =>
