@@ -18,6 +18,7 @@ import { KernelCache } from './kernel-cache.ts';
 import { VFS_FREE_SPACE_MS, VFS_LOSSES_MAX } from './limits.ts';
 import { Tenures } from './locks/tenures.ts';
 import type { VfsOptions } from './options.ts';
+import { Overdrafts } from './overdrafts.ts';
 import { interruptible } from './wait.ts';
 
 export type Committed = CommitOk & { readonly index: number };
@@ -47,6 +48,7 @@ export class VfsCore {
   readonly options: VfsOptions;
   readonly inodes: InodeTable;
   readonly handles = new HandleTable();
+  readonly overdrafts = new Overdrafts();
   readonly positions = new PositionTable();
   readonly tenures: Tenures;
   readonly kernel: KernelCache;

@@ -21,6 +21,10 @@ export interface OpenFile {
    * through it fail.
    */
   locksLost: boolean;
+  /** A descriptor of this handle was closed. A memory map may still use the handle. */
+  wasClosed?: boolean;
+  /** What the log has told of its pages beyond a quota. */
+  overQuota?: 'accepted' | 'lost';
 }
 
 export interface OpenDirectory {

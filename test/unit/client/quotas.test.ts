@@ -4,6 +4,7 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../../src/base/limits.ts';
 import { O_RDWR } from '../../../src/base/posix.ts';
 import { QUIET_MS } from '../../../src/client/vfs/compaction/quiet-chunks.ts';
+import { OVERDRAFT_BYTES_MAX } from '../../../src/client/vfs/overdrafts.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { type QuotaLimits, Quotas } from '../../../src/library/quotas.ts';
 import { failureOf } from '../../../src/protocols/http/errors.ts';
@@ -76,6 +77,23 @@ describe('a quota of a directory', () => {
       await a.vfs.unlink(ROOT, q, bytes('f'));
       await a.put(q, 'next', 1000);
       assert.equal(a.vfs.stats().dirtyBytes, 0);
+    }),
+  );
+
+  it(
+    'takes some pages of a memory map beyond it, if no descriptor can report their loss',
+    limited({ bytes: 1000 }, async ({ a, q }) => {
+      const { attr, handle } = await a.vfs.create(ROOT, q, bytes('f'), 0o644, O_RDWR);
+      const ino = attr.ino as Ino;
+      const store = (offset: number, length: number) =>
+        a.vfs.write(ROOT, ino, handle, offset, new Uint8Array(length).fill(1), { fromPageCache: true });
+      await assert.rejects(store(0, 4096), EDQUOT);
+      await assert.rejects(a.vfs.flush(ROOT, ino, handle), EDQUOT);
+      await store(0, 4096);
+      await a.vfs.fsync(ROOT, ino, handle, false);
+      assert.equal((await a.meta.usage([q], true)).usages[0]?.bytes, 4096);
+      await assert.rejects(a.vfs.write(ROOT, ino, handle, 4096, new Uint8Array(4096)), EDQUOT);
+      await assert.rejects(store(4096, OVERDRAFT_BYTES_MAX), EDQUOT);
     }),
   );
 

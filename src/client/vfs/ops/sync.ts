@@ -39,6 +39,7 @@ async function commitWritten(
  */
 export async function flush(ctx: VfsContext, file: OpenFile): Promise<void> {
   if (!file.writable) return;
+  file.wasClosed = true;
   const { state } = file;
   if (state.unnamed && state.handles === 1) return;
   if (state.dirty) await commitWritten(ctx, file, { ahead: true });

@@ -31,9 +31,8 @@ export async function write(
   await ctx.writeBack.reserve(state, data.length, ctx.signal);
   if (needsCredit(ctx.core)) {
     await payForWrite(ctx, state, append ? undefined : offset, data.length).catch((error: unknown) => {
-      // No program waits for this write.
-      if (options.fromPageCache === true) state.recordError(asFsError(error));
-      throw error;
+      if (options.fromPageCache !== true) throw error;
+      return overdraw(ctx, file, data.length, asFsError(error));
     });
   }
   const tenures = tenuresOf(ctx, file, append, ctx.caller.pid);
@@ -44,6 +43,25 @@ export async function write(
   }
   ctx.core.tenures.writing(state, tenures);
   return copyIn(ctx, file, offset, data, append);
+}
+
+/** Reserves memory for pages that have got no credit, or throws. No program waits for them. */
+async function overdraw(
+  { core, writeBack, signal }: VfsContext,
+  file: OpenFile,
+  length: number,
+  error: FsError,
+): Promise<void> {
+  const { state, uid } = file;
+  if (error.code === 'EDQUOT') {
+    const fate = file.wasClosed === true && core.overdrafts.tryTake(uid, length) ? 'accepted' : 'lost';
+    if (file.overQuota !== fate)
+      core.logger.warn({ ino: state.ino, uid }, `pages of a memory map exceed a quota, and are ${fate}`);
+    file.overQuota = fate;
+    if (fate === 'accepted') return await writeBack.reserve(state, length, signal);
+  }
+  state.recordError(error);
+  throw error;
 }
 
 /** See FileSystem.tryWrite. It leaves every error to `write`. */
