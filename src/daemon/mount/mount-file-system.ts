@@ -5,6 +5,7 @@ import { SLOTS } from '../../client/vfs/past/past-numbers.ts';
 import { withPast } from '../../client/vfs/past/with-past.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
+import { workingDirectories } from '../../io/os/working-directories.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { FileSystem } from '../../ports/file-system.ts';
@@ -29,6 +30,7 @@ export function fileSystemOf(
   const past = new PastFiles(
     {
       present: files,
+      workingDirectories,
       clock: components.timers,
       snapshots: meta.snapshots,
       serve: (tree) => new Vfs({ ...components, blocks, meta: tree }),

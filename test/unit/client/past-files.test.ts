@@ -33,13 +33,21 @@ class Mount {
   inos = { a: 0, d: 0, f: 0 };
   honoursPrivileges = true;
   flagReads = 0;
+  /** The working directories of all processes. */
+  entered: number[] = [];
 
   constructor() {
     const { timers, logger } = this.cluster;
     const serve = (meta: MetaService) => new Vfs({ meta, blocks: new MemoryBlockService(), timers, logger });
     const present = serve(this.meta);
     this.past = new PastFiles(
-      { present, snapshots: this.meta.snapshots, serve, clock: timers },
+      {
+        present,
+        snapshots: this.meta.snapshots,
+        serve,
+        clock: timers,
+        workingDirectories: async () => this.entered,
+      },
       { firstSlot: 7, hidesPrivileges: () => ++this.flagReads > 0 && this.honoursPrivileges },
     );
     this.fs = withPast(present, this.past, bytes('.snapshots'));
@@ -141,7 +149,9 @@ describe('.snapshots', () => {
         return entries.map(({ name }) => text(name));
       };
       await mount.cluster.timers.sleep(600_000);
-      await mount.made(op.mkdir(ROOT_INO, 'young'));
+      const young = await mount.made(op.mkdir(ROOT_INO, 'young'));
+      await assert.rejects(listed('young'), { code: 'ENOENT' });
+      await mount.made(op.mkfile(young, 'f'));
       assert.deepEqual(await listed('young'), []);
       const [time, ...more] = await listed('a');
       assert.deepEqual(more, []);
@@ -162,6 +172,66 @@ describe('.snapshots', () => {
       }
       assert.deepEqual(texts, ['old', 'old', 'old', 'new']);
     }));
+
+  for (const [what, use] of Object.entries<(mount: Mount) => Promise<() => unknown>>({
+    'a file is open': async (mount) => {
+      const ino = (await mount.stat('a/.snapshots/-2s/d/f')).ino as Ino;
+      const { handle } = await mount.fs.open(USER, ino, 0);
+      return () => mount.fs.release(ino, handle);
+    },
+    'a shell rests': async (mount) => {
+      mount.entered.push((await mount.stat('a/.snapshots/-2s/d')).ino);
+      return () => mount.entered.pop();
+    },
+  })) {
+    it(`keeps that moment in the directory in which ${what}, and in no other`, () =>
+      Mount.run(async (mount) => {
+        const { timers } = mount.cluster;
+        await mount.meta.snapshots.changeRetention({ path: '/', keepSeconds: 86_400, force: false });
+        await timers.sleep(5_000);
+        await mount.made(op.write(mount.inos.f, [op.inline(0, 'new')]));
+        const texts = async () => [
+          await mount.read('a/.snapshots/-2s/d/f', USER),
+          await mount.read('a/d/.snapshots/-2s/f', USER),
+        ];
+        const end = await use(mount);
+        assert.deepEqual(await texts(), ['old', 'old']);
+        await timers.sleep(30_000);
+        assert.deepEqual(await texts(), ['old', 'new']);
+        await end();
+        await timers.sleep(11_000);
+        assert.deepEqual(await texts(), ['new', 'new']);
+      }));
+  }
+
+  const X = bytes('x');
+  for (const [what, change] of Object.entries<(mount: Mount, list: Ino) => Promise<unknown>>({
+    create: ({ fs }, list) => fs.create(ROOT, list, X, 0o644, O_RDWR),
+    symlink: ({ fs }, list) => fs.symlink(ROOT, list, X, X),
+    link: ({ fs, inos }, list) => fs.link(ROOT, inos.f as Ino, list, X),
+    rename: ({ fs, inos }, list) => fs.rename(ROOT, inos.d as Ino, bytes('f'), list, X, 0),
+    chmod: ({ fs }, list) => fs.setattr(ROOT, list, { mode: 0o755 }).then(() => fs.symlink(ROOT, list, X, X)),
+  })) {
+    it(`becomes a real directory at a ${what}, until that is removed`, () =>
+      Mount.run(async (mount) => {
+        const { fs, inos } = mount;
+        const list = (await mount.stat('a/d/.snapshots')).ino as Ino;
+        await assert.rejects(fs.rmdir(ROOT, list, bytes('s')), { code: 'EROFS' });
+        await change(mount, list);
+        assert.equal((await mount.stat('a/d/.snapshots/x')).ino, (await fs.lookup(ROOT, list, X)).ino);
+        assert.equal((await mount.stat('a/d/.snapshots')).mode, op.DIR | 0o755);
+        const entries = await fs.readdir(ROOT, list, await fs.opendir(ROOT, list), 0, 9, false);
+        assert.deepEqual(
+          entries.map(({ name }) => text(name)),
+          ['.', '..', 'x'],
+        );
+        await assert.rejects(mount.stat(OLD), { code: 'ENOENT' });
+        await assert.rejects(fs.unlink(USER, list, X), { code: 'ESTALE' });
+        await fs.unlink(ROOT, list, X);
+        await fs.rmdir(ROOT, inos.d as Ino, bytes('.snapshots'));
+        assert.equal(await mount.read(OLD, ROOT), 'old');
+      }));
+  }
 
   it('frees a snapshot when the kernel has forgotten its inodes', () =>
     Mount.run(async (mount) => {

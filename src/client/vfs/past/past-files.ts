@@ -14,7 +14,6 @@ import {
   S_ISUID,
 } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Clock } from '../../../ports/clock.ts';
 import type {
   DirectoryEntry,
   FileHandle,
@@ -26,11 +25,11 @@ import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
 import { type OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
 import { PastNames } from './past-names.ts';
 import { PAST_BASE, PastNumbers } from './past-numbers.ts';
+import { PastPlaces, type PastPlacesComponents, type Place } from './past-places.ts';
 
-export interface PastFilesComponents {
+export interface PastFilesComponents extends PastPlacesComponents {
   readonly present: FileSystem;
   readonly snapshots: SnapshotService;
-  readonly clock: Clock;
   /** Makes the file system of a snapshot. */
   readonly serve: (meta: PastService) => FileSystem;
 }
@@ -45,15 +44,8 @@ export interface PastFilesOptions {
   hidesPrivileges(): boolean;
 }
 
-/** The `.snapshots` of a directory of the present. With `snapshot`: one of its entries. */
-interface Place {
-  readonly key: string;
-  readonly directory: Ino;
-  readonly snapshot?: OpenSnapshot;
-}
-
 type Opened =
-  | { readonly files: FileSystem; readonly ino: Ino; readonly handle: FileHandle }
+  | { readonly place: Place; readonly files: FileSystem; readonly ino: Ino; readonly handle: FileHandle }
   | { readonly names: readonly string[] };
 
 /** The number of an entry that was not looked up, as libfuse has it. */
@@ -68,7 +60,7 @@ export class PastFiles {
   readonly #open: OpenSnapshots;
   readonly #names: PastNames;
   readonly #numbers: PastNumbers<Place>;
-  readonly #places = new Map<string, Place>();
+  readonly #places: PastPlaces;
   readonly #handles = new Map<FileHandle, Opened>();
   #lastHandle = PAST_BASE;
   #openLists = 0;
@@ -77,11 +69,13 @@ export class PastFiles {
     this.#c = components;
     this.#options = options;
     this.#open = new OpenSnapshots(components.snapshots, components.serve);
-    this.#names = new PastNames(components.snapshots, components.clock);
-    this.#numbers = new PastNumbers(options.firstSlot, ({ key, snapshot }) => {
-      this.#places.delete(key);
-      if (snapshot !== undefined) this.#open.release(snapshot);
+    this.#numbers = new PastNumbers(options.firstSlot, (place) => {
+      this.#places.delete(place);
+      if (place.snapshot !== undefined) this.#open.release(place.snapshot);
+      if (place.real !== undefined) components.present.forget(place.real.ino, 1);
     });
+    this.#places = new PastPlaces(components, this.#numbers);
+    this.#names = new PastNames(components.snapshots, components.clock, this.#places);
   }
 
   get openSnapshots(): number {
@@ -93,10 +87,15 @@ export class PastFiles {
     const attr = await this.#c.present.getattr(ctx, parent);
     const directory = attr.ino as Ino;
     const { snapshots, kept } = await this.#c.snapshots.pastOf(directory, ctx.signal);
-    if (snapshots.length === 0 && kept === undefined) throw new FsError('ENOENT');
-    const key = `${directory}`;
-    const place = this.#places.get(key) ?? { key, directory };
+    if (snapshots.length === 0 && (kept === undefined || isUnused(attr))) throw new FsError('ENOENT');
+    const place = this.#places.of(directory);
     return this.#referred(place, this.#listAttr(place, attr));
+  }
+
+  /** Undefined unless the inode is a `.snapshots` itself. */
+  listAt(number: Ino): Place | undefined {
+    const place = this.#numbers.find(number)?.owner;
+    return place?.snapshot === undefined ? place : undefined;
   }
 
   async lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> {
@@ -115,6 +114,8 @@ export class PastFiles {
   async getattr(ctx: OpContext, number: Ino): Promise<Attr> {
     const { owner: place, ino } = this.#find(number);
     const { snapshot, directory } = place;
+    if (place.real !== undefined)
+      return { ...(await this.#c.present.getattr(ctx, place.real.ino)), ino: number };
     if (snapshot === undefined) return this.#listAttr(place, await this.#c.present.getattr(ctx, directory));
     return this.#shown(place, await snapshot.files.getattr(ctx, ino));
   }
@@ -152,14 +153,14 @@ export class PastFiles {
     const { owner: place, ino } = this.#find(number);
     const { files } = await this.#admit(ctx, place, ino);
     const opened = await files.open(ctx, ino, flags);
-    return { ...opened, handle: this.#add({ files, ino, handle: opened.handle }), keepCache: true };
+    return { ...opened, handle: this.#add({ place, files, ino, handle: opened.handle }), keepCache: true };
   }
 
   async opendir(ctx: OpContext, number: Ino): Promise<FileHandle> {
     const { owner: place, ino } = this.#find(number);
     if (place.snapshot !== undefined) {
       const { files } = await this.#admit(ctx, place, ino);
-      return this.#add({ files, ino, handle: await files.opendir(ctx, ino) });
+      return this.#add({ place, files, ino, handle: await files.opendir(ctx, ino) });
     }
     const names = await this.#names.list(await this.#c.present.getattr(ctx, place.directory), ctx);
     if (this.#openLists >= OPEN_LISTS_MAX) {
@@ -173,6 +174,7 @@ export class PastFiles {
   opened(handle: FileHandle): Exclude<Opened, { readonly names: unknown }> {
     const opened = this.#handles.get(handle);
     if (opened === undefined || 'names' in opened) throw new FsError('EBADF');
+    this.#names.renew(opened.place.name, opened.place.snapshot!.moment);
     return opened;
   }
 
@@ -207,7 +209,10 @@ export class PastFiles {
     this.#handles.delete(handle);
     if (opened === undefined) throw new FsError('EBADF');
     if ('names' in opened) this.#openLists--;
-    else await opened.files[isList ? 'releasedir' : 'release'](opened.ino, opened.handle);
+    else {
+      this.#places.countHandle(opened.place, -1);
+      await opened.files[isList ? 'releasedir' : 'release'](opened.ino, opened.handle);
+    }
   }
 
   async #lookupSnapshot(ctx: OpContext, directory: Ino, name: string): Promise<Attr> {
@@ -217,11 +222,11 @@ export class PastFiles {
     const open = this.#open.acquire(snapshot);
     try {
       const attr = await open.files.lookupInode(ctx, snapshots.numberOf(directory));
-      const key = `${directory}@${snapshot.moment}`;
-      const place = this.#places.get(key) ?? { key, directory, snapshot: open };
+      const place = this.#places.of(directory, open);
+      place.name = name;
       const shown = this.#shown(place, attr);
       // A new place holds the snapshot only once it has a number, which can fail with ENFILE.
-      if (!this.#places.has(key)) this.#open.acquire(snapshot);
+      if (!this.#places.has(place)) this.#open.acquire(snapshot);
       return this.#referred(place, shown);
     } finally {
       this.#open.release(open);
@@ -252,8 +257,7 @@ export class PastFiles {
   }
 
   #referred(place: Place, attr: Attr): Attr {
-    this.#places.set(place.key, place);
-    this.#numbers.refer(place, 1);
+    this.#places.refer(place);
     return attr;
   }
 
@@ -275,16 +279,27 @@ export class PastFiles {
       ...directory,
       ...plain,
       ino: this.#numbers.numberOf(place, 0),
-      mode: S_IFDIR | 0o555,
+      mode: S_IFDIR | 0o555 | writeBitsOf(directory),
       nlink: 1,
       size: 0,
     };
   }
 
   #add(opened: Opened): FileHandle {
+    if ('place' in opened) this.#places.countHandle(opened.place, 1);
     this.#handles.set(++this.#lastHandle, opened);
     return this.#lastHandle;
   }
 }
+
+/** The directory has never had an entry. Without a `.snapshots`, mkdir(2) can make a real one. */
+const isUnused = (attr: Attr): boolean =>
+  attr.ino !== attr.parent &&
+  attr.size === 0 &&
+  attr.ctimeSec === attr.btimeSec &&
+  attr.ctimeNsec === attr.btimeNsec;
+
+/** For the users who may make a real `.snapshots`. With an access list, the mode tells only of the owner. */
+const writeBitsOf = ({ mode, hasAccessAcl }: Attr): number => mode & (hasAccessAcl ? 0o200 : 0o222);
 
 export const readOnly = (): FsError => new FsError('EROFS', 'a snapshot cannot be changed');

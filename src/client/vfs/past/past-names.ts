@@ -1,7 +1,9 @@
 import { DAY, HOUR } from '../../../base/duration.ts';
+import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { utcText } from '../../../base/instant.ts';
 import { LruMap } from '../../../base/lru-map.ts';
+import { momentName } from '../../../core/namespace/history/moments.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { OpContext } from '../../../ports/file-system.ts';
@@ -10,6 +12,7 @@ import type { SnapshotService } from '../../../ports/snapshots.ts';
 /** A relative time keeps its moment until it has not been used for this long. */
 const HELD_MS = 10_000;
 const HELD_NAMES_MAX = 256;
+const GIVEN_NAMES_MAX = 4_096;
 
 /** Listed times: their distance in seconds, and their number. */
 const LISTED = [
@@ -21,9 +24,16 @@ const LISTED = [
 const BIRTH_SECONDS = 5;
 
 interface Held {
-  /** The name `@INDEX` of the moment. */
-  readonly name: string;
+  readonly moment: number;
   readonly usedMs: number;
+}
+
+/** How programs use a directory at a moment. */
+export interface PastUse {
+  /** The time of the last lookup or close below it. It is the present while a file is open. */
+  usedMs(directory: Ino, moment: number): number;
+  /** Whether a process has its working directory there. Its path has `name`. */
+  isEntered(directory: Ino, moment: number, name: string): Promise<boolean>;
 }
 
 /**
@@ -33,9 +43,14 @@ interface Held {
 export class PastNames {
   readonly #snapshots: SnapshotService;
   readonly #clock: Clock;
+  readonly #use: PastUse;
+  /** By name, so that a command that goes through several directories gets one moment. */
   readonly #held = new LruMap<string, Held>(HELD_NAMES_MAX);
+  /** The last moment of each name in each directory. */
+  readonly #given = new LruMap<string, number>(GIVEN_NAMES_MAX);
 
-  constructor(snapshots: SnapshotService, clock: Clock) {
+  constructor(snapshots: SnapshotService, clock: Clock, use: PastUse) {
+    this.#use = use;
     this.#snapshots = snapshots;
     this.#clock = clock;
   }
@@ -56,18 +71,44 @@ export class PastNames {
 
   /** Undefined: no such snapshot has the directory. Throws FsError. */
   async find(name: string, directory: Ino, { signal }: OpContext): Promise<Snapshot | undefined> {
-    const asked = this.#heldName(name) ?? name;
-    const [snapshot] = await this.#snapshots.list({ name: asked, ino: directory }, signal);
-    if (snapshot === undefined || !name.startsWith('-')) return snapshot;
+    const ask = async (asked: string): Promise<Snapshot | undefined> =>
+      (await this.#snapshots.list({ name: asked, ino: directory }, signal))[0];
+    if (!name.startsWith('-')) return await ask(name);
+    const key = `${directory}/${name}`;
+    const given = this.#given.get(key);
+    if (given !== undefined && given !== this.#heldMoment(name)) {
+      if (this.#isRecent(this.#use.usedMs(directory, given))) return await ask(momentName(given));
+      // A forgotten shell must not block the name after its moment has expired.
+      const isEntered = await this.#use.isEntered(directory, given, name);
+      const kept = isEntered ? await ask(momentName(given)).catch(ignoreExpired) : undefined;
+      if (kept !== undefined) return kept;
+    }
+    const held = this.#heldMoment(name);
+    const snapshot = await ask(held === undefined ? name : momentName(held));
+    if (snapshot === undefined) return undefined;
     // Another lookup of this name may have been answered meanwhile.
-    const held = this.#heldName(name) ?? snapshot.name;
-    this.#held.set(name, { name: held, usedMs: this.#clock.nowMs() });
-    if (held === snapshot.name) return snapshot;
-    return (await this.#snapshots.list({ name: held, ino: directory }, signal))[0];
+    const moment = this.#heldMoment(name) ?? snapshot.moment;
+    this.#held.set(name, { moment, usedMs: this.#clock.nowMs() });
+    this.#given.set(key, moment);
+    return moment === snapshot.moment ? snapshot : await ask(momentName(moment));
   }
 
-  #heldName(name: string): string | undefined {
-    const held = this.#held.get(name);
-    return held !== undefined && this.#clock.nowMs() - held.usedMs < HELD_MS ? held.name : undefined;
+  /** A program reads a file of this moment. So its next directory must get the same one. */
+  renew(name: string, moment: number): void {
+    if (this.#heldMoment(name) === moment) this.#held.set(name, { moment, usedMs: this.#clock.nowMs() });
   }
+
+  #heldMoment(name: string): number | undefined {
+    const held = this.#held.get(name);
+    return held !== undefined && this.#isRecent(held.usedMs) ? held.moment : undefined;
+  }
+
+  #isRecent(usedMs: number): boolean {
+    return this.#clock.nowMs() - usedMs < HELD_MS;
+  }
+}
+
+function ignoreExpired(error: unknown): undefined {
+  if (asFsError(error).code !== 'ENOENT') throw error;
+  return undefined;
 }

@@ -5,6 +5,7 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { FileSystem, OpContext } from '../../../ports/file-system.ts';
 import { type PastFiles, readOnly } from './past-files.ts';
 import { isPast } from './past-numbers.ts';
+import { RealLists } from './real-lists.ts';
 
 /** An optional method must be passed on too. */
 type Whole = Required<FileSystem>;
@@ -19,29 +20,42 @@ const failing = (code: ErrnoName) => (): never => {
  * The file system of a mount: the present, and a hidden directory `listName` in each directory that
  * a snapshot has. An entry of that name goes before it. Requests go by their inode numbers.
  */
-export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Array): Whole => ({
-  ...names(present, past, listName),
-  ...reads(present, past),
-  ...changes(present),
-  ...locks(present),
-  syncfs: (ctx) => present.syncfs(ctx),
-  statfs: (ctx, ino) => present.statfs(ctx, ino !== undefined && isPast(ino) ? undefined : ino),
-  onInvalidate: (listener, told) => present.onInvalidate(listener, told),
-  close: () => present.close(),
-});
+export function withPast(present: FileSystem, past: PastFiles, listName: Uint8Array): Whole {
+  const lists = new RealLists(present, past, listName);
+  return {
+    ...names(present, past, lists, listName),
+    ...reads(present, past),
+    ...listings(present, past, lists),
+    ...changes(present, lists),
+    ...locks(present),
+    syncfs: (ctx) => present.syncfs(ctx),
+    statfs: (ctx, ino) => present.statfs(ctx, ino !== undefined && isPast(ino) ? undefined : ino),
+    onInvalidate: (listener, told) => present.onInvalidate(listener, told),
+    close: () => present.close(),
+  };
+}
 
 type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'forget' | 'mayKeepNames' | 'isExclusive' | 'isLeased';
 
-function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick<Whole, Names> {
+function names(
+  present: FileSystem,
+  past: PastFiles,
+  lists: RealLists,
+  listName: Uint8Array,
+): Pick<Whole, Names> {
   const isList = (name: Uint8Array): boolean => equalBytes(name, listName);
   const lookupList = (ctx: OpContext, parent: Ino): Promise<Attr> =>
     present.lookup(ctx, parent, listName).catch((error: unknown) => {
       if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
       return past.enter(ctx, parent);
     });
+  const lookupPast = async (ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> => {
+    const real = lists.find(ctx, parent);
+    return await (real === undefined ? past.lookup(ctx, parent, name) : present.lookup(ctx, real, name));
+  };
   return {
     lookup(ctx, parent, name) {
-      if (isPast(parent)) return past.lookup(ctx, parent, name);
+      if (isPast(parent)) return lookupPast(ctx, parent, name);
       return isList(name) ? lookupList(ctx, parent) : present.lookup(ctx, parent, name);
     },
     tryLookup: (parent, name) =>
@@ -57,17 +71,7 @@ function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick
   };
 }
 
-type Reads =
-  | 'getattr'
-  | 'tryGetattr'
-  | 'readlink'
-  | 'open'
-  | 'read'
-  | 'seek'
-  | 'release'
-  | 'opendir'
-  | 'readdir'
-  | 'releasedir';
+type Reads = 'getattr' | 'tryGetattr' | 'readlink' | 'open' | 'read' | 'seek' | 'release';
 type XattrReads = 'getxattr' | 'lacksXattr' | 'listxattr';
 
 function reads(present: FileSystem, past: PastFiles): Pick<Whole, Reads | XattrReads | 'firstPages'> {
@@ -93,10 +97,6 @@ function reads(present: FileSystem, past: PastFiles): Pick<Whole, Reads | XattrR
         ? inOpen(handle, (o) => o.files.seek(ctx, o.ino, o.handle, offset, whence))
         : present.seek(ctx, ino, handle, offset, whence),
     release: (ino, handle) => (isPast(ino) ? past.release(handle, false) : present.release(ino, handle)),
-    opendir: (ctx, ino) => (isPast(ino) ? past : present).opendir(ctx, ino),
-    readdir: (ctx, ino, handle, ...page) =>
-      isPast(ino) ? past.readdir(ctx, ino, handle, page) : present.readdir(ctx, ino, handle, ...page),
-    releasedir: (ino, handle) => (isPast(ino) ? past.release(handle, true) : present.releasedir(ino, handle)),
     getxattr: (ctx, ino, name) =>
       isPast(ino) ? past.xattr(ctx, ino, name) : present.getxattr(ctx, ino, name),
     lacksXattr: (ino, name) => !isPast(ino) && present.lacksXattr(ino, name),
@@ -109,6 +109,32 @@ function reads(present: FileSystem, past: PastFiles): Pick<Whole, Reads | XattrR
             () => [],
           )
         : present.listxattr(ctx, ino),
+  };
+}
+
+function listings(
+  present: FileSystem,
+  past: PastFiles,
+  lists: RealLists,
+): Pick<Whole, 'opendir' | 'readdir' | 'releasedir' | 'fsyncdir'> {
+  const openPast = async (ctx: OpContext, ino: Ino): Promise<number> => {
+    const real = lists.find(ctx, ino);
+    return await (real === undefined ? past.opendir(ctx, ino) : present.opendir(ctx, real));
+  };
+  const realOf = (ino: Ino): Ino => (isPast(ino) ? past.listAt(ino)?.real?.ino : undefined) ?? ino;
+  return {
+    opendir: (ctx, ino) => (isPast(ino) ? openPast(ctx, ino) : present.opendir(ctx, ino)),
+    readdir: (ctx, ino, handle, ...page) =>
+      isPast(handle)
+        ? past.readdir(ctx, ino, handle, page)
+        : present.readdir(ctx, realOf(ino), handle, ...page),
+    releasedir: (ino, handle) =>
+      isPast(handle) ? past.release(handle, true) : present.releasedir(realOf(ino), handle),
+    // The handle of a `.snapshots` may be older than its real directory.
+    fsyncdir(ctx, ino, handle) {
+      if (!isPast(ino)) return present.fsyncdir(ctx, ino, handle);
+      return isPast(realOf(ino)) ? done() : present.syncfs(ctx);
+    },
   };
 }
 
@@ -125,25 +151,28 @@ type Changes =
   | 'tmpfile';
 type Writes = 'write' | 'tryWrite' | 'fallocate' | 'copyFileRange' | 'setxattr' | 'removexattr';
 
-function changes(present: FileSystem): Pick<Whole, Changes | Writes> {
+function changes(present: FileSystem, lists: RealLists): Pick<Whole, Changes | Writes> {
   return {
     setattr: (ctx, ino, request, handle) =>
-      isPast(ino) ? refuse() : present.setattr(ctx, ino, request, handle),
+      isPast(ino)
+        ? lists.making(ctx, ino, async (real) => ({ ...(await present.setattr(ctx, real, request)), ino }))
+        : present.setattr(ctx, ino, request, handle),
     mknod: (ctx, parent, name, mode, rdev) =>
-      isPast(parent) ? refuse() : present.mknod(ctx, parent, name, mode, rdev),
-    mkdir: (ctx, parent, name, mode) => (isPast(parent) ? refuse() : present.mkdir(ctx, parent, name, mode)),
+      lists.making(ctx, parent, (real) => present.mknod(ctx, real, name, mode, rdev)),
+    mkdir: (ctx, parent, name, mode) =>
+      lists.making(ctx, parent, (real) => present.mkdir(ctx, real, name, mode)),
     symlink: (ctx, parent, name, target) =>
-      isPast(parent) ? refuse() : present.symlink(ctx, parent, name, target),
+      lists.making(ctx, parent, (real) => present.symlink(ctx, real, name, target)),
     link: (ctx, ino, parent, name) =>
-      isPast(ino) || isPast(parent) ? refuse() : present.link(ctx, ino, parent, name),
-    unlink: (ctx, parent, name) => (isPast(parent) ? refuse() : present.unlink(ctx, parent, name)),
-    rmdir: (ctx, parent, name) => (isPast(parent) ? refuse() : present.rmdir(ctx, parent, name)),
+      isPast(ino) ? refuse() : lists.making(ctx, parent, (real) => present.link(ctx, ino, real, name)),
+    unlink: (ctx, parent, name) => lists.existing(ctx, parent, (real) => present.unlink(ctx, real, name)),
+    rmdir: (ctx, parent, name) => lists.existing(ctx, parent, (real) => present.rmdir(ctx, real, name)),
     rename: (ctx, parent, name, newParent, newName, flags) =>
-      isPast(parent) || isPast(newParent)
-        ? refuse()
-        : present.rename(ctx, parent, name, newParent, newName, flags),
+      lists.existing(ctx, parent, (from) =>
+        lists.making(ctx, newParent, (to) => present.rename(ctx, from, name, to, newName, flags)),
+      ),
     create: (ctx, parent, name, mode, flags) =>
-      isPast(parent) ? refuse() : present.create(ctx, parent, name, mode, flags),
+      lists.making(ctx, parent, (real) => present.create(ctx, real, name, mode, flags)),
     tmpfile: (ctx, parent, mode, flags) =>
       isPast(parent) ? refuse() : present.tmpfile(ctx, parent, mode, flags),
     write: (ctx, ino, handle, offset, data, options) =>
@@ -157,17 +186,16 @@ function changes(present: FileSystem): Pick<Whole, Changes | Writes> {
         ? Promise.reject(new FsError('EOPNOTSUPP'))
         : present.copyFileRange(ctx, from, to, length),
     setxattr: (ctx, ino, name, value, options) =>
-      isPast(ino) ? refuse() : present.setxattr(ctx, ino, name, value, options),
-    removexattr: (ctx, ino, name) => (isPast(ino) ? refuse() : present.removexattr(ctx, ino, name)),
+      lists.making(ctx, ino, (real) => present.setxattr(ctx, real, name, value, options)),
+    removexattr: (ctx, ino, name) => lists.existing(ctx, ino, (real) => present.removexattr(ctx, real, name)),
   };
 }
 
 /** Every lock of the past is granted, because its holder cannot change anything. */
-function locks(present: FileSystem): Pick<Whole, 'flush' | 'fsync' | 'fsyncdir' | 'getlk' | 'setlk'> {
+function locks(present: FileSystem): Pick<Whole, 'flush' | 'fsync' | 'getlk' | 'setlk'> {
   return {
     flush: (ctx, ino, handle, owner) => (isPast(ino) ? done() : present.flush(ctx, ino, handle, owner)),
     fsync: (ctx, ino, handle, dataOnly) => (isPast(ino) ? done() : present.fsync(ctx, ino, handle, dataOnly)),
-    fsyncdir: (ctx, ino, handle) => (isPast(ino) ? done() : present.fsyncdir(ctx, ino, handle)),
     getlk: (ctx, ino, handle, request) => (isPast(ino) ? done() : present.getlk(ctx, ino, handle, request)),
     setlk: (ctx, ino, handle, request, wait) =>
       isPast(ino) ? done() : present.setlk(ctx, ino, handle, request, wait),

@@ -1,0 +1,81 @@
+import type { Ino } from '../../../base/ids.ts';
+import type { Clock } from '../../../ports/clock.ts';
+import type { OpenSnapshot } from './open-snapshots.ts';
+import type { PastUse } from './past-names.ts';
+import type { PastNumbers } from './past-numbers.ts';
+
+/** The `.snapshots` of a directory of the present. With `snapshot`: one of its entries. */
+export interface Place {
+  readonly key: string;
+  readonly directory: Ino;
+  readonly snapshot?: OpenSnapshot | undefined;
+  /** The name by which the snapshot was last looked up. */
+  name: string;
+  /** Open files and directories. */
+  handles: number;
+  usedMs: number;
+  /** The real directory that a user has made in the place of this `.snapshots`. */
+  real?: { readonly ino: Ino; readonly uid: number };
+}
+
+export interface PastPlacesComponents {
+  readonly clock: Clock;
+  /** The inode numbers of the working directories that have this name in their path. */
+  readonly workingDirectories: (name: string) => Promise<readonly number[]>;
+}
+
+const keyOf = (directory: Ino, moment = 0): string => `${directory}@${moment}`;
+
+/** The places of which the kernel has inodes. */
+export class PastPlaces implements PastUse {
+  readonly #c: PastPlacesComponents;
+  readonly #numbers: PastNumbers<Place>;
+  readonly #places = new Map<string, Place>();
+
+  constructor(components: PastPlacesComponents, numbers: PastNumbers<Place>) {
+    this.#c = components;
+    this.#numbers = numbers;
+  }
+
+  /** A new place is kept from its first `refer` on. */
+  of(directory: Ino, snapshot?: OpenSnapshot): Place {
+    const key = keyOf(directory, snapshot?.moment);
+    const known = this.#places.get(key);
+    // The real directory may have been removed again, so its place does not serve a new lookup.
+    if (known !== undefined && known.real === undefined) return known;
+    return { key, directory, snapshot, name: '', handles: 0, usedMs: 0 };
+  }
+
+  has(place: Place): boolean {
+    return this.#places.get(place.key) === place;
+  }
+
+  /** The kernel gets a reference to an inode of the place. */
+  refer(place: Place): void {
+    this.#places.set(place.key, place);
+    this.#numbers.refer(place, 1);
+    place.usedMs = this.#c.clock.nowMs();
+  }
+
+  countHandle(place: Place, step: 1 | -1): void {
+    place.handles += step;
+    place.usedMs = this.#c.clock.nowMs();
+  }
+
+  delete(place: Place): void {
+    if (this.has(place)) this.#places.delete(place.key);
+  }
+
+  usedMs(directory: Ino, moment: number): number {
+    const { handles = 0, usedMs = Number.NEGATIVE_INFINITY } =
+      this.#places.get(keyOf(directory, moment)) ?? {};
+    return handles > 0 ? this.#c.clock.nowMs() : usedMs;
+  }
+
+  async isEntered(directory: Ino, moment: number, name: string): Promise<boolean> {
+    const place = this.#places.get(keyOf(directory, moment));
+    if (place === undefined) return false;
+    const numbers = await this.#c.workingDirectories(name);
+    return numbers.some((number) => this.#numbers.find(number as Ino)?.owner === place);
+  }
+}
