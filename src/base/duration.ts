@@ -13,6 +13,8 @@ const UNITS: readonly (readonly [name: RegExp, seconds: number])[] = [
   [/^(h|hrs?|hours?)$/i, HOUR],
   [/^(d|days?)$/i, DAY],
   [/^(w|weeks?)$/i, 7 * DAY],
+  [/^(mo|months?)$/i, 30 * DAY],
+  [/^(y|years?)$/i, 365 * DAY],
 ];
 const TERM = /(\d+(?:\.\d+)?) ?([a-z]+) ?/giy;
 

@@ -16,7 +16,15 @@ export interface MountPath {
 /** Undefined if the path leads into no mount. With two slashes at its start it never does. */
 export async function mountPathOf(typed: string, mounts?: string): Promise<MountPath | undefined> {
   if (typed.startsWith('//')) return undefined;
-  const absolute = path.resolve(typed);
+  // A slash at the end follows a link. Its target may be absolute, and so a path of this machine.
+  const target = /\/\.?$/.test(typed) ? await realpath(typed).catch(() => undefined) : undefined;
+  return (
+    (target === undefined ? undefined : await inMount(target, mounts)) ??
+    (await inMount(path.resolve(typed), mounts))
+  );
+}
+
+async function inMount(absolute: string, mounts: string | undefined): Promise<MountPath | undefined> {
   const above = await nearestAbove(absolute);
   const local = path.join(above.real, path.relative(above.named, absolute));
   const mount = ringfsMountOf(local, mounts);

@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { dateOf } from '../base/instant.ts';
+import { dateOf, roundedUp } from '../base/instant.ts';
 import type { CallOptions } from '../client/files/call-options.ts';
 import { named, namesOf, pastOf } from '../client/files/history/past.ts';
 import {
@@ -47,7 +47,7 @@ export const snapshotInfo = ({
 }: Snapshot): SnapshotInfo => ({
   name,
   path,
-  taken: time === undefined ? new Date(0) : dateOf(time),
+  taken: time === undefined ? new Date(0) : dateOf(roundedUp(time)),
   schedule: schedule === '' ? undefined : schedule,
   silentClients,
   purged: purged === true,

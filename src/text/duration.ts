@@ -18,7 +18,7 @@ export const duration =
     const seconds = secondsOfDuration(text.trim());
     if (Number.isInteger(seconds) && seconds >= min && seconds <= max) return seconds;
     throw new InvalidArgumentError(
-      `Write a whole number of seconds, or one with s, m, h, d or w, such as 30m; from ${shortText(min)} to ${shortText(max)}.`,
+      `Write a whole number of seconds, or one with s, m, h, d, w, mo or y, such as 30m; from ${shortText(min)} to ${shortText(max)}.`,
     );
   };
 

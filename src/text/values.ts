@@ -35,14 +35,15 @@ const UNIT_BYTES: Readonly<Record<string, number>> = {
   M: 2 ** 20,
   G: 2 ** 30,
   T: 2 ** 40,
+  P: 1024 ** 5,
 };
 
 /** `512M`, `1.5G`, `1048576`. */
 export function parseSize(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)\s*([KMGT]?)(?:i?B)?$/i.exec(text.trim());
+  const match = /^(\d+(?:\.\d+)?)\s*([KMGTP]?)(?:i?B)?$/i.exec(text.trim());
   const unit = match?.[2] === undefined ? undefined : UNIT_BYTES[match[2].toUpperCase()];
   if (match?.[1] === undefined || unit === undefined) {
-    throw new InvalidArgumentError('Write a number of bytes, or one with K, M, G or T, such as 512M.');
+    throw new InvalidArgumentError('Write a number of bytes, or one with K, M, G, T or P, such as 512M.');
   }
   const bytes = Math.floor(Number(match[1]) * unit);
   if (!Number.isSafeInteger(bytes)) throw new InvalidArgumentError('It is too large.');

@@ -211,6 +211,52 @@ describe('snapshots of a real cluster', () => {
     assert.match(ok('snapshot', 'list'), /keys .*lacks purged files/);
   });
 
+  it('are listed and fetched past the purged files, which the commands name', () => {
+    const fetched = path.join(local, 'fetched');
+    for (const words of [['ls', '/keys'], ['ls', '-R'], ['find'], ['du'], ['get', '/', fetched]]) {
+      const { status, stderr } = command(...words, '--at', 'keys');
+      assert.equal(status, 1);
+      assert.match(stderr, /\/keys\/0: .*\/keys\/small: .*left out 3 files/s);
+    }
+    assert.equal(readdirSync(fetched).length, 9);
+  });
+
+  it('stay as they are in dry runs, and so does all else', async () => {
+    await library.quotas.set({ path: '/s' }, { files: 99 });
+    ok('client', 'add', 'dry');
+    const state = async () => {
+      const { retentions, oldest } = await library.retentions.list();
+      const names = [readdirSync(cluster.mount), readdirSync(cluster.path('p'))];
+      const [snapshots, quotas] = [await library.snapshots.list(), await library.quotas.list()];
+      return { retentions, oldest, names, snapshots, quotas, clients: ok('client', 'list') };
+    };
+    const before = await state();
+    for (const [line, expected] of Object.entries({
+      'restore /p --at first --replace': /^would restore.*would be \/p.replaced/s,
+      'undelete /p --at first': /^would bring back.* \/p\/big\n.*\/p\/sub: it was moved/s,
+      'snapshot restore first big': /^would restore \/p\/big/,
+      'snapshot delete first': /^would delete: first/,
+      'snapshot schedule /p often --every 1h --keep 1': /^often would take/,
+      'retention set /p off --force': /would delete all its history/,
+      'retention unset /': /would delete all its history, and needs --force/,
+      'quota remove /s': /^would remove the quota of \/s/,
+      'gc --history 0 --now': /would delete all history.*would end the grace period/s,
+      'rm -r /p': /would remove \/p\/moved\/small\n/,
+      'client revoke dry': /would revoke dry/,
+    })) {
+      assert.match(ok(...line.split(' '), '--dry-run'), expected);
+    }
+    assert.deepEqual(await state(), before);
+  });
+
+  it('let programs copy a real .snapshots', () => {
+    sh('mkdir -p real/.snapshots/sub; echo x >real/.snapshots/sub/f; echo y >real/.snapshots/g', local);
+    for (const copy of ['cp -a real/. $0', 'rsync -a real/ $0', 'tar -cC real . | tar -xC $0']) {
+      const steps = `mkdir $0; touch $0/x; rm $0/x; ls $0/.snapshots; ${copy}; diff -r real $0; rm -r $0`;
+      sh(`sh -ec '${steps}' ${cluster.path('real')}`, local);
+    }
+  });
+
   it('pass fsck, and give their space back', () => {
     const list = () => JSON.parse(ok('snapshot', 'list', '--json'));
     const { blocks, namespace } = JSON.parse(ok('fsck', '--json'));

@@ -7,6 +7,7 @@ import { contentKeyLine } from '../../io/tls/content-key.ts';
 import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
+import { dryRunJson } from '../../text/dry-run.ts';
 import { printJson, table } from '../../text/output.ts';
 import { type RightsFlags, rightsNotice, wantedRights } from './client-rights.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
@@ -36,6 +37,11 @@ export async function runClientAdd(name: string, flags: ClientFlags): Promise<vo
 }
 
 export async function runClientRevoke(name: string, flags: ClientFlags): Promise<void> {
+  if (flags.dryRun === true) {
+    const own = (await change(flags, undefined)).filter(({ rights }) => rights?.name === name);
+    if (own.length === 0) throw new CliError(`there is no client ${name}`, 'see: ringfs client list');
+    return print(flags, own, `would revoke ${name}`);
+  }
   const clients = await change(flags, { $case: 'revoke', value: name });
   print(flags, clients, `${name} is revoked`);
 }
@@ -91,7 +97,7 @@ function print(flags: ClientFlags, clients: readonly ClientState[], line: string
     return [{ name, readOnly, path: subtree?.path ?? '/', squash: owner, addedAt, connectedFrom, suspended }];
   });
   if (flags.json === true) {
-    printJson({ clients: rows });
+    printJson({ clients: rows, ...dryRunJson(flags) });
     return;
   }
   const cells = rows.map((row) => [

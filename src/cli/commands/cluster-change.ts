@@ -3,17 +3,25 @@ import type { BlockNodes } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { removalRefusal } from '../../server/meta/raft/membership.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { dryRunJson } from '../../text/dry-run.ts';
 import { numbered } from '../../text/output.ts';
 import type { Peer } from '../../text/values.ts';
 import { addVoter, type ClusterFlags, clientOf, print } from './cluster.ts';
-import { drainWithProgress, NodeClient, type NodeReport, reportsOf, warnOfCost } from './node.ts';
+import {
+  drainWithProgress,
+  expectedCost,
+  NodeClient,
+  type NodeReport,
+  reportsOf,
+  warnOfCost,
+} from './node.ts';
 
 /** Adding and removing a server. By default it is a block node too, and both roles change. */
 
 /** The leader learns within this many looks that a node has come or gone. */
 const LOOKS_MAX = 25;
 
-export interface RemoveFlags extends Pick<ClusterFlags, 'force' | 'json'> {
+export interface RemoveFlags extends Pick<ClusterFlags, 'force' | 'json' | 'dryRun'> {
   readonly keepBlocks?: boolean;
 }
 
@@ -68,7 +76,7 @@ function progress(flags: ClusterFlags, id: string, member: Member | undefined): 
 export async function runClusterRemove(id: string, flags: ClusterFlags & RemoveFlags): Promise<void> {
   const client = clientOf(flags);
   const { members, line } = await removeServer(client, new NodeClient(client), id, flags);
-  print(flags, members, line);
+  print(flags, members, line, dryRunJson(flags));
 }
 
 /**
@@ -94,6 +102,11 @@ export async function removeServer(
   if (refusal !== undefined) throw new CliError(refusal);
   const holdsBlocks = (nodeIn(await nodes.list(), id)?.mode ?? 'removed') !== 'removed';
   const keeps = holdsBlocks && flags.keepBlocks === true;
+  if (flags.dryRun === true) {
+    const ofBlocks =
+      holdsBlocks && !keeps ? `, and as a block node; ${await fateOfBlocks(client, nodes, id)}` : '';
+    return { members: before, line: `would remove ${id} as a member${ofBlocks}` };
+  }
   if (holdsBlocks && !keeps) await removeBlockNode(client, nodes, id, flags);
   client.progressed();
   const members = await client.change(
@@ -104,6 +117,11 @@ export async function removeServer(
     ? `${id} has no vote any more, but is still a block node: keep it running, or first run: ringfs node drain ${id}`
     : `${id} was removed${holdsBlocks ? ', also as a block node' : ''}; stop its process, and never start it with its old data again`;
   return { members, line };
+}
+
+async function fateOfBlocks(client: ClusterClient, nodes: NodeClient, id: string): Promise<string> {
+  if (await isAlive(client, nodes, id)) return 'it would hand over its blocks first';
+  return expectedCost((await nodes.change({ id, mode: BlockNodeMode.REMOVED, force: false }, true)).cost);
 }
 
 /** A node that runs hands over its blocks first. No block of a file is lost. Throws CliError. */

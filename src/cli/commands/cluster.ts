@@ -13,6 +13,7 @@ export interface ClusterFlags {
   readonly json?: boolean;
   readonly learner?: boolean;
   readonly force?: boolean;
+  readonly dryRun?: boolean;
 }
 
 /** Throws CliError if no cluster is found. */

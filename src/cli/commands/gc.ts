@@ -1,10 +1,12 @@
 import { type Erasure, erase } from '../../admin/erase.ts';
 import { clusterReport } from '../../admin/health/cluster-report.ts';
+import { historyLine } from '../../admin/health/history-line.ts';
 import { allDownError, deniedError } from '../../admin/no-servers.ts';
 import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
 import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, requestGarbage } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
@@ -34,11 +36,11 @@ export interface GcFlags extends ClusterChoice {
 /** Runs a pass of garbage collection, or shows what one would delete. Throws CliError. */
 export async function runGc(addresses: readonly string[] | undefined, flags: GcFlags): Promise<void> {
   const known = findServers(withAddresses(addresses, flags));
-  if (flags.erase === true) return reportErasure(await erase(known), flags);
+  const dryRun = flags.dryRun === true;
+  if (flags.erase === true && !dryRun) return reportErasure(await erase(known), flags);
   const { servers, leader } = await clusterReport(known);
   const answering = servers.filter((server) => server.health !== 'down');
   if (answering.length === 0) throw allDownError(servers);
-  const dryRun = flags.dryRun === true;
   const olderThanMs = flags.now === true ? 0 : flags.olderThan && flags.olderThan * 1000;
   const historyMs = flags.history && flags.history * 1000;
   // The leader goes first. The nodes can then free the space of the blocks that it has deleted.
@@ -76,10 +78,31 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   }
   process.stdout.write(`${clusterTable(cluster)}\n${nodeTable(nodes)}\n`);
   const { history } = cluster;
+  for (const line of deletionLines(flags, cluster)) process.stdout.write(`${line}\n`);
   if (history !== undefined && history.heldBytes > 0) {
     process.stdout.write(`History and snapshots keep ${formatBytes(history.heldBytes)} more. ${PAST}\n`);
   }
   if (cluster.held === true) process.stdout.write(HELD);
+}
+
+/** Tells what the flags delete beyond an ordinary pass. */
+function deletionLines(flags: GcFlags, { history, inGraceBytes }: GarbageOfCluster): string[] {
+  const lines: string[] = [];
+  if (flags.history !== undefined && history !== undefined) {
+    const part =
+      flags.history === 0 ? 'all history' : `the history beyond ${formatDuration(flags.history * 1000)}`;
+    lines.push(`${didOrWould(flags, 'deleted', 'delete')} ${part}, of all directories`, historyLine(history));
+  }
+  if (flags.dryRun !== true) return lines;
+  const waiting = `${formatBytes(inGraceBytes)} of deleted data`;
+  if (flags.now === true || flags.erase === true) lines.push(`would end the grace period of ${waiting}`);
+  if (flags.olderThan !== undefined) {
+    lines.push(
+      `would end the grace period after ${formatDuration(flags.olderThan * 1000)}, for up to ${waiting}`,
+    );
+  }
+  if (flags.erase === true) lines.push('would rewrite the files of all servers that have deleted data');
+  return lines;
 }
 
 function reportErasure(erasure: Erasure, { json }: GcFlags): void {

@@ -16,6 +16,7 @@ export interface RecoverFlags {
   readonly data: string;
   readonly forceNewCluster?: boolean;
   readonly keepClients?: boolean;
+  readonly dryRun?: boolean;
   readonly json?: boolean;
 }
 
@@ -27,7 +28,7 @@ export async function runMetaRecover(flags: RecoverFlags): Promise<void> {
   const { storage } = await openStoppedServer(flags.data);
   // Only warnings: the error tells why a directory cannot be used.
   const logger = createLogger({ level: 'warn', format: 'auto' });
-  const forced = flags.forceNewCluster === true;
+  const forced = flags.forceNewCluster === true && flags.dryRun !== true;
   const kept = flags.keepClients === true;
   const epoch = { ...newEpoch(systemRandom, new SystemTimers().wallTime()), suspendClients: !kept };
   const survivor = await withAdvice(() =>
@@ -35,7 +36,7 @@ export async function runMetaRecover(flags: RecoverFlags): Promise<void> {
   );
   if (flags.json === true) printJson({ ...survivor, forced, clientsSuspended: forced && !kept });
   else process.stdout.write(describe(survivor, forced, kept));
-  if (!forced) {
+  if (!forced && flags.dryRun !== true) {
     throw new CliError('nothing was changed', 'to continue, repeat the command with --force-new-cluster');
   }
 }

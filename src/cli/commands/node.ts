@@ -5,6 +5,7 @@ import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { requestBlockNodes } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { dryRunJson } from '../../text/dry-run.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
@@ -35,6 +36,7 @@ export type ManageCall = (
   address: string,
   change: ChangeBlockNode | undefined,
   timeoutMs: number,
+  dryRun: boolean,
 ) => Promise<BlockNodesReply>;
 
 /** Administration of block nodes through the metadata leader. Throws CliError. */
@@ -51,8 +53,8 @@ export class NodeClient {
     return this.#manage(undefined, LOOK_TIMEOUT_MS);
   }
 
-  change(change: ChangeBlockNode): Promise<BlockNodes> {
-    return this.#manage(change, CHANGE_TIMEOUT_MS);
+  change(change: ChangeBlockNode, dryRun = false): Promise<BlockNodes> {
+    return this.#manage(change, CHANGE_TIMEOUT_MS, dryRun);
   }
 
   /**
@@ -78,9 +80,9 @@ export class NodeClient {
     }
   }
 
-  #manage(change: ChangeBlockNode | undefined, timeoutMs: number): Promise<BlockNodes> {
+  #manage(change: ChangeBlockNode | undefined, timeoutMs: number, dryRun = false): Promise<BlockNodes> {
     return this.#client.ask(async (address) => {
-      const { result } = await this.#call(address, change, timeoutMs);
+      const { result } = await this.#call(address, change, timeoutMs, dryRun);
       switch (result?.$case) {
         case 'nodes':
           return { done: result.value };
@@ -120,7 +122,7 @@ function print(flags: NodeFlags, nodes: BlockNodes, line: string): void {
   const reports = reportsOf(nodes);
   const { cost } = nodes;
   if (flags.json === true) {
-    printJson({ replicas: nodes.replicas, nodes: reports, ...(cost && { cost }) });
+    printJson({ replicas: nodes.replicas, nodes: reports, ...(cost && { cost }), ...dryRunJson(flags) });
     return;
   }
   const head = ['block node', 'address', 'domain', 'state', 'answers', 'used', 'capacity', 'to hand over'];
@@ -197,9 +199,20 @@ export async function runNodeAdd(id: string, flags: NodeFlags): Promise<void> {
 
 export async function runNodeRemove(id: string, flags: NodeFlags): Promise<void> {
   const force = flags.force === true;
-  const nodes = await new NodeClient(clientOf(flags)).change({ id, mode: BlockNodeMode.REMOVED, force });
+  const nodes = await new NodeClient(clientOf(flags)).change(
+    { id, mode: BlockNodeMode.REMOVED, force },
+    flags.dryRun,
+  );
+  if (flags.dryRun === true) return print(flags, nodes, `would remove ${id}; ${expectedCost(nodes.cost)}`);
   warnOfCost(id, nodes.cost);
   print(flags, nodes, `${id} was removed; stop its process`);
+}
+
+export function expectedCost(cost: RemovalCost | undefined): string {
+  if (cost === undefined)
+    return 'nothing was checked: it is removed already, or the leader is too old for that';
+  const lost = `${numbered(cost.lostBlocks, 'block')} (${formatBytes(cost.lostBytes)})`;
+  return `${lost} would be lost, and ${cost.thinBlocks} would have too few copies`;
 }
 
 export function warnOfCost(id: string, cost: RemovalCost | undefined): void {

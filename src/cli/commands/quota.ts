@@ -109,7 +109,13 @@ export async function runList(flags: FileFlags): Promise<void> {
 
 export async function runRemove(path: string | undefined, flags: TargetFlags): Promise<void> {
   await withTarget(flags, targetOf(path, flags), async (quotas, target) => {
-    await quotas.remove(target);
-    report(flags, { removed: target }, 'removed the quota');
+    if (flags.dryRun !== true) {
+      await quotas.remove(target);
+      return report(flags, { removed: target }, 'removed the quota');
+    }
+    const [quota] = await quotas.get(target);
+    if ((quota.bytes ?? quota.files) === null)
+      throw new CliError(`${nameOf(quota)} has no quota`, HINTS.ENODATA);
+    report(flags, { removed: target }, `would remove the quota of ${nameOf(quota)}`);
   });
 }

@@ -1,12 +1,14 @@
 import { posix } from 'node:path';
 import { historyLine } from '../../admin/health/history-line.ts';
-import { historyInfo, Retentions } from '../../library/retentions.ts';
+import { FsError } from '../../base/errno.ts';
+import { type HistoryInfo, historyInfo, Retentions } from '../../library/retentions.ts';
+import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { printJson, table } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
 import { preferringTree } from './files/path-argument.ts';
-import type { FileFlags } from './files/session.ts';
+import type { FileFlags, Session } from './files/session.ts';
 
 type ChangeFlags = FileFlags & { readonly force?: boolean };
 
@@ -31,15 +33,45 @@ export async function runList(flags: FileFlags): Promise<void> {
 export async function runSet(directory: string, keepSeconds: number, flags: ChangeFlags): Promise<void> {
   await withHints(flags, { ...HINTS, ENOENT: PATHS }, async (session) => {
     const path = posix.resolve('/', await preferringTree(session, directory));
-    await new Retentions(session.client).set(path, keepSeconds, flags);
-    report(flags, { retention: { path, keepSeconds } }, `${path} keeps ${keepText(keepSeconds)} of its past`);
+    const loss = await change(session, path, keepSeconds, flags);
+    const line = `${path} ${didOrWould(flags, 'keeps', 'keep')} ${keepText(keepSeconds)} of its past`;
+    report(flags, { retention: { path, keepSeconds } }, line + loss);
   });
 }
 
 export async function runUnset(directory: string, flags: ChangeFlags): Promise<void> {
   await withHints(flags, { ...HINTS, ENOENT: 'see: ringfs retention list' }, async (session) => {
     const path = posix.resolve('/', await preferringTree(session, directory));
-    await new Retentions(session.client).unset(path, flags);
-    report(flags, { removed: path }, `${path} has no retention of its own any more`);
+    const loss = await change(session, path, undefined, flags);
+    const line = `${path} ${didOrWould(flags, 'has', 'have')} no retention of its own any more`;
+    report(flags, { removed: path }, line + loss);
   });
 }
+
+/** Sets or removes a retention, except in a dry run. Returns a remark if the time gets shorter. */
+async function change(
+  { client, files }: Session,
+  path: string,
+  keepSeconds: number | undefined,
+  flags: ChangeFlags,
+): Promise<string> {
+  const service = new Retentions(client);
+  const mayShorten = flags.dryRun === true || flags.force === true;
+  const retentions = mayShorten ? (await service.list()).retentions : [];
+  const others = retentions.filter((each) => each.path !== path);
+  if (flags.dryRun !== true) {
+    await (keepSeconds === undefined ? service.unset(path, flags) : service.set(path, keepSeconds, flags));
+  } else if (keepSeconds !== undefined) await files.stat(`${path}/`);
+  else if (others.length === retentions.length) {
+    throw new FsError('ENOENT', 'the directory has no retention of its own', { path });
+  }
+  const [before, after] = [keepSecondsAt(path, retentions), keepSeconds ?? keepSecondsAt(path, others)];
+  if (after >= before) return '';
+  const lost = after === 0 ? 'all its history' : `its history beyond ${keepText(after)}`;
+  const needs = flags.force === true ? '' : ', and needs --force';
+  return `; it has kept ${keepText(before)}, so this ${didOrWould(flags, 'deletes', 'delete')} ${lost}${needs}`;
+}
+
+/** `retentions` are in the order of their paths, so the nearest one above `path` is the last. */
+const keepSecondsAt = (path: string, retentions: HistoryInfo['retentions']): number =>
+  retentions.findLast((each) => `${path}/`.startsWith(posix.join(each.path, '/')))?.keepSeconds ?? 0;

@@ -5,6 +5,7 @@ import { nameProblem } from '../../core/namespace/history/snapshots.ts';
 import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
 import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
+import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
@@ -29,14 +30,12 @@ function checkName(name: string, lengthMax?: number): void {
   if (problem !== undefined) throw usageError(`'${printable(name)}' is no name: ${problem}`);
 }
 
-const timeText = (time: Date): string => utcText(instantOfMs(time.getTime()));
-
 export async function runCreate(
   directory: string,
   given: string | undefined,
   flags: FileFlags & { readonly strict?: boolean },
 ): Promise<void> {
-  const name = given ?? timeText(new Date()).replaceAll(':', '.');
+  const name = given ?? utcText(instantOfMs(Date.now())).replaceAll(':', '.');
   checkName(name);
   const hints = {
     ENOENT: PATHS,
@@ -88,7 +87,7 @@ export async function runList(flags: FileFlags): Promise<void> {
 const cellsOf = ({ name, path, taken, silentClients, purged }: SnapshotInfo): string[] => [
   name,
   printable(path),
-  timeText(taken),
+  taken.toISOString(),
   [
     ...(purged ? ['lacks purged files'] : []),
     ...(silentClients.length > 0 ? [printable(`may lack changes of ${silentClients.join(', ')}`)] : []),
@@ -105,14 +104,14 @@ export async function runRestore(
     ENOENT: `the source is below the directory of the snapshot, and the directory of the copy must exist; ${SEE_LIST}`,
   };
   await withSnapshots(flags, hints, async (snapshots, session) => {
-    const { skipMissing } = flags;
+    const { skipMissing, dryRun } = flags;
     const to = flags.to && (await preferringTree(session, flags.to));
     const done = await copying((options) =>
-      snapshots.restore(name, { ...options, path, to, skipMissing }),
+      snapshots.restore(name, { ...options, path, to, skipMissing, dryRun }),
     ).catch((error: unknown) => {
       throw error instanceof GapsError ? gapsError(error) : error;
     });
-    reportCopy(flags, done, `restored ${done.to}: ${sumsText(done)}`);
+    reportCopy(flags, done, `${didOrWould(flags, 'restored', 'restore')} ${done.to}: ${sumsText(done)}`);
   });
 }
 
@@ -129,9 +128,9 @@ export async function runDelete(names: readonly string[], flags: FileFlags): Pro
       }
       found.push(snapshot);
     }
-    for (const snapshot of found) await snapshots.delete(snapshot);
+    if (flags.dryRun !== true) for (const snapshot of found) await snapshots.delete(snapshot);
     const deleted = found.map(({ name }) => name);
-    report(flags, { deleted }, `deleted: ${deleted.join(', ')}`);
+    report(flags, { deleted }, `${didOrWould(flags, 'deleted', 'delete')}: ${deleted.join(', ')}`);
   });
 }
 
@@ -149,12 +148,20 @@ export async function runSchedule(
   await withSnapshots(flags, hints, async (_, session) => {
     const path = posix.resolve('/', await preferringTree(session, directory));
     const schedule = { name, path, everySeconds: flags.every, keep: flags.keep };
-    await session.client.meta.snapshots.setSchedule(schedule);
+    const { snapshots } = session.client.meta;
+    const own = oldestFirst(await snapshots.list()).filter(
+      (each) => each.schedule === name && each.path === path,
+    );
+    await (flags.dryRun === true ? session.files.stat(`${path}/`) : snapshots.setSchedule(schedule));
+    if (own.length > flags.keep) {
+      const going = own.slice(0, own.length - flags.keep + 1).map((each) => each.name);
+      warn(`its next snapshot ${didOrWould(flags, 'deletes', 'delete')} these: ${going.join(', ')}`);
+    }
     const period = formatDuration(flags.every * 1000);
     report(
       flags,
       { schedule },
-      `${name} takes a snapshot of ${schedule.path} every ${period}, and keeps ${flags.keep}`,
+      `${name} ${didOrWould(flags, 'takes', 'take')} a snapshot of ${schedule.path} every ${period}, and ${didOrWould(flags, 'keeps', 'keep')} ${flags.keep}`,
     );
   });
 }
@@ -165,7 +172,11 @@ export async function runUnschedule(name: string, flags: FileFlags): Promise<voi
     if (!schedules.some((schedule) => schedule.name === name)) {
       throw new CliError(`there is no schedule ${printable(name)}`, SEE_LIST);
     }
-    await meta.snapshots.removeSchedule(name);
-    report(flags, { removed: name }, `ended the schedule ${name}; its snapshots stay`);
+    if (flags.dryRun !== true) await meta.snapshots.removeSchedule(name);
+    report(
+      flags,
+      { removed: name },
+      `${didOrWould(flags, 'ended', 'end')} the schedule ${name}; its snapshots stay`,
+    );
   });
 }

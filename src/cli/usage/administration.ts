@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { parseDuration } from '../../text/duration.ts';
 import { parseAddresses, parsePeer, parseServerId } from '../../text/values.ts';
 import { askingLeader, commands, json, lazily, ofCluster, SERVERS_HELP, scratch, servers } from './common.ts';
+import { dryRun, guarded } from './guards.ts';
 import { parseKeep } from './retention.ts';
 
 const FSCK_HELP = `
@@ -22,30 +23,32 @@ export function addStatus(root: Command): void {
     .option('--check', 'exit status 1 unless the cluster is ok')
     .addOption(json())
     .action(lazily(commands.status, (module) => module.runStatus));
-  ofCluster(root.command('gc').addOption(servers()))
+  ofCluster(guarded(root.command('gc'), { durations: ['--history', '--older-than'] }).addOption(servers()))
     .description('delete blocks that no file refers to, and free their space; show what is left')
     .argument('[addresses]', SERVERS_HELP, parseAddresses)
     .option('--dry-run', 'only show')
     .addOption(
       new Option('--now', 'end the grace period of all deleted data; older dumps lose these files').conflicts(
-        ['dryRun', 'olderThan'],
+        'olderThan',
       ),
     )
     .addOption(
-      new Option('--older-than <time>', 'the same for data that was deleted this long ago, such as 3d')
-        .argParser(parseDuration)
-        .conflicts('dryRun'),
+      new Option(
+        '--older-than <time>',
+        'the same for data that was deleted this long ago, such as 3d',
+      ).argParser(parseDuration),
     )
     .addOption(
-      new Option('--history <time>', 'first delete the history that is older, such as 1h; 0 for all of it')
-        .argParser(parseKeep)
-        .conflicts('dryRun'),
+      new Option(
+        '--history <time>',
+        'first delete the history that is older, such as 1h; 0 for all of it',
+      ).argParser(parseKeep),
     )
     .addOption(
       new Option(
         '--erase',
         'like --now, and rewrite the files of all servers until no deleted data is in them',
-      ).conflicts(['dryRun', 'olderThan', 'history', 'release']),
+      ).conflicts(['olderThan', 'history', 'release']),
     )
     .option('--release', 'delete the blocks that were held back because implausibly many belong to no file')
     .addOption(json())
@@ -81,6 +84,7 @@ export function addCluster(root: Command): void {
     .argument('<id>', 'server', parseServerId)
     .option('--force', 'even if the remaining members that answer are no majority')
     .option('--keep-blocks', 'remove only its vote; it stays a block node')
+    .addOption(dryRun())
     .action(lazily(commands.clusterChange, (module) => module.runClusterRemove));
   add('upgrade')
     .description('raise the cluster level once all servers run this release; there is no way back')
@@ -110,6 +114,7 @@ export function addNode(root: Command): void {
     .description('remove a node that was drained, or is lost for good')
     .argument('<id>', 'block node', parseServerId)
     .option('--force', 'even if blocks are lost or lose copies')
+    .addOption(dryRun())
     .action(lazily(commands.node, (module) => module.runNodeRemove));
   add('add')
     .description('add a node again that was drained or removed')

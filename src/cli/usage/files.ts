@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { integer, parseOctalMode } from '../../text/values.ts';
 import { parseAge, parseSizeTest, parseType } from '../commands/files/find-tests.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { dryRun } from './guards.ts';
 
 /** Files that are copied at the same time. More only compete for the same disks. */
 const JOBS_MAX = 256;
@@ -100,6 +101,8 @@ function addChanging(add: Add): void {
   add('rm <paths...>', 'remove files')
     .option('-r, --recursive', 'remove directories with their content')
     .option('-f, --force', 'ignore missing files')
+    .option('-v, --verbose', 'show what was removed')
+    .addOption(dryRun())
     .action(lazily(commands.rm, (module) => module.runRm));
   add('mkdir <paths...>', 'make directories')
     .option('-p, --parents', 'also missing parents; accept an existing directory')

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { integer } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { dryRun, guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';
 
 const LIMIT_MAX = 1_000_000;
@@ -15,7 +16,8 @@ blocks, and appears at once when it is complete.`;
 
 const UNDELETE_HELP = `
 A tree comes back as it was before the last run of removals in it, with the directories above it. If
-the directory still exists, it gets what it lacks, at any depth. Nothing is replaced.`;
+the directory still exists, it gets what was removed, at any depth. Nothing is replaced. Files that
+were only moved stay away, and so does the log of a database that has changed since.`;
 
 const REPLACE = 'if the target exists, rename it to NAME.replaced-TIME in the same step';
 const SKIP_MISSING = 'leave out files whose version history has not kept; by default they are an error';
@@ -34,17 +36,28 @@ export function addHistory(root: Command): void {
     .requiredOption('--from <when>', 'the first time')
     .option('--to <when>', 'the second time (default: the present)')
     .action(lazily(commands.diff, (module) => module.runDiff));
-  add('restore <path>', 'bring back a file or a directory as it was', COPY_HELP, WHEN_HELP)
+  guarded(add('restore <path>', 'bring back a file or a directory as it was', COPY_HELP, WHEN_HELP), {
+    paths: ['path', '--to'],
+  })
     .requiredOption('--at <when>', 'a snapshot or a time')
     .option('--to <path>', 'where the copy shall be (default: where the source was)')
     .option('--replace', REPLACE)
     .option('--skip-missing', SKIP_MISSING)
+    .addOption(dryRun())
     .action(lazily(commands.restore, (module) => module.runRestore));
-  add('undelete <path>', 'bring back a deleted file, or what rm -r has removed', UNDELETE_HELP, WHEN_HELP)
+  guarded(
+    add('undelete <path>', 'bring back a deleted file, or what rm -r has removed', UNDELETE_HELP, WHEN_HELP),
+    { paths: ['path'] },
+  )
     .option('--at <when>', 'bring back what was there at this time')
+    .option('--all', 'also copy files that were only moved, and outdated logs of databases')
     .option('--skip-missing', SKIP_MISSING)
+    .addOption(dryRun())
     .action(lazily(commands.restore, (module) => module.runUndelete));
-  add('clone <source> <target>', 'copy a file or a directory as it is at one moment', COPY_HELP)
+  guarded(add('clone <source> <target>', 'copy a file or a directory as it is at one moment', COPY_HELP), {
+    paths: ['source', 'target'],
+  })
     .option('--replace', REPLACE)
+    .addOption(dryRun())
     .action(lazily(commands.restore, (module) => module.runClone));
 }

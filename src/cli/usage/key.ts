@@ -1,6 +1,7 @@
 import { type Command, Option } from 'commander';
 import { parseOwner, parseServerId, parseTreeFolder } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { dryRun } from './guards.ts';
 
 const KEY_HELP = `
 All servers of a cluster have the same key file. It also makes its reader an administrator.
@@ -78,5 +79,6 @@ export function addClient(root: Command): void {
   add('revoke')
     .description('disconnect a client, and refuse its key')
     .argument('<name>', 'client', parseServerId)
+    .addOption(dryRun())
     .action(lazily(commands.client, (module) => module.runClientRevoke));
 }

@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { parsePeers, parseServerId } from '../../text/values.ts';
 import { commands, json, lazily, ofCluster, scratch, servers, timeout } from './common.ts';
+import { dryRun } from './guards.ts';
 
 const KEEP_CLIENTS_HELP = 'do not suspend the keys of clients, although revoked ones may work again';
 
@@ -51,5 +52,6 @@ export function addMeta(root: Command): void {
     .option('--force-new-cluster', 'do it; without this flag, only print the consequences')
     .option('--keep-clients', KEEP_CLIENTS_HELP)
     .addOption(json())
+    .addOption(dryRun())
     .action(lazily(commands.metaRecover, (module) => module.runMetaRecover));
 }

@@ -1,5 +1,6 @@
 import { type Command, Option } from 'commander';
 import { askingLeader, commands, lazily } from './common.ts';
+import { guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';
 
 const PURGE_HELP = `
@@ -19,7 +20,10 @@ Example:
   ringfs rm /project/.env && ringfs purge /project/.env --wait`;
 
 export function addPurge(root: Command): void {
-  askingLeader(takingMountPath(root.command('purge')), 'give up when no server answers for this time')
+  askingLeader(
+    takingMountPath(guarded(root.command('purge'), { paths: ['path'] })),
+    'give up when no server answers for this time',
+  )
     .description('forget the whole past of a file or a tree, for a secret that must go')
     .argument('<path>', 'file or directory')
     .option('--wait', 'also erase its bytes from the files of all servers')

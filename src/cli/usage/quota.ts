@@ -1,6 +1,7 @@
 import type { Command } from 'commander';
 import { integer, space } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { dryRun, guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';
 
 const QUOTA_HELP = `
@@ -31,7 +32,7 @@ export function addQuota(root: Command): void {
       .argument('[path]', 'directory')
       .option('--user <user>', 'in place of a directory: a uid, or a name that this machine knows')
       .option('--group <group>', 'the same for a group');
-  withTarget('set')
+  guarded(withTarget('set'), { paths: ['path'] })
     .description('set or change limits; a limit that is not named stays')
     .option('--bytes <size>', 'such as 500G, or none', orNone(space('--bytes')))
     .option(
@@ -47,7 +48,8 @@ export function addQuota(root: Command): void {
   add('list')
     .description('show all quotas with their usage')
     .action(lazily(commands.quota, (module) => module.runList));
-  withTarget('remove')
+  guarded(withTarget('remove'), { paths: ['path'] })
     .description('remove a quota; the files stay')
+    .addOption(dryRun())
     .action(lazily(commands.quota, (module) => module.runRemove));
 }

@@ -2,6 +2,7 @@ import type { Command } from 'commander';
 import { KEEP_SECONDS_MAX } from '../../core/namespace/limits.ts';
 import { duration } from '../../text/duration.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { dryRun, guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';
 
 const RETENTION_HELP = `
@@ -28,15 +29,17 @@ export function addRetention(root: Command): void {
   add('list')
     .description('show the retentions, and what history holds')
     .action(lazily(commands.retention, (module) => module.runList));
-  takingMountPath(add('set'))
+  guarded(takingMountPath(add('set')), { paths: ['path'], durations: ['time'] })
     .description('keep the past of a directory for this time')
     .argument('<path>', 'directory')
     .argument('<time>', 'such as 36h or 30d; or off', parseKeep)
     .option('--force', FORCE_HELP)
+    .addOption(dryRun())
     .action(lazily(commands.retention, (module) => module.runSet));
-  takingMountPath(add('unset'))
+  guarded(takingMountPath(add('unset')), { paths: ['path'] })
     .description('let the retention above a directory hold for it again')
     .argument('<path>', 'directory')
     .option('--force', FORCE_HELP)
+    .addOption(dryRun())
     .action(lazily(commands.retention, (module) => module.runUnset));
 }

@@ -3,6 +3,7 @@ import { SCHEDULE_SECONDS_MAX, SCHEDULE_SECONDS_MIN, SNAPSHOTS_MAX } from '../..
 import { duration } from '../../text/duration.ts';
 import { integer } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { dryRun, guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';
 
 const SNAPSHOT_HELP = `
@@ -36,19 +37,21 @@ export function addSnapshot(root: Command): void {
   add('list')
     .description('show the snapshots, the schedules, and the space that only snapshots use')
     .action(lazily(commands.snapshot, (module) => module.runList));
-  add('restore')
+  guarded(add('restore'), { paths: ['--to'] })
     .description('bring back a file or a directory')
     .argument('<name>', 'snapshot')
     .argument('[path]', 'below the directory of the snapshot (default: all of it)')
     .option('--to <path>', 'where the copy shall be (default: where the source was)')
     .option('--skip-missing', 'leave out files that a purge has taken; by default they are an error')
     .addHelpText('after', RESTORE_HELP)
+    .addOption(dryRun())
     .action(lazily(commands.snapshot, (module) => module.runRestore));
   add('delete')
     .description('delete snapshots; what only they have kept becomes garbage')
     .argument('<names...>', 'snapshots')
+    .addOption(dryRun())
     .action(lazily(commands.snapshot, (module) => module.runDelete));
-  takingMountPath(add('schedule'))
+  guarded(takingMountPath(add('schedule')), { paths: ['path'], durations: ['--every'] })
     .description('let the cluster take a snapshot in each period, and delete the older ones')
     .argument('<path>', 'directory')
     .argument('<name>', 'of the schedule; its snapshots have this name and their time')
@@ -58,9 +61,11 @@ export function addSnapshot(root: Command): void {
       duration(SCHEDULE_SECONDS_MIN, SCHEDULE_SECONDS_MAX),
     )
     .requiredOption('--keep <n>', 'number of snapshots', integer(1, SNAPSHOTS_MAX))
+    .addOption(dryRun())
     .action(lazily(commands.snapshot, (module) => module.runSchedule));
   add('unschedule')
     .description('end a schedule; its snapshots stay')
     .argument('<name>', 'schedule')
+    .addOption(dryRun())
     .action(lazily(commands.snapshot, (module) => module.runUnschedule));
 }

@@ -3,6 +3,7 @@ import { TRASH_DAYS } from '../../sync/limits.ts';
 import { integer } from '../../text/values.ts';
 import type { SyncFlags } from '../commands/sync.ts';
 import { commands, json, lazily, ofCluster, servers, stopSignal } from './common.ts';
+import { guarded } from './guards.ts';
 
 const SYNC_HELP = `
 Changes, deletions and new names go both ways. LOCAL and REMOTE are created if they are
@@ -17,7 +18,7 @@ Patterns in .ringfsignore files say what is not synced, as in .gitignore.
 Exit status: 0 both sides are equal, 1 something could not be synced, 2 wrong usage.`;
 
 export function addSync(root: Command): void {
-  ofCluster(root.command('sync').addOption(servers()))
+  ofCluster(guarded(root.command('sync'), { treePaths: ['remote'] }).addOption(servers()))
     .description('keep a local folder and a directory of the cluster in step, without a mount')
     .argument('<local>', 'local folder')
     .argument('<remote>', 'directory of the cluster, such as /projects')

@@ -1,6 +1,6 @@
 import { concatBytes } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
-import { dateOf, type Instant } from '../../base/instant.ts';
+import { dateOf, type Instant, roundedUp } from '../../base/instant.ts';
 import { CURSOR_LENGTH_MAX } from '../../core/namespace/journal/cursor.ts';
 import { ChangesUpTo, ChangeType, type PathChange } from '../../gen/ringfs/v1/journal.ts';
 import type { CallOptions } from './call-options.ts';
@@ -39,6 +39,8 @@ export interface FileChange {
   /** A directory was moved here from outside, or away. Its entries get no changes of their own. */
   readonly withEntries: boolean;
   readonly time: Date;
+  /** For the option `at`: the first time that has this change. Undefined if none has it yet. */
+  readonly at?: Date | undefined;
   /** `host:pid:mount point`. A client with a path is told only its own. */
   readonly client: string | undefined;
   /** The name of the client's key, if it has one of its own. */
@@ -191,6 +193,7 @@ function fileChange(top: Uint8Array, change: PathChange): FileChange {
     ino,
     withEntries,
     time: author?.time === undefined ? new Date(0) : dateOf(author.time),
+    at: change.momentTime && dateOf(roundedUp(change.momentTime)),
     client: author?.client || undefined,
     key: author?.keyName || undefined,
     uid: author?.uid,

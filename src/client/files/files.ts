@@ -2,6 +2,7 @@ import { raceAbort } from '../../base/async.ts';
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { pathBelow } from '../../base/path-bytes.ts';
 import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
@@ -22,7 +23,15 @@ import { atPath, attrAt, type Entry, type Place, resolveName, withAttrAt } from 
 import type { Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
 import { type UsageInfo, type UsageOptions, usagesBelow } from './usage.ts';
-import { type Listing, type NamedFile, type WalkedFile, type WalkOptions, walkTree } from './walk-tree.ts';
+import {
+  type Lister,
+  type Listing,
+  type NamedFile,
+  type PastListOptions,
+  type WalkedFile,
+  type WalkOptions,
+  walkTree,
+} from './walk-tree.ts';
 import { Xattrs } from './xattrs.ts';
 
 export type { CallOptions } from './call-options.ts';
@@ -31,7 +40,7 @@ export type { FilePath } from './tree-path.ts';
 
 export type { NamedFile, WalkedFile } from './walk-tree.ts';
 
-export interface ListOptions extends CallOptions {
+export interface ListOptions extends CallOptions, PastListOptions {
   readonly after?: string | Uint8Array | undefined;
 }
 
@@ -151,18 +160,21 @@ export class Files {
     for await (const part of this.#listPath(path, options)) yield* part;
   }
 
-  async *#listPath(path: FilePath, { signal, after }: ListOptions): Listing {
+  async *#listPath(path: FilePath, options: ListOptions): Listing {
+    const { signal } = options;
     const directory = await this.#find(path, true, signal);
     if (!isDirectory(directory)) throw new FsError('ENOTDIR', 'it is not a directory', at(path));
     try {
-      yield* this.#list(directory.ino, signal, bytesOf(after));
+      yield* this.#list(directory.ino, rootedPath(path), options, bytesOf(options.after));
     } catch (thrown) {
       failedAt(path, signal)(thrown);
     }
   }
 
-  async *#list(ino: number, signal: AbortSignal | undefined, after = EMPTY_BYTES): Listing {
-    for await (const part of listAll(this.#tree.meta, ino as Ino, { limit: LIST_ENTRIES, after, signal })) {
+  async *#list(ino: number, path: Uint8Array, { signal, onGap }: ListOptions, after = EMPTY_BYTES): Listing {
+    const tell = onGap && ((name: Uint8Array): void => onGap(pathBelow(path, name)));
+    const options = { limit: LIST_ENTRIES, after, signal, onGap: tell };
+    for await (const part of listAll(this.#tree.meta, ino as Ino, options)) {
       yield part.map(({ name, attr }) => ({ name: textOf(name), rawName: name, ...infoOf(attr) }));
     }
   }
@@ -172,7 +184,7 @@ export class Files {
    * of their names. Does not follow symbolic links.
    */
   walk(path: FilePath, options: CallOptions & WalkOptions = {}): AsyncGenerator<WalkedFile, void> {
-    const list = (ino: number): Listing => this.#list(ino, options.signal);
+    const list: Lister = (ino, below) => this.#list(ino, below, options);
     return walkTree(rootedPath(path), this.#listPath(path, options), list, options);
   }
 
@@ -229,7 +241,7 @@ export class Files {
     const { signal } = options;
     const top = { path: rootedPath(path), info: await this.stat(path, { signal }) };
     const walk = (): AsyncIterable<WalkedFile> =>
-      this.walk(path, { signal, directoriesAhead: DIRECTORIES_AHEAD });
+      this.walk(path, { signal, onGap: options.onGap, directoriesAhead: DIRECTORIES_AHEAD });
     try {
       yield* usagesBelow({ meta: this.#tree.meta, walk }, top, options);
     } catch (thrown) {

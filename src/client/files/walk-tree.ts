@@ -18,20 +18,21 @@ export interface WalkedFile extends NamedFile {
 
 /** The entries of a directory, in parts. */
 export type Listing = AsyncGenerator<readonly NamedFile[], void>;
+export type Lister = (ino: number, path: Uint8Array) => Listing;
 type Part = IteratorResult<readonly NamedFile[], void>;
 
 /** One directory of the way from the root to the current entry. */
 class Level {
   readonly #path: Uint8Array;
   readonly #listing: Listing;
-  readonly #list: (ino: number) => Listing;
+  readonly #list: Lister;
   /** Levels below the entries that come next. Their first part is on its way. */
   readonly #ahead = new Map<number, Level>();
   #next: Promise<Part>;
   #part: readonly NamedFile[] = [];
   #at = 0;
 
-  constructor(path: Uint8Array, listing: Listing, list: (ino: number) => Listing) {
+  constructor(path: Uint8Array, listing: Listing, list: Lister) {
     this.#path = path;
     this.#listing = listing;
     this.#list = list;
@@ -68,7 +69,8 @@ class Level {
   }
 
   #below(directory: NamedFile): Level {
-    return new Level(this.#pathOf(directory), existing(this.#list(directory.ino)), this.#list);
+    const path = this.#pathOf(directory);
+    return new Level(path, existing(this.#list(directory.ino, path)), this.#list);
   }
 
   #pathOf(file: NamedFile): Uint8Array {
@@ -86,7 +88,15 @@ async function* existing(listing: Listing): Listing {
   }
 }
 
-export interface WalkOptions {
+export interface PastListOptions {
+  /**
+   * In the past: gets the path of each file whose version was purged or not kept. The listing goes
+   * on without it. By default such a file gives ENODATA.
+   */
+  readonly onGap?: ((path: Uint8Array) => void) | undefined;
+}
+
+export interface WalkOptions extends PastListOptions {
   /**
    * On each level, so many directories are listed in advance. It makes the walk over a large tree
    * faster. Their entries may be as old as the time between two steps of the caller. Default: 0.
@@ -103,7 +113,7 @@ export interface WalkOptions {
 export async function* walkTree(
   path: Uint8Array,
   listing: Listing,
-  list: (ino: number) => Listing,
+  list: Lister,
   { directoriesAhead = 0, depthMax = Number.POSITIVE_INFINITY }: WalkOptions,
 ): AsyncGenerator<WalkedFile, void> {
   const levels = [new Level(path, listing, list)];

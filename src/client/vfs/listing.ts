@@ -86,16 +86,21 @@ function ignoreStale(thrown: unknown): undefined {
   return undefined;
 }
 
-/** `completeEntries` for a caller that cannot show a gap. A gap gives ENODATA. */
+/** `completeEntries` for a caller that cannot show a gap. Without `onGap`, one gives ENODATA. */
 export async function withAttributes(
   meta: Pick<MetaService, 'getattr' | 'lookup' | 'isPast'>,
   directory: Ino,
   entries: readonly DirEntry[],
   signal?: AbortSignal,
+  onGap?: (name: Uint8Array) => void,
 ): Promise<readonly ListedEntry[]> {
-  return (await completeEntries(meta, directory, entries, signal)).map(({ name, attr }) => {
+  return (await completeEntries(meta, directory, entries, signal)).flatMap(({ name, attr }) => {
     if (attr !== undefined) return { name, attr };
-    throw new FsError('ENODATA', `this version of ${new TextDecoder().decode(name)} was not kept`);
+    if (onGap === undefined) {
+      throw new FsError('ENODATA', `this version of ${new TextDecoder().decode(name)} was not kept`);
+    }
+    onGap(name);
+    return [];
   });
 }
 
@@ -108,13 +113,14 @@ export async function* listAll(
     /** Default: all entries. */
     readonly after?: Uint8Array;
     readonly signal?: AbortSignal | undefined;
+    readonly onGap?: ((name: Uint8Array) => void) | undefined;
   },
 ): AsyncGenerator<readonly ListedEntry[], void> {
   const { limit, after = EMPTY_BYTES, signal } = options;
   let from: ListingPosition = { after, startVersion: undefined };
   for (let end = false; !end; ) {
     const part = await listEntries(meta, ino, from, limit, true, signal);
-    yield await withAttributes(meta, ino, part.entries, signal);
+    yield await withAttributes(meta, ino, part.entries, signal, options.onGap);
     from = part.next;
     end = part.end;
   }

@@ -42,8 +42,13 @@ export const changeMembersRequest: Rule<ChangeMembersRequest> = message({
   ),
 });
 
+const nodeChange: Rule<BlockNodesRequest['change']> = optional(
+  message({ id: nodeId, mode: enumOf(BlockNodeMode), force: free }),
+);
+
 export const blockNodesRequest: Rule<BlockNodesRequest> = message({
-  change: optional(message({ id: nodeId, mode: enumOf(BlockNodeMode), force: free })),
+  change: nodeChange,
+  trial: nodeChange,
 });
 
 export const clientsRequest: Rule<ClientsRequest> = message({

@@ -116,12 +116,13 @@ export function requestBlockNodes(
   address: string,
   change: BlockNodesRequest['change'],
   timeoutMs: number,
+  dryRun = false,
 ): Promise<BlockNodesReply> {
   return call(address, timeoutMs, {
     method: AdminService.manageBlockNodes,
     requestCodec: BlockNodesRequest,
     replyCodec: BlockNodesReply,
-    request: { change },
+    request: dryRun ? { trial: change } : { change },
   });
 }
 

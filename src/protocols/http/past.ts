@@ -1,5 +1,5 @@
 import { FsError } from '../../base/errno.ts';
-import { dateOf } from '../../base/instant.ts';
+import { dateOf, roundedUp } from '../../base/instant.ts';
 import type { HttpReply, HttpRequest } from '../../ports/http.ts';
 import type { GatewayContext } from './context.ts';
 import { GatewayError } from './errors.ts';
@@ -28,7 +28,7 @@ export const alsoInPast =
     const rest = `${encodePath(below).slice(1)}${directory && below.length > 0 ? '/' : ''}`;
     const reply = await handler(context.within(past, names.slice(0, past.depth)), { ...request, rest });
     const { name, time = { sec: 0, nsec: 0 } } = past.snapshot;
-    const moment = { 'ringfs-at': name, 'ringfs-at-time': dateOf(time).toISOString() };
+    const moment = { 'ringfs-at': name, 'ringfs-at-time': dateOf(roundedUp(time)).toISOString() };
     return { ...reply, headers: { ...reply.headers, ...moment } };
   };
 

@@ -46,11 +46,13 @@ class RetryLater extends Error {
  */
 export async function manageBlockNodes(
   components: ManageBlockNodesComponents,
-  { change }: BlockNodesRequest,
+  { change, trial }: BlockNodesRequest,
 ): Promise<Result> {
   const { registry, replicas, replica } = components;
   try {
-    const cost = change === undefined ? undefined : await applyChange(components, change);
+    const asked = change ?? trial;
+    const cost = asked && (await checkChange(components, asked));
+    if (change !== undefined) await registry.setMode(change.id, change.mode);
     const nodes = await registry.states();
     return { $case: 'nodes', value: { nodes, replicas, cost } };
   } catch (error) {
@@ -65,7 +67,7 @@ export async function manageBlockNodes(
 }
 
 /** Returns the cost of a removal. Throws Refusal, RetryLater. */
-async function applyChange(
+async function checkChange(
   components: ManageBlockNodesComponents,
   change: ChangeBlockNode,
 ): Promise<RemovalCost | undefined> {
@@ -86,7 +88,6 @@ async function applyChange(
     if (!change.force) await checkCode(components, others);
   }
   if (change.mode === BlockNodeMode.REMOVED) cost = await checkRemoval(components, node, others, change);
-  await registry.setMode(change.id, change.mode);
   return cost;
 }
 

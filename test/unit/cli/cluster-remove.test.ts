@@ -70,6 +70,12 @@ class Scene {
 }
 
 describe('the removal of a server that holds blocks', () => {
+  it('changes nothing in a dry run', async () => {
+    const scene = new Scene();
+    assert.match((await scene.remove({ dryRun: true })).line, /^would remove s3 .* hand over its blocks/);
+    assert.deepEqual(scene.changes, []);
+  });
+
   it('drains it before it says to stop it, also while a new leader takes it for dead', async () => {
     const scene = Object.assign(new Scene(), { wrongUntilMs: 1_000 });
     assert.match((await scene.remove()).line, /also as a block node; stop its process/);

@@ -10,8 +10,10 @@ import { historyLines } from '../../../src/cli/commands/history/history.ts';
 import { quoted, whenText } from '../../../src/cli/commands/history/session.ts';
 import { mountPathOf } from '../../../src/cli/mount-paths.ts';
 import { parseWhen } from '../../../src/core/namespace/history/when.ts';
+import { snapshotInfo } from '../../../src/library/snapshots.ts';
 import { printable } from '../../../src/text/terminal-text.ts';
 import { all, HistorySite } from '../../support/meta/history-site.ts';
+import * as op from '../../support/namespace/namespace-ops.ts';
 
 describe('the commands of history', () => {
   it('print paths that a shell takes as they are', () => {
@@ -23,7 +25,7 @@ describe('the commands of history', () => {
   });
 
   it('print times that they take, in every zone', () => {
-    const [time, before] = [new Date('2026-01-31T17:00:05Z'), process.env['TZ']];
+    const [time, before] = [new Date('2026-01-31T17:00:05.042Z'), process.env['TZ']];
     for (const zone of ['UTC', 'Asia/Kolkata', 'America/St_Johns']) {
       process.env['TZ'] = zone;
       const when = parseWhen(whenText(time));
@@ -32,6 +34,38 @@ describe('the commands of history', () => {
     if (before === undefined) delete process.env['TZ'];
     else process.env['TZ'] = before;
   });
+
+  it('print for each version a time that names it', () =>
+    HistorySite.run(async (site) => {
+      for (const text of ['a', 'bb', 'ccc']) {
+        await site.later();
+        await site.write('/f', text);
+        await site.cluster.timers.sleep(50);
+        await site.write('/other', text);
+      }
+      const taken = snapshotInfo(await site.admin.snapshots.take('s', '/', false)).taken;
+      const times = [taken, ...(await all(site.history.versions('/f'))).map(({ time }) => time!)];
+      const sizes: number[] = [];
+      for (const time of times) {
+        sizes.push((await site.history.restore('/f', { at: whenText(time), to: '/g', dryRun: true })).bytes);
+      }
+      assert.deepEqual(sizes, [3, 3, 2, 1]);
+    }));
+
+  it('follow a link that is typed with a slash', () =>
+    HistorySite.run(async (site) => {
+      await site.make('/v1/', '/v1/f');
+      await site.commit(op.symlink(1, 'current', 'v1'));
+      const from = await site.later();
+      await site.write('/v1/f', 'broken');
+      assert.deepEqual(await site.history.diff('/current', { from }), []);
+      assert.equal((await site.history.diff('/current/', { from }))[0]?.pathText, '/v1/f');
+      await site.history.restore('/current/.', { at: from, replace: true });
+      await site.later();
+      await site.remove('/v1');
+      await site.history.undelete('/current/');
+      assert.equal(await site.text('/v1/f'), '/v1/f');
+    }));
 
   it('say what to type, and keep each name in its line', () =>
     HistorySite.run(async (site) => {
@@ -66,6 +100,7 @@ describe('the commands of history', () => {
       return [inTree, anchor?.path];
     };
     assert.deepEqual(await found(`${top}/ring`), ['/part', '/part']);
+    assert.deepEqual(await found(`${top}/link/`), ['/part/d', '/part']);
     assert.deepEqual(await found(`${top}/link/gone/f`), ['/part/d/gone/f', '/part/d']);
     assert.deepEqual(await found(path.relative('.', `${top}/ring/d/../f`)), ['/part/f', '/part']);
     for (const typed of [`${top}/link`, `${top}/ringer/f`, `/${top}/ring/f`]) {

@@ -196,7 +196,7 @@ describe('the command line', () => {
       '2000ms': 2,
     };
     for (const [text, value] of Object.entries(seconds)) assert.equal(parseDuration(text), value, text);
-    for (const text of ['', '0', '1.5', '1M', '1h30', '500ms', '-1s', 'h', '1y', '3651d']) {
+    for (const text of ['', '0', '1.5', '1M', '1h30', '500ms', '-1s', 'h', '11y', '3651d']) {
       assert.throws(() => parseDuration(text), /from 1s to 3650d/, text);
     }
   });

@@ -18,12 +18,16 @@ export const instantOf = (ns: bigint): Instant => {
 };
 
 /** The root and everything below it. If the root is a symbolic link, this is its target. */
-export async function* treeFiles(files: Files, root: string): AsyncGenerator<TreeFile, void> {
+export async function* treeFiles(
+  files: Files,
+  root: string,
+  onGap?: (path: Uint8Array) => void,
+): AsyncGenerator<TreeFile, void> {
   const info = await files.stat(root);
   yield { path: new Uint8Array(0), ...info };
   if (info.type !== 'directory') return;
   const { length } = rootedPath(root);
-  for await (const file of files.walk(root, { directoriesAhead: DIRECTORIES_AHEAD })) {
+  for await (const file of files.walk(root, { directoriesAhead: DIRECTORIES_AHEAD, onGap })) {
     yield { ...file, path: file.path.subarray(length) };
   }
 }

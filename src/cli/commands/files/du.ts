@@ -1,11 +1,11 @@
 import { KIB } from '../../../base/limits.ts';
-import type { Files } from '../../../client/files/files.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { warn } from '../../../text/terminal-text.ts';
 import { nameBytes, shortBytes } from './file-format.ts';
+import { type ListingSession, withGaps } from './gaps.ts';
 import { treePathText } from './paths.ts';
-import { type FileFlags, forEachPath, withFiles } from './session.ts';
+import { type FileFlags, forEachPath } from './session.ts';
 
 export interface DuFlags extends FileFlags {
   readonly all?: boolean;
@@ -18,10 +18,12 @@ export interface DuFlags extends FileFlags {
 
 export async function runDu(paths: readonly string[], flags: DuFlags): Promise<void> {
   const bar = new ProgressBar({ quiet: flags.json === true, lines: false, delayMs: PROGRESS_DELAY_MS });
-  await withFiles(flags, async ({ files }) => {
+  await withGaps(flags, async (session) => {
     const list = flags.json === true ? new JsonList() : undefined;
     try {
-      await forEachPath(paths.length === 0 ? ['/'] : paths, (path) => measure(files, path, flags, bar, list));
+      await forEachPath(paths.length === 0 ? ['/'] : paths, (path) =>
+        measure(session, path, flags, bar, list),
+      );
     } finally {
       bar.end();
     }
@@ -30,7 +32,7 @@ export async function runDu(paths: readonly string[], flags: DuFlags): Promise<v
 }
 
 async function measure(
-  files: Files,
+  { files, onGap }: ListingSession,
   path: string,
   flags: DuFlags,
   bar: ProgressBar,
@@ -40,6 +42,7 @@ async function measure(
   const usages = files.usages(path, {
     maxDepth: flags.summarize === true ? 0 : flags.maxDepth,
     all: flags.all,
+    onGap,
     onProgress: (seen) => bar.show(0, 0, numbered(seen, 'entry', 'entries')),
     onSilentClients: (count) =>
       warn(`the sums may lack the last changes of ${numbered(count, 'silent mount')}; see: ringfs sessions`),

@@ -38,6 +38,15 @@ export function timeText(time: Date): string {
   return `${day} ${[time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join(':')}`;
 }
 
+/** Of the zone of the user. `--at` reads a time without an offset as UTC. */
+export function offsetText(time: Date): string {
+  const minutes = -time.getTimezoneOffset();
+  const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
+  return minutes === 0 ? '' : `${minutes < 0 ? '-' : '+'}${offset}`;
+}
+
+export const zonedText = (time: Date): string => timeText(time) + offsetText(time);
+
 /** `1.5M`, as ls(1) and du(1) show sizes with -h. */
 export const shortBytes = (n: number): string =>
   formatBytes(n)

@@ -1,13 +1,13 @@
 import type { FileInfo } from '../../../client/files/file-info.ts';
-import type { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
 import type { WalkedFile } from '../../../client/files/walk-tree.ts';
 import { JsonList, write } from '../../../text/output.ts';
 import { fileJson, nameBytes } from './file-format.ts';
 import { type FindTests, matcher } from './find-match.ts';
+import { type ListingSession, withGaps } from './gaps.ts';
 import { baseName, treePathText } from './paths.ts';
-import { atPath, type FileFlags, forEachPath, withFiles } from './session.ts';
+import { atPath, type FileFlags, forEachPath } from './session.ts';
 
 export interface FindFlags extends FileFlags, FindTests {
   /** A file of the tree. Others match if they were modified later. */
@@ -19,13 +19,15 @@ export interface FindFlags extends FileFlags, FindTests {
 type FoundFile = FileInfo & Pick<WalkedFile, 'name' | 'path'>;
 
 export async function runFind(paths: readonly string[], flags: FindFlags): Promise<void> {
-  await withFiles(flags, async ({ files }) => {
+  await withGaps(flags, async (session) => {
     const newerThan =
-      flags.newer === undefined ? undefined : (await atPath(flags.newer, files.stat(flags.newer))).modified;
+      flags.newer === undefined
+        ? undefined
+        : (await atPath(flags.newer, session.files.stat(flags.newer))).modified;
     const matches = matcher(flags, new Date(), newerThan);
     const list = flags.json === true ? new JsonList() : undefined;
     await forEachPath(paths.length === 0 ? ['/'] : paths, async (path) => {
-      for await (const file of below(files, path, flags.maxdepth)) {
+      for await (const file of below(session, path, flags.maxdepth)) {
         if (!matches(file)) continue;
         if (list !== undefined) await list.add(fileJson(treePathText(file.path), file));
         else if (flags.print0 === true) await write(Buffer.concat([nameBytes(file.path), Buffer.of(0)]));
@@ -37,12 +39,16 @@ export async function runFind(paths: readonly string[], flags: FindFlags): Promi
 }
 
 /** The root itself and everything below it, as find(1) begins. */
-async function* below(files: Files, path: string, maxdepth?: number): AsyncGenerator<FoundFile, void> {
+async function* below(
+  { files, onGap }: ListingSession,
+  path: string,
+  maxdepth?: number,
+): AsyncGenerator<FoundFile, void> {
   const root = await files.stat(path, { followLinks: false });
   const rooted = rootedPath(path);
   const name = baseName(path);
   yield { ...root, name: name === '' ? '/' : name, path: rooted.length === 0 ? Buffer.from('/') : rooted };
   if (root.type !== 'directory' || maxdepth === 0) return;
   const depth = maxdepth === undefined ? {} : { depthMax: maxdepth };
-  yield* files.walk(path, { directoriesAhead: DIRECTORIES_AHEAD, ...depth });
+  yield* files.walk(path, { directoriesAhead: DIRECTORIES_AHEAD, onGap, ...depth });
 }

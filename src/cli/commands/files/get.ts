@@ -1,13 +1,13 @@
 import { chmod, lstat, mkdir, open, readlink, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
 import { utimesSeconds } from '../../../base/instant.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
-import type { Files } from '../../../client/files/files.ts';
 import { crc32 } from '../../../content/checksum.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { type TreeFile, treeFiles } from './cluster-files.ts';
+import { type ListingSession, withGaps } from './gaps.ts';
 import { errandsOf, joinPath, linkInTheWay } from './paths.ts';
-import { reasonOf, withFiles } from './session.ts';
+import { reasonOf } from './session.ts';
 import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
 /** Only its owner reads a file or a directory that is not complete. */
@@ -18,7 +18,7 @@ const PRIVATE_DIRECTORY_MODE = 0o700;
 export async function runGet(paths: readonly string[], flags: TransferFlags): Promise<void> {
   const target = paths.length === 1 ? '.' : paths.at(-1)!;
   const sources = paths.length === 1 ? paths : paths.slice(0, -1);
-  await withFiles(flags, async ({ files, client }) => {
+  await withGaps(flags, async (session) => {
     const transfer = new Transfer(flags);
     const isDirectory = await stat(target).then(
       (found) => found.isDirectory(),
@@ -26,7 +26,7 @@ export async function runGet(paths: readonly string[], flags: TransferFlags): Pr
     );
     try {
       for (const { from, to } of errandsOf(sources, target, isDirectory)) {
-        await transfer.copy({ from, to }, new Download(files, client.clusterId, from, to));
+        await transfer.copy({ from, to }, new Download(session, from, to));
       }
       transfer.report();
     } finally {
@@ -40,21 +40,21 @@ async function leadsToDescriptor(link: Buffer): Promise<boolean> {
 }
 
 class Download implements CopyEnds<TreeFile> {
-  readonly #files: Files;
+  readonly #session: ListingSession;
   readonly #from: string;
   readonly #to: string;
   /** Inode numbers differ only within one cluster. */
   readonly #cluster: string;
 
-  constructor(files: Files, clusterId: string, from: string, to: string) {
-    this.#files = files;
+  constructor(session: ListingSession, from: string, to: string) {
+    this.#session = session;
     this.#from = from;
     this.#to = to;
-    this.#cluster = crc32(Buffer.from(clusterId)).toString(16);
+    this.#cluster = crc32(Buffer.from(session.client.clusterId)).toString(16);
   }
 
   entries(): AsyncGenerator<TreeFile, void> {
-    return treeFiles(this.#files, this.#from);
+    return treeFiles(this.#session.files, this.#from, this.#session.onGap);
   }
 
   #local(below: Uint8Array): Buffer {
@@ -109,7 +109,7 @@ class Download implements CopyEnds<TreeFile> {
   async #fill(part: Buffer, file: TreeFile, onBytes: (count: number) => void): Promise<void> {
     await rm(part, { force: true });
     await using local = await open(part, 'wx', PRIVATE_FILE_MODE);
-    const content = this.#files.read(joinPath(this.#from, file.path));
+    const content = this.#session.files.read(joinPath(this.#from, file.path));
     for await (const piece of counted(content, onBytes)) await local.writeFile(piece);
     await local.chmod(file.mode);
     const time = utimesSeconds(file.modified.getTime());

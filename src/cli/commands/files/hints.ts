@@ -1,5 +1,6 @@
 import { type ErrnoName, FsError } from '../../../base/errno.ts';
 import { CliError } from '../../../text/cli-error.ts';
+import { dryRunJson } from '../../../text/dry-run.ts';
 import { printJson } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { type FileFlags, type Session, withFiles } from './session.ts';
@@ -31,6 +32,6 @@ export function withHints(
 
 /** Prints the result of a command, as JSON or as one line. */
 export function report(flags: FileFlags, json: object, line: string): void {
-  if (flags.json === true) printJson(json);
+  if (flags.json === true) printJson({ ...json, ...dryRunJson(flags) });
   else process.stdout.write(`${printable(line)}\n`);
 }

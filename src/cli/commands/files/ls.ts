@@ -1,10 +1,10 @@
 import type { FileInfo } from '../../../client/files/file-info.ts';
-import type { Files } from '../../../client/files/files.ts';
 import { JsonList, write } from '../../../text/output.ts';
 import { shown } from '../../../text/terminal-text.ts';
-import { fileJson, modeText, nameBytes, shortBytes, timeText } from './file-format.ts';
+import { fileJson, modeText, nameBytes, shortBytes, zonedText } from './file-format.ts';
+import { type ListingSession, withGaps } from './gaps.ts';
 import { treePathText } from './paths.ts';
-import { type FileFlags, forEachPath, withFiles } from './session.ts';
+import { type FileFlags, forEachPath } from './session.ts';
 
 export interface LsFlags extends FileFlags {
   readonly all?: boolean;
@@ -18,15 +18,15 @@ const DOT = 0x2e;
 const encoder = new TextEncoder();
 
 export async function runLs(paths: readonly string[], flags: LsFlags): Promise<void> {
-  await withFiles(flags, async ({ files }) => {
+  await withGaps(flags, async (session) => {
     const list = flags.json === true ? new JsonList() : undefined;
-    await forEachPath(paths.length === 0 ? ['/'] : paths, (path) => listPath(files, path, flags, list));
+    await forEachPath(paths.length === 0 ? ['/'] : paths, (path) => listPath(session, path, flags, list));
     await list?.end();
   });
 }
 
 async function listPath(
-  files: Files,
+  { files, onGap }: ListingSession,
   path: string,
   flags: LsFlags,
   list: JsonList | undefined,
@@ -38,13 +38,13 @@ async function listPath(
   const info = await files.stat(path, { followLinks: flags.directory !== true });
   if (info.type !== 'directory' || flags.directory === true) return await show(encoder.encode(path), info);
   if (flags.recursive === true) {
-    for await (const file of files.walk(path)) {
+    for await (const file of files.walk(path, { onGap })) {
       if (flags.all === true || !hidden(file.path)) await show(file.path, file);
     }
     return;
   }
   const parent = path.replace(/\/*$/, '/');
-  for await (const file of files.list(path)) {
+  for await (const file of files.list(path, { onGap })) {
     if (flags.all !== true && file.rawName[0] === DOT) continue;
     await show(list === undefined ? file.rawName : encoder.encode(parent + file.name), file);
   }
@@ -62,7 +62,7 @@ function lineOf(name: Uint8Array, file: FileInfo, flags: LsFlags): Uint8Array {
     String(file.uid).padStart(5),
     String(file.gid).padStart(5),
     size.padStart(flags.human === true ? 6 : 12),
-    timeText(file.modified),
+    zonedText(file.modified),
   ];
   const target = file.target === undefined ? '' : ` -> ${shown(file.target)}`;
   return Buffer.concat([Buffer.from(`${columns.join(' ')} `), text, Buffer.from(`${target}\n`)]);

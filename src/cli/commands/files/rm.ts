@@ -1,27 +1,55 @@
-import { asFsError } from '../../../base/errno.ts';
-import { numbered } from '../../../text/output.ts';
+import { asFsError, FsError } from '../../../base/errno.ts';
+import type { Files } from '../../../client/files/files.ts';
+import { rootedPath } from '../../../client/files/tree-path.ts';
+import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
+import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
+import { printable } from '../../../text/terminal-text.ts';
+import { treePathText } from './paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface RmFlags extends FileFlags {
   readonly recursive?: boolean;
   readonly force?: boolean;
+  readonly verbose?: boolean;
 }
 
 export async function runRm(paths: readonly string[], flags: RmFlags): Promise<void> {
   const recursive = flags.recursive === true;
   const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
   await withFiles(flags, async ({ files }) => {
+    const tells = flags.dryRun === true || flags.verbose === true;
+    const list = tells && flags.json === true ? new JsonList() : undefined;
+    const tell = (path: string): Promise<void> =>
+      list?.add({ removed: path, ...dryRunJson(flags) }) ??
+      write(`${didOrWould(flags, 'removed', 'remove')} ${printable(path)}\n`);
     await forEachPath(paths, async (path) => {
       const onProgress = (removed: number): void =>
         bar.show(0, 0, `${path}: ${numbered(removed, 'entry', 'entries')} removed`);
       try {
-        await files.remove(path, { recursive, onProgress });
+        if (flags.dryRun === true)
+          for await (const each of entriesToRemove(files, path, recursive)) await tell(each);
+        else await files.remove(path, { recursive, onProgress });
+        if (tells) await tell(treePathText(rootedPath(path)));
       } catch (thrown) {
         if (flags.force !== true || asFsError(thrown).code !== 'ENOENT') throw thrown;
       } finally {
         bar.end();
       }
-    });
+    }).finally(() => list?.end());
   });
+}
+
+/** The paths below `path`. Throws the FsError that its removal would throw. */
+async function* entriesToRemove(files: Files, path: string, recursive: boolean): AsyncIterable<string> {
+  const rooted = rootedPath(path);
+  if (rooted.length === 0) throw new FsError('EBUSY', 'the root cannot be changed');
+  if ((await files.stat(rooted, { followLinks: false })).type !== 'directory') {
+    if (path.endsWith('/')) throw new FsError('ENOTDIR');
+    return;
+  }
+  for await (const { pathText } of files.walk(rooted)) {
+    if (!recursive) throw new FsError('ENOTEMPTY');
+    yield pathText;
+  }
 }

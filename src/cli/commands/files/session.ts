@@ -20,6 +20,7 @@ export interface FileFlags extends ClusterChoice {
   /** Seconds. */
   readonly timeout: number;
   readonly json?: boolean;
+  readonly dryRun?: boolean;
   /** The name of a snapshot. */
   readonly at?: string;
 }

@@ -1,7 +1,7 @@
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import { formatBytes, JsonList, numbered, write } from '../../../text/output.ts';
 import { shown } from '../../../text/terminal-text.ts';
-import { fileJson, modeText, octalMode, timeText } from './file-format.ts';
+import { fileJson, modeText, octalMode, zonedText } from './file-format.ts';
 import { treePathText } from './paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
 
@@ -25,8 +25,8 @@ export function statLines(path: string, file: FileInfo): string[] {
     `owner     uid ${uid}, gid ${gid}`,
     `inode     ${ino}, ${numbered(links, 'name')}`,
     `version   ${version}`,
-    `modified  ${timeText(modified)}`,
-    `changed   ${timeText(changed)}`,
+    `modified  ${zonedText(modified)}`,
+    `changed   ${zonedText(changed)}`,
   ];
 }
 

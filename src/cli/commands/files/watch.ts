@@ -4,7 +4,8 @@ import type { Files } from '../../../client/files/files.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { write } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
-import { authorText, timeText } from './file-format.ts';
+import { whenText } from '../history/session.ts';
+import { authorText } from './file-format.ts';
 import { preferringTree } from './path-argument.ts';
 import { type FileFlags, pathError, withFiles } from './session.ts';
 
@@ -92,16 +93,18 @@ class ChangeOutput {
 
 function changeJson(change: FileChange): object {
   const { type, pathText: path, fromText: from, fileType, ino, withEntries, time, cursor } = change;
-  const { client = null, key = null, uid = null } = change;
-  return { type, path, from, fileType, ino, withEntries, time, client, key, uid, cursor };
+  const { client = null, key = null, uid = null, at = null } = change;
+  return { type, path, from, fileType, ino, withEntries, time, at, client, key, uid, cursor };
 }
 
 /** Names are masked also in a pipe, because a line feed in one would look like another change. */
 export function changeLine(change: FileChange): string {
-  const { type, pathText, fromText, fileType, time } = change;
+  const { type, pathText, fromText, fileType } = change;
+  // As --at, the time of a removal must still find the file.
+  const time = type === 'remove' ? change.time : (change.at ?? change.time);
   const end = fileType === 'directory' && pathText !== '/' ? '/' : '';
   const from = fromText === undefined ? '' : `${fromText} ${type === 'exchange' ? '<->' : '->'} `;
   const author = authorText(change);
   const by = author === '' ? '' : `  (${author})`;
-  return printable(`${timeText(time)}  ${type.padEnd(10)}  ${from}${pathText}${end}${by}`);
+  return printable(`${whenText(time)}  ${type.padEnd(10)}  ${from}${pathText}${end}${by}`);
 }

@@ -1,4 +1,5 @@
 import type { DeletedFile, FileVersion } from '../../../client/files/history/versions.ts';
+import { rootedPath } from '../../../client/files/tree-path.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, plainTable, printJson, write } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
@@ -42,7 +43,7 @@ export async function runHistory(
       });
       return;
     }
-    await write(`${historyLines(typed, versions, deleted).join('\n')}\n`);
+    await write(`${historyLines(typed, versions, deleted, rootedPath(path).length === 0).join('\n')}\n`);
     if (more) warn('there is more; see it with a higher --limit');
   });
 }
@@ -75,12 +76,15 @@ export function historyLines(
   typed: string,
   versions: readonly FileVersion[],
   deleted: readonly DeletedFile[],
+  isRoot = false,
 ): string[] {
   const exists = versions[0]?.current === true;
   const path = quoted(typed);
   const commandFor = ({ event, current, at }: FileVersion, place: number): string => {
     if (current) return '';
     if (event !== 'version') return place === 0 && at !== undefined ? `ringfs undelete ${path}` : '';
+    // The root cannot be replaced.
+    if (isRoot) return `ringfs restore ${path} --at ${at} --to //restored`;
     return `ringfs restore ${path} --at ${at}${exists ? ' --replace' : ''}`;
   };
   const rows = versions.map((each, place) => [...cellsOf(each), whatOf(each), commandFor(each, place)]);

@@ -1,6 +1,8 @@
 import type { CopyingOptions, Restored } from '../../../client/files/history/restoring.ts';
+import type { OmissionReason } from '../../../client/vfs/restore/omissions.ts';
 import type { RestoreSums } from '../../../client/vfs/restore/tree-builder.ts';
 import { CliError } from '../../../text/cli-error.ts';
+import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
@@ -15,13 +17,21 @@ interface CopyFlags extends FileFlags {
   readonly skipMissing?: boolean;
 }
 
+/** A dry run and --json show up to 1,000. */
+const PATHS_SHOWN_MAX = 100;
+
+const OMISSIONS: Readonly<Record<OmissionReason, string>> = {
+  moved: 'it was moved, not removed',
+  'stale-log': 'its database has changed since, and this log would damage it',
+};
+
 const NO_ROOM = { EDQUOT: 'a copy counts in full; see: ringfs quota' };
 
 export async function runRestore(
   typed: string,
   flags: CopyFlags & { readonly at: string; readonly to?: string },
 ): Promise<void> {
-  const { at, replace, skipMissing } = flags;
+  const { at, replace, skipMissing, dryRun } = flags;
   const hints = {
     ...NO_ROOM,
     EEXIST: 'add --replace, which keeps the present one beside it, or name another place with --to',
@@ -32,14 +42,21 @@ export async function runRestore(
   await withHistory(flags, hints, async ({ history, treePath }) => {
     const [path, to] = [await treePath(typed), flags.to === undefined ? undefined : await treePath(flags.to)];
     const done = await copying((options) =>
-      history.restore(path, { ...options, at, to, replace, skipMissing }),
+      history.restore(path, { ...options, at, to, replace, skipMissing, dryRun }),
     );
-    reportCopy(flags, done, `restored ${done.to} ${asOf(done)}: ${sumsText(done)}`);
+    reportCopy(
+      flags,
+      done,
+      `${didOrWould(flags, 'restored', 'restore')} ${done.to} ${asOf(done)}: ${sumsText(done)}`,
+    );
   });
 }
 
-export async function runUndelete(typed: string, flags: CopyFlags): Promise<void> {
-  const { at, skipMissing } = flags;
+export async function runUndelete(
+  typed: string,
+  flags: CopyFlags & { readonly all?: boolean },
+): Promise<void> {
+  const { at, skipMissing, all, dryRun } = flags;
   const see = seeHistory(typed);
   const hints = {
     ...NO_ROOM,
@@ -49,16 +66,19 @@ export async function runUndelete(typed: string, flags: CopyFlags): Promise<void
   };
   await withHistory(flags, hints, async ({ history, treePath }) => {
     const path = await treePath(typed);
-    const done = await copying((options) => history.undelete(path, { ...options, at, skipMissing }));
+    const done = await copying((options) =>
+      history.undelete(path, { ...options, at, skipMissing, all, dryRun }),
+    );
     const line =
       done.files + done.directories + done.skipped.count === 0
-        ? `${done.to} lacks nothing ${asOf(done)}; for earlier removals, add --at`
-        : `brought back ${done.to} ${asOf(done)}: ${sumsText(done)}`;
+        ? `${done.to} ${done.omitted?.count ? 'gets nothing back' : 'lacks nothing'} ${asOf(done)}; for earlier removals, add --at`
+        : `${didOrWould(flags, 'brought back', 'bring back')} ${done.to} ${asOf(done)}: ${sumsText(done)}`;
     reportCopy(flags, done, line);
-    if (done.earlier !== undefined && flags.json !== true) {
-      const command = `ringfs undelete ${quoted(typed)} --at ${done.earlier}`;
-      warn(`more was removed there shortly before; to get that back too, run: ${command}`);
-    }
+    if (flags.json === true) return;
+    const advice = `to get that back too, run: ringfs undelete ${quoted(typed)} --at`;
+    if (done.earlier !== undefined) warn(`more was removed there shortly before; ${advice} ${done.earlier}`);
+    if (done.former !== undefined)
+      warn(`an earlier directory of this name was removed; ${advice} ${done.former}`);
   });
 }
 
@@ -70,8 +90,10 @@ export async function runClone(source: string, target: string, flags: CopyFlags)
   };
   await withHistory(flags, hints, async ({ history, treePath }) => {
     const [from, to] = [await treePath(source), await treePath(target)];
-    const done = await copying((options) => history.clone(from, to, { ...options, replace: flags.replace }));
-    reportCopy(flags, done, `cloned to ${done.to}: ${sumsText(done)}`);
+    const done = await copying((options) =>
+      history.clone(from, to, { ...options, replace: flags.replace, dryRun: flags.dryRun }),
+    );
+    reportCopy(flags, done, `${didOrWould(flags, 'cloned', 'clone')} to ${done.to}: ${sumsText(done)}`);
     for (const client of done.silentClients ?? []) {
       warn(printable(`${client} did not answer, so the clone may lack its last changes`));
     }
@@ -96,15 +118,35 @@ export const sumsText = ({ files, directories, bytes }: RestoreSums): string =>
 
 const asOf = ({ time, at }: Restored): string => `as of ${whenText(time)} (${at})`;
 
+function listed(flags: FileFlags, lines: readonly string[], count: number): string[] {
+  const shown = flags.dryRun === true ? lines : lines.slice(0, PATHS_SHOWN_MAX);
+  return [...shown, ...(count > shown.length ? [`and ${count - shown.length} more`] : [])].map(
+    (line) => `  ${line}`,
+  );
+}
+
+function pathLines(flags: FileFlags, { paths, files, directories, omitted }: Restored): string[] {
+  const copied = paths === undefined ? [] : listed(flags, paths, files + directories);
+  if (omitted === undefined || omitted.count === 0) return copied;
+  const reasons = omitted.entries.map(({ path, reason }) => `${path}: ${OMISSIONS[reason]}`);
+  return [...copied, 'left out, unless you add --all:', ...listed(flags, reasons, omitted.count)];
+}
+
 export function reportCopy(flags: FileFlags, done: Restored, line: string): void {
   const { at = null, replaced, skipped } = done;
   if (flags.json === true) {
-    printJson({ ...done, at, replaced: replaced ?? null });
+    printJson({ ...done, at, replaced: replaced ?? null, ...dryRunJson(flags) });
     return;
   }
-  const lines = [line, ...(replaced === undefined ? [] : [`the replaced one is now ${replaced}`])];
+  const lines = [
+    line,
+    ...pathLines(flags, done),
+    ...(replaced === undefined ? [] : [`the replaced one ${didOrWould(flags, 'is now', 'be')} ${replaced}`]),
+  ];
   process.stdout.write(`${lines.map(printable).join('\n')}\n`);
   if (skipped.count === 0) return;
-  warn(`left out ${numbered(skipped.count, 'file')}, which history has not kept:`);
+  warn(
+    `${didOrWould(flags, 'left', 'leave')} out ${numbered(skipped.count, 'file')}, which history has not kept:`,
+  );
   for (const each of gapLines(skipped)) process.stderr.write(`  ${each}\n`);
 }

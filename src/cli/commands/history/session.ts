@@ -8,7 +8,7 @@ import { KeyRefused } from '../../../ports/key-refused.ts';
 import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { timeText } from '../files/file-format.ts';
+import { offsetText, timeText } from '../files/file-format.ts';
 import { type Hints, messageOf } from '../files/hints.ts';
 import { treePathOf } from '../files/path-argument.ts';
 import { type FileFlags, withFiles } from '../files/session.ts';
@@ -81,11 +81,10 @@ export function quoted(path: string): string {
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
 }
 
-/** In the zone of the user. It has the offset, because a time without one would be read as UTC. */
+/** The time of a moment. Without its fraction, it would name an earlier one. */
 export function whenText(time: Date): string {
-  const minutes = -time.getTimezoneOffset();
-  const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
-  return `${timeText(time)}${minutes === 0 ? '' : `${minutes < 0 ? '-' : '+'}${offset}`}`;
+  const fraction = time.toISOString().slice(-5, -1);
+  return `${timeText(time)}${fraction}${offsetText(time)}`;
 }
 
 export const seeHistory = (typed: string): string => printable(`see: ringfs history ${quoted(typed)}`);

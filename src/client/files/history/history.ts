@@ -6,15 +6,15 @@ import { fileType } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { CallOptions } from '../call-options.ts';
 import { failedAt } from '../failed-at.ts';
-import { type FilePath, treePath } from '../tree-path.ts';
+import type { FilePath } from '../tree-path.ts';
 import { type Difference, type Placed, TreeComparison } from './compare-trees.ts';
 import type { HistoryComponents, Visitor } from './components.ts';
 import {
   attrIn,
   attrInPast,
+  followedNames,
   type Names,
   named,
-  namesOf,
   openPast,
   type Past,
   presentOf,
@@ -84,7 +84,7 @@ export class History {
    */
   async *versions(path: FilePath, { signal }: CallOptions = {}): AsyncGenerator<FileVersion, void> {
     try {
-      yield* versionsOf(this.#c, treePath(path).names, signal);
+      yield* versionsOf(this.#c, await followedNames(this.#c, path, signal), signal);
     } catch (thrown) {
       failedAt(path, signal)(thrown);
     }
@@ -93,7 +93,7 @@ export class History {
   /** The names that a directory had in history, and has no more. In the order of the names. */
   async *deleted(directory: FilePath, { signal }: CallOptions = {}): AsyncGenerator<DeletedFile, void> {
     try {
-      yield* deletedIn(this.#c, treePath(directory).names, signal);
+      yield* deletedIn(this.#c, await followedNames(this.#c, directory, signal), signal);
     } catch (thrown) {
       failedAt(directory, signal)(thrown);
     }
@@ -117,7 +117,7 @@ export class History {
 
   /** What differs at and below a path, in the order of the paths. Throws ENOENT. */
   diff(path: FilePath, options: DiffOptions): Promise<Difference[]> {
-    return named(path, options, (names) => this.#diff(names, options));
+    return this.#named(path, options, (names) => this.#diff(names, options));
   }
 
   /**
@@ -126,9 +126,9 @@ export class History {
    */
   restore(path: FilePath, options: RestoreAtOptions): Promise<Restored> {
     const { at, to, signal } = options;
-    return named(path, options, async (names) => {
+    return this.#named(path, options, async (names) => {
       const restoring = new Restoring(this.#c, options);
-      const target = to === undefined ? undefined : await namesOf(to);
+      const target = to === undefined ? undefined : await this.#namesOf(to, options);
       return await restoring.restore(await openPast(this.#c, at, names, signal), names, target);
     });
   }
@@ -138,14 +138,22 @@ export class History {
    * gets what was removed from it, at any depth. Nothing that exists is replaced.
    */
   undelete(path: FilePath, options: UndeleteOptions = {}): Promise<Restored> {
-    return named(path, options, (names) => new Restoring(this.#c, options).undelete(names, options.at));
+    return this.#named(path, options, (names) => new Restoring(this.#c, options).undelete(names, options.at));
   }
 
   /** Copies a file or a tree as it is at one moment. It needs no history. Throws EEXIST. */
   clone(source: FilePath, target: FilePath, options: CloneOptions = {}): Promise<Restored> {
-    return named(source, options, async (names) =>
-      new Restoring(this.#c, options).clone(names, await namesOf(target)),
+    return this.#named(source, options, async (names) =>
+      new Restoring(this.#c, options).clone(names, await this.#namesOf(target, options)),
     );
+  }
+
+  #named<T>(path: FilePath, options: CallOptions, work: (names: Names) => Promise<T>): Promise<T> {
+    return named(path, options, async () => await work(await this.#namesOf(path, options)));
+  }
+
+  #namesOf(path: FilePath, { signal }: CallOptions): Promise<Names> {
+    return followedNames(this.#c, path, signal).catch(failedAt(path, signal));
   }
 
   async #diff(names: Names, { from, to, signal }: DiffOptions): Promise<Difference[]> {

@@ -3,7 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isBefore } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
-import { isDirectory } from '../../../base/posix.ts';
+import { isDirectory, isSymlink } from '../../../base/posix.ts';
 import { sessionOf } from '../../../core/namespace/history/snapshots.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
@@ -13,7 +13,7 @@ import { failedAt } from '../failed-at.ts';
 import { textOf } from '../file-info.ts';
 import { resolve } from '../resolve.ts';
 import { clientRoot } from '../tree.ts';
-import { type FilePath, splitNames, treePath } from '../tree-path.ts';
+import { type FilePath, pathText, splitNames, treePath } from '../tree-path.ts';
 import type { HistoryComponents } from './components.ts';
 
 /** The name of a snapshot, a time such as `2026-01-31T17:00` (UTC) or `-2h`, or `@INDEX`. */
@@ -37,6 +37,24 @@ export async function named<T>(
 }
 
 export const namesOf = (path: FilePath): Promise<Names> => named(path, {}, async (names) => names);
+
+/** A slash after a symbolic link means its present target, which may be deleted. */
+export async function followedNames(
+  c: HistoryComponents,
+  path: FilePath,
+  signal: AbortSignal | undefined,
+): Promise<Names> {
+  const { names: typed } = treePath(path);
+  const last = /\/\.?$/.test(pathText(path)) ? await attrIn(presentOf(c), typed, signal) : undefined;
+  if (last === undefined || !isSymlink(last)) return typed;
+  const names: Uint8Array[] = [];
+  await resolve(presentOf(c), { names: typed, directory: true }, { followLast: true, names }, signal).catch(
+    (error: unknown) => {
+      if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
+    },
+  );
+  return names;
+}
 
 /** A tree, and the directory at which paths begin. */
 export interface Rooted {

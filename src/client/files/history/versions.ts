@@ -13,7 +13,10 @@ export interface FileVersion {
   /** `moved`: the file, or a directory above it, has got another name. */
   readonly event: 'version' | 'deleted' | 'moved';
   readonly type: FileType;
-  /** Of the change. Undefined if only snapshots tell of it. */
+  /**
+   * Of a version: the first time that has it, for the option `at`. Otherwise that of the change.
+   * Undefined if only snapshots tell of it.
+   */
   readonly time: Date | undefined;
   /** Of a deleted or moved file: its last version. Undefined if that was not kept. */
   readonly info: FileInfo | undefined;

@@ -32,7 +32,7 @@ const SESSION_PREFIX = 'session:';
 export const scheduleOfSession = (session: number): string => `${SESSION_PREFIX}${session}`;
 
 /** Undefined if the snapshot stays until it is deleted. */
-export const sessionOf = ({ schedule }: Snapshot): number | undefined =>
+export const sessionOf = ({ schedule }: Pick<Snapshot, 'schedule'>): number | undefined =>
   schedule.startsWith(SESSION_PREFIX) ? Number(schedule.slice(SESSION_PREFIX.length)) : undefined;
 
 /** The value is the moment of the snapshot. */

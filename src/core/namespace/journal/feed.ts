@@ -10,7 +10,8 @@ import {
   type ReadChanges,
 } from '../../../gen/ringfs/v1/journal.ts';
 import type { ClientRights, Moment } from '../../../gen/ringfs/v1/namespace.ts';
-import { momentBefore, readMoment } from '../history/moments.ts';
+import { NEVER } from '../history/horizons.ts';
+import { momentAfter, momentBefore, readMoment } from '../history/moments.ts';
 import { readHistory } from '../history/read.ts';
 import { LEVEL, levelOf } from '../level.ts';
 import { readCluster } from '../read.ts';
@@ -162,6 +163,7 @@ export class Feed {
       return cursors.format({ index: row.index, count });
     };
     let bytes = 0;
+    let moment: Pick<Moment, 'index' | 'time'> = { index: 0, time: undefined };
     for (let at = first; at < span.events.length; at++) {
       if (bytes >= this.#limits.pageBytes) return { changes, cursor: cursorAfter(at - 1) };
       const found = await path.changesAt(at);
@@ -172,10 +174,13 @@ export class Feed {
         { session: row.session, client, keyName, uid: event.uid, time: row.time },
         rights,
       );
+      if (moment.index < row.index) {
+        moment = (await momentAfter(this.#source, row.index)) ?? { index: NEVER, time: undefined };
+      }
       for (const change of found) {
         // A reader that stops among the changes of one event gets them all again.
         const cursor = change === found.at(-1) ? cursorAfter(at) : (changes.at(-1)?.cursor ?? request.cursor);
-        changes.push({ ...change, author, cursor });
+        changes.push({ ...change, author, cursor, momentTime: moment.time });
         bytes += CHANGE_BYTES + change.path.length + change.from.length + author.client.length;
       }
       if (bytes > PAGE_BYTES_MAX) throw new FsError('EOVERFLOW', 'the paths of a change are too long');

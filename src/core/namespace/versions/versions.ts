@@ -1,4 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { roundedUp } from '../../../base/instant.ts';
 import type { Author } from '../../../gen/ringfs/v1/journal.ts';
 import type { Attr, Moment } from '../../../gen/ringfs/v1/namespace.ts';
 import { Fate, type PathEvent, type VersionsPage } from '../../../gen/ringfs/v1/versions.ts';
@@ -70,8 +71,10 @@ async function versionOf(
   last: Moment | undefined,
 ): Promise<PathEvent> {
   const author = await writerOf(reader, span, born);
-  // An inode that a move of its directory has brought here keeps its own time.
-  const time = { sec: attr.ctimeSec, nsec: attr.ctimeNsec };
+  // The time of the change itself would name the version before. An older version keeps its own.
+  const first = (await readableBefore(reader, born)) && (await momentAfter(reader.source, born));
+  const time =
+    first?.time === undefined ? { sec: attr.ctimeSec, nsec: attr.ctimeNsec } : roundedUp(first.time);
   const moment = last !== undefined && last.index > born ? last.index : 0;
   const isCurrent = died === END;
   return {

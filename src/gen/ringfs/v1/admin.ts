@@ -419,7 +419,11 @@ export interface RaftPeerProgress {
 
 /** Returns the registry of block nodes, after the change if one is given. Only the leader answers. */
 export interface BlockNodesRequest {
-  change?: ChangeBlockNode | undefined;
+  change?:
+    | ChangeBlockNode
+    | undefined;
+  /** A change that is only checked. It is no flag, because a leader of version 0.2 would ignore that. */
+  trial?: ChangeBlockNode | undefined;
 }
 
 export interface ChangeBlockNode {
@@ -3359,13 +3363,16 @@ export const RaftPeerProgress: MessageFns<RaftPeerProgress> = {
 };
 
 function createBaseBlockNodesRequest(): BlockNodesRequest {
-  return { change: undefined };
+  return { change: undefined, trial: undefined };
 }
 
 export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
   encode(message: BlockNodesRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.change !== undefined) {
       ChangeBlockNode.encode(message.change, writer.uint32(10).fork()).join();
+    }
+    if (message.trial !== undefined) {
+      ChangeBlockNode.encode(message.trial, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -3389,6 +3396,14 @@ export const BlockNodesRequest: MessageFns<BlockNodesRequest> = {
             }
 
             message.change = ChangeBlockNode.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.trial = ChangeBlockNode.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -1,5 +1,5 @@
 import { compareBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
-import { dateOf } from '../../../base/instant.ts';
+import { dateOf, roundedUp } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { Restored } from '../../../client/files/history/restoring.ts';
@@ -87,7 +87,7 @@ export async function listSnapshots(context: GatewayContext, request: HttpReques
   const snapshots = first.map(({ snapshot: { name, time = { sec: 0, nsec: 0 } }, depth }) => ({
     name,
     path: encodePath(names.slice(0, depth)),
-    time: dateOf(time).toISOString(),
+    time: dateOf(roundedUp(time)).toISOString(),
   }));
   return json(200, { path: encodePath(names), snapshots, complete });
 }

@@ -105,7 +105,7 @@ export class BlockNodeRegistry {
     const rows = await this.#load();
     const row = rows.get(id);
     if (row === undefined) throw new FsError('ENOENT', `there is no block node ${id}`);
-    if (row.mode === mode) return;
+    if ((row.mode ?? BlockNodeMode.UNSPECIFIED) === mode) return;
     const { index } = await proposeCommand(this.#c.replica, {
       $case: 'setBlockNodeMode',
       value: { id, mode },

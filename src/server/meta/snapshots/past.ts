@@ -83,6 +83,7 @@ export class Past {
     const snapshots = new Snapshots({
       ...components,
       sweeper,
+      cut: () => ticker.cut(),
       onSchedules: () => void this.scheduler.wake(),
     });
     this.snapshots = snapshots;

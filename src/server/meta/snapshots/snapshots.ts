@@ -27,6 +27,8 @@ export interface SnapshotsComponents {
   readonly logger: Logger;
   readonly sweeper: Pick<Sweeper, 'wake' | 'deleted' | 'released'>;
   /** A schedule was set or removed. */
+  /** Makes a moment of history with all applied changes. */
+  readonly cut: () => Promise<unknown>;
   readonly onSchedules: () => void;
   readonly lead: {
     readonly delegations: DelegationTable;
@@ -108,6 +110,8 @@ export class Snapshots {
     if (strict && silentClients.length > 0) {
       throw new FsError('EBUSY', `these clients have not sent their changes: ${silentClients.join(', ')}`);
     }
+    // The time of the snapshot then names the same state in history.
+    if (sessionOf({ schedule }) === undefined) await this.#c.cut();
     await lead.mirror.untilFinished();
     const root = known ?? (await directoryAt(replica.state, path, PURPOSE));
     const { sec, nsec } = timers.wallTime();

@@ -32,7 +32,7 @@ describe('a span of time', () => {
     const shown = texts.map((text) => formatDuration(parseDuration(text) * 1000));
     assert.deepEqual(shown, ['25 hours', '90 s', '1800 s', '36 hours', '14 days', '14 days']);
     for (const wrong of ['', '0', '-1', '1.5s', '1M', 'd', '14 nights', '4000d']) {
-      assert.throws(() => parseDuration(wrong), /with s, m, h, d or w/, wrong);
+      assert.throws(() => parseDuration(wrong), /with s, m, h, d, w, mo or y/, wrong);
     }
   });
 });
