@@ -2,6 +2,7 @@ import { toBinary } from '../base/bytes.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { fileType, isDirectory, isRegular, isSymlink } from '../base/posix.ts';
 import * as op from '../client/vfs/op.ts';
+import { copyXattr } from '../client/vfs/restore/content-record.ts';
 import { entriesOf } from '../client/vfs/restore/entries.ts';
 import type { NewInode, OpQueue } from '../client/vfs/restore/op-queue.ts';
 import { inParts, PRIVATE_DIRECTORY, withTimes } from '../client/vfs/restore/tree-builder.ts';
@@ -82,7 +83,7 @@ export class TreeRestorer {
   async finish({ attr }: Entry, xattrs: readonly BackupXattr[], made: NewInode): Promise<void> {
     const { queue } = this.#c;
     for (const xattr of xattrs) {
-      await queue.add(() => op.setXattr({ ...xattr, ino: made.ino, flags: 0, clearSgid: false }));
+      await copyXattr(queue, attr, xattr, made);
     }
     await queue.add(() => withTimes(made.ino, attr, isSymlink(attr) ? undefined : attr.mode & 0o7777));
   }

@@ -45,6 +45,7 @@ export type {
   RestoreAtOptions,
   UndeleteOptions,
 } from '../client/files/history/history.ts';
+export type { RestoredSetting } from '../client/files/history/inheritance.ts';
 export type { When } from '../client/files/history/past.ts';
 export type { Restored } from '../client/files/history/restoring.ts';
 export type { DeletedFile, FileVersion } from '../client/files/history/versions.ts';

@@ -15,6 +15,11 @@ export interface PurgeInfo {
   readonly bytes: number;
   /** The names of the snapshots that get gaps. */
   readonly snapshots: readonly string[];
+  /**
+   * The other paths that these versions had, which lose them too. A path with a slash at its end
+   * stands for several below it. Absent if there are none.
+   */
+  readonly otherPaths?: readonly string[];
   /** A file has the path now. It stays as it is. */
   readonly exists: boolean;
   /** Where the cluster still keeps some of the content, for people. */
@@ -34,20 +39,37 @@ export async function purge(
 ): Promise<PurgeInfo> {
   const path = posix.resolve('/', given);
   const found = await client.planPurge(path, signal).catch(failedAt(path, signal));
-  const { files, versions, bytes, snapshots, exists } = found;
-  const plan = { path, done: false, files, versions, bytes, snapshots, exists, remains: keptBy(found) };
+  const { files, versions, bytes, snapshots, exists, reach } = found;
+  const others = reach !== undefined && reach.otherPaths.length > 0 && { otherPaths: reach.otherPaths };
+  const plan = {
+    path,
+    done: false,
+    files,
+    versions,
+    bytes,
+    snapshots,
+    ...others,
+    exists,
+    remains: keptBy(found),
+  };
   if (!(await confirm(plan))) return plan;
-  const result = await client.purge(path, signal).catch(failedAt(path, signal));
+  const result = await client.purge(path, signal, reach?.index).catch(failedAt(path, signal));
   return { ...plan, done: true, remains: [...plan.remains, ...missedBy(result)] };
 }
 
-const keptBy = ({ living, sharers, overwritten }: PurgePlan): string[] => [
+const keptBy = ({ living, sharers, overwritten, reach }: PurgePlan): string[] => [
   ...living.map((path) => `${path} had this path, and still exists`),
   ...sharers.map((path) => `${path} shares stored content with it, now or in its past`),
+  ...(reach?.earlier ?? []).map(
+    (path) => `${path} was deleted or replaced before its directory got this path`,
+  ),
   ...(overwritten ? ['the present file has blocks with overwritten bytes; replace it by a new file'] : []),
 ];
 
-const missedBy = ({ openFiles, silentClients }: PurgeResult): string[] => [
+const missedBy = ({ openFiles, silentClients, unplannedFiles = 0 }: PurgeResult): string[] => [
   ...(openFiles > 0 ? [`deleted files that a client may still have open: ${openFiles}`] : []),
+  ...(unplannedFiles > 0
+    ? [`files that were changed or got this path after the plan: ${unplannedFiles}`]
+    : []),
   ...silentClients.map((client) => `${client} has not sent its changes`),
 ];

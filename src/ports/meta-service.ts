@@ -7,6 +7,7 @@ import type { QuotaPlace, UsageReply } from '../gen/ringfs/v1/usage.ts';
 import type { BlockService } from './block-service.ts';
 import type { Instant } from './clock.ts';
 import type { CreditService } from './credit.ts';
+import type { PathSettings } from './path-settings.ts';
 
 /** Another client has changed an inode, or may change it from now on. */
 export interface InodeChange {
@@ -141,6 +142,8 @@ export interface MetaService {
   listxattr(ino: Ino, signal?: AbortSignal): Promise<readonly Uint8Array[]>;
   /** With `place`, the figures are those of its tightest quotas. */
   statfs(signal?: AbortSignal, place?: QuotaPlace): Promise<StatFsReply>;
+  /** Absent if directories can have no settings. */
+  readonly settings?: PathSettings;
   /** Absent if there can be no quotas. */
   readonly credit?: CreditService;
   /** A page of the changes of a path. A refusal is thrown. Absent for a snapshot. */

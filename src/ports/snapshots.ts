@@ -35,6 +35,13 @@ export interface SnapshotFilter {
   readonly name?: string | undefined;
   /** Only snapshots that have this inode of the present. */
   readonly ino?: Ino | undefined;
+  /** If a restore has made `ino`, also those that have the directory that had its path. */
+  readonly byPath?: boolean | undefined;
+}
+
+export interface FoundSnapshot extends Snapshot {
+  /** With `name` and `byPath`: the directory that stands for `ino`, if that is another one. */
+  readonly predecessor?: number;
 }
 
 export interface PastOfDirectory {
@@ -46,7 +53,7 @@ export interface PastOfDirectory {
 /** The snapshots that a client may read. Every method throws FsError. */
 export interface SnapshotService {
   /** By name. Empty if the servers are of a release without snapshots. */
-  list(filter?: SnapshotFilter, signal?: AbortSignal): Promise<readonly Snapshot[]>;
+  list(filter?: SnapshotFilter, signal?: AbortSignal): Promise<readonly FoundSnapshot[]>;
   pastOf(directory: Ino, signal?: AbortSignal): Promise<PastOfDirectory>;
   /** By its name, or by a time or `@INDEX`. Throws ENOENT. */
   find(name: string, signal?: AbortSignal): Promise<Snapshot>;

@@ -68,6 +68,7 @@ const META: Readonly<Record<MetaCase, string>> = {
   getGuard: 'sca',
   readVersions: 'sca',
   holdTree: 'sca',
+  pathSettings: 'sca',
   readChanges: 'sca',
   changeSnapshots: 'a',
   blockNodeReport: 's',

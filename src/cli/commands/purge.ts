@@ -46,7 +46,7 @@ export async function runPurge(path: string, flags: PurgeFlags): Promise<void> {
   const erasure = purged.done && flags.wait === true ? await erase(findServers(flags)) : undefined;
   const remains = [...purged.remains, ...(erasure?.remains ?? [])];
   if (flags.json === true) printJson({ ...purged, erased: erasure?.erased ?? [], remains });
-  if (dryRun) return;
+  if (dryRun) return say(['dry run: nothing was purged']);
   const disks =
     erasure === undefined
       ? 'Its bytes may still be in the files of the servers. To erase them, run: ringfs gc --erase'
@@ -56,9 +56,12 @@ export async function runPurge(path: string, flags: PurgeFlags): Promise<void> {
 }
 
 function planLines(plan: PurgeInfo, { wait }: PurgeFlags): string[] {
-  const { path, files, versions, bytes, snapshots, exists, remains } = plan;
+  const { path, files, versions, bytes, snapshots, exists, remains, otherPaths = [] } = plan;
   return [
     `to forget of ${path}: ${numbered(versions, 'version')} of ${numbered(files, 'file')}, ${formatBytes(bytes)}`,
+    ...otherPaths.map(
+      (other) => `this also takes their versions ${other.endsWith('/') ? 'below' : 'at'} ${other}`,
+    ),
     ...(snapshots.length > 0 ? [`these snapshots get gaps: ${snapshots.join(', ')}`] : []),
     ...(exists ? ['the file that has this path now stays as it is'] : []),
     ...remains.map((what) => `will remain: ${what}`),

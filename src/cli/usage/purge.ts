@@ -28,7 +28,7 @@ export function addPurge(root: Command): void {
     .argument('<path>', 'file or directory')
     .option('--wait', 'also erase its bytes from the files of all servers')
     .option('-y, --yes', 'do not ask')
-    .addOption(new Option('--dry-run', 'only show').conflicts('yes'))
+    .addOption(new Option('--dry-run', 'only show the plan').conflicts('yes'))
     .addHelpText('after', PURGE_HELP)
     .action(lazily(commands.purge, (module) => module.runPurge));
 }

@@ -16,6 +16,7 @@ export type TreeMeta = Pick<
   | 'getxattrs'
   | 'listxattr'
   | 'usage'
+  | 'settings'
   | 'stale'
   | 'now'
   | 'onChange'

@@ -41,6 +41,7 @@ import { MirrorClient } from './mirror-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
 import { SnapshotClient } from './past/snapshot-client.ts';
 import { VersionClient } from './past/version-client.ts';
+import { PathSettingsClient } from './path-settings-client.ts';
 import { QuotaClient } from './quota/quota-client.ts';
 import { readChanges } from './read-changes.ts';
 import { RegistryCopy } from './registry-copy.ts';
@@ -69,6 +70,7 @@ export class MetaClient extends MetaReads implements MetaService {
   readonly snapshots: SnapshotClient;
   readonly versions: VersionClient;
   readonly quotas: QuotaClient;
+  readonly settings: PathSettingsClient;
   readonly mirror: MirrorClient;
   readonly credit: CreditService;
   #commitCount = 0;
@@ -82,6 +84,7 @@ export class MetaClient extends MetaReads implements MetaService {
     this.snapshots = new SnapshotClient(state, components.random);
     this.versions = new VersionClient(state, components.random);
     this.quotas = new QuotaClient(state);
+    this.settings = new PathSettingsClient(state);
     this.mirror = new MirrorClient(state);
     this.credit = state.credit;
     state.listeners.onTurn = (directories) => this.catchUp(directories);

@@ -18,6 +18,7 @@ import { COMMAND_LEVEL, LEVEL, levelOf } from './level.ts';
 import { changeMirror } from './mirror/commands.ts';
 import { reapOrphans } from './orphans.ts';
 import { done, refused } from './outcome.ts';
+import { moveSetting, noteRestored } from './paths/commands.ts';
 import { movePack, notePurge } from './purge/commands.ts';
 import { condemnBlocks, dropBlocks, markBlocks } from './reclaim.ts';
 import { repack } from './repack.ts';
@@ -137,6 +138,10 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return countInodes(rows, index, body.value);
     case 'notePurge':
       return notePurge(rows, index, body.value);
+    case 'moveSetting':
+      return moveSetting(rows, index, body.value);
+    case 'noteRestored':
+      return noteRestored(rows, index, body.value);
     case 'movePack':
       return movePack(rows, index, body.value);
     case 'dropJournal':

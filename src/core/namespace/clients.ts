@@ -1,6 +1,12 @@
 import { isServerId } from '../../base/address.ts';
 import { CLIENTS_MAX } from '../../base/limits.ts';
-import type { ClientList, ClientRights, RemoveClient, SetClient } from '../../gen/ringfs/v1/namespace.ts';
+import type {
+  ClientList,
+  ClientRights,
+  MoveSetting,
+  RemoveClient,
+  SetClient,
+} from '../../gen/ringfs/v1/namespace.ts';
 import { CLIENTS_KEY } from './keys.ts';
 import { done, refused } from './outcome.ts';
 import { CLIENTS } from './rows.ts';
@@ -28,6 +34,16 @@ export function removeClient(rows: Rows, index: number, { name }: RemoveClient):
   const others = withoutClient(rows, name);
   if (others.length === clientsOf(rows).length) return done(index, 0, true);
   return write(rows, index, others);
+}
+
+/** See `moveSetting`. Undefined: `from` is not the directory of this client. */
+export function moveClient(
+  rows: Rows,
+  index: number,
+  { name, from, to, path }: MoveSetting,
+): ApplyOutcome | undefined {
+  const client = clientsOf(rows).find((each) => each.name === name && each.subtree?.ino === from);
+  return client && setClient(rows, index, { client: { ...client, subtree: { ino: to, path } } });
 }
 
 /** The list after a recovery at `index`. The lost history may have revoked any client. */

@@ -60,6 +60,8 @@ export const TABLE = {
   journal: 0x86,
   author: 0x87,
   guard: 0x88,
+  endedQuota: 0x89,
+  restored: 0x8a,
   /** One past the last table of the state machine. */
   end: 0xff,
 } as const;

@@ -86,6 +86,8 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   changeForms: LEVEL.tiers,
   forgetForms: LEVEL.tiers,
   changeMirror: LEVEL.mirror,
+  moveSetting: LEVEL.safetyNets,
+  noteRestored: LEVEL.safetyNets,
 };
 
 /**

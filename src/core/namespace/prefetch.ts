@@ -90,6 +90,8 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return [CLUSTER_KEY, HISTORY_KEY, COUNTERS_KEY, ...forgetKeys(body.value)];
     case 'dropJournal':
       return [CLUSTER_KEY, HISTORY_KEY, ...droppedKeys(body.value)];
+    case 'moveSetting':
+    case 'noteRestored':
     case 'tick':
       return [CLUSTER_KEY, HISTORY_KEY];
     case 'dropMoments':

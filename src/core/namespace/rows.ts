@@ -20,6 +20,7 @@ import {
   CondemnedRow,
   CountersRow,
   DelegationRow,
+  EndedQuotaRow,
   GuardRow,
   HistoryRow,
   HoldRow,
@@ -29,6 +30,7 @@ import {
   NonceRow,
   OrphanRow,
   ReclaimRow,
+  RestoredRow,
   RetentionsRow,
   SessionGrantsRow,
   SessionRow,
@@ -123,6 +125,8 @@ export const JOURNAL: RowCodec<JournalRow> = codec(JournalRow);
 export const AUTHOR: RowCodec<AuthorRow> = codec(AuthorRow);
 export const HOLD: RowCodec<HoldRow> = codec(HoldRow);
 export const GUARD: RowCodec<GuardRow> = codec(GuardRow);
+export const ENDED_QUOTA: RowCodec<EndedQuotaRow> = codec(EndedQuotaRow);
+export const RESTORED: RowCodec<RestoredRow> = codec(RestoredRow);
 export const ANSWER: RowCodec<CommitResult> = codec(CommitResult);
 export const CLUSTER: RowCodec<ClusterRow> = codec(ClusterRow);
 export const COUNTERS: RowCodec<CountersRow> = codec(CountersRow);

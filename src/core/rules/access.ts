@@ -85,8 +85,9 @@ export const META_ACCESS: Table<MetaCase> = {
   listSnapshots: ALL,
   getGuard: ALL,
   readVersions: ALL,
-  // Its handler refuses a client that may only read.
+  // Their handlers refuse changes by a client that may only read.
   holdTree: ALL,
+  pathSettings: ALL,
   readChanges: ALL,
   getUsage: ALL,
   listQuotas: ALL,

@@ -31,6 +31,7 @@ export type AuditAction =
   | 'schedule.remove'
   | 'retention.set'
   | 'retention.unset'
+  | 'setting.move'
   | 'purge'
   | 'erase'
   | 'quota.set'

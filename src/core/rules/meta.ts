@@ -58,7 +58,7 @@ import {
   upTo,
 } from './rule.ts';
 import { formsRequest, tiersRequest } from './tiers.ts';
-import { holdTree, readVersions } from './versions.ts';
+import { holdTree, pathSettings, readVersions } from './versions.ts';
 
 /**
  * Requests of clients and block nodes to the metadata service. The content of a commit has its own
@@ -162,7 +162,12 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   }),
   ...reads,
   readAt: message({ name: snapshotName, moment: logIndex, read: required(oneOf<Read>(reads)) }),
-  listSnapshots: message({ after: snapshotName, name: optional(snapshotName), ino: judgedLater }),
+  listSnapshots: message({
+    after: snapshotName,
+    name: optional(snapshotName),
+    ino: judgedLater,
+    byPath: free,
+  }),
   getGuard: message({ moment: logIndex, ino: judgedLater, withAncestors: free }),
   readChanges: message({
     ino: judgedLater,
@@ -173,6 +178,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   }),
   readVersions,
   holdTree,
+  pathSettings,
   changeSnapshots: message({
     change: required(
       oneOf<NonNullable<ChangeSnapshots['change']>>({
@@ -188,8 +194,8 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
         }),
         removeSchedule: message({ name: snapshotName }),
         retention: message({ path, keepSeconds: optional(upTo(KEEP_SECONDS_MAX)), force: free }),
-        planPurge: message({ path, request: bytesOf(SNAPSHOT_REQUEST_BYTES) }),
-        purge: message({ path, request: bytesOf(SNAPSHOT_REQUEST_BYTES) }),
+        planPurge: message({ path, request: bytesOf(SNAPSHOT_REQUEST_BYTES), planned: optional(logIndex) }),
+        purge: message({ path, request: bytesOf(SNAPSHOT_REQUEST_BYTES), planned: optional(logIndex) }),
       }),
     ),
   }),

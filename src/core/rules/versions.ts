@@ -1,4 +1,5 @@
 import { NAME_BYTES_MAX, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import type { PathSettingsRequest } from '../../gen/ringfs/v1/paths.ts';
 import type { HoldTree, ReadVersions } from '../../gen/ringfs/v1/versions.ts';
 import { SNAPSHOT_REQUEST_BYTES } from '../namespace/limits.ts';
 import { logIndex, nothing } from './fields.ts';
@@ -41,4 +42,29 @@ export const holdTree: Rule<HoldTree> = message({
   request: bytesOf(SNAPSHOT_REQUEST_BYTES),
   ino: judgedLater,
   path: textUpTo(PATH_LENGTH_MAX),
+});
+
+/** Further trees of one undelete count as new directories. */
+export const RESTORED_TREES_MAX = 65_536;
+
+export const pathSettings: Rule<PathSettingsRequest> = message({
+  question: required(
+    oneOf<NonNullable<PathSettingsRequest['question']>>({
+      find: message({ ino: judgedLater }),
+      room: message({ ino: judgedLater }),
+      plan: message({ present: judgedLater, copy: judgedLater }),
+      handOver: message({
+        top: judgedLater,
+        original: judgedLater,
+        moment: logIndex,
+        aside: judgedLater,
+        made: required(
+          message({
+            inos: listOf(judgedLater, RESTORED_TREES_MAX),
+            time: required(message({ sec: free, nsec: free })),
+          }),
+        ),
+      }),
+    }),
+  ),
 });

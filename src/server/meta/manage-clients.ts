@@ -1,4 +1,6 @@
 import { errnoName, FsError } from '../../base/errno.ts';
+import { ROOT_INO } from '../../base/ids.ts';
+import { withPresentPaths } from '../../core/namespace/paths/places.ts';
 import { findAttrs, readClients } from '../../core/namespace/read.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
 import type { ClientsReply, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
@@ -44,8 +46,13 @@ export async function manageClients(
     if (refused !== undefined) return { $case: 'refused', value: refused };
     await replica.readBarrier();
     await clients.refresh();
-    const list = clients.table.list.clients.map((rights) => ({
+    const placed = clients.table.list.clients.map((rights) => ({
       rights,
+      root: rights.subtree?.ino ?? ROOT_INO,
+      path: rights.subtree?.path ?? '/',
+    }));
+    const list = (await withPresentPaths(replica.state, placed)).map(({ rights, root: ino, path }) => ({
+      rights: rights.subtree === undefined ? rights : { ...rights, subtree: { ino, path } },
       connectedFrom: [...connectedFrom(rights.name)],
     }));
     return { $case: 'clients', value: { clients: list } };

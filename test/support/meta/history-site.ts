@@ -21,15 +21,26 @@ export async function all<T>(items: AsyncIterable<T>): Promise<T[]> {
 
 /** A cluster in virtual time, with a client that changes files by path and one that restores. */
 export class HistorySite {
-  readonly cluster = new MetaCluster({ members: 2 });
+  readonly cluster: MetaCluster;
   readonly blocks = new MemoryBlockService();
-  readonly user = this.cluster.client('user');
-  readonly admin = this.cluster.client('admin');
-  readonly history = this.historyOf(this.admin);
+  readonly user: MetaClient;
+  readonly admin: MetaClient;
+  readonly history: History;
+
+  constructor(level?: number) {
+    this.cluster = new MetaCluster({ members: 2, level });
+    this.user = this.cluster.client('user');
+    this.admin = this.cluster.client('admin');
+    this.history = this.historyOf(this.admin);
+  }
 
   /** Without `keepsHistory`, only snapshots have a past. */
-  static async run(test: (site: HistorySite) => Promise<void>, keepsHistory = true): Promise<void> {
-    const site = new HistorySite();
+  static async run(
+    test: (site: HistorySite) => Promise<void>,
+    keepsHistory = true,
+    level?: number,
+  ): Promise<void> {
+    const site = new HistorySite(level);
     const begun = keepsHistory ? site.retain('/', DAY_SECONDS) : Promise.resolve();
     await site.cluster.timers.resolve(
       begun.then(() => test(site)),

@@ -9,6 +9,7 @@ import { printable, warn } from '../../../text/terminal-text.ts';
 import { untilSignal } from '../../until-signal.ts';
 import type { FileFlags } from '../files/session.ts';
 import { gapLines, quoted, seeHistory, whenText, withHistory } from './session.ts';
+import { reportSettings } from './settings-report.ts';
 
 /** The commands that copy: restore, undelete and clone. */
 
@@ -25,7 +26,9 @@ const OMISSIONS: Readonly<Record<OmissionReason, string>> = {
   'stale-log': 'its database has changed since, and this log would damage it',
 };
 
-const NO_ROOM = { EDQUOT: 'a copy counts in full; see: ringfs quota' };
+const NO_ROOM = {
+  EDQUOT: 'a copy counts in full; raise the limit with ringfs quota set, or remove files first',
+};
 
 export async function runRestore(
   typed: string,
@@ -144,6 +147,7 @@ export function reportCopy(flags: FileFlags, done: Restored, line: string): void
     ...(replaced === undefined ? [] : [`the replaced one ${didOrWould(flags, 'is now', 'be')} ${replaced}`]),
   ];
   process.stdout.write(`${lines.map(printable).join('\n')}\n`);
+  reportSettings(done);
   if (skipped.count === 0) return;
   warn(
     `${didOrWould(flags, 'left', 'leave')} out ${numbered(skipped.count, 'file')}, which history has not kept:`,

@@ -1,8 +1,7 @@
-import { concatBytes, toHex } from '../../../base/bytes.ts';
+import { toHex } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { dateOf, roundedUp, utcText } from '../../../base/instant.ts';
-import { NAME_BYTES_MAX } from '../../../base/limits.ts';
+import { dateOf, roundedUp } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { fileType, isDirectory } from '../../../base/posix.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
@@ -24,7 +23,9 @@ import type { Ancestor, RestoreSums } from '../../vfs/restore/tree-builder.ts';
 import type { CallOptions } from '../call-options.ts';
 import { failedAt } from '../failed-at.ts';
 import { find, resolve } from '../resolve.ts';
+import { asideName, whereBothFit } from './aside.ts';
 import type { HistoryComponents } from './components.ts';
+import { Inheritance, type RestoredSetting } from './inheritance.ts';
 import {
   attrIn,
   attrInPast,
@@ -76,6 +77,8 @@ export interface Restored extends RestoreOutcome {
   readonly paths?: readonly string[];
   /** Of an undelete or a dry run: the entries that only the option `all` brings back. */
   readonly omitted?: Omitted;
+  /** The first 200 settings of replaced and removed directories. Absent if there are none. */
+  readonly settings?: readonly RestoredSetting[];
   /** Of a clone, if mounts did not answer. The copy may lack their last changes. */
   readonly silentClients?: readonly string[];
 }
@@ -102,6 +105,8 @@ export class Restoring {
   readonly #signal: AbortSignal | undefined;
   readonly #staging: StagingName;
   readonly #plan = new Plan();
+  /** Undefined in a dry run. */
+  readonly #inheritance: Inheritance | undefined;
 
   /** Throws EROFS. */
   constructor(components: HistoryComponents, options: Options) {
@@ -109,6 +114,7 @@ export class Restoring {
     if (readOnly !== undefined) throw new FsError('EROFS', readOnly);
     this.#c = components;
     this.#options = options;
+    this.#inheritance = options.dryRun === true ? undefined : new Inheritance(components);
     this.#signal = options.signal;
     const name = encoder.encode(`${STAGING_PREFIX}${toHex(random.bytes(STAGING_RANDOM_BYTES))}`);
     this.#staging = { ...(squash ?? owner), name };
@@ -163,7 +169,8 @@ export class Restoring {
     if (now === undefined) return await this.#copy(past, old, names, undefined, rules);
     if (!isDirectory(old)) throw new FsError('EEXIST', 'a directory has its name now');
     const outcome = await fillIn(this.#components(past, names, rules), old, now, this.#staging);
-    return restored(outcome, past, names, undefined);
+    await this.#inheritance?.handOver(past, old, names);
+    return { ...restored(outcome, past, names, undefined), ...this.#inheritance?.report };
   }
 
   /** If the path itself was moved away, the caller has asked for a copy of all that it had. */
@@ -239,10 +246,20 @@ export class Restoring {
       const ancestor = bytesOfNames(names.slice(0, above - target.ancestors!.length));
       if (!this.#plan.has(ancestor)) this.#plan.add(attr, ancestor);
     }
-    const outcome = await restore(this.#components(past, names, rules), source, target, this.#staging).catch(
-      failedAt(textOfNames(path), this.#signal),
-    );
-    const done = restored(outcome, past, path, target.aside);
+    const done = await whereBothFit(this.#c, { path, target }, this.#signal, async (place, replaced) => {
+      const outcome = await restore(this.#components(past, names, rules), source, place, this.#staging);
+      // A copy at another path that was free takes the place of nothing.
+      if (replaced !== undefined || textOfNames(path) === textOfNames(names)) {
+        const { ancestors = [] } = target;
+        await this.#inheritance?.handOver(
+          past,
+          ancestors[0]?.attr ?? source,
+          path.slice(0, path.length - ancestors.length),
+          replaced,
+        );
+      }
+      return { ...restored(outcome, past, path, replaced), ...this.#inheritance?.report };
+    }).catch(failedAt(textOfNames(path), this.#signal));
     return this.#options.dryRun === true ? this.#withPlan(done) : done;
   }
 
@@ -260,6 +277,7 @@ export class Restoring {
       dryRun,
       path,
       plan: this.#plan,
+      onTree: this.#inheritance?.onTree,
       ...rules,
     };
   }
@@ -279,18 +297,7 @@ export class Restoring {
     if (entry !== undefined && attr === undefined) return entry;
     if (this.#options.replace !== true) throw new FsError('EEXIST', 'it exists', { path });
     if (entry === undefined) throw new FsError('EBUSY', 'the root cannot be replaced', { path });
-    return { ...entry, aside: await this.#asideName(entry) };
-  }
-
-  /** `NAME.replaced-TIME`, with a number if that is taken. */
-  async #asideName({ parent, name }: RestoreTarget): Promise<Uint8Array> {
-    const { present } = this.#c;
-    const time = utcText(present.now()).replaceAll(':', '.');
-    for (let count = 1; ; count++) {
-      const suffix = encoder.encode(`.replaced-${time}${count === 1 ? '' : `-${count}`}`);
-      const aside = concatBytes([wholeCharacters(name, NAME_BYTES_MAX - suffix.length), suffix]);
-      if ((await present.lookup(parent, aside, this.#signal)) === undefined) return aside;
-    }
+    return { ...entry, aside: await asideName(this.#c, entry, this.#signal) };
   }
 
   /** Undefined if the directory of the path exists, or if the past lacks a missing one. */
@@ -315,7 +322,7 @@ function restored(
   outcome: RestoreOutcome,
   { snapshot }: Past,
   to: Names,
-  aside: Uint8Array | undefined,
+  replaced: Names | undefined,
 ): Restored {
   const { sec = 0, nsec = 0 } = snapshot.time ?? {};
   return {
@@ -323,13 +330,6 @@ function restored(
     to: textOfNames(to),
     at: snapshot.name,
     time: dateOf(roundedUp({ sec, nsec })),
-    replaced: aside && textOfNames([...to.slice(0, -1), aside]),
+    replaced: replaced && textOfNames(replaced),
   };
-}
-
-/** At most so many bytes of a name. A character of UTF-8 is not cut. */
-function wholeCharacters(name: Uint8Array, bytesMax: number): Uint8Array {
-  let end = Math.min(name.length, bytesMax);
-  while (end > 0 && ((name[end] ?? 0) & 0xc0) === 0x80) end--;
-  return name.subarray(0, end);
 }

@@ -9,6 +9,10 @@ const INO_FIELDS: ReadonlySet<string> = new Set([
   'nextFiles',
   'giveBack',
   'open',
+  'present',
+  'copy',
+  'top',
+  'aside',
 ]);
 
 /** Messages about snapshots, which have the numbers of the cluster. */

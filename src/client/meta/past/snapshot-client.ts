@@ -15,6 +15,7 @@ import type {
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
+  FoundSnapshot,
   PastOfDirectory,
   PastService,
   SnapshotFilter,
@@ -39,15 +40,19 @@ export class SnapshotClient implements SnapshotService {
     this.#random = random;
   }
 
-  async list(filter: SnapshotFilter = {}, signal?: AbortSignal): Promise<readonly Snapshot[]> {
-    return (await this.overview(filter, signal)).snapshots;
+  async list(filter: SnapshotFilter = {}, signal?: AbortSignal): Promise<readonly FoundSnapshot[]> {
+    const { snapshots, predecessor } = await this.overview(filter, signal);
+    return predecessor === undefined ? snapshots : snapshots.map((each) => ({ ...each, predecessor }));
   }
 
   /** With a filter, and for a client with a path, it has only snapshots. */
-  async overview({ name, ino }: SnapshotFilter = {}, signal?: AbortSignal): Promise<SnapshotOverview> {
+  async overview(
+    { name, ino, byPath }: SnapshotFilter = {},
+    signal?: AbortSignal,
+  ): Promise<SnapshotOverview> {
     if (name !== undefined && Buffer.byteLength(name) > SNAPSHOT_NAME_LENGTH_MAX) return NONE;
     const page = async (after: string): Promise<SnapshotList> => {
-      const request = { after, name, ino: ino && this.numberOf(ino) };
+      const request = { after, name, byPath, ino: ino && this.numberOf(ino) };
       return (
         await this.#state.requests.ask('listSnapshots', request, this.#state.deadline('snapshots', signal))
       ).value;
@@ -73,7 +78,7 @@ export class SnapshotClient implements SnapshotService {
   }
 
   pastOf(ino: Ino, signal?: AbortSignal): Promise<PastOfDirectory> {
-    return this.overview({ ino }, signal);
+    return this.overview({ ino, byPath: true }, signal);
   }
 
   /** A snapshot by its name, or a moment of history by a time or `@INDEX`. Throws ENOENT. */
@@ -129,9 +134,9 @@ export class SnapshotClient implements SnapshotService {
     }
   }
 
-  /** It goes on in the leader if the caller gives up. */
-  async purge(path: string, signal?: AbortSignal): Promise<PurgeResult> {
-    const value = { path, request: this.#random.bytes(SNAPSHOT_REQUEST_BYTES) };
+  /** It goes on in the leader if the caller gives up. `planned` is the index of its plan. */
+  async purge(path: string, signal?: AbortSignal, planned?: number): Promise<PurgeResult> {
+    const value = { path, planned, request: this.#random.bytes(SNAPSHOT_REQUEST_BYTES) };
     for (;;) {
       const { purged } = await this.#change({ $case: 'purge', value }, signal);
       if (purged !== undefined) return purged;

@@ -221,9 +221,11 @@ export class PastFiles {
     if (snapshot === undefined) throw new FsError('ENOENT');
     const open = this.#open.acquire(snapshot);
     try {
-      const attr = await open.files.lookupInode(ctx, snapshots.numberOf(directory));
+      const top = (snapshot.predecessor as Ino | undefined) ?? snapshots.numberOf(directory);
+      const attr = await open.files.lookupInode(ctx, top);
       const place = this.#places.of(directory, open);
       place.name = name;
+      place.top = top;
       const shown = this.#shown(place, attr);
       // A new place holds the snapshot only once it has a number, which can fail with ENFILE.
       if (!this.#places.has(place)) this.#open.acquire(snapshot);
@@ -237,15 +239,11 @@ export class PastFiles {
    * The kernel has checked the old rights. They must not show what later ones have closed, so an
    * inode whose rights have changed admits only root and its newest owner.
    */
-  async #admit(
-    { caller, signal }: OpContext,
-    { snapshot, directory }: Place,
-    ino: Ino,
-  ): Promise<OpenSnapshot> {
+  async #admit({ caller, signal }: OpContext, { snapshot, top }: Place, ino: Ino): Promise<OpenSnapshot> {
     if (snapshot === undefined) throw new FsError('EISDIR');
     this.#open.used(snapshot);
     if (caller.uid === 0) return snapshot;
-    const owner = await snapshot.meta.guardedFor(ino, ino === this.#c.snapshots.numberOf(directory), signal);
+    const owner = await snapshot.meta.guardedFor(ino, ino === top, signal);
     if (owner === undefined || owner === caller.uid) return snapshot;
     throw new FsError('EACCES', 'its rights were changed after the snapshot');
   }

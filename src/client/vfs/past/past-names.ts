@@ -4,10 +4,10 @@ import type { Ino } from '../../../base/ids.ts';
 import { utcText } from '../../../base/instant.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
-import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { OpContext } from '../../../ports/file-system.ts';
-import type { SnapshotService } from '../../../ports/snapshots.ts';
+import type { FoundSnapshot, SnapshotService } from '../../../ports/snapshots.ts';
 
 /** A relative time keeps its moment until it has not been used for this long. */
 const HELD_MS = 10_000;
@@ -70,9 +70,9 @@ export class PastNames {
   }
 
   /** Undefined: no such snapshot has the directory. Throws FsError. */
-  async find(name: string, directory: Ino, { signal }: OpContext): Promise<Snapshot | undefined> {
-    const ask = async (asked: string): Promise<Snapshot | undefined> =>
-      (await this.#snapshots.list({ name: asked, ino: directory }, signal))[0];
+  async find(name: string, directory: Ino, { signal }: OpContext): Promise<FoundSnapshot | undefined> {
+    const ask = async (asked: string): Promise<FoundSnapshot | undefined> =>
+      (await this.#snapshots.list({ name: asked, ino: directory, byPath: true }, signal))[0];
     if (!name.startsWith('-')) return await ask(name);
     const key = `${directory}/${name}`;
     const given = this.#given.get(key);

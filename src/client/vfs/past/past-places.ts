@@ -16,6 +16,8 @@ export interface Place {
   usedMs: number;
   /** The real directory that a user has made in the place of this `.snapshots`. */
   real?: { readonly ino: Ino; readonly uid: number };
+  /** The directory in the snapshot. After a restore it is another inode with the same path. */
+  top?: Ino;
 }
 
 export interface PastPlacesComponents {

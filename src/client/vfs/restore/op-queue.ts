@@ -1,9 +1,10 @@
+import { defined } from '../../../base/assert.ts';
 import { COMMAND_BYTES_MAX, INLINE_BYTES_MAX } from '../../../base/limits.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
 import { isCostly } from '../../../core/rules/commit.ts';
 import { COSTLY_OPS_PER_COMMIT_MAX, EXTENTS_PER_COMMIT_MAX } from '../../../core/rules/limits.ts';
-import { Op } from '../../../gen/ringfs/v1/namespace.ts';
+import { type Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 
 /** Nothing else is applied during a commit, so this is well below what a commit may have. */
@@ -35,6 +36,7 @@ export class OpQueue {
   readonly #worksAhead: boolean;
   #builds: Build[] = [];
   #made: NewInode[] = [];
+  readonly #sequels: { readonly inode: NewInode; readonly build: (attr: Attr) => Op }[] = [];
   #used = { bytes: 0, extents: 0, costly: 0 };
   #underway: Promise<void> = Promise.resolve();
 
@@ -57,6 +59,14 @@ export class OpQueue {
     const made = { ino: RELATIVE_INO_MAX - (this.#builds.length - 1) };
     this.#made.push(made);
     return made;
+  }
+
+  /**
+   * Adds a small operation that needs the final number or version of an inode. The last queued
+   * operation must change that inode. `build` gets the attributes after its commit.
+   */
+  afterCommit(inode: NewInode, build: (attr: Attr) => Op): void {
+    this.#sequels.push({ inode, build });
   }
 
   /** The operations of the next file will be in one commit, so that it appears whole. */
@@ -92,8 +102,14 @@ export class OpQueue {
     this.#builds = [];
     this.#made = [];
     this.#used = { bytes: 0, extents: 0, costly: 0 };
-    this.#underway = this.#commit(ops).then(({ results }) => {
+    const sequels = this.#sequels.splice(0);
+    this.#underway = this.#commit(ops).then(async ({ results, touched }) => {
       for (const each of made) each.ino = results[RELATIVE_INO_MAX - each.ino]!.ino;
+      if (sequels.length === 0) return;
+      const attrs = new Map(touched.map(({ attr }) => [attr?.ino, attr]));
+      await this.#commit(
+        sequels.map(({ inode, build }) => build(defined(attrs.get(inode.ino), 'a changed inode'))),
+      );
     });
     // The next call throws it.
     void this.idle();

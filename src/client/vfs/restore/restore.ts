@@ -1,9 +1,13 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { fileType, RENAME_NOREPLACE } from '../../../base/posix.ts';
+import { asFsError, FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { fileType, isDirectory, RENAME_NOREPLACE } from '../../../base/posix.ts';
+import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import * as op from '../op.ts';
-import { Staging, type StagingName } from './staging.ts';
+import { Refill } from './refill.ts';
+import { makePrivateDirectory, Staging, type StagingName } from './staging.ts';
 import { type Gaps, GapsError, Survey, type SurveyComponents } from './survey.ts';
 import { type Ancestor, type BuilderComponents, type RestoreSums, TreeBuilder } from './tree-builder.ts';
 
@@ -19,6 +23,11 @@ export interface RestoreComponents extends Omit<BuilderComponents, 'onCopied'>, 
 export interface RestoreTarget extends Entry {
   /** The name that the present entry gets, in the commit in which the copy takes its place. */
   readonly aside?: Uint8Array | undefined;
+  /**
+   * A directory above a quota that has no room for both trees. The copy is built there. `aside`
+   * then names a private directory there, which gets the present entry.
+   */
+  readonly outside?: Ino | undefined;
   /** Directories to make around the copy, from the outside in. The first one gets `name`. */
   readonly ancestors?: readonly Ancestor[];
 }
@@ -46,27 +55,70 @@ export function refuseGaps({ gaps }: Survey, { skipMissing, path = EMPTY_BYTES }
 export async function restore(
   components: RestoreComponents,
   attr: Attr,
-  { parent, name, aside, ancestors = [] }: RestoreTarget,
+  target: RestoreTarget,
   stagingName: StagingName,
 ): Promise<RestoreOutcome> {
   const { present, signal, path = EMPTY_BYTES, onProgress } = components;
+  const { parent, name, aside, outside, ancestors = [] } = target;
   const source = { name, ino: attr.ino, type: fileType(attr), attr };
   const survey = new Survey(components);
   await survey.add(source, path);
   refuseGaps(survey, components);
   if (components.dryRun === true) return nothingCopied(survey);
-  const staging = new Staging(present, await present.getattr(parent, signal), stagingName, signal);
+  const staging = new Staging(present, await present.getattr(outside ?? parent, signal), stagingName, signal);
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries + ancestors.length);
   const builder = new TreeBuilder({ ...components, onCopied }, staging.queue);
-  const move = { parent, name, newParent: parent, flags: RENAME_NOREPLACE };
-  const clearing = aside === undefined ? [] : [op.rename({ ...move, newName: aside })];
   await staging.during(async () => {
     await builder.copy(source, await staging.directory(), ancestors);
     await staging.queue.flush();
-    await present.commit([...clearing, staging.moveOut(name, parent), ...staging.removal()], {
-      uid: stagingName.uid,
-    });
+    if (aside !== undefined) await replace(components, staging, { ...target, aside }, stagingName);
+    else
+      await present.commit([staging.moveOut(name, parent), ...staging.removal()], { uid: stagingName.uid });
   });
   await present.durable();
   return { ...builder.sums, skipped: survey.gaps };
+}
+
+/** A replacement that goes name by name has failed. No old entry is lost. */
+class PartlyReplaced extends FsError {
+  constructor(aside: Uint8Array, cause: unknown) {
+    const state = `it is partly restored, and the replaced entries are in ${Buffer.from(aside).toString()}`;
+    super('EIO', `${state}; repeat the restore (${asFsError(cause).message})`, { cause });
+  }
+}
+
+/** Puts the present entry aside, and the finished copy in its place. */
+async function replace(
+  { present, squash, signal, onTree }: RestoreComponents,
+  staging: Staging,
+  { parent, name, aside, outside }: RestoreTarget & { readonly aside: Uint8Array },
+  owner: StagingName,
+): Promise<void> {
+  const { uid } = owner;
+  // The leader must have the whole copy.
+  await present.durable();
+  const old = await present.lookup(parent, name, signal);
+  const copy = await present.lookup((await staging.directory()).ino as Ino, name, signal);
+  if (old === undefined || copy === undefined) throw new FsError('ENOENT', 'it was removed meanwhile');
+  const kept =
+    isDirectory(old) && isDirectory(copy)
+      ? await present.settings?.plan(old.ino, copy.ino, signal)
+      : undefined;
+  // The directories above the old entry no longer protect it outside.
+  const shelter = outside === undefined ? [] : [makePrivateDirectory(outside, aside, owner)];
+  const newName = outside === undefined ? aside : name;
+  if (kept?.has(old.ino) !== true) {
+    const newParent = outside === undefined ? parent : RELATIVE_INO_MAX;
+    const clearing = op.rename({ parent, name, newParent, newName, flags: RENAME_NOREPLACE });
+    await present.commit([...shelter, clearing, staging.moveOut(name, parent), ...staging.removal()], {
+      uid,
+    });
+    return;
+  }
+  const home = outside === undefined ? parent : (await present.commit(shelter, { uid })).results[0]!.ino;
+  const refill = new Refill({ present, kept, owner, squash, onTree });
+  await refill.run(old, copy, home, newName).catch((error: unknown) => {
+    throw new PartlyReplaced(aside, error);
+  });
+  await staging.discard();
 }

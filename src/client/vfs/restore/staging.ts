@@ -3,7 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { RENAME_NOREPLACE, S_IFDIR } from '../../../base/posix.ts';
 import { ACL_DEFAULT_NAME } from '../../../core/namespace/posix-acl.ts';
-import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing, type MetaService } from '../../../ports/meta-service.ts';
 import * as op from '../op.ts';
 import { entriesOf } from './entries.ts';
@@ -16,6 +16,18 @@ export interface StagingName {
   readonly uid: number;
   readonly gid: number;
 }
+
+export const makePrivateDirectory = (parent: number, name: Uint8Array, { uid, gid }: Owner): Op =>
+  op.makeNode({
+    parent,
+    name,
+    uid,
+    gid,
+    mode: PRIVATE_DIRECTORY,
+    rdev: 0,
+    symlinkTarget: EMPTY_BYTES,
+    umask: 0,
+  });
 
 /** A private directory in which copies are built, so that they appear at once. */
 export class Staging {
@@ -51,9 +63,9 @@ export class Staging {
   /** Makes the directory at the first call. It hands down neither a group nor an access list. */
   async directory(): Promise<NewInode> {
     if (this.#made !== undefined) return this.#made;
-    const place = { ...this.#own, parent: this.#parent.ino };
-    const node = { ...place, mode: PRIVATE_DIRECTORY, rdev: 0, symlinkTarget: EMPTY_BYTES, umask: 0 };
-    const made = await this.queue.make(() => op.makeNode(node));
+    const made = await this.queue.make(() =>
+      makePrivateDirectory(this.#parent.ino, this.#own.name, this.#own),
+    );
     this.#made = made;
     await this.queue.add(() => op.setAttr({ ino: made.ino, mode: 0o700, clearSuidSgid: false }));
     if (this.#parent.hasDefaultAcl) await this.queue.add(() => op.removeXattr(made.ino, ACL_DEFAULT_NAME));
@@ -76,12 +88,13 @@ export class Staging {
       return await work();
     } catch (error) {
       // The first error says more than that of the clean-up.
-      if (this.#made !== undefined) await this.#discard().catch(() => undefined);
+      if (this.#made !== undefined) await this.discard().catch(() => undefined);
       throw error;
     }
   }
 
-  async #discard(): Promise<void> {
+  /** Removes the directory with all that is in it. */
+  async discard(): Promise<void> {
     await this.queue.idle();
     const present = this.#present;
     const queue = new OpQueue((ops) => present.commit(ops, { uid: this.#own.uid }));

@@ -5,6 +5,7 @@ import { endOf } from '../../../core/namespace/extents.ts';
 import type { Attr, Extent, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import * as op from '../op.ts';
+import { copyXattr } from './content-record.ts';
 import type { Omissions } from './omissions.ts';
 import type { NewInode, OpQueue } from './op-queue.ts';
 import { extentsOf, type SourceEntry, SourceTree } from './source-tree.ts';
@@ -29,6 +30,8 @@ export interface BuilderComponents {
   /** Leaves out the files of which history has not kept the version. */
   readonly skipMissing?: boolean | undefined;
   readonly onCopied: (sums: RestoreSums) => void;
+  /** Gets the top directory of each copied tree. */
+  readonly onTree?: ((top: NewInode) => void) | undefined;
   /** A hard link that still has another name gets its names back, unless it has changed. */
   readonly relinks?: boolean | undefined;
   readonly omissions?: Omissions | undefined;
@@ -61,6 +64,8 @@ export class TreeBuilder {
   readonly #queue: OpQueue;
   /** The copies of files with several names, by their old numbers. */
   readonly #linked = new Map<number, NewInode>();
+  /** The directories that this builder has made. */
+  readonly #directories = new WeakSet<NewInode>();
 
   constructor(components: BuilderComponents, queue: OpQueue) {
     this.#c = components;
@@ -118,6 +123,10 @@ export class TreeBuilder {
     const node = { name, mode, uid, gid, rdev: attr.rdev, symlinkTarget: attr.symlinkTarget, umask: 0 };
     const made = await this.#queue.make(() => op.makeNode({ ...node, parent: parent.ino }));
     if (!isDirectory(attr) && attr.nlink > 1) this.#linked.set(attr.ino, made);
+    if (isDirectory(attr)) {
+      this.#directories.add(made);
+      if (!this.#directories.has(parent)) this.#c.onTree?.(made);
+    }
     return made;
   }
 
@@ -139,11 +148,12 @@ export class TreeBuilder {
     this.sums.bytes += size;
   }
 
-  async #copyXattrs({ ino }: Attr, made: NewInode): Promise<void> {
+  async #copyXattrs(attr: Attr, made: NewInode): Promise<void> {
+    const { ino } = attr;
     const { past, signal } = this.#c;
     for (const name of await past.listxattr(ino as Ino, signal)) {
       const value = await past.getxattr(ino as Ino, name, signal);
-      await this.#queue.add(() => op.setXattr({ ino: made.ino, name, value, flags: 0, clearSgid: false }));
+      await copyXattr(this.#queue, attr, { name, value }, made);
     }
   }
 }

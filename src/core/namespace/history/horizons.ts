@@ -10,6 +10,7 @@ import { guardKey } from './keys.ts';
 import type { Lifetime } from './lifetime.ts';
 import { lastMomentThat, momentBefore } from './moments.ts';
 import { readRow } from './read.ts';
+import { keepSecondsByRoot } from './retention.ts';
 import { View } from './view.ts';
 
 /** Later than all moments. */
@@ -53,7 +54,7 @@ export class Horizons {
   static async of(source: RowSource, retentions: readonly Retention[], nowMs: number): Promise<Horizons> {
     const byKeep = new Map<number, number>();
     const horizons = new Map<number, number>([[ROOT_INO, NEVER]]);
-    for (const { root, keepSeconds } of retentions) {
+    for (const [root, keepSeconds] of keepSecondsByRoot(retentions)) {
       byKeep.set(keepSeconds, byKeep.get(keepSeconds) ?? (await horizonOf(source, keepSeconds, nowMs)));
       horizons.set(root, byKeep.get(keepSeconds)!);
     }

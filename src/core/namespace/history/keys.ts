@@ -26,6 +26,8 @@ export const PAST_TABLES: readonly number[] = [
   TABLE.pastXattr,
   TABLE.hold,
   TABLE.guard,
+  TABLE.endedQuota,
+  TABLE.restored,
 ];
 
 const INO_END = 9;
@@ -74,3 +76,5 @@ export function liveKeyOf(key: Uint8Array): Uint8Array {
 export const holdKey = (ino: number, id: Uint8Array): Uint8Array => numberNameKey(TABLE.hold, ino, id);
 export const blockIdOfHoldKey = (key: Uint8Array): Uint8Array => key.slice(INO_END);
 export const guardKey = (ino: number): Uint8Array => numberKey(TABLE.guard, ino);
+export const endedQuotaKey = (ino: number): Uint8Array => numberKey(TABLE.endedQuota, ino);
+export const restoredKey = (ino: number): Uint8Array => numberKey(TABLE.restored, ino);

@@ -1,5 +1,16 @@
 import { numberOfKey, TABLE } from '../keys.ts';
-import { ATTR, bornOfStamped, CHUNK, DENTRY, GUARD, HOLD, XATTR, XATTR_NAMES } from '../rows.ts';
+import {
+  ATTR,
+  bornOfStamped,
+  CHUNK,
+  DENTRY,
+  ENDED_QUOTA,
+  GUARD,
+  HOLD,
+  RESTORED,
+  XATTR,
+  XATTR_NAMES,
+} from '../rows.ts';
 import type { RowCodec } from '../types.ts';
 import { diedOfCopyKey, liveKeyOf } from './keys.ts';
 
@@ -45,5 +56,7 @@ export function lifetimeOf(key: Uint8Array, value: Uint8Array): Lifetime {
   const ino = numberOfKey(key);
   if (key[0] === TABLE.hold) return { ino, ...HOLD.decode(value) };
   if (key[0] === TABLE.guard) return { ino, born: 0, died: GUARD.decode(value).died };
+  if (key[0] === TABLE.endedQuota) return { ino, born: 0, died: ENDED_QUOTA.decode(value).died };
+  if (key[0] === TABLE.restored) return { ino, born: 0, died: RESTORED.decode(value).died };
   return { ino, born: bornOfBytes(liveKeyOf(key), value), died: diedOfCopyKey(key) };
 }

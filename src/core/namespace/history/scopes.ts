@@ -16,6 +16,8 @@ export type Scope = Pick<Snapshot, 'moment' | 'root'>;
 
 /** Directories whose place is remembered, for all scopes together. */
 const PLACES_MAX = 65_536;
+/** Their rows serve a path, which another inode may have had in a snapshot. */
+const OF_PATHS: ReadonlySet<number> = new Set([TABLE.endedQuota, TABLE.restored]);
 
 /**
  * Tells which inodes were below a directory at a moment. The past does not change, so renames need
@@ -58,7 +60,7 @@ export class Scopes {
   async need(snapshots: readonly Scope[], key: Uint8Array, value: Uint8Array): Promise<boolean> {
     const lifetime = lifetimeOf(key, value);
     // The guard of a directory also closes the snapshots of what is below it.
-    const isForAll = key[0] === TABLE.guard && GUARD.decode(value).directory;
+    const isForAll = key[0] === TABLE.guard ? GUARD.decode(value).directory : OF_PATHS.has(key[0]!);
     for (const snapshot of snapshots) {
       if (!covers(lifetime, snapshot.moment)) continue;
       if (isForAll || (await this.has(snapshot, lifetime.ino, true))) return true;

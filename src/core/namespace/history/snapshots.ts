@@ -1,6 +1,12 @@
 import { equalBytes } from '../../../base/bytes.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import type { DeleteSnapshot, RemoveSchedule, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type {
+  DeleteSnapshot,
+  MoveSetting,
+  RemoveSchedule,
+  Schedule,
+  Snapshot,
+} from '../../../gen/ringfs/v1/namespace.ts';
 import { inodeKey, scheduleKey, snapshotKey } from '../keys.ts';
 import {
   SCHEDULE_NAME_LENGTH_MAX,
@@ -80,6 +86,19 @@ export function setSchedule(rows: Rows, index: number, schedule: Schedule): Appl
   if (schedules > SCHEDULES_MAX) return refused(index, 'ENOSPC', `there are ${SCHEDULES_MAX} schedules`);
   rows.write(scheduleKey(name), SCHEDULE, schedule);
   changeHistory(rows, index, { schedules });
+  return done(index);
+}
+
+/** See `moveSetting`. Undefined: `from` has no such schedule. */
+export function moveSchedule(
+  rows: Rows,
+  index: number,
+  { name, from, to, path }: MoveSetting,
+): ApplyOutcome | undefined {
+  const schedule = rows.read(scheduleKey(name), SCHEDULE);
+  if (schedule?.root !== from) return undefined;
+  rows.write(scheduleKey(name), SCHEDULE, { ...schedule, root: to, path });
+  changeHistory(rows, index, {});
   return done(index);
 }
 

@@ -19,16 +19,20 @@ interface Stay {
   readonly isDirectory: boolean;
   readonly born: number;
   readonly died: number;
+  /** The log index since which all names of the path led to it. */
+  readonly arrived: number;
 }
 
 export interface FormerFiles {
   /** All that had the path or were below it, except directories. In rising order. */
   readonly files: readonly number[];
+  /** The log index at which each of them first got there. */
+  readonly arrivals: ReadonlyMap<number, number>;
   /** The file that has the path now. */
   readonly present: number | undefined;
 }
 
-const always = (ino: number): Stay => ({ ino, isDirectory: true, born: 0, died: NEVER });
+const always = (ino: number): Stay => ({ ino, isDirectory: true, born: 0, died: NEVER, arrived: 0 });
 
 const namesOf = (path: string): string[] => path.split('/').filter((name) => name !== '');
 const startsWith = (names: readonly string[], start: readonly string[]): boolean =>
@@ -38,11 +42,14 @@ const startsWith = (names: readonly string[], start: readonly string[]): boolean
  * Follows a path through all times. A directory that is on the path now counts with its whole past,
  * and any other one for the time that it was there. Follows no symbolic links. Throws FsError
  * EISDIR if a directory has the path now, ENOENT if nothing is known to have had it, and E2BIG.
+ *
+ * `withEarlier`: each directory also counts for the time before it got there.
  */
 export async function formerFiles(
   source: RowSource,
   path: string,
   snapshots: readonly Snapshot[],
+  withEarlier = false,
 ): Promise<FormerFiles> {
   const names = namesOf(path);
   let present: Stay | undefined = always(ROOT_INO);
@@ -51,8 +58,9 @@ export async function formerFiles(
     stays = stays.concat(rootsOf(snapshots, (own) => own.length === depth && startsWith(names, own)));
     const name = new TextEncoder().encode(text);
     const next: Stay[] = [];
-    for (const stay of stays) for await (const entry of entriesOf(source, stay, name)) next.push(entry);
-    present = present?.isDirectory === true ? await presentEntry(source, present.ino, name) : undefined;
+    for (const stay of stays)
+      for await (const entry of entriesOf(source, stay, withEarlier, name)) next.push(entry);
+    present = present?.isDirectory === true ? await presentEntry(source, present, name) : undefined;
     stays = distinct(present === undefined ? next : [present, ...next]);
   }
   if (present?.isDirectory === true) {
@@ -60,49 +68,71 @@ export async function formerFiles(
   }
   stays = stays.concat(rootsOf(snapshots, (own) => startsWith(own, names)));
   if (stays.length === 0) throw new FsError('ENOENT', 'neither history nor a snapshot knows this path');
-  return { files: await filesBelow(source, stays), present: present?.ino };
+  const arrivals = await filesBelow(source, stays, withEarlier);
+  return { files: [...arrivals.keys()].sort((a, b) => a - b), arrivals, present: present?.ino };
 }
 
 /** A snapshot keeps no directory above its own. So its path is the only way to it. */
 const rootsOf = (snapshots: readonly Snapshot[], fits: (names: string[]) => boolean): Stay[] =>
   snapshots
     .filter(({ path }) => fits(namesOf(path)))
-    .map(({ root, moment }) => ({ ino: root, isDirectory: true, born: moment, died: moment }));
+    .map(({ root, moment }) => ({
+      ino: root,
+      isDirectory: true,
+      born: moment,
+      died: moment,
+      arrived: moment,
+    }));
 
-async function presentEntry(source: RowSource, parent: number, name: Uint8Array): Promise<Stay | undefined> {
-  const entry = await readRow(source, dentryKey(parent, name), DENTRY);
-  return entry && { ...always(entry.ino), isDirectory: entry.type === S_IFDIR };
+async function presentEntry(source: RowSource, parent: Stay, name: Uint8Array): Promise<Stay | undefined> {
+  const entry = await readRow(source, dentryKey(parent.ino, name), DENTRY);
+  const arrived = Math.max(parent.arrived, entry?.born ?? 0);
+  return entry && { ...always(entry.ino), isDirectory: entry.type === S_IFDIR, arrived };
 }
 
 /** Without the stays that lie within an earlier one of the same inode. */
 function distinct(stays: readonly Stay[], seen = new Map<number, Stay[]>()): Stay[] {
   return stays.filter((stay) => {
     const known = seen.get(stay.ino) ?? [];
-    if (known.some(({ born, died }) => born <= stay.born && stay.died <= died)) return false;
+    if (
+      known.some(
+        ({ born, died, arrived }) => born <= stay.born && stay.died <= died && arrived <= stay.arrived,
+      )
+    )
+      return false;
     seen.set(stay.ino, [...known, stay]);
     return true;
   });
 }
 
-async function filesBelow(source: RowSource, tops: readonly Stay[]): Promise<number[]> {
-  const files = new Set<number>();
+async function filesBelow(
+  source: RowSource,
+  tops: readonly Stay[],
+  withEarlier: boolean,
+): Promise<Map<number, number>> {
+  const files = new Map<number, number>();
   const seen = new Map<number, Stay[]>();
   const directories: Stay[] = [];
   const add = (stay: Stay): void => {
     if (stay.isDirectory) directories.push(...distinct([stay], seen));
-    else files.add(stay.ino);
+    else files.set(stay.ino, Math.min(stay.arrived, files.get(stay.ino) ?? NEVER));
     if (files.size + seen.size <= INODES_MAX) return;
     throw new FsError('E2BIG', `more than ${INODES_MAX} inodes were below it`);
   };
   for (const top of tops) add(top);
   for (let next = directories.pop(); next !== undefined; next = directories.pop()) {
-    for await (const entry of entriesOf(source, next)) add(entry);
+    for await (const entry of entriesOf(source, next, withEarlier)) add(entry);
   }
-  return [...files].sort((a, b) => a - b);
+  return files;
 }
 
 /** The entries that a directory had during its stay. Live rows come first, as in a View. */
-async function* entriesOf(source: RowSource, stay: Stay, name?: Uint8Array): AsyncIterable<Stay> {
+async function* entriesOf(
+  source: RowSource,
+  stay: Stay,
+  withEarlier: boolean,
+  name?: Uint8Array,
+): AsyncIterable<Stay> {
   if (!stay.isDirectory) return;
   const key = name && dentryKey(stay.ino, name);
   const live = key ? { gte: key, lt: Uint8Array.of(...key, 0) } : dentryRange(stay.ino, EMPTY_BYTES);
@@ -114,8 +144,8 @@ async function* entriesOf(source: RowSource, stay: Stay, name?: Uint8Array): Asy
       const { ino, type, born = 0 } = DENTRY.decode(value);
       const died = range === live ? NEVER : diedOfCopyKey(found);
       if (born >= stay.died || died <= stay.born) continue;
-      const span = { born: Math.max(born, stay.born), died: Math.min(died, stay.died) };
-      yield { ino, isDirectory: type === S_IFDIR, ...span };
+      const span = { born: withEarlier ? 0 : Math.max(born, stay.born), died: Math.min(died, stay.died) };
+      yield { ino, isDirectory: type === S_IFDIR, ...span, arrived: Math.max(born, stay.arrived) };
     }
   }
 }

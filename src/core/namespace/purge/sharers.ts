@@ -1,19 +1,17 @@
-import { toBinary } from '../../../base/bytes.ts';
+import { EMPTY_BYTES, toBinary } from '../../../base/bytes.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { isPacked } from '../extents.ts';
 import { numberOfKey, TABLE } from '../keys.ts';
+import { rowHash } from '../row-hash.ts';
+import { CHUNK } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { allChunks, extentsInBlocks, isWhole, type Piece, rowsOfInode } from './scans.ts';
 
-/** Finds content of purged versions that stays, because other rows refer to its blocks. */
+/** Finds content of purged versions that stays, because other rows have it too. */
 
 /** Pieces by the `toBinary` of their block. */
-export class BlockPieces {
+class BlockPieces {
   readonly #pieces = new Map<string, Piece[]>();
-
-  get isEmpty(): boolean {
-    return this.#pieces.size === 0;
-  }
 
   add({ blockId, blockOffset, length }: Extent): void {
     const pieces = this.of(blockId);
@@ -35,24 +33,50 @@ export class BlockPieces {
   }
 }
 
+/** Shorter content is equal by chance too often, such as a number in a lock file. */
+const INLINE_BYTES_MIN = 8;
+
+/** The content of the purged versions. Uploads in parts, clones and restores copy inline content. */
+export class PurgedContent {
+  isEmpty = true;
+  readonly #blocks = new BlockPieces();
+  readonly #inlineHashes = new Set<number>();
+
+  add(chunk: Uint8Array): void {
+    for (const extent of CHUNK.decode(chunk).extents) {
+      this.isEmpty = false;
+      if (extent.blockId.length > 0) this.#blocks.add(extent);
+      else if (extent.length >= INLINE_BYTES_MIN) this.#inlineHashes.add(rowHash(EMPTY_BYTES, extent.inline));
+    }
+  }
+
+  isKeptBy(chunk: Uint8Array): boolean {
+    return CHUNK.decode(chunk).extents.some((extent) =>
+      extent.blockId.length > 0
+        ? this.#blocks.areKeptBy(extent)
+        : this.#inlineHashes.has(rowHash(EMPTY_BYTES, extent.inline)),
+    );
+  }
+}
+
 /**
- * Up to `limit` inodes that keep some of the pieces. Of `files`, only the present content of the
+ * Up to `limit` inodes that keep some of the content. Of `files`, only the present content of the
  * file `present` counts. It reads all chunks.
  */
 export async function sharersOf(
   source: RowSource,
-  pieces: BlockPieces,
+  content: PurgedContent,
   { files, present }: { readonly files: ReadonlySet<number>; readonly present: number | undefined },
   limit: number,
 ): Promise<Set<number>> {
   const sharers = new Set<number>();
-  if (pieces.isEmpty) return sharers;
+  if (content.isEmpty) return sharers;
   for await (const page of allChunks(source)) {
     for (const [key, value] of page) {
       const ino = numberOfKey(key);
       const isPresent = ino === present && key[0] === TABLE.chunk;
       if ((files.has(ino) && !isPresent) || sharers.has(ino)) continue;
-      if (!extentsInBlocks(value).some((extent) => pieces.areKeptBy(extent))) continue;
+      if (!content.isKeptBy(value)) continue;
       sharers.add(ino);
       if (sharers.size === limit) return sharers;
     }

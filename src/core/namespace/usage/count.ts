@@ -7,6 +7,7 @@ import { done } from '../outcome.ts';
 import { ATTR, COUNTERS, USAGE_STATE } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { Charges } from './charge.ts';
+import { keepEndedQuota } from './quotas.ts';
 import { Sums } from './sums.ts';
 import { directoryUsageKey, isCounted, queueLength, USAGE_STATE_KEY } from './tables.ts';
 
@@ -29,6 +30,7 @@ export function countUsage(rows: Rows, outcome: ApplyOutcome): ApplyOutcome {
   const sums = new Sums(rows, state);
   sums.add(Charges.of(changes, (ino) => isCounted(state, ino)));
   if (sums.state === state) return outcome;
+  for (const quota of sums.endedLimits) keepEndedQuota(rows, outcome.result.index, quota);
   return { ...outcome, usageQueued: queueLength(sums.state), quotas: sums.endedQuotas };
 }
 

@@ -1,8 +1,12 @@
 import { isDirectory } from '../../../base/posix.ts';
+import type { MoveSetting } from '../../../gen/ringfs/v1/namespace.ts';
 import { type Quota, type QuotaId, QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
-import { inodeKey } from '../keys.ts';
+import { endedQuotaKey } from '../history/keys.ts';
+import { addToHistory, historyOf } from '../history/totals.ts';
+import { CLUSTER_KEY, inodeKey } from '../keys.ts';
+import { LEVEL, levelOf } from '../level.ts';
 import { done, refused } from '../outcome.ts';
-import { ATTR, DIRECTORY_USAGE, QUOTA, USAGE_STATE } from '../rows.ts';
+import { ATTR, CLUSTER, DIRECTORY_USAGE, ENDED_QUOTA, QUOTA, USAGE_STATE } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { Sums } from './sums.ts';
 import { directoryUsageKey, isAllCounted, quotaKey, USAGE_STATE_KEY } from './tables.ts';
@@ -38,4 +42,32 @@ export function setQuota(rows: Rows, index: number, quota: Quota): ApplyOutcome 
   else rows.del(key);
   new Sums(rows, state).setState({ quotas });
   return { ...done(index), quotas: [quota] };
+}
+
+/** Keeps the quota of a removed directory for as long as a restore can bring the directory back. */
+export function keepEndedQuota(rows: Rows, index: number, { id, bytes, files }: Quota): void {
+  if (levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.safetyNets || historyOf(rows).lastMoment === 0) return;
+  // A standby can import a directory again under its number.
+  if (rows.read(endedQuotaKey(id), ENDED_QUOTA) === undefined) addToHistory(rows, { pastRows: 1 });
+  rows.write(endedQuotaKey(id), ENDED_QUOTA, { died: index, bytes, files });
+}
+
+/** See `moveSetting`. Undefined: `from` neither has a quota, nor was it removed with one. */
+export function moveQuota(rows: Rows, index: number, { from, to }: MoveSetting): ApplyOutcome | undefined {
+  const kind = QuotaKind.DIRECTORY;
+  const [old, heir] = [
+    { kind, id: from },
+    { kind, id: to },
+  ];
+  const live = rows.read(quotaKey(old), QUOTA);
+  const limits = live ?? rows.read(endedQuotaKey(from), ENDED_QUOTA);
+  if (limits === undefined) return undefined;
+  if (rows.read(quotaKey(heir), QUOTA) !== undefined)
+    return refused(index, 'EEXIST', 'the path has another quota');
+  const outcome = setQuota(rows, index, { ...heir, bytes: limits.bytes, files: limits.files });
+  if (outcome.quotas === undefined) return outcome;
+  if (live !== undefined) return { ...setQuota(rows, index, old), quotas: [...outcome.quotas, old] };
+  rows.del(endedQuotaKey(from));
+  addToHistory(rows, { pastRows: -1 });
+  return outcome;
 }

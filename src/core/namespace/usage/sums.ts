@@ -1,6 +1,6 @@
 import { ROOT_INO } from '../../../base/ids.ts';
 import { type Quota, QuotaKind, type Usage, type UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
-import { DIRECTORY_USAGE, OWNER_USAGE, USAGE_QUEUE, USAGE_STATE } from '../rows.ts';
+import { DIRECTORY_USAGE, OWNER_USAGE, QUOTA, USAGE_QUEUE, USAGE_STATE } from '../rows.ts';
 import type { Rows } from '../types.ts';
 import { type Charges, isZero, noUsage, plus } from './charge.ts';
 import { directoryUsageKey, ownerUsageKey, quotaKey, USAGE_STATE_KEY, usageQueueKey } from './tables.ts';
@@ -14,6 +14,8 @@ const NONE: Usage = noUsage();
 export class Sums {
   /** The quotas that have gone with their directories. */
   readonly endedQuotas: Quota[] = [];
+  /** Their rows, with the limits that they had. */
+  readonly endedLimits: Quota[] = [];
   readonly #rows: Rows;
   #state: UsageStateRow;
 
@@ -62,6 +64,7 @@ export class Sums {
     const key = directoryUsageKey(directory);
     if (this.#rows.read(key, DIRECTORY_USAGE)?.hasQuota === true) {
       const quota = { kind: QuotaKind.DIRECTORY, id: directory };
+      this.endedLimits.push(this.#rows.read(quotaKey(quota), QUOTA) ?? quota);
       this.#rows.del(quotaKey(quota));
       this.setState({ quotas: this.#state.quotas - 1 });
       this.endedQuotas.push(quota);

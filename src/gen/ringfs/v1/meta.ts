@@ -31,6 +31,7 @@ import {
   Snapshot,
   Time,
 } from "./namespace.ts";
+import { PathSettingsReply, PathSettingsRequest } from "./paths.ts";
 import { FormsReply, FormsRequest, TiersReply, TiersRequest, TiersState } from "./tiers.ts";
 import {
   ChangeQuota,
@@ -86,6 +87,7 @@ export interface MetaRequest {
     | { $case: "getGuard"; value: GetGuard }
     | { $case: "readVersions"; value: ReadVersions }
     | { $case: "holdTree"; value: HoldTree }
+    | { $case: "pathSettings"; value: PathSettingsRequest }
     | { $case: "readChanges"; value: ReadChanges }
     | { $case: "getUsage"; value: GetUsage }
     | { $case: "listQuotas"; value: ListQuotas }
@@ -158,6 +160,7 @@ export interface MetaReply {
     | { $case: "getGuard"; value: GuardReply }
     | { $case: "readVersions"; value: ReadVersionsReply }
     | { $case: "holdTree"; value: HoldTreeReply }
+    | { $case: "pathSettings"; value: PathSettingsReply }
     | { $case: "readChanges"; value: ChangesPage }
     | { $case: "getUsage"; value: UsageReply }
     | { $case: "listQuotas"; value: QuotaList }
@@ -929,7 +932,11 @@ export interface ListSnapshots {
     | string
     | undefined;
   /** only those that have this inode */
-  ino?: number | undefined;
+  ino?:
+    | number
+    | undefined;
+  /** or, if `ino` is a restored directory, the one that had its path */
+  byPath?: boolean | undefined;
 }
 
 export interface SnapshotList {
@@ -944,7 +951,11 @@ export interface SnapshotList {
     | HistoryStatus
     | undefined;
   /** with `ino` and without `name`: the times that this client may name; absent: no history */
-  kept?: TimeSpan | undefined;
+  kept?:
+    | TimeSpan
+    | undefined;
+  /** with `name` and `by_path`: the directory that stands for `ino`, if it is another */
+  predecessor?: number | undefined;
 }
 
 export interface TimeSpan {
@@ -1014,6 +1025,8 @@ export interface PurgePath {
   path: string;
   /** random; the same in each of these messages */
   request: Uint8Array;
+  /** `index` of the plan; the purge takes nothing that came later */
+  planned?: number | undefined;
 }
 
 /** What a purge would forget. The lists of paths have only the first few. */
@@ -1032,6 +1045,17 @@ export interface PurgePlan {
   living: string[];
   /** other files that refer to the same content, now or in the past */
   sharers: string[];
+  /** absent from RingFS 0.2.0 */
+  reach?: PurgeReach | undefined;
+}
+
+export interface PurgeReach {
+  /** the log index at which the plan began */
+  index: number;
+  /** All other paths that lose versions. One with a slash at its end stands for several below it. */
+  otherPaths: string[];
+  /** files that stay: they left a directory before that got the path */
+  earlier: string[];
 }
 
 export interface PurgeResult {
@@ -1039,6 +1063,8 @@ export interface PurgeResult {
   openFiles: number;
   /** that have not sent their changes */
   silentClients: string[];
+  /** they got the path or a new version after the plan */
+  unplannedFiles?: number | undefined;
 }
 
 /** Asks whether the rights of an inode were changed after a moment. */
@@ -1169,6 +1195,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
         break;
       case "holdTree":
         HoldTree.encode(message.body.value, writer.uint32(1050).fork()).join();
+        break;
+      case "pathSettings":
+        PathSettingsRequest.encode(message.body.value, writer.uint32(1082).fork()).join();
         break;
       case "readChanges":
         ReadChanges.encode(message.body.value, writer.uint32(882).fork()).join();
@@ -1470,6 +1499,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "holdTree", value: HoldTree.decode(reader, reader.uint32()) };
             continue;
           }
+          case 135: {
+            if (tag !== 1082) {
+              break;
+            }
+
+            message.body = { $case: "pathSettings", value: PathSettingsRequest.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 110: {
             if (tag !== 882) {
               break;
@@ -1681,6 +1718,9 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "holdTree":
         HoldTreeReply.encode(message.body.value, writer.uint32(1050).fork()).join();
+        break;
+      case "pathSettings":
+        PathSettingsReply.encode(message.body.value, writer.uint32(1082).fork()).join();
         break;
       case "readChanges":
         ChangesPage.encode(message.body.value, writer.uint32(882).fork()).join();
@@ -2047,6 +2087,14 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "holdTree", value: HoldTreeReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 135: {
+            if (tag !== 1082) {
+              break;
+            }
+
+            message.body = { $case: "pathSettings", value: PathSettingsReply.decode(reader, reader.uint32()) };
             continue;
           }
           case 110: {
@@ -7510,7 +7558,7 @@ export const ReadAtReply: MessageFns<ReadAtReply> = {
 };
 
 function createBaseListSnapshots(): ListSnapshots {
-  return { after: "", name: undefined, ino: undefined };
+  return { after: "", name: undefined, ino: undefined, byPath: undefined };
 }
 
 export const ListSnapshots: MessageFns<ListSnapshots> = {
@@ -7523,6 +7571,9 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
     }
     if (message.ino !== undefined) {
       writer.uint32(24).uint64(message.ino);
+    }
+    if (message.byPath !== undefined) {
+      writer.uint32(32).bool(message.byPath);
     }
     return writer;
   },
@@ -7564,6 +7615,14 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
             message.ino = longToNumber(reader.uint64());
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.byPath = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7578,7 +7637,16 @@ export const ListSnapshots: MessageFns<ListSnapshots> = {
 };
 
 function createBaseSnapshotList(): SnapshotList {
-  return { snapshots: [], end: false, schedules: [], pastRows: 0, heldBytes: 0, history: undefined, kept: undefined };
+  return {
+    snapshots: [],
+    end: false,
+    schedules: [],
+    pastRows: 0,
+    heldBytes: 0,
+    history: undefined,
+    kept: undefined,
+    predecessor: undefined,
+  };
 }
 
 export const SnapshotList: MessageFns<SnapshotList> = {
@@ -7603,6 +7671,9 @@ export const SnapshotList: MessageFns<SnapshotList> = {
     }
     if (message.kept !== undefined) {
       TimeSpan.encode(message.kept, writer.uint32(58).fork()).join();
+    }
+    if (message.predecessor !== undefined) {
+      writer.uint32(64).uint64(message.predecessor);
     }
     return writer;
   },
@@ -7674,6 +7745,14 @@ export const SnapshotList: MessageFns<SnapshotList> = {
             }
 
             message.kept = TimeSpan.decode(reader, reader.uint32());
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.predecessor = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -8177,7 +8256,7 @@ export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
 };
 
 function createBasePurgePath(): PurgePath {
-  return { path: "", request: BinaryReader.NO_BYTES };
+  return { path: "", request: BinaryReader.NO_BYTES, planned: undefined };
 }
 
 export const PurgePath: MessageFns<PurgePath> = {
@@ -8187,6 +8266,9 @@ export const PurgePath: MessageFns<PurgePath> = {
     }
     if (message.request.length !== 0) {
       writer.uint32(18).bytes(message.request);
+    }
+    if (message.planned !== undefined) {
+      writer.uint32(24).uint64(message.planned);
     }
     return writer;
   },
@@ -8220,6 +8302,14 @@ export const PurgePath: MessageFns<PurgePath> = {
             message.request = reader.bytes();
             continue;
           }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.planned = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8234,7 +8324,17 @@ export const PurgePath: MessageFns<PurgePath> = {
 };
 
 function createBasePurgePlan(): PurgePlan {
-  return { files: 0, versions: 0, bytes: 0, snapshots: [], exists: false, overwritten: false, living: [], sharers: [] };
+  return {
+    files: 0,
+    versions: 0,
+    bytes: 0,
+    snapshots: [],
+    exists: false,
+    overwritten: false,
+    living: [],
+    sharers: [],
+    reach: undefined,
+  };
 }
 
 export const PurgePlan: MessageFns<PurgePlan> = {
@@ -8262,6 +8362,9 @@ export const PurgePlan: MessageFns<PurgePlan> = {
     }
     for (const v of message.sharers) {
       writer.uint32(66).string(v!);
+    }
+    if (message.reach !== undefined) {
+      PurgeReach.encode(message.reach, writer.uint32(74).fork()).join();
     }
     return writer;
   },
@@ -8343,6 +8446,82 @@ export const PurgePlan: MessageFns<PurgePlan> = {
             message.sharers.push(reader.string());
             continue;
           }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.reach = PurgeReach.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePurgeReach(): PurgeReach {
+  return { index: 0, otherPaths: [], earlier: [] };
+}
+
+export const PurgeReach: MessageFns<PurgeReach> = {
+  encode(message: PurgeReach, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    for (const v of message.otherPaths) {
+      writer.uint32(18).string(v!);
+    }
+    for (const v of message.earlier) {
+      writer.uint32(26).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgeReach {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePurgeReach();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.otherPaths.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.earlier.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -8357,7 +8536,7 @@ export const PurgePlan: MessageFns<PurgePlan> = {
 };
 
 function createBasePurgeResult(): PurgeResult {
-  return { openFiles: 0, silentClients: [] };
+  return { openFiles: 0, silentClients: [], unplannedFiles: undefined };
 }
 
 export const PurgeResult: MessageFns<PurgeResult> = {
@@ -8367,6 +8546,9 @@ export const PurgeResult: MessageFns<PurgeResult> = {
     }
     for (const v of message.silentClients) {
       writer.uint32(18).string(v!);
+    }
+    if (message.unplannedFiles !== undefined) {
+      writer.uint32(24).uint64(message.unplannedFiles);
     }
     return writer;
   },
@@ -8398,6 +8580,14 @@ export const PurgeResult: MessageFns<PurgeResult> = {
             }
 
             message.silentClients.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.unplannedFiles = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -42,6 +42,26 @@ export namespace LockOutcome {
   export type UNRECOGNIZED = typeof LockOutcome.UNRECOGNIZED;
 }
 
+export const SettingKind = {
+  UNSPECIFIED: 0,
+  QUOTA: 1,
+  RETENTION: 2,
+  SCHEDULE: 3,
+  CLIENT: 4,
+  UNRECOGNIZED: -1,
+} as const;
+
+export type SettingKind = typeof SettingKind[keyof typeof SettingKind];
+
+export namespace SettingKind {
+  export type UNSPECIFIED = typeof SettingKind.UNSPECIFIED;
+  export type QUOTA = typeof SettingKind.QUOTA;
+  export type RETENTION = typeof SettingKind.RETENTION;
+  export type SCHEDULE = typeof SettingKind.SCHEDULE;
+  export type CLIENT = typeof SettingKind.CLIENT;
+  export type UNRECOGNIZED = typeof SettingKind.UNRECOGNIZED;
+}
+
 /** The decision of an operator about a block node. Reports of the node do not change it. */
 export const BlockNodeMode = {
   /** UNSPECIFIED - the node may own blocks */
@@ -663,6 +683,8 @@ export interface Command {
     | { $case: "changeForms"; value: ChangeForms }
     | { $case: "forgetForms"; value: ForgetForms }
     | { $case: "changeMirror"; value: ChangeMirror }
+    | { $case: "moveSetting"; value: MoveSetting }
+    | { $case: "noteRestored"; value: NoteRestored }
     | undefined;
 }
 
@@ -755,6 +777,32 @@ export interface Retention {
   /** of the directory when the retention was set, for people */
   path: string;
   keepSeconds: number;
+  /** from level 5 on */
+  former?: FormerRoots | undefined;
+}
+
+/** Directories that restores have replaced. The retention still holds for them, and for their past. */
+export interface FormerRoots {
+  inos: number[];
+}
+
+/** Gives a setting to the directory that has taken the path of its own (docs/internals/paths.md). */
+export interface MoveSetting {
+  kind: SettingKind;
+  /** of a schedule or a client */
+  name: string;
+  /** refused unless this directory still has the setting */
+  from: number;
+  to: number;
+  /** of `to` */
+  path: string;
+}
+
+/** Notes that a restore has made these trees. Their directories continue the past of their paths. */
+export interface NoteRestored {
+  inos: number[];
+  /** a directory that was born later is not part of the restore */
+  time: Time | undefined;
 }
 
 export interface RemoveRetention {
@@ -5469,6 +5517,12 @@ export const Command: MessageFns<Command> = {
       case "changeMirror":
         ChangeMirror.encode(message.body.value, writer.uint32(722).fork()).join();
         break;
+      case "moveSetting":
+        MoveSetting.encode(message.body.value, writer.uint32(882).fork()).join();
+        break;
+      case "noteRestored":
+        NoteRestored.encode(message.body.value, writer.uint32(890).fork()).join();
+        break;
     }
     return writer;
   },
@@ -5820,6 +5874,22 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "changeMirror", value: ChangeMirror.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 110: {
+            if (tag !== 882) {
+              break;
+            }
+
+            message.body = { $case: "moveSetting", value: MoveSetting.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 111: {
+            if (tag !== 890) {
+              break;
+            }
+
+            message.body = { $case: "noteRestored", value: NoteRestored.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -6522,7 +6592,7 @@ export const DropJournal: MessageFns<DropJournal> = {
 };
 
 function createBaseRetention(): Retention {
-  return { root: 0, path: "", keepSeconds: 0 };
+  return { root: 0, path: "", keepSeconds: 0, former: undefined };
 }
 
 export const Retention: MessageFns<Retention> = {
@@ -6535,6 +6605,9 @@ export const Retention: MessageFns<Retention> = {
     }
     if (message.keepSeconds !== 0) {
       writer.uint32(24).uint32(message.keepSeconds);
+    }
+    if (message.former !== undefined) {
+      FormerRoots.encode(message.former, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -6574,6 +6647,235 @@ export const Retention: MessageFns<Retention> = {
             }
 
             message.keepSeconds = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.former = FormerRoots.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseFormerRoots(): FormerRoots {
+  return { inos: [] };
+}
+
+export const FormerRoots: MessageFns<FormerRoots> = {
+  encode(message: FormerRoots, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.inos.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FormerRoots {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFormerRoots();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMoveSetting(): MoveSetting {
+  return { kind: 0, name: "", from: 0, to: 0, path: "" };
+}
+
+export const MoveSetting: MessageFns<MoveSetting> = {
+  encode(message: MoveSetting, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== 0) {
+      writer.uint32(8).int32(message.kind);
+    }
+    if (message.name !== "") {
+      writer.uint32(18).string(message.name);
+    }
+    if (message.from !== 0) {
+      writer.uint32(24).uint64(message.from);
+    }
+    if (message.to !== 0) {
+      writer.uint32(32).uint64(message.to);
+    }
+    if (message.path !== "") {
+      writer.uint32(42).string(message.path);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MoveSetting {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMoveSetting();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = reader.int32() as any;
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.name = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.from = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.to = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.path = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNoteRestored(): NoteRestored {
+  return { inos: [], time: undefined };
+}
+
+export const NoteRestored: MessageFns<NoteRestored> = {
+  encode(message: NoteRestored, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.inos.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.time !== undefined) {
+      Time.encode(message.time, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NoteRestored {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNoteRestored();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.time = Time.decode(reader, reader.uint32());
             continue;
           }
         }

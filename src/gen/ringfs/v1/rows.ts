@@ -294,6 +294,22 @@ export interface GuardRow {
   directory: boolean;
 }
 
+/** The limits that a directory had when it was removed. */
+export interface EndedQuotaRow {
+  /** commit index of the removal */
+  died: number;
+  bytes?: number | undefined;
+  files?: number | undefined;
+}
+
+/** The top directory of a restored tree. */
+export interface RestoredRow {
+  /** commit index of NoteRestored; the row serves the moments before it */
+  died: number;
+  /** as in NoteRestored */
+  time: Time | undefined;
+}
+
 function createBaseClusterRow(): ClusterRow {
   return {
     clusterId: "",
@@ -2308,6 +2324,131 @@ export const GuardRow: MessageFns<GuardRow> = {
             }
 
             message.directory = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEndedQuotaRow(): EndedQuotaRow {
+  return { died: 0, bytes: undefined, files: undefined };
+}
+
+export const EndedQuotaRow: MessageFns<EndedQuotaRow> = {
+  encode(message: EndedQuotaRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.died !== 0) {
+      writer.uint32(8).uint64(message.died);
+    }
+    if (message.bytes !== undefined) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    if (message.files !== undefined) {
+      writer.uint32(24).uint64(message.files);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EndedQuotaRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEndedQuotaRow();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.died = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.files = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRestoredRow(): RestoredRow {
+  return { died: 0, time: undefined };
+}
+
+export const RestoredRow: MessageFns<RestoredRow> = {
+  encode(message: RestoredRow, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.died !== 0) {
+      writer.uint32(8).uint64(message.died);
+    }
+    if (message.time !== undefined) {
+      Time.encode(message.time, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RestoredRow {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRestoredRow();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.died = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.time = Time.decode(reader, reader.uint32());
             continue;
           }
         }

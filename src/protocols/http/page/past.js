@@ -67,8 +67,8 @@ function tell(text, isFailure = false) {
 /**
  * Asks before it leaves out files that history has not kept. Undefined if the user declines.
  * @param {string} url with a query
- * @returns {Promise<{ replaced: string | null, skipped: { count: number }, earlier?: string }
- *   | undefined>}
+ * @returns {Promise<{ replaced: string | null, skipped: { count: number }, earlier?: string,
+ *   settings?: { kind: string, path: string, problem?: string }[] } | undefined>}
  */
 async function bringBack(url, isFolder = false) {
   try {
@@ -94,8 +94,18 @@ export async function restore({ path, name, type, at = '' }) {
     return await bringBack(`${url}&replace`, type === 'directory');
   });
   if (done === undefined) return '';
-  const aside = done.replaced?.split('/').at(-1);
-  return `Restored “${name}”.${aside === undefined ? '' : ` What had its name is now “${aside}”.`}`;
+  // In a full quota, the replaced entry keeps its name and goes to another folder.
+  const last = done.replaced?.split('/').at(-1);
+  const aside = last === name ? done.replaced : last;
+  return `Restored “${name}”.${aside === undefined ? '' : ` What had its name is now “${aside}”.`}${lostSettings(done)}`;
+}
+
+/** @param {{ settings?: { kind: string, path: string, problem?: string }[] }} done */
+function lostSettings({ settings = [] }) {
+  return settings
+    .filter(({ problem }) => problem !== undefined)
+    .map(({ kind, path, problem }) => ` The ${kind} of “${path}” no longer applies: ${problem}.`)
+    .join('');
 }
 
 /**
@@ -213,7 +223,7 @@ export function showDeleted(folder, after) {
         const done = await bringBack(`/v1/undelete${path}?`, type === 'directory');
         if (done === undefined) return '';
         const more = ' More was deleted from it shortly before, and is not back.';
-        return `“${name}” is back.${done.earlier === undefined ? '' : more}`;
+        return `“${name}” is back.${done.earlier === undefined ? '' : more}${lostSettings(done)}`;
       };
       const versions = { type: 'button', class: 'plain', 'aria-label': `Versions of ${name}` };
       const actions = [

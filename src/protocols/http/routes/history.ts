@@ -142,5 +142,6 @@ function restoredReply(names: readonly Uint8Array[], restored: Restored): HttpRe
     path: encodePath(names),
     ...{ at, time: time.toISOString(), files, directories, bytes, skipped, earlier, paths, omitted },
     replaced: replaced ?? null,
+    settings: restored.settings,
   });
 }

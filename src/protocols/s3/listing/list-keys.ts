@@ -130,7 +130,7 @@ async function* keysFrom(
     if (isDirectory(attr) && attr.size > 0 && !groupsDirectories(query)) {
       if (await isKey(key, attr)) yield { key, attr };
       stack.push(open(key, attr));
-    } else if (compareBytes(key, from) >= 0) {
+    } else if (isDirectory(attr) && attr.size === 0 ? await isKey(key, attr) : compareBytes(key, from) >= 0) {
       yield { key, attr };
     }
   }

@@ -5,12 +5,11 @@ import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
+import { CONTENT_RECORD, describes } from '../../../client/vfs/restore/content-record.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { etagOf } from '../../http/conditions.ts';
 import { jsonIn, readXattr, type TextXattrs } from './text-xattrs.ts';
 
-/** Extended attribute that describes the content that S3 has written. */
-const CONTENT = 'user.s3.content';
 /** The ETag of an object without content, which a directory is. */
 const EMPTY_ETAG = '"d41d8cd98f00b204e9800998ecf8427e"';
 /** Data versions begin at 1. */
@@ -40,8 +39,8 @@ export interface StoredContent extends Omit<z.infer<typeof contentSchema>, 'vers
 function contentIn(value: string | undefined, attr: Attr): StoredContent {
   const parsed = contentSchema.safeParse(jsonIn(value));
   if (!parsed.success) return {};
-  const { version, ino = attr.ino, ...content } = parsed.data;
-  return version === attr.dataVersion && ino === attr.ino ? content : { changed: true };
+  const { version, ino, ...content } = parsed.data;
+  return describes({ version, ino }, attr) ? content : { changed: true };
 }
 
 export async function storedContent(
@@ -49,7 +48,7 @@ export async function storedContent(
   attr: Attr,
   signal?: AbortSignal,
 ): Promise<StoredContent> {
-  return isDirectory(attr) ? {} : contentIn(await readXattr(meta, attr, CONTENT, signal), attr);
+  return isDirectory(attr) ? {} : contentIn(await readXattr(meta, attr, CONTENT_RECORD, signal), attr);
 }
 
 /** The same for a page of files, in their order. They take one request. */
@@ -59,7 +58,7 @@ export async function storedContents(
   signal?: AbortSignal,
 ): Promise<StoredContent[]> {
   const inos = attrs.filter((attr) => attr.hasXattrs && !isDirectory(attr)).map(({ ino }) => ino as Ino);
-  const values = await meta.getxattrs(inos, Buffer.from(CONTENT), signal);
+  const values = await meta.getxattrs(inos, Buffer.from(CONTENT_RECORD), signal);
   const byIno = new Map<number, string>(inos.map((ino, i) => [ino, textOf(values[i] ?? EMPTY_BYTES)]));
   return attrs.map((attr) => contentIn(byIno.get(attr.ino), attr));
 }
@@ -89,7 +88,10 @@ export async function describeFile(
     // The version of the content is final only when all of it is written.
     await file.sync();
     const { ino, dataVersion } = await file.attributes();
-    await set(CONTENT, JSON.stringify({ ...content, version: changed ? NO_VERSION : dataVersion, ino }));
+    await set(
+      CONTENT_RECORD,
+      JSON.stringify({ ...content, version: changed ? NO_VERSION : dataVersion, ino }),
+    );
   };
   await Promise.all([stored(), ...Object.entries(xattrs).map(([name, value]) => set(name, value))]);
 }

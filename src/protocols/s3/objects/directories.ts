@@ -1,10 +1,11 @@
 import { asFsError, FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import { REPLACE_TRIES_MAX } from '../../../client/files/limits.ts';
+import { LIST_ENTRIES, REPLACE_TRIES_MAX } from '../../../client/files/limits.ts';
 import { ensureDirectory } from '../../../client/files/make-directory.ts';
 import type { Entry } from '../../../client/files/resolve.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
+import { listAll } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Work } from '../../http/parts.ts';
 import { isDescription } from './description.ts';
@@ -12,7 +13,7 @@ import { removeXattrs, type TextXattrs, writeXattrs, xattrNames } from './text-x
 
 /**
  * Marks a directory that exists only because a key has a slash. It goes with its last object, as
- * the prefix does at S3. A directory that somebody has made stays.
+ * the prefix does at S3. A directory that somebody has made stays, and so does one with a setting.
  */
 const IMPLICIT = 'user.s3.implicit';
 /** Marks a directory that was uploaded as `dir/`. It is an object even while it has entries. */
@@ -20,9 +21,10 @@ const FOLDER = 'user.s3.folder';
 
 /** Whether a listing shows the directory as the object `dir/`. */
 export async function isFolderObject(meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<boolean> {
-  if (attr.size === 0) return true;
   try {
     const names = await xattrNames(meta, attr, signal);
+    if (attr.size === 0)
+      return !names.includes(IMPLICIT) || (await meta.settings?.has(attr.ino, signal)) !== true;
     return names.includes(FOLDER) && !names.includes(IMPLICIT);
   } catch (thrown) {
     if (isRemoved(thrown)) return false;
@@ -115,10 +117,29 @@ export async function removeImplicit(work: Work, bucket: Attr, names: readonly U
       const attr = await tree.meta.getattr(found.ino as Ino, ctx.signal);
       if (!isDirectory(attr) || attr.size > 0) return;
       if (!(await xattrNames(tree.meta, attr, ctx.signal)).includes(IMPLICIT)) return;
+      if ((await tree.meta.settings?.has(attr.ino, ctx.signal)) === true) return;
       await tree.files.rmdir(ctx, parent, name);
     }
   } catch (thrown) {
     // Another client has used or removed one of the directories. It goes on from there.
     if (asFsError(thrown).code !== 'ENOTEMPTY' && !isRemoved(thrown)) throw thrown;
   }
+}
+
+/**
+ * The directories that stay in a bucket only for their settings, each after those below it.
+ * Undefined if there is anything else.
+ */
+export async function emptiedPrefixes(work: Work, parent: Ino): Promise<Entry[] | undefined> {
+  const { tree, ctx } = work;
+  const entries: Entry[] = [];
+  for await (const page of listAll(tree.meta, parent, { limit: LIST_ENTRIES, signal: ctx.signal })) {
+    for (const { name, attr } of page) {
+      if (!isDirectory(attr) || (await isFolderObject(tree.meta, attr, ctx.signal))) return undefined;
+      const below = await emptiedPrefixes(work, attr.ino as Ino);
+      if (below === undefined) return undefined;
+      entries.push(...below, { parent, name });
+    }
+  }
+  return entries;
 }

@@ -11,6 +11,7 @@ import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_BUCKETS_PER_PAGE_MAX } from '../limits.ts';
 import { bucketsRoot, findBucket, isBucketName, OWNER } from '../objects/bucket.ts';
+import { emptiedPrefixes } from '../objects/directories.ts';
 import { bucketUploads } from '../objects/uploads.ts';
 import { queryNumber } from '../request/query-number.ts';
 import { isoTime, xml } from '../xml.ts';
@@ -94,7 +95,9 @@ export async function createBucket(call: S3Call): Promise<HttpReply> {
 /** DeleteBucket. Its unfinished uploads go with it. Throws BucketNotEmpty. */
 export async function deleteBucket(call: S3Call): Promise<HttpReply> {
   const { tree, ctx, context, bucketName } = call;
-  await call.bucket();
+  for (const { parent, name } of (await emptiedPrefixes(call, (await call.bucket()).ino as Ino)) ?? []) {
+    await tree.files.rmdir(ctx, parent, name);
+  }
   const { entry } = await findBucket(tree, context.root, bucketName, ctx.signal);
   if (entry !== undefined) await tree.files.rmdir(ctx, entry.parent, entry.name);
   for (const upload of await bucketUploads(call)) {

@@ -10,6 +10,7 @@ import { S3Error } from '../errors.ts';
 import { S3_PARTS_MAX } from '../limits.ts';
 import { describeFile } from '../objects/content.ts';
 import { describedBy } from '../objects/description.ts';
+import { checkPartsFit } from '../objects/part-quota.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { repeatingReplaced } from '../objects/removed.ts';
 import { askedChecksum, checksumXattr } from '../objects/upload-checksum.ts';
@@ -79,7 +80,26 @@ async function storePart(
   const entry = { parent: upload.attr.ino as Ino, name: partName(number) };
   try {
     const old = await tree.meta.lookup(entry.parent, entry.name, ctx.signal);
-    await replaceFile(tree, entry, old, { ...content, caller: ctx.caller, mode: 0o600, signal: ctx.signal });
+    let growth = 0;
+    const prepare: NewContent['prepare'] = async (file) => {
+      await content.prepare?.(file);
+      growth = (await file.attributes()).size - (old?.size ?? 0);
+      if (growth > 0) await checkPartsFit(call, growth);
+    };
+    await replaceFile(tree, entry, old, {
+      ...content,
+      prepare,
+      caller: ctx.caller,
+      mode: 0o600,
+      signal: ctx.signal,
+    });
+    if (growth <= 0) return;
+    // Parts that arrive together have not seen each other.
+    await checkPartsFit(call, 0).catch(async (thrown: unknown) => {
+      if (asFsError(thrown).code === 'EDQUOT')
+        await tree.files.unlink({ caller: ctx.caller }, entry.parent, entry.name);
+      throw thrown;
+    });
   } catch (thrown) {
     const { code } = asFsError(thrown);
     // Throws NoSuchUpload if the upload was aborted meanwhile.

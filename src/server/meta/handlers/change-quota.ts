@@ -8,6 +8,7 @@ import { checkLevel } from '../check-level.ts';
 import type { SessionContext } from '../context.ts';
 import { proposeOrFail } from '../propose.ts';
 import { DIMENSIONS, usedOf } from '../usage/account.ts';
+import { recallForQuota } from '../usage/recall.ts';
 
 const KIND_NAMES: Readonly<Record<number, string>> = {
   [QuotaKind.DIRECTORY]: 'directory',
@@ -36,8 +37,7 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
     const old = quotas.table.get(target)?.quota;
     const { bytes = { value: old?.bytes }, files = { value: old?.files }, force } = request;
     const quota: Quota = { ...target, bytes: bytes.value, files: files.value };
-    // After this, the rows have all that any client has answered.
-    await Promise.all([quotas.recallAll(), recallUncredited(ctx)]);
+    await recallForQuota(lead);
     const [usage] = await lead.usage.usagesOf([target]);
     const used = usedOf(target.kind, usage!);
     const below = DIMENSIONS.find((each) => (request[each]?.value ?? Number.POSITIVE_INFINITY) < used[each]);
@@ -54,11 +54,4 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
     });
     return { quota, usedBytes: used.bytes, usedFiles: used.files };
   });
-}
-
-/** A client that knows no credit must not answer changes ahead. */
-async function recallUncredited({ lead: { delegations, sessions } }: SessionContext): Promise<void> {
-  await delegations.ready();
-  const held = [...delegations.bySession()].filter(([id]) => sessions.get(id)?.takesCredit !== true);
-  await delegations.recall(held.flatMap(([, inos]) => [...inos]));
 }

@@ -1,5 +1,4 @@
 import { FsError } from '../../../base/errno.ts';
-import { guardedFor } from '../../../core/namespace/history/read.ts';
 import type { GetGuard, GuardReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
@@ -11,9 +10,10 @@ export async function getGuard(
 ): Promise<GuardReply> {
   const { replica, lead, rights } = ctx;
   await replica.readBarrier();
-  const uid = await guardedFor(replica.state, moment, ino, withAncestors);
+  const asked = await lead.past.catalog.at(moment);
+  const uid = asked && (await lead.past.guards.ownerFor(asked, ino, withAncestors));
   // After the guard, which goes with the last moment that needs it.
-  const snapshot = await lead.past.catalog.at(moment);
+  const snapshot = asked && (await lead.past.catalog.at(moment));
   const scope = snapshot && (await scopeOf(ctx, snapshot));
   if (scope === undefined || !(await lead.past.scopes.has(scope, ino, rights?.subtree === undefined))) {
     throw new FsError('ESTALE', 'no snapshot has this inode');

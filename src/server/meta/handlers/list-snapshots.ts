@@ -1,8 +1,11 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
+import type { Scope } from '../../../core/namespace/history/scopes.ts';
 import { parseWhen } from '../../../core/namespace/history/when.ts';
 import { SHOWN_SNAPSHOT } from '../../../core/namespace/mirror/row.ts';
+import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
+import { type Predecessors, predecessorsOf } from '../../../core/namespace/paths/predecessors.ts';
 import type { ListSnapshots, SnapshotList, TimeSpan } from '../../../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
@@ -19,17 +22,18 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
   const { snapshots: all, schedules, totals } = await lead.past.catalog.read();
   const snapshots: Snapshot[] = [];
   let end = true;
+  const filter = new Filter(ctx, request);
   for (const snapshot of all) {
     if (snapshot.name <= request.after || snapshot.name !== (request.name ?? snapshot.name)) continue;
     if (snapshot.name === SHOWN_SNAPSHOT && request.name === undefined) continue;
     end = snapshots.length < SNAPSHOTS_PER_REPLY_MAX;
     if (!end) break;
-    const shown = await asShown(ctx, snapshot, request.ino);
+    const shown = await filter.shown(snapshot);
     if (shown !== undefined) snapshots.push(shown);
   }
   const when = snapshots.length === 0 ? parseWhen(request.name ?? '') : undefined;
   if (when !== undefined) {
-    const shown = await asShown(ctx, snapshotOfMoment(await lead.past.history.find(when)), request.ino);
+    const shown = await filter.shown(snapshotOfMoment(await lead.past.history.find(when)));
     if (shown === undefined) throw new FsError('ENOENT', 'that moment is before this key or this directory');
     snapshots.push(shown);
   }
@@ -38,15 +42,17 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
   lead.check();
   const isPlain = request.after === '' && request.name === undefined && request.ino === undefined;
   if (!isPlain || rights?.subtree !== undefined) {
-    return { snapshots, end, kept, schedules: [], pastRows: 0, heldBytes: 0 };
+    const predecessor = request.name === undefined ? undefined : filter.predecessor;
+    return { snapshots, end, kept, predecessor, schedules: [], pastRows: 0, heldBytes: 0 };
   }
+  const history = await lead.past.history.status();
   return {
     snapshots,
     end,
-    schedules: [...schedules],
+    schedules: await withPresentPaths(replica.state, schedules),
     pastRows: totals.pastRows,
     heldBytes: totals.heldBytes,
-    history: await lead.past.history.status(),
+    history: { ...history, retentions: await withPresentPaths(replica.state, history.retentions) },
   };
 }
 
@@ -57,16 +63,38 @@ async function keptFor({ lead, rights }: SessionContext): Promise<TimeSpan> {
   return { fromSec: Math.max(fromSec, addedSec + 3), toSec };
 }
 
-/** A client with a path learns nothing of what is outside. */
-async function asShown(
-  ctx: SessionContext,
-  snapshot: Snapshot,
-  ino: number | undefined,
-): Promise<Snapshot | undefined> {
-  const scope = await scopeOf(ctx, snapshot);
-  const hasPath = ctx.rights?.subtree !== undefined;
-  if (scope === undefined) return undefined;
-  if (ino !== undefined && !(await ctx.lead.past.scopes.has(scope, ino, !hasPath))) return undefined;
-  const shown = { ...snapshot, request: EMPTY_BYTES };
-  return hasPath ? { ...shown, root: scope.root, path: '/', silentClients: [], purged: undefined } : shown;
+/** Chooses the snapshots of one request. */
+class Filter {
+  /** The directory that stood for the wanted one in the last snapshot that lacked it. */
+  predecessor: number | undefined;
+  readonly #ctx: SessionContext;
+  readonly #request: ListSnapshots;
+  #predecessors: Promise<Predecessors | undefined> | undefined;
+
+  constructor(ctx: SessionContext, request: ListSnapshots) {
+    this.#ctx = ctx;
+    this.#request = request;
+  }
+
+  /** A client with a path learns nothing of what is outside. */
+  async shown(snapshot: Snapshot): Promise<Snapshot | undefined> {
+    const scope = await scopeOf(this.#ctx, snapshot);
+    if (scope === undefined || !(await this.#hasWanted(snapshot, scope))) return undefined;
+    const shown = { ...snapshot, request: EMPTY_BYTES };
+    const hasPath = this.#ctx.rights?.subtree !== undefined;
+    return hasPath ? { ...shown, root: scope.root, path: '/', silentClients: [], purged: undefined } : shown;
+  }
+
+  async #hasWanted(snapshot: Snapshot, scope: Scope): Promise<boolean> {
+    const { replica, lead, rights } = this.#ctx;
+    const { ino, byPath } = this.#request;
+    if (ino === undefined || (await lead.past.scopes.has(scope, ino, rights?.subtree === undefined)))
+      return true;
+    if (byPath !== true) return false;
+    this.#predecessors ??= predecessorsOf(replica.state, ino);
+    const found = await (await this.#predecessors)?.(snapshot);
+    if (found === undefined || !(await lead.past.scopes.has(scope, found, false))) return false;
+    this.predecessor = found;
+    return true;
+  }
 }

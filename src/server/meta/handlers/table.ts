@@ -25,6 +25,7 @@ import { listXattr } from './list-xattr.ts';
 import { lockWait } from './lock-wait.ts';
 import { lookup } from './lookup.ts';
 import { mirror } from './mirror.ts';
+import { pathSettings } from './path-settings.ts';
 import { readAt } from './read-at.ts';
 import { readChanges } from './read-changes.ts';
 import { readDir } from './read-dir.ts';
@@ -90,6 +91,7 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   getGuard: { needs: 'session', run: getGuard },
   readVersions: { needs: 'session', run: readVersions },
   holdTree: { needs: 'session', run: holdTree },
+  pathSettings: { needs: 'session', run: pathSettings },
   readChanges: { needs: 'session', run: readChanges },
   changeSnapshots: { needs: 'session', run: changeSnapshots },
   getUsage: { needs: 'session', run: getUsage },

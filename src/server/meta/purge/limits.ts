@@ -5,6 +5,8 @@ export const ORPHAN_SILENCE_MS: number = ORPHAN_RETRY_MS_MAX + 2_000;
 export const ORPHAN_POLL_MS = 100;
 /** Names of each kind in the plan of a purge. */
 export const PLAN_NAMES_MAX = 10;
+/** Copies that a plan names. A second purge cannot find them, so it names more of these. */
+export const SHARERS_MAX = 100;
 /** Extents in packs that the leader keeps in memory. With more, it reads the chunks again. */
 export const PACK_EXTENTS_MAX = 250_000;
 /** Chunks in one MovePack. A row has up to 64 KiB of inline content. */

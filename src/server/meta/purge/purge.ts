@@ -1,21 +1,23 @@
 import { FsError } from '../../../base/errno.ts';
 import { NEVER } from '../../../core/namespace/history/horizons.ts';
-import { diedOfCopyKey } from '../../../core/namespace/history/keys.ts';
+import { copyKey, diedOfCopyKey } from '../../../core/namespace/history/keys.ts';
 import { covers, type Lifetime, lifetimeOf } from '../../../core/namespace/history/lifetime.ts';
 import { readRow } from '../../../core/namespace/history/read.ts';
-import { View } from '../../../core/namespace/history/view.ts';
 import { inodeKey, TABLE } from '../../../core/namespace/keys.ts';
+import { lastVersionOf } from '../../../core/namespace/paths/places.ts';
 import { formerFiles } from '../../../core/namespace/purge/former-files.ts';
-import { extentsInBlocks, rowsOfInode } from '../../../core/namespace/purge/scans.ts';
-import { BlockPieces, hasOverwrittenBytes, sharersOf } from '../../../core/namespace/purge/sharers.ts';
+import { OtherPaths } from '../../../core/namespace/purge/other-paths.ts';
+import { rowsOfInode } from '../../../core/namespace/purge/scans.ts';
+import { hasOverwrittenBytes, PurgedContent, sharersOf } from '../../../core/namespace/purge/sharers.ts';
 import { ATTR } from '../../../core/namespace/rows.ts';
+import { END } from '../../../core/namespace/versions/path-spans.ts';
 import type { PurgePath, PurgePlan, PurgeResult } from '../../../gen/ringfs/v1/meta.ts';
 import type { ForgottenRow, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import { InodePaths } from '../inode-paths.ts';
 import { SWEEP_PAGE_ROWS } from '../limits.ts';
 import { proposeOrFail } from '../propose.ts';
 import type { SweeperComponents } from '../snapshots/sweeper.ts';
-import { PLAN_NAMES_MAX } from './limits.ts';
+import { PLAN_NAMES_MAX, SHARERS_MAX } from './limits.ts';
 import { LongCalls } from './long-calls.ts';
 import { type ReapWait, untilReaped } from './orphans.ts';
 
@@ -54,17 +56,19 @@ export class Purge {
   }
 
   /** `onBegin` is called before the first change. */
-  run({ path, request }: PurgePath, onBegin: () => void): Promise<PurgeResult | undefined> {
-    return this.#runs.ask(request, () => this.#run(path, onBegin));
+  run({ path, request, planned = NEVER }: PurgePath, onBegin: () => void): Promise<PurgeResult | undefined> {
+    return this.#runs.ask(request, () => this.#run(path, planned, onBegin));
   }
 
   async #plan(path: string): Promise<PurgePlan> {
     const { state } = this.#c.replica;
     await this.#c.prepareChange();
+    const index = this.#c.replica.appliedIndex();
     const { files, present } = await this.#find(path);
     const { snapshots } = await this.#c.catalog.read();
     const plan = { files: 0, versions: 0, bytes: 0, overwritten: false };
-    const [gapped, pieces] = [new Set<Snapshot>(), new BlockPieces()];
+    const [gapped, content] = [new Set<Snapshot>(), new PurgedContent()];
+    const others = new OtherPaths(state, path, snapshots);
     const living: string[] = [];
     for (const ino of files) {
       const live = await readRow(state, inodeKey(ino), ATTR);
@@ -74,32 +78,57 @@ export class Purge {
         if (diedOfCopyKey(key) > upTo) break;
         plan.versions++;
         plan.bytes += ATTR.decode(value).size;
+        await others.add(ATTR.decode(value), lifetimeOf(key, value));
         await this.#addSnapshotsWith(lifetimeOf(key, value), snapshots, gapped);
       }
       plan.files += Number(plan.versions > before);
       for (const table of live?.nlink === 0 ? [TABLE.chunk, TABLE.pastChunk] : [TABLE.pastChunk]) {
         for await (const [key, value] of rowsOfInode(state, table, ino)) {
           if (table === TABLE.pastChunk && diedOfCopyKey(key) > upTo) continue;
-          for (const extent of extentsInBlocks(value)) pieces.add(extent);
+          content.add(value);
         }
       }
       if (ino === present) plan.overwritten = await hasOverwrittenBytes(state, ino);
       else if ((live?.nlink ?? 0) > 0 && living.length < PLAN_NAMES_MAX) {
-        living.push(await this.#nameOf(ino));
+        living.push(await this.#nameOf(ino, others));
       }
     }
     const sharers: string[] = [];
-    for (const ino of await sharersOf(state, pieces, { files: new Set(files), present }, PLAN_NAMES_MAX)) {
-      sharers.push(await this.#nameOf(ino));
+    for (const ino of await sharersOf(state, content, { files: new Set(files), present }, SHARERS_MAX)) {
+      sharers.push(await this.#nameOf(ino, others));
     }
     const names = [...gapped].map(({ name }) => name);
-    return { ...plan, exists: present !== undefined, snapshots: names, living, sharers };
+    const reach = {
+      index,
+      otherPaths: others.paths,
+      earlier: await this.#earlierFiles(path, snapshots, new Set(files), others),
+    };
+    return { ...plan, exists: present !== undefined, snapshots: names, living, sharers, reach };
   }
 
-  async #run(path: string, onBegin: () => void): Promise<PurgeResult> {
+  /** Deleted files that a directory had before it got the path. An editor leaves such files. */
+  async #earlierFiles(
+    path: string,
+    snapshots: readonly Snapshot[],
+    purged: ReadonlySet<number>,
+    others: OtherPaths,
+  ): Promise<string[]> {
+    const { state } = this.#c.replica;
+    const names = new Set<string>();
+    for (const ino of (await formerFiles(state, path, snapshots, true)).files) {
+      const last = purged.has(ino) ? undefined : await lastVersionOf(state, ino);
+      if (last !== undefined && last.died !== END) names.add(await this.#nameOf(ino, others));
+      if (names.size === PLAN_NAMES_MAX) break;
+    }
+    return [...names];
+  }
+
+  async #run(path: string, planned: number, onBegin: () => void): Promise<PurgeResult> {
     const { replica, catalog, signal } = this.#c;
     const silentClients = await this.#c.prepareChange();
-    const { files } = await formerFiles(replica.state, path, (await catalog.read()).snapshots);
+    const found = await formerFiles(replica.state, path, (await catalog.read()).snapshots);
+    const files = found.files.filter((ino) => found.arrivals.get(ino)! <= planned);
+    let unplannedFiles = found.files.length - files.length;
     onBegin();
     // The reaper copies the content of an orphan into the past.
     const openFiles = await untilReaped(replica.state, this.#c, files);
@@ -118,7 +147,11 @@ export class Purge {
       if (rows.length > 0) await proposeOrFail(replica, { $case: 'forget', value: { rows: rows.splice(0) } });
     };
     for (const ino of files) {
-      const upTo = Math.min(index, await this.#presentSince(ino));
+      let upTo = Math.min(index, await this.#presentSince(ino));
+      if (await this.#hasVersionBetween(ino, planned, upTo)) {
+        unplannedFiles++;
+        upTo = planned;
+      }
       for (const table of TABLES_OF_FILE) {
         for await (const [key, value] of rowsOfInode(replica.state, table, ino)) {
           const lifetime = lifetimeOf(key, value);
@@ -129,7 +162,19 @@ export class Purge {
       }
     }
     await forget();
-    return { openFiles, silentClients: silentClients.slice(0, PLAN_NAMES_MAX) };
+    return {
+      openFiles,
+      silentClients: silentClients.slice(0, PLAN_NAMES_MAX),
+      ...(unplannedFiles > 0 && { unplannedFiles }),
+    };
+  }
+
+  /** Whether a version of a file has died after the first log index, and up to the second. */
+  async #hasVersionBetween(ino: number, after: number, upTo: number): Promise<boolean> {
+    if (after >= upTo) return false;
+    const range = { gte: copyKey(inodeKey(ino), after + 1), lt: copyKey(inodeKey(ino), upTo + 1), limit: 1 };
+    for await (const _ of this.#c.replica.state.scan(range)) return true;
+    return false;
   }
 
   async #find(path: string): ReturnType<typeof formerFiles> {
@@ -171,11 +216,9 @@ export class Purge {
   }
 
   /** The present path of an inode, or its last one. */
-  async #nameOf(ino: number): Promise<string> {
-    const { state } = this.#c.replica;
-    let died: number | undefined;
-    for await (const [key] of rowsOfInode(state, TABLE.pastInode, ino)) died = diedOfCopyKey(key);
-    const former = died === undefined ? undefined : new InodePaths(new View(state, died));
-    return (await new InodePaths(state).of(ino)) ?? (await former?.of(ino)) ?? `inode ${ino}`;
+  async #nameOf(ino: number, paths: OtherPaths): Promise<string> {
+    return (
+      (await new InodePaths(this.#c.replica.state).of(ino)) ?? (await paths.lastPathOf(ino)) ?? `inode ${ino}`
+    );
   }
 }

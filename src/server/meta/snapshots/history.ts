@@ -3,7 +3,9 @@ import { isBefore, msOfInstant, secondsBefore, utcText } from '../../../base/ins
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { momentAfter, momentAt, readMoment } from '../../../core/namespace/history/moments.ts';
 import { readHistory } from '../../../core/namespace/history/read.ts';
+import { keepSecondsByRoot } from '../../../core/namespace/history/retention.ts';
 import type { When } from '../../../core/namespace/history/when.ts';
+import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import type { ChangeRetention, HistoryStatus, TimeSpan } from '../../../gen/ringfs/v1/meta.ts';
 import type { Moment, Retention } from '../../../gen/ringfs/v1/namespace.ts';
@@ -88,8 +90,8 @@ export class History {
     if (keepSeconds === undefined && others.length === retentions.length) {
       throw new FsError('ENOENT', 'the directory has no retention of its own', { path });
     }
-    const after = keepSeconds ?? (await this.#keepSecondsOf(root, others));
-    if (!force && after < (await this.#keepSecondsOf(root, retentions))) {
+    const after = keepSeconds ?? (await this.keepSecondsOf(root, others));
+    if (!force && after < (await this.keepSecondsOf(root, retentions))) {
       throw new FsError('EBUSY', 'that is a shorter time, so the older past would be deleted', { path });
     }
     await proposeOrFail(
@@ -104,9 +106,10 @@ export class History {
     sweeper.wake();
   }
 
-  /** `listed`: retentions that are also found by the path that they were set for. */
+  /** `listed`: retentions that are also found by their last path, and by their first one. */
   async #rootOf(path: string, listed: readonly Retention[]): Promise<number> {
-    const former = listed.find((retention) => retention.path === path)?.root;
+    const shown = await withPresentPaths(this.#c.replica.state, listed);
+    const former = [...shown, ...listed].find((retention) => retention.path === path)?.root;
     try {
       const root = await directoryAt(this.#c.replica.state, path, 'have a retention');
       return listed.some((retention) => retention.root === root) ? root : (former ?? root);
@@ -117,10 +120,11 @@ export class History {
   }
 
   /** The retention that holds for a directory of the present. */
-  async #keepSecondsOf(directory: number, retentions: readonly Retention[]): Promise<number> {
+  async keepSecondsOf(directory: number, retentions: readonly Retention[]): Promise<number> {
+    const byRoot = keepSecondsByRoot(retentions);
     for (let ino = directory, depth = 0; depth < DIRECTORY_WALK_MAX; depth++) {
-      const own = retentions.find(({ root }) => root === ino);
-      if (own !== undefined) return own.keepSeconds;
+      const own = byRoot.get(ino);
+      if (own !== undefined) return own;
       const [attr] = await findAttrs(this.#c.replica.state, [ino]);
       if (attr === undefined || attr.parent === ino) break;
       ino = attr.parent;

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { Scopes } from '../../../core/namespace/history/scopes.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
+import { PathGuards } from '../../../core/namespace/paths/path-guards.ts';
 import type { NodeSpace } from '../../../core/space/history.ts';
 import { checkLevel } from '../check-level.ts';
 import { Pruner } from '../journal/pruner.ts';
@@ -27,6 +28,7 @@ export interface PastComponents extends Pick<SnapshotsComponents, 'replica' | 't
 export class Past {
   readonly catalog: Catalog;
   readonly scopes: Scopes;
+  readonly guards: PathGuards;
   readonly ticker: Ticker;
   readonly watches: Watches;
   readonly sweeper: Sweeper;
@@ -45,6 +47,7 @@ export class Past {
       if (totals.keepSeconds + totals.moments > 0) void this.history.expiry.wake();
     });
     this.scopes = new Scopes(replica.state);
+    this.guards = new PathGuards(replica.state);
     const roomBytes = (): number => lead.space.roomBytes;
     const shared = {
       ...components,
@@ -89,6 +92,7 @@ export class Past {
     this.snapshots = snapshots;
     this.scheduler = new Scheduler({
       ...shared,
+      state: replica.state,
       take: ({ name: schedule, root, path }, name) =>
         snapshots.take({ name, path, root, schedule, request: EMPTY_BYTES, strict: false }),
       remove: (snapshot) => snapshots.delete(snapshot),

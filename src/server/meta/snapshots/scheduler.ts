@@ -1,10 +1,13 @@
 import { FsError } from '../../../base/errno.ts';
+import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
+import type { RowSource } from '../../../core/namespace/types.ts';
 import type { DeleteSnapshot, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import { SCHEDULE_CHECK_MS, SCHEDULE_RETRY_MS } from '../limits.ts';
 import type { Catalog } from './catalog.ts';
 import { Chore, type ChoreComponents } from './chore.ts';
 
 export interface SchedulerComponents extends ChoreComponents {
+  readonly state: RowSource;
   readonly catalog: Catalog;
   /** These two throw FsError. */
   readonly take: (schedule: Schedule, name: string) => Promise<unknown>;
@@ -70,18 +73,22 @@ export class Scheduler {
   }
 
   async #takeIfDue(schedule: Schedule): Promise<void> {
-    const { timers, take, remove } = this.#c;
+    const { state, timers, take, remove } = this.#c;
     const name = scheduledName(schedule, timers.wallTime().sec);
     if ((await this.#takenBy(schedule)).some((snapshot) => snapshot.name === name)) return;
-    await take(schedule, name);
+    const [placed] = await withPresentPaths(state, [schedule]);
+    await take(placed!, name);
     for (const old of (await this.#takenBy(schedule)).slice(0, -schedule.keep)) await remove(old);
   }
 
-  /** Oldest first. An earlier schedule of this name may have had another directory. */
-  async #takenBy({ name, root }: Schedule): Promise<Snapshot[]> {
+  /**
+   * Oldest first. An earlier schedule of this name may have had another path. A restore gives the
+   * same path another directory.
+   */
+  async #takenBy({ name, root, path }: Schedule): Promise<Snapshot[]> {
     const { snapshots } = await this.#c.catalog.read();
     return snapshots
-      .filter((s) => s.schedule === name && s.root === root)
+      .filter((s) => s.schedule === name && (s.root === root || s.path === path))
       .sort((a, b) => a.moment - b.moment);
   }
 }

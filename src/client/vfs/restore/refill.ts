@@ -1,0 +1,139 @@
+import { forEachLimited } from '../../../base/async.ts';
+import { equalBytes } from '../../../base/bytes.ts';
+import { asFsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { RENAME_NOREPLACE, S_IFDIR } from '../../../base/posix.ts';
+import type { Attr, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
+import type { MetaService } from '../../../ports/meta-service.ts';
+import * as op from '../op.ts';
+import { pairedEntries } from './entries.ts';
+import type { NewInode } from './op-queue.ts';
+import { makePrivateDirectory } from './staging.ts';
+import { withTimes } from './tree-builder.ts';
+
+/** Each name takes a commit, because a commit has room for few moves between directories. */
+const COMMITS_AT_ONCE = 16;
+/** Programs may make and remove a name while it is exchanged. */
+const TRIES_MAX = 8;
+
+export interface RefillComponents {
+  readonly present: MetaService;
+  /** The directories that stay in their places. */
+  readonly kept: ReadonlySet<number>;
+  /** Gets each tree of the copy that is moved as a whole. */
+  readonly onTree: ((top: NewInode) => void) | undefined;
+  /** Of the caller. */
+  readonly owner: Owner;
+  /** The owner of all new inodes, for a client whose key has one. */
+  readonly squash: Owner | undefined;
+}
+
+/** A directory that stays, the copy with its new entries, and the place of its old ones. */
+interface Sides {
+  readonly kept: Attr;
+  readonly copy: Attr;
+  readonly aside: number;
+}
+
+const move = (parent: number, name: Uint8Array, newParent: number): Op =>
+  op.rename({ parent, name, newParent, newName: name, flags: RENAME_NOREPLACE });
+
+/**
+ * Replaces a tree name by name, so that some of its directories keep their inodes. It deletes
+ * nothing: at all times, each old entry is in its place or aside.
+ */
+export class Refill {
+  readonly #c: RefillComponents;
+  readonly #directories: Sides[] = [];
+  /** New entries that fit into a quota only when all old ones have left it. */
+  readonly #postponed: { readonly sides: Sides; readonly name: Uint8Array }[] = [];
+
+  constructor(components: RefillComponents) {
+    this.#c = components;
+  }
+
+  /** The old entries go to a new directory `name` in `parent`. Only directories remain of `copy`. */
+  async run(kept: Attr, copy: Attr, parent: number, name: Uint8Array): Promise<void> {
+    await this.#exchangeEntries(kept, copy, parent, name);
+    for (const each of this.#postponed) await this.#exchange(each.sides, each.name, true);
+    for (const sides of this.#directories) {
+      await this.#copyAttributes(sides.kept, sides.aside);
+      await this.#copyAttributes(sides.copy, sides.kept.ino);
+    }
+  }
+
+  async #exchangeEntries(kept: Attr, copy: Attr, parent: number, asideName: Uint8Array): Promise<void> {
+    const { present: tree, owner } = this.#c;
+    const sides = { kept, copy, aside: await this.#commit(makePrivateDirectory(parent, asideName, owner)) };
+    this.#directories.push(sides);
+    // All names are listed first, because a later page would show the new entries.
+    const names: { readonly name: Uint8Array; readonly hasNew: boolean }[] = [];
+    for await (const [old, next] of pairedEntries({ tree, ino: kept.ino }, { tree, ino: copy.ino })) {
+      if (old !== undefined && this.#c.kept.has(old.ino) && next?.type === S_IFDIR) {
+        await this.#exchangeEntries(old.attr!, next.attr!, sides.aside, old.name);
+        continue;
+      }
+      names.push({ name: (old ?? next)!.name, hasNew: next !== undefined });
+      if (next?.type === S_IFDIR) this.#c.onTree?.({ ino: next.ino });
+    }
+    // The caller removes the copy after a failure, so no move may be under way then.
+    const failures: unknown[] = [];
+    await forEachLimited(names, COMMITS_AT_ONCE, async ({ name, hasNew }) => {
+      if (failures.length > 0) return;
+      await this.#exchangeOrPostpone(sides, name, hasNew).catch((error: unknown) => failures.push(error));
+    });
+    if (failures.length > 0) throw failures[0];
+  }
+
+  async #exchangeOrPostpone(sides: Sides, name: Uint8Array, hasNew: boolean): Promise<void> {
+    try {
+      await this.#exchange(sides, name, hasNew);
+    } catch (error) {
+      if (!hasNew || asFsError(error).code !== 'EDQUOT') throw error;
+      await this.#exchange(sides, name, false);
+      this.#postponed.push({ sides, name });
+    }
+  }
+
+  async #exchange({ kept, copy, aside }: Sides, name: Uint8Array, hasNew: boolean): Promise<void> {
+    for (let tries = 1; ; tries++) {
+      const hasOld = (await this.#c.present.lookup(kept.ino as Ino, name)) !== undefined;
+      const ops = [
+        ...(hasOld ? [move(kept.ino, name, aside)] : []),
+        ...(hasNew ? [move(copy.ino, name, kept.ino)] : []),
+      ];
+      try {
+        if (ops.length > 0) await this.#commit(...ops);
+        return;
+      } catch (error) {
+        const { code } = asFsError(error);
+        if (tries === TRIES_MAX || (code !== 'ENOENT' && code !== 'EEXIST')) throw error;
+      }
+    }
+  }
+
+  /** An access list that stays the same is not written, because that would close the past. */
+  async #copyAttributes(from: Attr, ino: number): Promise<void> {
+    const { present, squash } = this.#c;
+    const [wanted, found] = [await present.listxattr(from.ino as Ino), await present.listxattr(ino as Ino)];
+    for (const name of found) {
+      if (!wanted.some((each) => equalBytes(each, name))) await this.#commit(op.removeXattr(ino, name));
+    }
+    for (const name of wanted) {
+      const value = await present.getxattr(from.ino as Ino, name);
+      const exists = found.some((each) => equalBytes(each, name));
+      if (exists && equalBytes(value, await present.getxattr(ino as Ino, name))) continue;
+      await this.#commit(op.setXattr({ ino, name, value, flags: 0, clearSgid: false }));
+    }
+    const { uid, gid } = squash ?? from;
+    await this.#commit(
+      op.setAttr({ ino, uid, gid, clearSuidSgid: false }),
+      withTimes(ino, from, from.mode & 0o7777),
+    );
+  }
+
+  /** Returns the inode of the first operation. */
+  async #commit(...ops: Op[]): Promise<number> {
+    return (await this.#c.present.commit(ops, { uid: this.#c.owner.uid })).results[0]!.ino;
+  }
+}

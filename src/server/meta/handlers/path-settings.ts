@@ -1,0 +1,72 @@
+import { FsError } from '../../../base/errno.ts';
+import { ROOT_INO } from '../../../base/ids.ts';
+import { sessionOf } from '../../../core/namespace/history/snapshots.ts';
+import { listRecordedSettings } from '../../../core/namespace/paths/settings.ts';
+import { getattr } from '../../../core/namespace/read.ts';
+import type {
+  HandOver,
+  PathSettingsReply,
+  PathSettingsRequest,
+  QuotaRoom,
+} from '../../../gen/ringfs/v1/paths.ts';
+import { QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
+import { AccessError } from '../access-error.ts';
+import type { SessionContext } from '../context.ts';
+import { handOver } from '../paths/hand-over.ts';
+import { planReplacement } from '../paths/replacement.ts';
+
+/** Throws AccessError for a client that may only read, and FsError EDQUOT, EINVAL, ESTALE. */
+export async function pathSettings(
+  ctx: SessionContext,
+  { question }: PathSettingsRequest,
+): Promise<PathSettingsReply> {
+  const { replica, lead, rights } = ctx;
+  await replica.readBarrier();
+  await lead.quotas.table.ready();
+  const { $case, value } = question!;
+  const none = { inos: [], settings: [], rooms: [] };
+  switch ($case) {
+    case 'find':
+      return { ...none, inos: (await hasSettings(ctx, value.ino)) ? [value.ino] : [] };
+    case 'room':
+      return { ...none, rooms: await roomsOver(ctx, value.ino) };
+    case 'plan':
+      return { ...none, inos: await planReplacement(ctx, value) };
+    case 'handOver':
+      if (rights?.readOnly === true) throw new AccessError('EROFS', `client ${rights.name} may only read`);
+      await checkAside(ctx, value);
+      return { ...none, settings: await handOver(ctx, value) };
+  }
+}
+
+async function hasSettings({ replica, lead }: SessionContext, ino: number): Promise<boolean> {
+  if (lead.quotas.table.get({ kind: QuotaKind.DIRECTORY, id: ino }) !== undefined) return true;
+  const snapshots = (await lead.past.catalog.read()).snapshots.filter(
+    (each) => sessionOf(each) === undefined,
+  );
+  return [...snapshots, ...(await listRecordedSettings(replica.state))].some(({ root }) => root === ino);
+}
+
+/** Unlike a list of quotas, it waits for no mount. */
+async function roomsOver({ lead, rights }: SessionContext, ino: number): Promise<QuotaRoom[]> {
+  const quotas = (await lead.quotas.table.over(ino, undefined, rights?.subtree?.ino)).map(
+    ({ quota }) => quota,
+  );
+  const usages = quotas.length === 0 ? [] : await lead.usage.usagesOf(quotas);
+  return quotas.map(({ id, bytes }, at) => ({
+    ino: id,
+    freeBytes: bytes && Math.max(0, bytes - usages[at]!.bytes),
+  }));
+}
+
+/** No client can replace its own root. So it can neither shed the settings there, nor add any. */
+async function checkAside(
+  { replica, lead, rights }: SessionContext,
+  { top, aside }: HandOver,
+): Promise<void> {
+  if (aside === undefined) return;
+  const isRoot = top === (rights?.subtree?.ino ?? ROOT_INO);
+  if (isRoot || (await lead.parents.isInside(await getattr(replica.state, top), aside))) {
+    throw new FsError('EINVAL', 'a restore cannot have replaced this directory');
+  }
+}
