@@ -22,7 +22,13 @@ async function read(site: HistorySite, path: string): Promise<string> {
   const serve = (meta: MetaService) => new Vfs({ meta, blocks: site.blocks, timers, logger });
   const present = serve(site.user);
   const past = new PastFiles(
-    { present, snapshots: site.user.snapshots, serve, clock: timers },
+    {
+      present,
+      snapshots: site.user.snapshots,
+      serve,
+      clock: timers,
+      workingDirectories: () => Promise.resolve([]),
+    },
     { firstSlot: 7, hidesPrivileges: () => false },
   );
   const fs = withPast(present, past, op.bytes('.snapshots'));
