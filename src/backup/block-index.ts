@@ -1,19 +1,44 @@
+import { forEachLimited } from '../base/async.ts';
 import { fromHex, toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
+import { formsIn } from '../content/block-form.ts';
 import { BackupIndex, type Bundle } from '../gen/ringfs/v1/backup.ts';
-import type { ObjectStore } from '../ports/object-store.ts';
-import { INDEX_BLOCKS_MAX } from './limits.ts';
+import { type ObjectStore, ObjectStoreError } from '../ports/object-store.ts';
+import { BUNDLES_IN_FLIGHT_MAX, INDEX_BLOCKS_MAX } from './limits.ts';
 import { putNamed, readNamed } from './named-objects.ts';
 
 export const INDEXES = 'index';
-export const BUNDLE_NAME = /^data\/[0-9a-f]{2}\/[0-9a-f]{30}$/;
+const BUNDLE_NAME = /^data\/[0-9a-f]{2}\/[0-9a-f]{30}$/;
+
+/** Best first. `noted`: an earlier run could not read the block there. `bad`: this run could not. */
+const STATES = ['good', 'noted', 'bad'] as const;
 
 export interface Location {
   readonly bundle: Pick<Bundle, 'name' | 'size'>;
   readonly offset: number;
   readonly size: number;
-  /** A verification could not read it. */
-  readonly damaged: boolean;
+  state: (typeof STATES)[number];
+}
+
+/** The bytes of the blocks that a bundle is listed with. */
+export const listedBytes = ({ blocks }: Bundle): number => blocks.reduce((sum, { size }) => sum + size, 0);
+
+/** Throws ObjectStoreError. */
+export async function listBundles(store: ObjectStore): Promise<string[]> {
+  const names: string[] = [];
+  for await (const name of store.list('data/')) if (BUNDLE_NAME.test(name)) names.push(name);
+  return names;
+}
+
+function byBundle(located: Iterable<readonly [BlockId, Location | undefined]>): Bundle[] {
+  const bundles = new Map<string, Bundle>();
+  for (const [id, location] of located) {
+    if (location === undefined) continue;
+    const bundle = bundles.get(location.bundle.name) ?? { ...location.bundle, blocks: [] };
+    bundle.blocks.push({ id: fromHex(id), offset: location.offset, size: location.size });
+    bundles.set(bundle.name, bundle);
+  }
+  return [...bundles.values()];
 }
 
 /** Where the blocks of a repository are. The methods throw ObjectStoreError. */
@@ -26,8 +51,12 @@ export class BlockIndex {
   readonly notesOfDamage = new Set<string>();
   /** Of all bundles that these indexes list. */
   readonly bundleNames = new Set<string>();
-  readonly #replaced = new Set<string>();
-  readonly #locations = new Map<BlockId, Location>();
+  /** Of the bundles that are listed with all their blocks. */
+  readonly #fullyListed = new Set<string>();
+  readonly #best = new Map<BlockId, Location>();
+  /** All locations of the few blocks that have several, best first. */
+  readonly #several = new Map<BlockId, Location[]>();
+  readonly #unnoted: (readonly [BlockId, Location])[] = [];
   readonly #store: ObjectStore;
 
   private constructor(store: ObjectStore) {
@@ -36,14 +65,12 @@ export class BlockIndex {
 
   static async load(store: ObjectStore): Promise<BlockIndex> {
     const index = new BlockIndex(store);
-    const objects = [...(await readNamed(store, INDEXES, (bytes) => BackupIndex.decode(bytes)))].sort(
-      ([a], [b]) => (a < b ? -1 : 1),
-    );
+    const { found } = await readNamed(store, INDEXES, (bytes) => BackupIndex.decode(bytes));
+    const objects = [...found].sort(([a], [b]) => (a < b ? -1 : 1));
     const damaged = new Set<string>();
     for (const [name, object] of objects) {
       if (object === undefined) index.unreadable.push(name);
       else index.names.add(name);
-      for (const each of object?.replaces ?? []) index.#replaced.add(each);
       if (object?.damaged !== true) continue;
       index.notesOfDamage.add(name);
       for (const bundle of object.bundles) {
@@ -51,68 +78,82 @@ export class BlockIndex {
       }
     }
     for (const [, object] of objects) {
-      for (const bundle of object?.damaged === false ? object.bundles : []) index.add(bundle, damaged);
+      for (const bundle of object?.damaged === false ? object.bundles : []) index.#add(bundle, damaged);
     }
     return index;
   }
 
-  /** A good location wins over a damaged one. */
-  add({ name, size, blocks }: Bundle, damaged?: ReadonlySet<string>): void {
-    if (!BUNDLE_NAME.test(name)) return;
-    this.bundleNames.add(name);
-    const bundle = { name, size };
-    for (const block of blocks) {
-      const id = toHex(block.id) as BlockId;
-      if (this.has(id) || block.size === 0) continue;
-      this.#locations.set(id, {
-        bundle,
-        offset: block.offset,
-        size: block.size,
-        damaged: damaged?.has(`${name} ${id}`) === true,
+  /** Reads the bundles that may have blocks which no index lists, and returns these blocks. */
+  async scan(signal?: AbortSignal): Promise<Set<BlockId>> {
+    const added = new Set<BlockId>();
+    const names = (await listBundles(this.#store)).filter((name) => !this.#fullyListed.has(name));
+    await forEachLimited(names, BUNDLES_IN_FLIGHT_MAX, async (name) => {
+      signal?.throwIfAborted();
+      const bytes = await this.#store.get(name);
+      if (bytes === undefined) return;
+      const forms = [...formsIn(bytes)].filter(({ id }) => this.#locationIn(name, id) === undefined);
+      for (const { id } of forms) added.add(id);
+      this.#add({
+        name,
+        size: bytes.length,
+        blocks: forms.map((form) => ({ ...form, id: fromHex(form.id) })),
       });
-    }
+    });
+    return added;
   }
 
   /** Whether a backup may leave the block out. */
   has(id: BlockId): boolean {
-    return this.#locations.get(id)?.damaged === false;
+    return this.#best.get(id)?.state === 'good';
   }
 
+  /** All blocks for which `has` holds. */
+  ids(): BlockId[] {
+    return [...this.#best.keys()].filter((id) => this.has(id));
+  }
+
+  /** The best location. */
   find(id: BlockId): Location | undefined {
-    return this.#locations.get(id);
+    return this.#best.get(id);
   }
 
-  /** Whether all blocks are still there that were when these were the indexes. */
-  isAsGoodAs(names: readonly string[]): boolean {
-    const before = new Set(names);
-    // A prune may write several indexes, and only the last one has `replaces`.
-    const areAllRead = this.unreadable.length === 0;
-    return (
-      names.every((name) => this.names.has(name) || (areAllRead && this.#replaced.has(name))) &&
-      [...this.notesOfDamage].every((name) => before.has(name))
-    );
+  /** Best first. */
+  locationsOf(id: BlockId): readonly Location[] {
+    const best = this.#best.get(id);
+    return this.#several.get(id) ?? (best === undefined ? [] : [best]);
+  }
+
+  /** Records whether a block could be read in one of its bundles. */
+  learn(id: BlockId, bundle: string, isGood: boolean): void {
+    const location = this.#locationIn(bundle, id)!;
+    if (location.state === 'good' && !isGood) this.#unnoted.push([id, location]);
+    location.state = isGood ? 'good' : 'bad';
+    this.#rank(id, this.locationsOf(id));
+  }
+
+  /**
+   * Stores a note of the damage that this run has found, so that the next backup sends these blocks
+   * again. False if the store refuses it; the store may be read-only.
+   */
+  async noteDamage(): Promise<boolean> {
+    const bundles = byBundle(this.#unnoted.splice(0).filter(([, { state }]) => state === 'bad'));
+    if (bundles.length === 0) return true;
+    try {
+      for (const name of await this.write(bundles, { damaged: true })) this.notesOfDamage.add(name);
+      return true;
+    } catch (error) {
+      if (error instanceof ObjectStoreError) return false;
+      throw error;
+    }
   }
 
   /** The bundles of these blocks, each with only these. Blocks without a location are left out. */
   bundlesOf(ids: Iterable<BlockId>): Bundle[] {
-    const bundles = new Map<string, Bundle>();
-    for (const id of ids) {
-      const location = this.#locations.get(id);
-      if (location === undefined) continue;
-      const bundle = bundles.get(location.bundle.name) ?? { ...location.bundle, blocks: [] };
-      bundle.blocks.push({ id: fromHex(id), offset: location.offset, size: location.size });
-      bundles.set(bundle.name, bundle);
-    }
-    return [...bundles.values()];
+    return byBundle(Array.from(ids, (id) => [id, this.#best.get(id)] as const));
   }
 
-  /**
-   * Stores the list in as many objects as it needs, and at least one. The last one has `replaces`.
-   */
-  async write(
-    bundles: readonly Bundle[],
-    { replaces = [], damaged = false }: Partial<BackupIndex> = {},
-  ): Promise<string[]> {
+  /** Stores the list in as many objects as it needs, and at least one. */
+  async write(bundles: readonly Bundle[], { damaged = false } = {}): Promise<string[]> {
     const parts: Bundle[][] = [[]];
     let blocks = 0;
     for (const bundle of bundles) {
@@ -125,10 +166,34 @@ export class BlockIndex {
     }
     const names: string[] = [];
     for (const part of parts) {
-      const object = { bundles: part, replaces: part === parts.at(-1) ? replaces : [], damaged };
+      const object = { bundles: part, replaces: [], damaged };
       names.push(await putNamed(this.#store, INDEXES, BackupIndex.encode(object).finish()));
       this.names.add(names.at(-1)!);
     }
     return names;
+  }
+
+  #add(listed: Bundle, damaged?: ReadonlySet<string>): void {
+    const { name } = listed;
+    if (!BUNDLE_NAME.test(name)) return;
+    this.bundleNames.add(name);
+    if (listedBytes(listed) === listed.size) this.#fullyListed.add(name);
+    const bundle = { name, size: listed.size };
+    for (const { offset, size, ...block } of listed.blocks) {
+      const id = toHex(block.id) as BlockId;
+      if (size === 0 || this.#locationIn(name, id) !== undefined) continue;
+      const state = damaged?.has(`${name} ${id}`) === true ? 'noted' : 'good';
+      this.#rank(id, [...this.locationsOf(id), { bundle, offset, size, state }]);
+    }
+  }
+
+  #locationIn(name: string, id: BlockId): Location | undefined {
+    return this.locationsOf(id).find(({ bundle }) => bundle.name === name);
+  }
+
+  #rank(id: BlockId, locations: readonly Location[]): void {
+    const ranked = locations.toSorted((a, b) => STATES.indexOf(a.state) - STATES.indexOf(b.state));
+    this.#best.set(id, ranked[0]!);
+    if (ranked.length > 1) this.#several.set(id, ranked);
   }
 }

@@ -1,3 +1,4 @@
+import { FsError } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Random } from '../base/random.ts';
 import { formOf } from '../content/block-form.ts';
@@ -19,6 +20,8 @@ export interface BlockSenderComponents {
 
 /** Stores the blocks that a repository lacks. A method throws what an earlier block has thrown. */
 export class BlockSender {
+  /** Blocks of which the cluster has no good copy. */
+  readonly lost = new Set<BlockId>();
   readonly #c: BlockSenderComponents;
   readonly #bundles: BundleWriter;
   readonly #fetches = new TaskWindow(BLOCKS_IN_FLIGHT_MAX);
@@ -39,14 +42,21 @@ export class BlockSender {
   }
 
   get sent(): { readonly blocks: number; readonly bytes: number } {
-    return { blocks: this.#sent.size, bytes: this.#bundles.bytes };
+    return { blocks: this.#sent.size - this.lost.size, bytes: this.#bundles.bytes };
   }
 
   /** Resolves when the block is on its way. */
   async block(id: BlockId, fetch: () => Promise<HashedBlock>): Promise<void> {
     if (this.#sent.has(id) || this.#c.repository.index.has(id)) return;
     this.#sent.add(id);
-    await this.#fetches.start(async () => await this.#bundles.add(id, formOf(await fetch())));
+    await this.#fetches.start(async () => {
+      const block = await fetch().catch((error: unknown) => {
+        if (!(error instanceof FsError && error.code === 'EIO')) throw error;
+        return undefined;
+      });
+      if (block === undefined) this.lost.add(id);
+      else await this.#bundles.add(id, formOf(block));
+    });
   }
 
   async page(page: BackupPage): Promise<BlockId> {
@@ -55,7 +65,7 @@ export class BlockSender {
     return block.id;
   }
 
-  /** Resolves when an index has all blocks. */
+  /** Resolves when an index has all blocks but the lost ones. */
   async finish(): Promise<void> {
     await this.#fetches.finish();
     await this.#bundles.finish();
@@ -67,7 +77,7 @@ export class BlockSender {
     const { repository, lock, timers } = this.#c;
     this.#indexedMs = timers.nowMs();
     // Without the lock, a prune may have deleted them.
-    lock.check();
+    await lock.confirm();
     if (this.#unindexed.length > 0) await repository.index.write(this.#unindexed.splice(0));
   }
 }

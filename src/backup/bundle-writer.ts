@@ -2,7 +2,7 @@ import { concatBytes, fromHex, toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Random } from '../base/random.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
-import type { ObjectStore } from '../ports/object-store.ts';
+import { type ObjectStore, ObjectStoreError } from '../ports/object-store.ts';
 import { BUNDLE_BLOCKS_MAX, BUNDLE_BYTES, BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
 import { TaskWindow } from './task-window.ts';
 
@@ -47,6 +47,9 @@ export class BundleWriter {
     const name = `data/${toHex(random.bytes(1))}/${toHex(random.bytes(15))}`;
     return this.#puts.start(async () => {
       await store.put(name, concatBytes(forms));
+      if ((await store.get(name, { offset: size - 1, length: 1 }))?.length !== 1) {
+        throw new ObjectStoreError(`the store does not give back ${name}, which was just written`);
+      }
       this.bytes += size;
       await onStored({ name, size, blocks });
     });

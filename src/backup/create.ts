@@ -1,6 +1,8 @@
+import { assert } from '../base/assert.ts';
 import { EMPTY_BYTES, fromHex } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
+import { instantOfMs, msOfInstant } from '../base/instant.ts';
 import { momentName } from '../core/namespace/history/moments.ts';
 import { BackupManifest, type BackupSums } from '../gen/ringfs/v1/backup.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
@@ -8,11 +10,14 @@ import type { SnapshotService } from '../ports/snapshots.ts';
 import type { ContentKey } from '../ports/transport-keys.ts';
 import type { VersionService } from '../ports/versions.ts';
 import { BlockSender } from './block-sender.ts';
+import { Catalog } from './catalog.ts';
+import { DamageCheck } from './damage.ts';
 import { Lock, type LockComponents } from './lock.ts';
-import { type Backup, MANIFESTS, readManifests } from './manifests.ts';
+import { type Backup, MANIFESTS, objectNames, orderAfter, readManifests } from './manifests.ts';
 import { claim, type Marker } from './marker.ts';
 import { putNamed } from './named-objects.ts';
-import { Repository } from './repository.ts';
+import { reachOf } from './reach.ts';
+import { type Entry, Repository } from './repository.ts';
 import { type Base, TreeSaver, type TreeSaverComponents } from './tree-saver.ts';
 
 export interface CreateComponents extends LockComponents, Pick<TreeSaverComponents, 'fetch' | 'signal'> {
@@ -20,6 +25,8 @@ export interface CreateComponents extends LockComponents, Pick<TreeSaverComponen
   readonly versions: VersionService;
   readonly cluster: Marker & { readonly epoch: string };
   readonly key: ContentKey | undefined;
+  /** For a standby: the Unix time of the moment of its source that it has. */
+  readonly sourceTimeMs?: number | undefined;
   readonly onProgress: (done: BackupSums, sentBytes: number) => void;
 }
 
@@ -64,36 +71,33 @@ export async function createBackup(
     const last = backups.findLast(
       (each) => each.identity === marker.identity && each.epoch === epoch && each.root === directory.ino,
     );
+    const whole = await wholeBase(repository, last, signal);
     const sender = new BlockSender({ ...c, repository, lock });
     const baseMoment = (await unlessGone(snapshots.find('-0s', signal)))?.moment ?? 0;
     const save = async (snapshot: Snapshot): Promise<Created> => {
       const tree = snapshots.open(snapshot);
-      const base =
-        last !== undefined && repository.index.isAsGoodAs(last.indexes)
-          ? await unlessGone(baseOf(c, last, snapshot))
-          : undefined;
+      const base = whole && (await unlessGone(baseOf(c, whole, snapshot)));
       const onProgress = (done: BackupSums): void => c.onProgress(done, sender.sent.bytes);
-      const root = await new TreeSaver({ ...c, repository, sender, tree, base, onProgress }).save(
-        { name: EMPTY_BYTES, attr: await tree.getattr(directory.ino, signal) },
-        Buffer.from(directory.path.replace(/\/$/, '')),
-        base && (await repository.rootOf(last!)),
-      );
-      const page = fromHex(await sender.page({ entries: [root], extents: [], xattrs: [] }));
-      await sender.finish();
+      const before = base && (await repository.rootOf(whole!));
+      const saved = await saveTree({ ...c, repository, sender, tree, base, onProgress }, directory, before);
+      const time = c.sourceTimeMs === undefined ? snapshot.time! : instantOfMs(c.sourceTimeMs);
       const manifest: BackupManifest = {
-        time: snapshot.time,
+        ...saved,
+        time,
+        orderMs: orderAfter(backups, directory.path, msOfInstant(time)),
         path: directory.path,
         root: directory.ino,
         identity: marker.identity,
         epoch,
-        baseMoment,
-        page,
-        sums: root.sums,
+        // A backup that lacks files is no base, so the next one tries them again.
+        baseMoment: saved.omittedFiles === 0 ? baseMoment : 0,
         indexes: [...repository.index.names],
       };
-      lock.check();
+      await new Catalog(store).update(objectNames(backups, manifest.indexes));
+      await lock.confirm();
       const id = await putNamed(store, MANIFESTS, BackupManifest.encode(manifest).finish());
-      lock.check();
+      // A prune that begins after this sees the manifest.
+      await lock.confirm();
       return { backup: { ...manifest, id }, sent: sender.sent, silentClients: snapshot.silentClients };
     };
     return await versions.holding(directory, save, signal).catch(async (error: unknown) => {
@@ -101,6 +105,55 @@ export async function createBackup(
       throw error;
     });
   });
+}
+
+/**
+ * Takes missing bundles and damaged pages out of the index, so that their blocks are sent again.
+ * Returns the last backup if it is still whole. Only then may its directories be taken over.
+ */
+async function wholeBase(
+  repository: Repository,
+  last: Backup | undefined,
+  signal: AbortSignal | undefined,
+): Promise<Backup | undefined> {
+  const { index } = repository;
+  await new DamageCheck(repository, { signal }).probe(index.ids());
+  const { blocks, lostPages } = await reachOf(repository, last === undefined ? [] : [last.page], signal);
+  await index.noteDamage();
+  return lostPages.size === 0 && [...blocks].every((id) => index.has(id)) ? last : undefined;
+}
+
+type Saved = Pick<BackupManifest, 'page' | 'sums' | 'omittedFiles' | 'omittedPaths' | 'unreadableFiles'>;
+
+/**
+ * A page is written before the blocks of its files are fetched. So after a walk that finds lost
+ * blocks, a second one writes the pages without these files. It fetches no block again.
+ */
+async function saveTree(
+  c: TreeSaverComponents,
+  directory: Directory,
+  before: Entry | undefined,
+): Promise<Saved> {
+  const { tree, sender, signal } = c;
+  const lostBefore = sender.lost.size;
+  const saver = new TreeSaver(c);
+  const root = await saver.save(
+    { name: EMPTY_BYTES, attr: await tree.getattr(directory.ino, signal) },
+    Buffer.from(directory.path.replace(/\/$/, '')),
+    before,
+  );
+  assert(root !== undefined, 'only files are omitted');
+  const page = fromHex(await sender.page({ entries: [root], extents: [], xattrs: [] }));
+  await sender.finish();
+  if (sender.lost.size > lostBefore) return await saveTree(c, directory, before);
+  const { omitted, unreadable } = saver;
+  return {
+    page,
+    sums: root.sums,
+    omittedFiles: omitted.count,
+    omittedPaths: omitted.paths,
+    unreadableFiles: unreadable,
+  };
 }
 
 async function baseOf(

@@ -10,8 +10,6 @@ export const BLOCKS_IN_FLIGHT_MAX = 16;
 export const INDEX_INTERVAL_MS = 30_000;
 /** With it, an index is smaller than the largest block. */
 export const INDEX_BLOCKS_MAX = 32_768;
-/** Names in `replaces`: 1 MiB. A backup whose indexes are left out is no base for the next. */
-export const REPLACED_INDEXES_MAX = 16_384;
 /** A page ends at this size. With one more item, it is still smaller than the largest block. */
 export const PAGE_BYTES = 1 * MIB;
 /** The extents and attributes of a file stay in its entry up to this size. */

@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { assert } from '../base/assert.ts';
 import { toHex } from '../base/bytes.ts';
 import { msOfInstant } from '../base/instant.ts';
 import type { Random } from '../base/random.ts';
@@ -9,6 +10,10 @@ import { LOCK_AGE_MS_MAX, LOCK_RENEWAL_MS } from './limits.ts';
 import { decoded } from './named-objects.ts';
 
 const LOCKS = 'locks/';
+/** Has the name of the lock of the last prune, or of the run that has broken that lock. */
+const FENCE = 'fence';
+const LOCK_NAME = /^locks\/[0-9a-f]{32}$/;
+const DELETES_PER_CHECK = 64;
 
 const schema = z.object({
   work: z.enum(['create', 'prune']),
@@ -31,6 +36,9 @@ export interface LockComponents {
 /**
  * Keeps a prune and all other writers apart. Each writes its lock first, and then looks for others.
  * So of two that begin together, at least one sees the other.
+ *
+ * A wrong clock breaks a living lock, and a listing may hide one. So a prune also moves the fence
+ * before it reads anything. A holder that finds its lock gone or the fence moved gives up.
  */
 export class Lock {
   readonly #c: LockComponents;
@@ -40,6 +48,8 @@ export class Lock {
   #timer: TimerHandle | undefined;
   #renewing: Promise<void> = Promise.resolve();
   #isReleased = false;
+  #isLost = false;
+  #fence = '';
 
   private constructor(components: LockComponents, work: Note['work']) {
     this.#c = components;
@@ -57,7 +67,7 @@ export class Lock {
     const lock = new Lock(components, work);
     try {
       await lock.#renew();
-      await lock.#refuseOthers();
+      await lock.#exclude();
       lock.#renewLater();
       return await run(lock);
     } finally {
@@ -65,8 +75,35 @@ export class Lock {
     }
   }
 
-  /** Throws BackupError if others may have ignored the lock. The wall clock counts sleep too. */
-  check(): void {
+  /** Proves that no run which the lock keeps out has begun. Throws BackupError, ObjectStoreError. */
+  async confirm(): Promise<void> {
+    this.#check();
+    const [own, fence] = await Promise.all([this.#c.store.get(this.#name), this.#readFence()]);
+    this.#isLost ||= own === undefined || fence !== this.#fence;
+    this.#check();
+  }
+
+  /** Deletes objects for as long as the lock holds. Throws BackupError, ObjectStoreError. */
+  async delete(names: readonly string[]): Promise<void> {
+    assert(this.#work === 'prune', 'only the holder of the exclusive lock deletes');
+    for (let at = 0; at < names.length; at += DELETES_PER_CHECK) {
+      await this.confirm();
+      await this.#c.store.delete(names.slice(at, at + DELETES_PER_CHECK));
+    }
+  }
+
+  async #readFence(): Promise<string> {
+    return new TextDecoder().decode(await this.#c.store.get(FENCE));
+  }
+
+  /** The wall clock counts sleep too. */
+  #check(): void {
+    if (this.#isLost) {
+      throw new BackupError(
+        'the lock was lost: another run has taken it, or the disk is gone',
+        'compare the clocks of the machines that use this place, and run the command again',
+      );
+    }
     // A put of a failed run may end after the run.
     if (this.#isReleased) throw new BackupError('the lock was given up');
     if (this.#nowMs() - this.#renewedMs < LOCK_AGE_MS_MAX / 2) return;
@@ -88,24 +125,38 @@ export class Lock {
       process: self.process,
       timeMs: this.#nowMs(),
     };
-    this.check();
+    this.#check();
     await store.put(this.#name, new TextEncoder().encode(`${JSON.stringify(note)}\n`));
-    this.check();
+    this.#check();
     this.#renewedMs = note.timeMs;
   }
 
   #renewLater(): void {
     if (this.#isReleased) return;
     this.#timer = this.#c.timers.after(LOCK_RENEWAL_MS, () => {
-      this.#renewing = this.#renew()
+      this.#renewing = this.confirm()
+        .then(() => this.#renew())
         .catch(() => undefined)
         .then(() => this.#renewLater());
     });
   }
 
-  async #refuseOthers(): Promise<void> {
+  async #exclude(): Promise<void> {
+    const { store } = this.#c;
+    this.#fence = await this.#readFence();
+    const others = new Set(LOCK_NAME.test(this.#fence) ? [this.#fence] : []);
+    for await (const name of store.list(LOCKS)) others.add(name);
+    const broken = await this.#breakStale(others);
+    if (this.#work !== 'prune' && !broken.includes('prune')) return;
+    await store.put(FENCE, new TextEncoder().encode(this.#name));
+    this.#fence = this.#name;
+  }
+
+  /** Returns the work of the locks that it has deleted. Throws BackupError at one that holds. */
+  async #breakStale(names: Iterable<string>): Promise<Note['work'][]> {
     const { store, self } = this.#c;
-    for await (const name of store.list(LOCKS)) {
+    const broken: Note['work'][] = [];
+    for (const name of names) {
       const bytes = name === this.#name ? undefined : await store.get(name);
       if (bytes === undefined) continue;
       const note = decoded((text) => schema.parse(JSON.parse(new TextDecoder().decode(text))), bytes);
@@ -115,13 +166,15 @@ export class Lock {
         self.hasEnded(note.process)
       ) {
         await store.delete([name]);
+        broken.push(note?.work ?? 'prune');
       } else if (note.work === 'prune' || this.#work === 'prune') {
         throw new BackupError(
           `${note.holder} is ${note.work === 'prune' ? 'pruning' : 'making a backup'} there`,
-          `try again later; the lock of a killed run ends after ${LOCK_AGE_MS_MAX / 60_000} minutes`,
+          `try again later; the lock of a killed run ends after ${LOCK_AGE_MS_MAX / 60_000} minutes, or when you delete ${name}`,
         );
       }
     }
+    return broken;
   }
 
   /** Never rejects. A lock that stays expires. */

@@ -2,6 +2,7 @@ import { msOfInstant } from '../base/instant.ts';
 import { BackupManifest } from '../gen/ringfs/v1/backup.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
+import { INDEXES } from './block-index.ts';
 import { readNamed } from './named-objects.ts';
 
 export const MANIFESTS = 'backups';
@@ -13,23 +14,44 @@ export interface Backup extends BackupManifest {
 }
 
 export interface Manifests {
-  /** Oldest first. */
+  /** Those of one directory are in the order in which they were made. */
   readonly backups: readonly Backup[];
   /** The ids of damaged ones. */
   readonly unreadable: readonly string[];
+  /** The ids of listed ones that were absent. */
+  readonly vanished: readonly string[];
 }
 
 export const shortName = (id: string): string => id.slice(0, NAME_DIGITS);
 
+export const isEmpty = ({ sums }: BackupManifest): boolean => (sums?.files ?? 0) === 0;
+
 export const timeOf = ({ time }: BackupManifest): number => msOfInstant(time ?? { sec: 0, nsec: 0 });
+
+/** The time of a backup, raised where a wrong clock would put it before an earlier one. */
+export const orderOf = (backup: BackupManifest): number => backup.orderMs || timeOf(backup);
+
+/** `orderMs` for a new backup. */
+export const orderAfter = (backups: readonly Backup[], path: string, timeMs: number): number =>
+  Math.floor(
+    backups.reduce((ms, each) => (each.path === path ? Math.max(ms, orderOf(each) + 1) : ms), timeMs),
+  );
+
+/** The names of these manifests and indexes, as the catalog has them. */
+export const objectNames = (backups: readonly Backup[], indexes: Iterable<string> = []): string[] => [
+  ...backups.map(({ id }) => `${MANIFESTS}/${id}`),
+  ...Array.from(indexes, (name) => `${INDEXES}/${name}`),
+];
 
 /** Throws ObjectStoreError. */
 export async function readManifests(store: ObjectStore): Promise<Manifests> {
-  const all = [...(await readNamed(store, MANIFESTS, (bytes) => BackupManifest.decode(bytes)))];
+  const { found, vanished } = await readNamed(store, MANIFESTS, (bytes) => BackupManifest.decode(bytes));
+  const all = [...found];
   return {
+    vanished,
     backups: all
       .flatMap(([id, manifest]) => (manifest === undefined ? [] : { ...manifest, id }))
-      .sort((a, b) => timeOf(a) - timeOf(b)),
+      .sort((a, b) => orderOf(a) - orderOf(b) || (a.id < b.id ? -1 : 1)),
     unreadable: all.flatMap(([id, manifest]) => (manifest === undefined ? id : [])),
   };
 }
@@ -54,5 +76,9 @@ export function chosen({ backups, unreadable }: Manifests, name: string | undefi
   if (new Set(found.map(({ path }) => path)).size > 1) {
     throw refusal('there are backups of several directories; name one with --backup');
   }
-  return found.at(-1)!;
+  const newest = found.at(-1)!;
+  if (isEmpty(newest) && found.some((each) => each.identity !== newest.identity && !isEmpty(each))) {
+    throw refusal('the newest backup is of a new cluster, and has no files; name one with --backup');
+  }
+  return newest;
 }

@@ -62,11 +62,15 @@ export async function claim(store: ObjectStore, own: Marker, adopts: boolean): P
     if (marker.identity !== own.identity && !adopts) {
       throw new BackupError(
         'it has the backups of another cluster',
-        'name another place; if this cluster replaces that one, add --adopt',
+        'name another place; if this cluster replaces that one, restore first, and then add --adopt',
       );
     }
     checkContentKey(marker, own.contentKey);
     if (marker.identity === own.identity) return;
   }
-  await store.put(MARKER, new TextEncoder().encode(`${JSON.stringify({ format: FORMAT, ...own })}\n`));
+  const bytes = new TextEncoder().encode(`${JSON.stringify({ format: FORMAT, ...own })}\n`);
+  await store.put(MARKER, bytes, { ifAbsent: marker === undefined });
+  if ((await readMarker(store))?.identity !== own.identity) {
+    throw new BackupError('another cluster has just taken it', 'name another place');
+  }
 }

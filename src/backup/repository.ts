@@ -20,6 +20,8 @@ const LENGTH_BYTES = 4;
 
 export type Entry = BackupEntry & { readonly attr: Attr };
 
+type OnDamage = (error: DamageError) => void;
+
 export const idOf = (bytes: Uint8Array): BlockId => toHex(bytes) as BlockId;
 
 /**
@@ -30,6 +32,7 @@ export class Repository {
   readonly store: ObjectStore;
   readonly index: BlockIndex;
   readonly #cipher: ContentCipher | undefined;
+  #scan: (() => Promise<unknown>) | undefined;
 
   private constructor(store: ObjectStore, index: BlockIndex, cipher: ContentCipher | undefined) {
     this.store = store;
@@ -53,16 +56,40 @@ export class Repository {
     return new Repository(store, await BlockIndex.load(store), cipher);
   }
 
+  /**
+   * From now on, the first block that is not found starts a scan of the bundles. So a reader gets
+   * past a damaged index without writing to the store.
+   */
+  scanAtDamage(signal: AbortSignal | undefined, onScan?: () => void): this {
+    let scanning: Promise<unknown> | undefined;
+    this.#scan = () => {
+      if (scanning === undefined) onScan?.();
+      scanning ??= this.index.scan(signal);
+      return scanning;
+    };
+    return this;
+  }
+
   async block(id: BlockId): Promise<HashedBlock> {
-    const location = this.index.find(id);
-    if (location === undefined) throw new DamageError(`no index has the block ${id}`);
-    const { bundle, offset, size } = location;
-    const form = await this.store.get(bundle.name, { offset, length: size });
-    const block = form && blockOfForm(id, form);
-    if (block === undefined) {
-      throw new DamageError(`${bundle.name} is ${form === undefined ? 'missing' : 'damaged'}`);
+    try {
+      return await this.#anyCopy(id);
+    } catch (error) {
+      if (!(error instanceof DamageError) || this.#scan === undefined) throw error;
+      await this.#scan();
+      return await this.#anyCopy(id);
     }
-    return block;
+  }
+
+  async #anyCopy(id: BlockId): Promise<HashedBlock> {
+    let problem = `no index has the block ${id}`;
+    for (const { bundle, offset, size } of this.index.locationsOf(id)) {
+      const form = await this.store.get(bundle.name, { offset, length: size });
+      const block = form && blockOfForm(id, form);
+      this.index.learn(id, bundle.name, block !== undefined);
+      if (block !== undefined) return block;
+      problem = `${bundle.name} is ${form === undefined ? 'missing' : 'damaged'}`;
+    }
+    throw new DamageError(problem);
   }
 
   /** Throws BackupError if it is too large. */
@@ -91,13 +118,30 @@ export class Repository {
     return page;
   }
 
-  async *pagesOf({ pages, last }: BackupEntry): AsyncGenerator<BackupPage, void> {
-    for (const id of pages) yield await this.page(idOf(id));
+  /** With `onDamage`, it goes on after a lost page. */
+  async *pagesOf({ pages, last }: BackupEntry, onDamage?: OnDamage): AsyncGenerator<BackupPage, void> {
+    for (const id of pages) {
+      const page = await this.page(idOf(id)).catch((error: unknown) => {
+        if (!(error instanceof DamageError) || onDamage === undefined) throw error;
+        onDamage(error);
+        return undefined;
+      });
+      if (page !== undefined) yield page;
+    }
     if (last !== undefined) yield { ...last, entries: [] };
   }
 
-  async *entriesOf(directory: BackupEntry): AsyncGenerator<Entry, void> {
-    for await (const { entries } of this.pagesOf(directory)) yield* entries as Entry[];
+  async *entriesOf(directory: BackupEntry, onDamage?: OnDamage): AsyncGenerator<Entry, void> {
+    for await (const { entries } of this.pagesOf(directory, onDamage)) yield* entries as Entry[];
+  }
+
+  /** Whether the pages of an entry can be read, and the index has a good copy of all its content. */
+  async hasAllOf(entry: BackupEntry): Promise<boolean> {
+    const errors: DamageError[] = [];
+    for await (const { extents } of this.pagesOf(entry, (error) => errors.push(error))) {
+      if (extents.some(({ blockId }) => blockId.length > 0 && !this.index.has(idOf(blockId)))) return false;
+    }
+    return errors.length === 0;
   }
 
   async rootOf({ page }: BackupManifest): Promise<Entry> {

@@ -1,4 +1,4 @@
-import { equalBytes, fromBinary } from '../base/bytes.ts';
+import { fromBinary } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
 import { bytesOfNames } from '../base/path-bytes.ts';
 import { isDirectory, RENAME_NOREPLACE } from '../base/posix.ts';
@@ -14,40 +14,47 @@ import { hashBlock } from '../content/block-hash.ts';
 import { STAGING_PREFIX } from '../core/namespace/versions/staging-name.ts';
 import { BackupEntry, type BackupSums, type BackupXattr } from '../gen/ringfs/v1/backup.ts';
 import type { Attr, Op, Owner } from '../gen/ringfs/v1/namespace.ts';
-import { BackupError } from './backup-error.ts';
+import { BackupError, DamageError } from './backup-error.ts';
 import { BlockRestorer, type BlockRestorerComponents } from './block-restorer.ts';
-import type { Backup } from './manifests.ts';
-import type { Entry, Repository } from './repository.ts';
+import { DamageCheck } from './damage.ts';
+import { reachOf } from './reach.ts';
+import type { Entry } from './repository.ts';
 import { TreeRestorer, type TreeRestorerComponents } from './tree-restorer.ts';
 
 /**
  * The names of the copy in the staging directory: while it is built, and while its entries move
- * out.
+ * out. A copy that lacks damaged files is `partial` in place of `ready`.
  */
-const [BUILDING, READY] = [fromBinary('building'), fromBinary('ready')];
+const [BUILDING, READY, PARTIAL] = [fromBinary('building'), fromBinary('ready'), fromBinary('partial')];
 
 export type RestoreComponents = Omit<TreeRestorerComponents, 'queue' | 'blocks'> &
   Pick<BlockRestorerComponents, 'put'> & { readonly owner: Owner };
 
-/** `names` lead from the directory of the backup. Undefined if there is no such entry. */
-export async function entryAt(
-  repository: Repository,
-  backup: Backup,
-  names: Names,
-): Promise<Entry | undefined> {
-  let entry: Entry | undefined = await repository.rootOf(backup);
-  for (const name of names) {
-    const directory: Entry = entry;
-    entry = undefined;
-    for await (const each of repository.entriesOf(directory)) {
-      if (!equalBytes(each.name, name)) continue;
-      entry = each;
-      break;
-    }
-    if (entry === undefined) return undefined;
+/**
+ * Restores an entry of a backup. With `onDamage`, it goes on past damage in a directory. Blocks are
+ * read while their files are made. So at the first damage it checks all blocks, and then resumes.
+ */
+export async function restore(c: RestoreComponents, entry: Entry, to: Names): Promise<BackupSums> {
+  const { repository, signal, onDamage } = c;
+  try {
+    return await new Restore(c, entry, to, false).run();
+  } catch (error) {
+    if (!(error instanceof DamageError) || onDamage === undefined || !isDirectory(entry.attr)) throw error;
   }
-  return entry;
+  await new DamageCheck(repository, { signal }).read((await reachOf(repository, entry.pages, signal)).blocks);
+  return await new Restore(c, entry, to, true).run();
 }
+
+/** Throws what `restore` would for this target, and changes nothing. Returns the size of the entry. */
+export async function planRestore(c: RestoreComponents, entry: Entry, to: Names): Promise<BackupSums> {
+  await new Restore(c, entry, to, false).findTarget();
+  return entry.sums ?? { files: 1, directories: 0, bytes: entry.attr.size };
+}
+
+type Target =
+  | { readonly parent: Ino; readonly name: Uint8Array }
+  /** `built`: the name of the copy, if a killed run has begun to move its entries out. */
+  | { readonly directory: Attr; readonly built: Uint8Array | undefined };
 
 const move = (parent: number, name: Uint8Array, newParent: number, newName = name): Op =>
   op.rename({ parent, name, newParent, newName, flags: RENAME_NOREPLACE });
@@ -57,26 +64,48 @@ const move = (parent: number, name: Uint8Array, newParent: number, newName = nam
  * entries into an empty directory. The name of the private one follows from what is restored. So a
  * killed run goes on. The methods throw BackupError, ObjectStoreError and FsError.
  */
-export class Restore {
+class Restore {
   readonly #c: RestoreComponents;
   readonly #entry: Entry;
   readonly #to: Names;
   readonly #queue: OpQueue;
   readonly #restorer: TreeRestorer;
   readonly #stagingName: Uint8Array;
+  #isPartial = false;
 
-  constructor(components: RestoreComponents, entry: Entry, to: Names) {
+  constructor(components: RestoreComponents, entry: Entry, to: Names, skipsDamage: boolean) {
     const blocks = new BlockRestorer({ ...components, uid: components.owner.uid });
     const { id } = hashBlock(BackupEntry.encode({ ...entry, name: bytesOfNames(to) }).finish());
     this.#c = components;
     this.#entry = entry;
     this.#to = to;
     this.#queue = new OpQueue((ops) => blocks.commit(ops));
-    this.#restorer = new TreeRestorer({ ...components, queue: this.#queue, blocks });
+    this.#restorer = new TreeRestorer({
+      ...components,
+      queue: this.#queue,
+      blocks,
+      onDamage: skipsDamage ? (path) => this.#leftOut(path) : undefined,
+    });
     this.#stagingName = fromBinary(`${STAGING_PREFIX}${id.slice(0, 12)}`);
   }
 
   async run(): Promise<BackupSums> {
+    const { present, signal } = this.#c;
+    const target = await this.findTarget();
+    if ('directory' in target) await this.#into(target.directory, target.built);
+    else {
+      const staging = await this.#staging(await present.getattr(target.parent, signal));
+      await this.#build(staging);
+      await present.commit([
+        move(staging, BUILDING, target.parent, target.name),
+        op.removeDir(target.parent, this.#stagingName),
+      ]);
+    }
+    await present.durable();
+    return (this.#isPartial ? undefined : this.#entry.sums) ?? this.#restorer.sums;
+  }
+
+  async findTarget(): Promise<Target> {
     const { present, signal } = this.#c;
     const tree = { meta: present, root: clientRoot(present) };
     const { entry: place, attr } = await resolve(
@@ -85,46 +114,43 @@ export class Restore {
       { followLast: false },
       signal,
     );
-    if (attr !== undefined) await this.#into(attr);
-    else {
-      const staging = await this.#staging(await present.getattr(place!.parent, signal));
-      await this.#build(staging);
-      await present.commit([
-        move(staging, BUILDING, place!.parent, place!.name),
-        op.removeDir(place!.parent, this.#stagingName),
-      ]);
+    if (attr === undefined) return { parent: place!.parent, name: place!.name };
+    const fits = isDirectory(attr) && isDirectory(this.#entry.attr);
+    const begun = fits ? await present.lookup(attr.ino as Ino, this.#stagingName, signal) : undefined;
+    for (const built of [READY, PARTIAL]) {
+      if (begun && (await present.lookup(begun.ino as Ino, built, signal))) return { directory: attr, built };
     }
-    await present.durable();
-    return this.#entry.sums ?? this.#restorer.sums;
+    if (fits && attr.size <= (begun === undefined ? 0 : 1)) return { directory: attr, built: undefined };
+    throw new BackupError(
+      `${Buffer.from(bytesOfNames(this.#to)).toString() || '/'} ${fits ? 'is not empty' : 'exists'}`,
+      'a restore replaces nothing; name a new path or an empty directory with --to',
+    );
   }
 
-  async #into(target: Attr): Promise<void> {
+  #leftOut(path: Uint8Array): void {
+    if (this.#c.onDamage === undefined) throw new DamageError('an earlier run has left out damaged files');
+    this.#isPartial = true;
+    this.#c.onDamage(path);
+  }
+
+  async #into(target: Attr, builtBefore: Uint8Array | undefined): Promise<void> {
     const { present, repository, squash, signal } = this.#c;
     const [entry, queue] = [this.#entry, this.#queue];
-    const fits = isDirectory(target) && isDirectory(entry.attr);
-    const begun = fits ? await present.lookup(target.ino as Ino, this.#stagingName, signal) : undefined;
-    let ready = begun && (await present.lookup(begun.ino as Ino, READY, signal));
-    if (!fits || (ready === undefined && target.size > (begun === undefined ? 0 : 1))) {
-      throw new BackupError(
-        `${Buffer.from(bytesOfNames(this.#to)).toString() || '/'} ${fits ? 'is not empty' : 'exists'}`,
-        'a restore replaces nothing; name a new path or an empty directory with --to',
-      );
-    }
     const staging = await this.#staging(target);
-    if (ready === undefined) {
-      await this.#build(staging);
-      await present.commit([move(staging, BUILDING, staging, READY)]);
-      ready = await present.lookup(staging, READY, signal);
-    }
-    const from = ready!.ino;
+    const lacksParts = (): void => this.#leftOut(bytesOfNames(this.#to));
+    if (builtBefore === PARTIAL) lacksParts();
+    if (builtBefore === undefined) await this.#build(staging);
+    const built = this.#isPartial ? PARTIAL : READY;
+    if (builtBefore === undefined) await present.commit([move(staging, BUILDING, staging, built)]);
+    const from = (await present.lookup(staging, built, signal))!.ino;
     for await (const { name } of entriesOf({ tree: present, ino: from }, signal)) {
       await queue.add(() => move(from, name, target.ino));
     }
     const xattrs: BackupXattr[] = [];
-    for await (const page of repository.pagesOf(entry)) xattrs.push(...page.xattrs);
+    for await (const page of repository.pagesOf(entry, lacksParts)) xattrs.push(...page.xattrs);
     const { uid, gid } = squash ?? entry.attr;
     await queue.flush();
-    await queue.add(() => op.removeDir(staging, READY));
+    await queue.add(() => op.removeDir(staging, built));
     await queue.add(() => op.removeDir(target.ino, this.#stagingName));
     await queue.add(() => op.setAttr({ ino: target.ino, uid, gid, clearSuidSgid: false }));
     await this.#restorer.finish(entry, xattrs, { ino: target.ino });

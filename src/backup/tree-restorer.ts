@@ -26,6 +26,8 @@ export interface TreeRestorerComponents {
   /** The owner of all copies, for a client whose key has one. */
   readonly squash: Owner | undefined;
   readonly signal: AbortSignal | undefined;
+  /** If set, damaged files and pages are left out. The index must know all damage. */
+  readonly onDamage: ((path: Uint8Array) => void) | undefined;
   readonly onProgress: (sums: BackupSums) => void;
 }
 
@@ -57,26 +59,42 @@ export class TreeRestorer {
 
   /** `parent` must hand down neither a group nor an access list. `found` has the name already. */
   async restore(entry: Entry, path: Uint8Array, parent: NewInode, found: Attr | undefined): Promise<void> {
-    const { queue, signal, onProgress } = this.#c;
-    const { name, attr } = entry;
+    const { signal, onProgress, onDamage } = this.#c;
+    const { attr } = entry;
     signal?.throwIfAborted();
     if (isDirectory(attr)) {
       await this.#fill(entry, path, found ?? (await this.#make(entry, parent)), found !== undefined);
       this.sums.directories++;
     } else {
-      let made: NewInode | undefined = found && isFinished(found, attr) ? { ino: found.ino } : undefined;
-      if (made === undefined) {
-        if (found !== undefined) await queue.add(() => op.unlink(parent.ino, name));
-        const known = this.#linked.get(attr.ino);
-        made = known ?? (await this.#make(entry, parent));
-        if (known === undefined) await this.#fill(entry, path, made, false);
-        else await queue.add(() => op.link(known.ino, parent.ino, name));
-      }
+      const made = await this.#file(entry, path, parent, found);
+      if (made === undefined) return onDamage?.(path);
       if (this.#severalNames.has(attr.ino)) this.#linked.set(attr.ino, made);
       this.sums.files++;
       this.sums.bytes += attr.size;
     }
     onProgress(this.sums);
+  }
+
+  /** Undefined if the file is left out. */
+  async #file(
+    entry: Entry,
+    path: Uint8Array,
+    parent: NewInode,
+    found: Attr | undefined,
+  ): Promise<NewInode | undefined> {
+    const { repository, queue, onDamage } = this.#c;
+    const { name, attr } = entry;
+    if (found !== undefined && isFinished(found, attr)) return { ino: found.ino };
+    if (found !== undefined) await queue.add(() => op.unlink(parent.ino, name));
+    const known = this.#linked.get(attr.ino);
+    if (known !== undefined) {
+      await queue.add(() => op.link(known.ino, parent.ino, name));
+      return known;
+    }
+    if (onDamage !== undefined && !(await repository.hasAllOf(entry))) return undefined;
+    const made = await this.#make(entry, parent);
+    await this.#fill(entry, path, made, false);
+    return made;
   }
 
   /** Gives an inode the extended attributes, the mode and the times of an entry. */
@@ -97,7 +115,7 @@ export class TreeRestorer {
   }
 
   async #fill(entry: Entry, path: Uint8Array, made: NewInode, hasExisted: boolean): Promise<void> {
-    const { repository, present, queue, signal } = this.#c;
+    const { repository, present, queue, signal, onDamage } = this.#c;
     const found = new Map<string, Attr | undefined>();
     if (hasExisted) {
       for await (const { name, attr } of entriesOf({ tree: present, ino: made.ino }, signal)) {
@@ -106,7 +124,9 @@ export class TreeRestorer {
     }
     const xattrs: BackupXattr[] = [];
     let end = 0;
-    for await (const page of repository.pagesOf(entry)) {
+    // A file without one of its pages would have wrong bytes.
+    const onLostPage = isDirectory(entry.attr) ? onDamage?.bind(undefined, path) : undefined;
+    for await (const page of repository.pagesOf(entry, onLostPage)) {
       for (const child of page.entries as Entry[]) {
         await this.restore(child, pathBelow(path, child.name), made, found.get(toBinary(child.name)));
       }

@@ -9,9 +9,9 @@ import type { BackupEntry, BackupSums } from '../gen/ringfs/v1/backup.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { MetaService } from '../ports/meta-service.ts';
-import { BackupError } from './backup-error.ts';
 import type { BlockSender } from './block-sender.ts';
 import { PageWriter } from './page-writer.ts';
+import { addPath, noPaths } from './path-list.ts';
 import { type Entry, idOf, type Repository } from './repository.ts';
 import { SavedFiles } from './saved-files.ts';
 
@@ -34,6 +34,12 @@ export interface TreeSaverComponents {
   readonly onProgress: (sums: BackupSums) => void;
 }
 
+type Source = Pick<SourceEntry, 'name' | 'firstChunk'> & { readonly attr: Attr };
+
+/** A purge has taken the file out of the snapshot since it was listed. */
+const isGap = (error: unknown): boolean =>
+  error instanceof FsError && ['ESTALE', 'ENODATA'].includes(error.code);
+
 function add(sums: BackupSums, { files, directories, bytes }: BackupSums): void {
   sums.files += files;
   sums.directories += directories;
@@ -45,8 +51,12 @@ const sumsOf = ({ sums, attr }: BackupEntry): BackupSums =>
 
 /**
  * Turns a tree into pages. It does not enter a directory that is the same as in the last backup.
+ * It omits purged files, and files with a block that the sender knows to be lost.
  */
 export class TreeSaver {
+  readonly omitted = noPaths();
+  /** The number of omitted names whose files the snapshot has listed, and that could not be read. */
+  unreadable = 0;
   readonly #c: TreeSaverComponents;
   readonly #source: SourceTree;
   readonly #done: BackupSums = { files: 0, directories: 0, bytes: 0 };
@@ -56,21 +66,28 @@ export class TreeSaver {
     this.#source = new SourceTree(components.tree, { withContent: true, signal: components.signal });
   }
 
-  /** `before`: a directory in the last backup, if the base has it too. */
+  /** `before`: a directory in the last backup, if the base has it too. Undefined: omitted. */
   async save(
     source: Omit<SourceEntry, 'ino' | 'type'>,
     path: Uint8Array,
     before?: Entry,
-  ): Promise<BackupEntry> {
+  ): Promise<BackupEntry | undefined> {
+    const { attr } = source;
+    this.#c.signal?.throwIfAborted();
+    const entry =
+      attr &&
+      (await this.#save({ ...source, attr }, path, before).catch((error: unknown) => {
+        if (isDirectory(attr) || !isGap(error)) throw error;
+        return undefined;
+      }));
+    if (entry === undefined && attr !== undefined) this.unreadable++;
+    if (entry === undefined) addPath(this.omitted, path);
+    return entry;
+  }
+
+  async #save(source: Source, path: Uint8Array, before: Entry | undefined): Promise<BackupEntry | undefined> {
     const { tree, base, signal, sender } = this.#c;
     const { name, attr } = source;
-    signal?.throwIfAborted();
-    if (attr === undefined) {
-      throw new BackupError(
-        `a purge has taken ${Buffer.from(path)} out of the snapshot`,
-        'run the command again',
-      );
-    }
     const pages = new PageWriter((page) => sender.page(page));
     const sums = isDirectory(attr) ? { files: 0, directories: 1, bytes: 0 } : undefined;
     if (before?.attr.version === attr.version && base?.changed.has(attr.ino) === false) {
@@ -78,10 +95,11 @@ export class TreeSaver {
     }
     if (sums !== undefined) {
       for await (const entry of this.#entries(attr, path, before)) {
+        if (entry === undefined) continue;
         add(sums, sumsOf(entry));
         await pages.addEntry(entry);
       }
-    } else if (isRegular(attr)) await this.#saveContent(source, path, pages);
+    } else if (isRegular(attr) && !(await this.#saveContent(source, pages))) return undefined;
     for (const xattr of attr.hasXattrs ? await tree.listxattr(attr.ino as Ino, signal) : []) {
       await pages.addXattr({ name: xattr, value: await tree.getxattr(attr.ino as Ino, xattr, signal) });
     }
@@ -99,7 +117,7 @@ export class TreeSaver {
     { ino }: Attr,
     path: Uint8Array,
     before: Entry | undefined,
-  ): AsyncGenerator<BackupEntry, void> {
+  ): AsyncGenerator<BackupEntry | undefined, void> {
     const { tree, repository, signal } = this.#c;
     if (before === undefined) {
       for await (const entry of this.#source.entries(ino)) {
@@ -144,24 +162,20 @@ export class TreeSaver {
     return known;
   }
 
-  async #saveContent(
-    { attr, firstChunk }: Pick<SourceEntry, 'attr' | 'firstChunk'>,
-    path: Uint8Array,
-    pages: PageWriter,
-  ): Promise<void> {
+  /** False if a block is lost. All blocks are tried, so that one walk finds all lost ones. */
+  async #saveContent({ attr, firstChunk }: Source, pages: PageWriter): Promise<boolean> {
     const { tree, signal, sender, fetch, onProgress } = this.#c;
-    const failed = (error: unknown): never => {
-      const isLost = error instanceof FsError && error.code === 'EIO';
-      throw isLost ? new BackupError(`${Buffer.from(path)}: ${error.reason}`, 'see: ringfs fsck') : error;
-    };
-    for await (const extents of extentsOf(tree, attr!, signal, firstChunk)) {
+    let isWhole = true;
+    for await (const extents of extentsOf(tree, attr, signal, firstChunk)) {
       for (const extent of extents) {
         signal?.throwIfAborted();
         const id = idOf(extent.blockId);
-        if (id !== '') await sender.block(id, () => fetch(id).catch(failed));
+        if (id !== '') await sender.block(id, () => fetch(id));
+        isWhole &&= !sender.lost.has(id);
         await pages.addExtent(extent);
       }
       onProgress(this.#done);
     }
+    return isWhole;
   }
 }

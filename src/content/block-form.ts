@@ -32,16 +32,35 @@ function lengthsIn(form: Uint8Array): { readonly length: number; readonly stored
   return stored <= length && length <= BLOCK_SIZE_BYTES_MAX ? { length, stored } : undefined;
 }
 
-/** Undefined unless the form is that of this block. */
-export function blockOfForm(id: BlockId, form: Uint8Array): HashedBlock | undefined {
-  const lengths = lengthsIn(form);
+/** The whole form with which `bytes` begin. Its block may be another than was written. */
+function firstForm(bytes: Uint8Array): { readonly block: HashedBlock; readonly size: number } | undefined {
+  const lengths = lengthsIn(bytes);
   if (lengths === undefined) return undefined;
   const at = FORM_START_BYTES + leafHashesBytes(lengths.length);
-  if (form.length !== at + lengths.stored) return undefined;
-  const block = blockOf({ bytes: form.subarray(at), length: lengths.length });
-  return block?.id === id && equalBytes(block.leafHashes, form.subarray(FORM_START_BYTES, at))
-    ? block
+  const size = at + lengths.stored;
+  if (bytes.length < size) return undefined;
+  const block = blockOf({ bytes: bytes.subarray(at, size), length: lengths.length });
+  return block && equalBytes(block.leafHashes, bytes.subarray(FORM_START_BYTES, at))
+    ? { block, size }
     : undefined;
+}
+
+/** Undefined unless the form is that of this block. */
+export function blockOfForm(id: BlockId, form: Uint8Array): HashedBlock | undefined {
+  const first = firstForm(form);
+  return first?.size === form.length && first.block.id === id ? first.block : undefined;
+}
+
+/** Finds forms that lie one after another. After a damaged one, it looks for the next start. */
+export function* formsIn(
+  joined: Uint8Array,
+): Generator<{ readonly id: BlockId; readonly offset: number; readonly size: number }, void> {
+  const bytes = Buffer.from(joined.buffer, joined.byteOffset, joined.length);
+  for (let offset = bytes.indexOf(MAGIC); offset >= 0; ) {
+    const form = firstForm(bytes.subarray(offset));
+    if (form !== undefined) yield { id: form.block.id, offset, size: form.size };
+    offset = bytes.indexOf(MAGIC, offset + (form?.size ?? 1));
+  }
 }
 
 /**

@@ -9,6 +9,7 @@ import { RealStore } from '../support/objects/real-store.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
 import { environment, RINGFS_MAIN, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
+import { FIXTURES } from '../support/releases/fixtures.ts';
 
 useCommandThread();
 
@@ -43,6 +44,8 @@ describe('backups of a cluster', () => {
     await cluster.remove();
     assert.match(await succeeds('backup', 'verify', ...bucket), /of 1 backup, in .*: no damage/);
     cluster = await TestCluster.startSingle();
+    assert.match(await succeeds(...backup('restore', ...bucket, '--dry-run')), /^would restore \/ from/);
+    assert.deepEqual(readdirSync(cluster.mount), []);
     await succeeds(...backup('restore', ...bucket));
     assert.equal(await rsyncDifferences(local('original'), cluster.mount), '');
     await succeeds('fsck', '--data', cluster.data);
@@ -51,6 +54,7 @@ describe('backups of a cluster', () => {
   });
 
   it('in a directory follow a schedule, and bring one path back', async (t) => {
+    await fails(/that its disk is mounted/, ...backup('create', local('disk'), '--existing'));
     const args = backup('create', local('disk'), '--path', '/project', '--every', '1', '--keep', '2');
     const child = spawn(process.execPath, [RINGFS_MAIN, ...args], { env: environment() });
     t.after(() => child.kill('SIGKILL'));
@@ -76,6 +80,26 @@ describe('backups of a cluster', () => {
       { recursive: true },
     );
     await fails(/missing or damaged/, 'backup', 'verify', local('disk'), '--fast');
+  });
+
+  it('of release 0.2.0 are read, repaired and pruned', async () => {
+    await shAsync(`tar -xzf ${FIXTURES}/a24003d2.backups.tar.gz -C ${store.root}`);
+    const [{ name }] = await json('list', local('plain'));
+    for (const [tree, ...choice] of [['first', '--backup', name], ['second']]) {
+      await succeeds(...backup('restore', local('plain'), '--to', `/${tree}`, ...choice));
+      await shAsync(`diff -r --no-dereference ${local(`${tree}/src`)} ${cluster.path(tree)}`);
+    }
+    for (const place of [[local('plain')], [local('encrypted'), '--key', local('encrypted.key')]]) {
+      assert.match(await succeeds('backup', 'verify', ...place), /of 2 backups, in .*: no damage/);
+      rmSync(`${place[0]}/index`, { recursive: true });
+      await fails(/ringfs backup repair/, 'backup', 'verify', ...place);
+      await succeeds('backup', 'repair', ...place);
+      assert.match(await succeeds('backup', 'prune', ...place, '--keep', '1'), /deleted 1 backup; 1 left/);
+      assert.deepEqual(
+        (await succeeds('backup', 'ls', '-R', ...place)).trim().split('\n'),
+        ['added', 'empty', 'kept', 'kept/large', 'link', 'small'].map((each) => `/src/${each}`),
+      );
+    }
   });
 
   it('of an encrypted cluster show neither names nor content, and need its key', async (t) => {

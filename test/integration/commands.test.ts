@@ -127,7 +127,7 @@ describe('commands for a running cluster', () => {
     const names = allCommands(program())
       .filter(([name, command]) => hasFlag(command, '--key') && !['server', 'doctor', 'debug'].includes(name))
       // These ask no server.
-      .filter(([name]) => !/^backup (list|verify|prune)$/.test(name))
+      .filter(([name]) => !/^backup (list|ls|verify|repair|prune)$/.test(name))
       .map(([name, command]) => [
         ...name.split(' '),
         ...requiredWords(command, empty),

@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { BlockIndex } from '../../src/backup/block-index.ts';
 import { FsError } from '../../src/base/errno.ts';
+import type { BlockId } from '../../src/base/ids.ts';
 import { isSymlink } from '../../src/base/posix.ts';
 import { VersionClient } from '../../src/client/meta/past/version-client.ts';
 import { orLong } from '../support/long.ts';
@@ -66,7 +67,7 @@ function run(seed: number): Promise<void> {
       const { random, store } = backups;
       const expected = new Map<string, Map<string, Described>>();
       const sometimesKilled = async <T>(work: () => Promise<T>): Promise<T | undefined> => {
-        if (random.below(3) === 0) backups.writesLeft = random.below(8);
+        if (random.below(3) === 0) backups.writesLeft = random.below(12);
         const result = await unlessKilled(work());
         backups.writesLeft = Number.POSITIVE_INFINITY;
         return result;
@@ -106,14 +107,22 @@ function run(seed: number): Promise<void> {
 const MISTAKES: Readonly<Record<string, (t: TestContext) => unknown>> = {
   'no directory counts as changed': (t) =>
     t.mock.method(VersionClient.prototype, 'changed', async () => new Set()),
-  'a lost index goes unnoticed': (t) => t.mock.method(BlockIndex.prototype, 'isAsGoodAs', () => true),
+  'a lost index goes unnoticed': (t) => {
+    const { has } = BlockIndex.prototype;
+    const onceListed = new Set<string>();
+    t.mock.method(BlockIndex.prototype, 'has', function (this: BlockIndex, id: BlockId) {
+      if (has.call(this, id)) onceListed.add(id);
+      return onceListed.has(id);
+    });
+  },
   'a prune forgets a bundle': (t) => {
     const { write } = BlockIndex.prototype;
     t.mock.method(
       BlockIndex.prototype,
       'write',
       function (this: BlockIndex, ...[bundles, more]: Parameters<typeof write>) {
-        return write.call(this, more?.replaces ? bundles.slice(1) : bundles, more);
+        const isPrune = bundles.some(({ name }) => this.bundleNames.has(name));
+        return write.call(this, isPrune ? bundles.slice(1) : bundles, more);
       },
     );
   },

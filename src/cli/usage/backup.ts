@@ -1,5 +1,6 @@
-import { type Command, InvalidArgumentError } from 'commander';
+import { type Command, InvalidArgumentError, Option } from 'commander';
 import { DAY } from '../../base/duration.ts';
+import { READABLE_CLASSES } from '../../io/objects/s3-warnings.ts';
 import { duration } from '../../text/duration.ts';
 import { integer } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
@@ -7,13 +8,17 @@ import { ofBucket } from './tier.ts';
 
 const BACKUP_HELP = `
 A backup is one moment of a directory, with all content and attributes. Backups in one place share
-their blocks. The key of a bucket comes from AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or from
-~/.aws/credentials. list, verify and prune need no running cluster.
+their blocks. The key, region and endpoint of a bucket are found as the aws command finds them.
+Only create and restore need a running cluster.
 Examples:
-  ringfs backup create /mnt/usb/ringfs
+  ringfs backup create /mnt/usb/ringfs               # the first one
+  ringfs backup create /mnt/usb/ringfs --existing    # fails if the disk is not mounted
   ringfs backup create s3://bucket/prefix --every 1d --keep 14
+  ringfs backup ls -l s3://bucket/prefix /project
   ringfs backup restore s3://bucket/prefix
   ringfs backup restore /mnt/usb/ringfs --path /project/main.c --to /project/main.c.old`;
+
+const RETRY_SECONDS_DEFAULT = 120;
 
 const parseCount = integer(1, 100_000);
 
@@ -22,44 +27,81 @@ function parseName(text: string): string {
   throw new InvalidArgumentError('Write the name that "ringfs backup list" shows.');
 }
 
+/** The options of a command that writes to a bucket. */
+const writing = (command: Command): Command =>
+  command
+    .addOption(new Option('--storage-class <name>', 'of large objects in a bucket').choices(READABLE_CLASSES))
+    .addOption(new Option('--sse <kind>', 'server-side encryption').choices(['AES256', 'aws:kms']))
+    .addOption(new Option('--sse-kms-key-id <id>', 'the key for aws:kms').implies({ sse: 'aws:kms' }));
+
 export function addBackup(root: Command): void {
   const backup = root
     .command('backup')
-    .description('backups in a directory or a bucket: create, list, verify, prune, restore')
+    .description('backups in a directory or a bucket: create, list, ls, verify, repair, prune, restore')
     .addHelpText('after', BACKUP_HELP);
   const add = (name: string): Command =>
-    ofBucket(
-      askingLeader(backup.command(name), 'give up when the cluster does not answer for this time'),
-    ).argument('<place>', 'a directory of this machine, or s3://BUCKET/PREFIX');
-  add('create')
+    ofBucket(askingLeader(backup.command(name), 'give up when the cluster does not answer for this time'))
+      .argument('<place>', 'a directory of this machine, or s3://BUCKET/PREFIX')
+      .option(
+        '--retry-for <time>',
+        'wait so long for a bucket that is busy or has stopped answering',
+        duration(0, DAY),
+        RETRY_SECONDS_DEFAULT,
+      );
+  writing(add('create'))
     .description('save one moment of the tree; it sends only what is new')
     .option('--path <dir>', 'the directory of the tree', '/')
     .option('--every <time>', 'go on running, and make a backup in each such period', duration(1, 365 * DAY))
     .option('--keep <n>', 'afterwards delete all but so many backups of this directory', parseCount)
     .option('--adopt', 'go on with the backups of a cluster that this one replaces')
+    .option('--existing', 'fail if the place has no backups yet, as on a disk that is not mounted')
+    .option('--allow-stale', 'also save a standby that is far behind its source')
+    .option('--force', 'write below a mount point without its disk, and prune as prune --force does')
     .action(lazily(commands.backupCreate, (module) => module.runCreate));
+  addUpkeep(add);
+  addReading(add);
+}
+
+function addUpkeep(add: (name: string) => Command): void {
   add('list')
     .description('show the backups')
     .action(lazily(commands.backupUpkeep, (module) => module.runList));
-  add('verify')
+  writing(add('verify'))
     .description('read all blocks, compare them with their hashes, and name the files that lack any')
     .option('--backup <name>', 'only this one', parseName)
     .option('--fast', 'read the trees, and only look whether the content is there')
     .action(lazily(commands.backupUpkeep, (module) => module.runVerify));
-  add('prune')
+  writing(add('repair'))
+    .description('rebuild damaged or lost indexes from the bundles')
+    .option('--dry-run', 'only show what would change')
+    .action(lazily(commands.backupUpkeep, (module) => module.runRepair));
+  writing(add('prune'))
     .description('delete old backups, and the blocks that only they have')
     .option('--keep <n>', 'the newest so many of each directory stay', parseCount)
     .option(
       '--keep-within <time>',
-      'those of this last time stay, and always the newest',
+      'the newest stays, and those of this time before it',
       duration(1, 36_500 * DAY),
     )
     .option('--dry-run', 'only show what would go')
+    .option('--force', 'also where the later backups are empty, incomplete, damaged or of another cluster')
     .action(lazily(commands.backupUpkeep, (module) => module.runPrune));
+}
+
+function addReading(add: (name: string) => Command): void {
+  add('ls')
+    .description('show the files of a backup')
+    .argument('[path]', 'a file or a directory, by the path that it had (default: that of the backup)')
+    .option('--backup <name>', 'which one (default: the newest)', parseName)
+    .option('-l, --long', 'with mode, owner, size and time')
+    .option('-R, --recursive', 'all below the directory')
+    .action(lazily(commands.backupLs, (module) => module.runLs));
   add('restore')
     .description('bring back a backup, or one path of it; it replaces nothing')
     .option('--backup <name>', 'which one (default: the newest)', parseName)
     .option('--path <path>', 'a file or a directory, by the path that it had (default: all)')
     .option('--to <path>', 'a new path or an empty directory of the tree (default: the path that it had)')
+    .option('--dry-run', 'only show what would be restored, and check the target')
+    .option('--stop-at-damage', 'restore nothing if a file is damaged, instead of all other files')
     .action(lazily(commands.backupRestore, (module) => module.runRestore));
 }

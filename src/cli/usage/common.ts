@@ -8,6 +8,7 @@ import { parseAddresses } from '../../text/values.ts';
  */
 export const commands = {
   backupCreate: () => import('../commands/backup/create.ts'),
+  backupLs: () => import('../commands/backup/ls.ts'),
   backupRestore: () => import('../commands/backup/restore.ts'),
   backupUpkeep: () => import('../commands/backup/upkeep.ts'),
   bench: () => import('../commands/bench/bench.ts'),

@@ -3,7 +3,8 @@ import { type CreateComponents, createBackup } from '../../../src/backup/create.
 import { type Backup, readManifests } from '../../../src/backup/manifests.ts';
 import { prune } from '../../../src/backup/prune.ts';
 import { Repository } from '../../../src/backup/repository.ts';
-import { Restore } from '../../../src/backup/restore.ts';
+import { restore } from '../../../src/backup/restore.ts';
+import type { Keeping } from '../../../src/backup/retention.ts';
 import { verify } from '../../../src/backup/verify.ts';
 import { fromHex, toHex } from '../../../src/base/bytes.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
@@ -47,7 +48,7 @@ export class BackupSite {
     const write = <T>(work: () => Promise<T>): Promise<T> =>
       this.writesLeft-- > 0 ? work() : Promise.reject(new ObjectStoreError('killed'));
     const store: ObjectStore = {
-      put: (name, bytes) => write(() => this.store.put(name, bytes)),
+      put: (...args) => write(() => this.store.put(...args)),
       delete: async (names) => {
         for (const name of names) await write(() => this.store.delete([name]));
       },
@@ -80,8 +81,8 @@ export class BackupSite {
     );
   }
 
-  prune(newest: number, more: Partial<CreateComponents> = {}) {
-    return prune(this.components(more), { newest, sinceMs: Number.POSITIVE_INFINITY }, false);
+  prune(newest: number, more: Partial<CreateComponents> = {}, keeping: Partial<Keeping> = {}) {
+    return prune(this.components(more), { newest, ...keeping }, false);
   }
 
   async backups() {
@@ -92,9 +93,13 @@ export class BackupSite {
     return await verify(await this.#open(), await this.backups(), { fast, onProgress: () => undefined });
   }
 
-  /** Fails if a commit names a block that was not put. It is killed after `commitsLeft` commits. */
-  async restore(backup: Backup, to: string, commitsLeft = Number.POSITIVE_INFINITY) {
+  /**
+   * Fails if a commit names a block that was not put. It is killed after `commitsLeft` commits.
+   * With `damaged`, it goes on past damage, and adds the paths.
+   */
+  async restore(backup: Backup, to: string, commitsLeft = Number.POSITIVE_INFINITY, damaged?: Set<string>) {
     const repository = await this.#open();
+    if (damaged !== undefined) repository.scanAtDamage(undefined);
     const { admin } = this.site;
     const put = new Set<string>(['']);
     const commit: MetaService['commit'] = (ops, options) => {
@@ -115,11 +120,12 @@ export class BackupSite {
     const rest = {
       owner: { uid: 0, gid: 0 },
       squash: undefined,
+      onDamage: damaged && ((path: Uint8Array) => damaged.add(op.text(path))),
       signal: undefined,
       onProgress: () => undefined,
     };
     const components = { ...rest, repository, present, put: async ({ id }: HashedBlock) => void put.add(id) };
-    return await new Restore(components, await repository.rootOf(backup), [op.bytes(to.slice(1))]).run();
+    return await restore(components, await repository.rootOf(backup), [op.bytes(to.slice(1))]);
   }
 
   #open(): Promise<Repository> {

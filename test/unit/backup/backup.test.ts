@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { describe, it, type TestContext } from 'node:test';
+import { describe } from 'node:test';
 import { BlockIndex } from '../../../src/backup/block-index.ts';
 import { BUNDLE_BYTES, INDEX_INTERVAL_MS, LOCK_AGE_MS_MAX } from '../../../src/backup/limits.ts';
 import { Lock } from '../../../src/backup/lock.ts';
@@ -11,34 +11,17 @@ import { TreeSaver } from '../../../src/backup/tree-saver.ts';
 import { deferred } from '../../../src/base/async.ts';
 import { BackupManifest } from '../../../src/gen/ringfs/v1/backup.ts';
 import { ObjectStoreError } from '../../../src/ports/object-store.ts';
-import { BackupSite } from '../../support/meta/backup-site.ts';
-import { HistorySite } from '../../support/meta/history-site.ts';
+import type { BackupSite } from '../../support/meta/backup-site.ts';
+import { named, test } from '../../support/meta/backup-test.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
 
 const OTHERS_LIVE = { self: { holder: 'another', process: 'x', hasEnded: () => false } };
-
-function test(
-  name: string,
-  body: (backups: BackupSite, site: HistorySite, t: TestContext) => Promise<void>,
-): void {
-  it(name, (t) =>
-    HistorySite.run(async (site) => {
-      const backups = new BackupSite(site);
-      await site.make('/src/', '/src/a/', '/src/a/f', '/src/b/', '/src/b/g');
-      await site.commit(op.write(await site.ino('/src/a/f'), [backups.extent(0, 50_000)]));
-      await body(backups, site, t);
-    }),
-  );
-}
-
-const named = ({ store }: BackupSite, prefix: string): string[] =>
-  [...store.objects.keys()].filter((name) => name.startsWith(prefix));
 
 /** Makes a backup with two indexes, and returns the object that lists its content. */
 async function prunedToTwoIndexes(backups: BackupSite): Promise<string> {
   const { backup } = await backups.create();
   await backups.prune(1);
-  // As a prune of many blocks leaves them: only the last index has `replaces`.
+  // As a prune of many blocks leaves them.
   const index = await BlockIndex.load(backups.store);
   const { blocks } = await reachOf(
     await Repository.open(backups.store, { identity: '', contentKey: '' }, undefined),
@@ -47,7 +30,7 @@ async function prunedToTwoIndexes(backups: BackupSite): Promise<string> {
   await backups.store.delete(named(backups, 'index/'));
   const [first] = await index.write(index.bundlesOf(backups.ring.keys()));
   const pages = [...blocks].filter((id) => !backups.ring.has(id));
-  await index.write(index.bundlesOf(pages), { replaces: backup.indexes });
+  await index.write(index.bundlesOf(pages));
   assert.equal((await backups.verify()).damagedBlocks, 0);
   return `index/${first}`;
 }
@@ -119,6 +102,7 @@ describe('a backup', () => {
   test('is not pruned while one that would stay is damaged', async (backups) => {
     await backups.create();
     await backups.create();
+    await backups.prune(2);
     for (const prefix of ['index/', 'backups/']) {
       for (const name of named(backups, prefix)) backups.store.objects.get(name)![20]! ^= 1;
       const before = named(backups, '');
@@ -248,7 +232,7 @@ describe('a backup', () => {
     const stop = new AbortController();
     void stored.promise.then(() => stop.abort(new Error('stopped')));
     await assert.rejects(backups.create({ store: { ...store, put }, signal: stop.signal }), /stopped/);
-    await backups.prune(1);
+    await backups.prune(1, {}, { force: true });
     assert.deepEqual(named(backups, 'data/'), []);
     await timers.sleep(INDEX_INTERVAL_MS);
     answered.resolve();

@@ -7,22 +7,37 @@ import { CliError } from '../../../src/text/cli-error.ts';
 
 const MINUTE_MS = 60_000;
 
+const steppedTimers = () => ({
+  ms: 0,
+  wallTime() {
+    return instantOfMs(this.ms);
+  },
+  async sleep(ms: number) {
+    this.ms += ms;
+  },
+});
+
+it('a schedule waits only one period after a backup from the future, and says so', async (t) => {
+  const written = t.mock.method(process.stderr, 'write', () => true);
+  const timers = steppedTimers();
+  await assert.rejects(
+    onSchedule(timers, 60 * MINUTE_MS, 1_200 * MINUTE_MS, () => Promise.reject(new Stopped())),
+    Stopped,
+  );
+  assert.equal(timers.ms, 60 * MINUTE_MS);
+  assert.match(`${written.mock.calls[0]?.arguments[0]}`, /dated in the future/);
+});
+
 for (const [failing, minutes] of [
   ['backup', [60, 65, 70]],
   ['prune', [60, 120, 180]],
 ] as const) {
   it(`an hourly schedule whose ${failing} fails runs at the minutes ${minutes.join(', ')}`, async (t) => {
     t.mock.method(process.stderr, 'write', () => true);
-    let nowMs = 0;
-    const timers = {
-      wallTime: () => instantOfMs(nowMs),
-      sleep: async (ms: number) => {
-        nowMs += ms;
-      },
-    };
+    const timers = steppedTimers();
     const runs: number[] = [];
     const schedule = onSchedule(timers, 60 * MINUTE_MS, 0, async (_, onMade) => {
-      if (runs.push(nowMs / MINUTE_MS) === minutes.length) throw new Stopped();
+      if (runs.push(timers.ms / MINUTE_MS) === minutes.length) throw new Stopped();
       if (failing === 'prune') onMade();
       throw new CliError('another process has the lock');
     });

@@ -1,6 +1,9 @@
+import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.ts';
+import { BackupError } from '../../../backup/backup-error.ts';
 import { type Created, createBackup } from '../../../backup/create.ts';
 import { readManifests, timeOf } from '../../../backup/manifests.ts';
-import { prune } from '../../../backup/prune.ts';
+import { readMarker } from '../../../backup/marker.ts';
+import { type Pruned, prune } from '../../../backup/prune.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
@@ -9,13 +12,14 @@ import { clientRoot } from '../../../client/files/tree.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { formatBytes, numbered } from '../../../text/output.ts';
+import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { atPath, withFiles } from '../files/session.ts';
 import { sumsText } from '../history/restore.ts';
-import { jsonOf, prunedText, report, textOf } from './report.ts';
+import { jsonOf, OMITTED, omittedOf, pathsText, prunedLines, report, textOf } from './report.ts';
 import { onSchedule } from './schedule.ts';
 import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
+import { unmountedDiskOf } from './unmounted-disk.ts';
 
 interface CreateFlags extends BackupFlags {
   readonly path: string;
@@ -23,6 +27,9 @@ interface CreateFlags extends BackupFlags {
   /** Seconds. */
   readonly every?: number;
   readonly keep?: number;
+  readonly existing?: boolean;
+  readonly allowStale?: boolean;
+  readonly force?: boolean;
 }
 
 export async function runCreate(typed: string, flags: CreateFlags): Promise<void> {
@@ -30,8 +37,7 @@ export async function runCreate(typed: string, flags: CreateFlags): Promise<void
   const once = (hasBackups = false, onMade?: () => void): Promise<void> =>
     withFiles(flags, ({ client }) =>
       withPlace(typed, flags, async (place) => {
-        // Otherwise a disk that was unmounted would begin a new repository on its mount point.
-        if (hasBackups) await markerOf(place.store);
+        await checkPlace(place, typed, { ...flags, existing: hasBackups || flags.existing === true });
         await createAndPrune(place, client, { ...flags, path }, onMade);
       }),
     );
@@ -40,6 +46,54 @@ export async function runCreate(typed: string, flags: CreateFlags): Promise<void
   const { backups } = await withPlace(typed, flags, ({ store }) => readManifests(store));
   const last = backups.findLast((each) => each.path === path);
   await onSchedule(new SystemTimers(), flags.every * 1000, last && timeOf(last), once);
+}
+
+/** A disk that is not mounted looks like an empty place. Throws BackupError. */
+async function checkPlace(
+  { store, folder }: Place,
+  typed: string,
+  { existing, force }: CreateFlags,
+): Promise<void> {
+  const marker = await (existing === true ? markerOf : readMarker)(store);
+  const disk = folder === undefined || force === true ? undefined : unmountedDiskOf(folder);
+  if (disk !== undefined) {
+    throw new BackupError(
+      `/etc/fstab has a disk at ${disk}, which is not mounted`,
+      'mount it, or add --force',
+    );
+  }
+  if (marker === undefined) {
+    warn(
+      `${printable(typed)} has no backups, so this is the first one of a new place\n  if it should have some, check the path and its disk; --existing makes this an error`,
+    );
+  }
+  for (const warning of (await store.warnings?.()) ?? []) warn(warning);
+}
+
+/** Undefined unless the cluster is a standby. Throws CliError if it is far behind its source. */
+async function sourceTimeOf({ meta, rights }: TreeClient, allowStale = false): Promise<number | undefined> {
+  // Only an administrator may ask, and only from the cluster level of mirrors on.
+  const state =
+    rights !== undefined
+      ? undefined
+      : await meta.mirror.read().catch((error: unknown) => {
+          if (error instanceof FsError && ['EOPNOTSUPP', 'EACCES', 'EPERM'].includes(error.code))
+            return undefined;
+          throw error;
+        });
+  if (state === undefined) {
+    if (meta.isReadOnly) warn('the cluster may be a standby, and this key cannot see how far behind it is');
+    return undefined;
+  }
+  const mirror = mirrorReport(state);
+  if (mirror.source === null) return undefined;
+  if (mirror.source.late && !allowStale) {
+    throw new CliError(
+      printable(`no backup was made, because it would not be current (${mirrorLines(mirror)[0]})`),
+      'see that ringfs mirror runs; to save the old state, add --allow-stale',
+    );
+  }
+  return state.row?.source?.timeMs || undefined;
 }
 
 async function createAndPrune(
@@ -52,19 +106,36 @@ async function createAndPrune(
   onMade?.();
   place.bar.end();
   const made = `made the backup ${textOf(backup)}: ${sumsText(jsonOf(backup))}; sent ${formatBytes(sent.bytes)}`;
-  report(flags, { ...jsonOf(backup), sentBlocks: sent.blocks, sentBytes: sent.bytes, silentClients }, [made]);
+  if (flags.json !== true) report(flags, undefined, [made]);
   if (silentClients.length > 0) warn(printable(`it may lack unsent changes of: ${silentClients.join(', ')}`));
-  if (flags.keep === undefined) return;
-  const keeping = { newest: flags.keep, sinceMs: Number.POSITIVE_INFINITY, onlyPath: flags.path };
-  const pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, false);
-  if (flags.json !== true) report(flags, undefined, [prunedText(pruned)]);
+  if (backup.omittedFiles > 0) warn(pathsText(OMITTED, omittedOf(backup)));
+  let pruned: Pruned | undefined;
+  try {
+    if (flags.keep !== undefined) {
+      const keeping = { newest: flags.keep, onlyPath: flags.path, force: flags.force };
+      pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, false);
+    }
+  } finally {
+    // The backup is reported even if its prune fails.
+    const json = { ...jsonOf(backup), sentBlocks: sent.blocks, sentBytes: sent.bytes, silentClients };
+    if (flags.json === true)
+      printJson({ ...json, omittedPaths: backup.omittedPaths, removed: pruned?.removed.map(jsonOf) ?? [] });
+    else if (pruned !== undefined) report(flags, undefined, prunedLines(pruned));
+  }
+  // A schedule goes on, to protect the other files.
+  if (backup.omittedFiles === 0 || flags.every !== undefined) return;
+  throw new CliError(
+    `the backup lacks ${numbered(backup.omittedFiles, 'file')}, and has all others`,
+    'see: ringfs fsck',
+  );
 }
 
 async function create(
   place: Place,
-  { meta, blocks }: TreeClient,
-  { path, adopt }: CreateFlags,
+  client: TreeClient,
+  { path, adopt, allowStale }: CreateFlags,
 ): Promise<Created> {
+  const { meta, blocks } = client;
   const attr = await atPath(
     path,
     attrIn({ meta, root: clientRoot(meta) }, await namesOf(path), place.signal, true).then((found) => {
@@ -83,6 +154,7 @@ async function create(
       snapshots: meta.snapshots,
       versions: meta.versions,
       cluster: { identity, contentKey, epoch },
+      sourceTimeMs: await sourceTimeOf(client, allowStale),
       fetch: (id) => blocks.getStored(id),
       onProgress: ({ files, bytes }, sent) =>
         place.bar.show(0, 0, `${numbered(files, 'file')}, ${formatBytes(bytes)}; sent ${formatBytes(sent)}`),

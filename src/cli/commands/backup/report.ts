@@ -1,4 +1,5 @@
 import { type Backup, shortName, timeOf } from '../../../backup/manifests.ts';
+import type { PathList } from '../../../backup/path-list.ts';
 import type { Pruned } from '../../../backup/prune.ts';
 import type { BackupSums } from '../../../gen/ringfs/v1/backup.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
@@ -9,20 +10,48 @@ export interface BackupJson extends BackupSums {
   readonly name: string;
   readonly time: Date;
   readonly path: string;
+  readonly omittedFiles: number;
 }
 
 export const jsonOf = (backup: Backup): BackupJson => ({
   name: shortName(backup.id),
   time: new Date(timeOf(backup)),
   path: backup.path,
+  omittedFiles: backup.omittedFiles,
   ...(backup.sums ?? { files: 0, directories: 0, bytes: 0 }),
 });
 
 export const textOf = (backup: Backup): string =>
   `${shortName(backup.id)} of ${backup.path} as of ${whenText(new Date(timeOf(backup)))}`;
 
-export const prunedText = ({ removed, kept, bytes }: Pruned, verb = 'deleted'): string =>
-  `${verb} ${numbered(removed.length, 'backup')}; ${kept} left, in ${formatBytes(bytes)}`;
+export const prunedLines = ({ removed, kept, spared, bytes }: Pruned, verb = 'deleted'): string[] => [
+  ...removed.map((backup) => `  ${textOf(backup)}`),
+  ...(spared === 0
+    ? []
+    : [
+        `spared ${numbered(spared, 'backup')}: the later ones are of another cluster, empty, incomplete or old themselves; --force spares none`,
+      ]),
+  `${verb} ${numbered(removed.length, 'backup')}; ${kept} left, in ${formatBytes(bytes)}`,
+];
+
+export const OMITTED = 'the backup lacks files that were unreadable or purged when it was made';
+
+/** None for an empty list. */
+export const pathLines = (title: string, { count, paths }: PathList): string[] =>
+  count === 0
+    ? []
+    : [
+        `${title}:`,
+        ...paths.map((path) => `  ${printable(path)}`),
+        ...(count > paths.length ? [`  and ${count - paths.length} more`] : []),
+      ];
+
+export const pathsText = (title: string, list: PathList): string => pathLines(title, list).join('\n');
+
+export const omittedOf = ({ omittedFiles, omittedPaths }: Backup): PathList => ({
+  count: omittedFiles,
+  paths: omittedPaths,
+});
 
 export function report(
   { json }: { readonly json?: boolean },

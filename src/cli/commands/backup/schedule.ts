@@ -21,9 +21,14 @@ export async function onSchedule(
 ): Promise<never> {
   const nowMs = (): number => msOfInstant(timers.wallTime());
   let dueMs = lastMs === undefined ? 0 : lastMs + everyMs;
+  if (lastMs !== undefined && lastMs > nowMs() + WAIT_STEP_MS) {
+    warn('the last backup is dated in the future, so a clock is or was wrong');
+  }
   for (let isProven = lastMs !== undefined; ; isProven = true) {
     for (let leftMs = dueMs - nowMs(); leftMs > 0; leftMs = dueMs - nowMs()) {
-      await timers.sleep(Math.min(leftMs, WAIT_STEP_MS));
+      // No wrong clock makes the wait longer than a period.
+      dueMs = Math.min(dueMs, nowMs() + everyMs);
+      await timers.sleep(Math.min(leftMs, everyMs, WAIT_STEP_MS));
     }
     dueMs = nowMs() + everyMs;
     let isMade = false;

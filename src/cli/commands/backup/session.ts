@@ -4,7 +4,7 @@ import { BackupError } from '../../../backup/backup-error.ts';
 import type { LockComponents } from '../../../backup/lock.ts';
 import { type Marker, readMarker } from '../../../backup/marker.ts';
 import { FolderStore } from '../../../io/objects/folder-store.ts';
-import { S3Store } from '../../../io/objects/s3-store.ts';
+import { S3Store, type S3WriteOptions } from '../../../io/objects/s3-store.ts';
 import { hasDied, processState } from '../../../io/os/process-state.ts';
 import { systemRandom } from '../../../io/os/system-random.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
@@ -19,20 +19,34 @@ import { printable } from '../../../text/terminal-text.ts';
 import { Stopped, untilSignal } from '../../until-signal.ts';
 import type { FileFlags } from '../files/session.ts';
 
-export type BackupFlags = FileFlags & BucketFlags;
+export type BackupFlags = FileFlags &
+  BucketFlags &
+  S3WriteOptions & {
+    /** Seconds. */
+    readonly retryFor: number;
+  };
 
 export interface Place extends LockComponents {
   readonly key: ContentKey | undefined;
   readonly signal: AbortSignal;
   readonly bar: ProgressBar;
+  /** Undefined for a bucket. */
+  readonly folder: string | undefined;
 }
 
-function storeAt(place: string, flags: BucketFlags): ObjectStore {
-  if (/^[a-z0-9]+:\/\//i.test(place)) return new S3Store(bucketOf(place, flags));
+function storeAt(place: string, flags: BackupFlags): Pick<Place, 'store' | 'folder'> {
+  if (/^[a-z0-9]+:\/\//i.test(place)) {
+    const options = { ...flags, patienceMs: flags.retryFor * 1000 };
+    return { store: new S3Store(bucketOf(place, flags), options), folder: undefined };
+  }
+  if ((flags.storageClass ?? flags.sse) !== undefined) {
+    throw usageError('--storage-class and --sse are for a bucket', 'write it as s3://BUCKET/PREFIX');
+  }
   if ((flags.endpoint ?? flags.region ?? flags.profile) !== undefined) {
     throw usageError('--endpoint, --region and --profile are for a bucket', 'write it as s3://BUCKET/PREFIX');
   }
-  return new FolderStore(parseLocalPath(place));
+  const folder = parseLocalPath(place);
+  return { store: new FolderStore(folder), folder };
 }
 
 /** A pid means the same only within one boot and one namespace. */
@@ -56,17 +70,18 @@ export async function withPlace<T>(
   flags: BackupFlags,
   work: (place: Place) => Promise<T>,
 ): Promise<T> {
-  const store = storeAt(place, flags);
+  const { store, folder } = storeAt(place, flags);
   const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
   const reason = new Stopped();
   try {
     const key = processKeys()?.contentKey;
-    const parts = { store, bar, key, timers: new SystemTimers(), random: systemRandom, self: self() };
-    return await untilSignal(reason, (signal) =>
-      work({ ...parts, signal }).catch((error: unknown) => {
+    const parts = { store, folder, bar, key, timers: new SystemTimers(), random: systemRandom, self: self() };
+    return await untilSignal(reason, (signal) => {
+      if (store instanceof S3Store) signal.addEventListener('abort', () => store.stopWaiting());
+      return work({ ...parts, signal }).catch((error: unknown) => {
         throw signal.aborted ? reason : error;
-      }),
-    );
+      });
+    });
   } catch (error) {
     if (error instanceof BackupError) throw new CliError(printable(`${place}: ${error.message}`), error.hint);
     throw error instanceof ObjectStoreError ? new CliError(printable(error.message)) : error;
@@ -80,7 +95,10 @@ export async function withPlace<T>(
 export async function markerOf(store: ObjectStore): Promise<Marker> {
   const marker = await readMarker(store);
   if (marker === undefined) {
-    throw new BackupError('there are no backups', 'make one with: ringfs backup create');
+    throw new BackupError(
+      'there are no backups',
+      'check the path, and that its disk is mounted; begin a new place with: ringfs backup create',
+    );
   }
   return marker;
 }

@@ -1,15 +1,16 @@
 import { chosen, readManifests, shortName } from '../../../backup/manifests.ts';
 import { prune } from '../../../backup/prune.ts';
+import { repair } from '../../../backup/repair.ts';
 import { Repository } from '../../../backup/repository.ts';
 import { type Verified, verify } from '../../../backup/verify.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, table } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { whenText } from '../history/session.ts';
-import { jsonOf, prunedText, report, textOf } from './report.ts';
+import { jsonOf, omittedOf, pathLines, prunedLines, report, textOf } from './report.ts';
 import { type BackupFlags, markerOf, withPlace } from './session.ts';
 
-/** The commands that need no cluster: list, verify and prune. */
+/** The commands that need no cluster: list, verify, repair and prune. */
 
 function refuseDamaged(ids: readonly string[]): void {
   if (ids.length > 0) {
@@ -22,11 +23,11 @@ export const runList = (typed: string, flags: BackupFlags): Promise<void> =>
     await markerOf(store);
     const { backups, unreadable } = await readManifests(store);
     const all = backups.map(jsonOf);
-    const rows = all.map(({ name, time, path, files, bytes }) => [
+    const rows = all.map(({ name, time, path, files, omittedFiles, bytes }) => [
       name,
       whenText(time),
       printable(path),
-      files,
+      omittedFiles === 0 ? files : `${files}, lacks ${omittedFiles}`,
       formatBytes(bytes),
     ]);
     if (flags.json === true) printJson(all);
@@ -56,48 +57,69 @@ export const runVerify = (
       onProgress,
     });
     bar.end();
-    const { blocks, bytes, damagedBlocks, damagedObjects, isNoted } = found;
+    const { blocks, bytes, damagedBlocks, damagedObjects, isNoted, needsRepair } = found;
     const affected = found.affected.map(({ backup, ...rest }) => ({ name: shortName(backup.id), ...rest }));
-    const ok = damagedBlocks + unreadable.length === 0;
+    const ok = damagedBlocks + damagedObjects.length + unreadable.length === 0;
     const sum = `${fast ? 'looked for' : 'read'} ${numbered(blocks, 'block')} of ${numbered(backups.length, 'backup')}, in ${formatBytes(bytes)}`;
     report(flags, { ok, backups: backups.length, blocks, bytes, damagedBlocks, damagedObjects, affected }, [
       ...damageLines(found),
+      ...backups.flatMap((backup) =>
+        pathLines(`the backup ${textOf(backup)} was made without`, omittedOf(backup)),
+      ),
       `${sum}${ok ? ': no damage' : ''}`,
     ]);
     refuseDamaged(unreadable);
     if (ok) return;
+    const rebuild = 'rebuild the index with: ringfs backup repair';
+    if (damagedBlocks === 0) throw new CliError('an index is damaged; all files can still be read', rebuild);
+    const resend = isNoted
+      ? 'the next backup sends again what the cluster still has'
+      : 'run this with a key that may write, so that the next backup sends them again';
     throw new CliError(
       `${numbered(damagedBlocks, 'block is', 'blocks are')} missing or damaged`,
-      isNoted
-        ? 'the next backup sends again what the cluster still has'
-        : 'run this with a key that may write, so that the next backup sends them again',
+      needsRepair ? rebuild : resend,
     );
   });
 
 const damageLines = ({ damagedObjects, affected }: Verified): string[] => [
   ...damagedObjects.map((name) => `missing or damaged: ${name}`),
-  ...affected.flatMap(({ backup, count, paths }) => [
-    `the backup ${textOf(backup)} lacks parts of:`,
-    ...paths.map((path) => `  ${path}`),
-    ...(count > paths.length ? [`  and ${count - paths.length} more`] : []),
-  ]),
+  ...affected.flatMap((each) => pathLines(`the backup ${textOf(each.backup)} lacks parts of`, each)),
 ];
+
+export const runRepair = (typed: string, flags: BackupFlags & { readonly dryRun?: boolean }): Promise<void> =>
+  withPlace(typed, flags, async (place) => {
+    const { dryRun = false } = flags;
+    const repaired = await repair({ ...place, marker: await markerOf(place.store) }, dryRun);
+    const { foundBlocks, removedIndexes, lostBlocks } = repaired;
+    report(flags, { ...repaired, dryRun }, [
+      ...removedIndexes.map((name) => `${dryRun ? 'would replace' : 'replaced'} the damaged ${name}`),
+      `${dryRun ? 'would add' : 'added'} ${numbered(foundBlocks, 'block')} to the index`,
+    ]);
+    if (lostBlocks === 0) return;
+    throw new CliError(
+      `${numbered(lostBlocks, 'block is', 'blocks are')} in no bundle`,
+      'ringfs backup verify names the files; the next backup sends again what the cluster still has',
+    );
+  });
 
 export async function runPrune(
   typed: string,
-  flags: BackupFlags & { readonly keep?: number; readonly keepWithin?: number; readonly dryRun?: boolean },
+  flags: BackupFlags & {
+    readonly keep?: number;
+    readonly keepWithin?: number;
+    readonly dryRun?: boolean;
+    readonly force?: boolean;
+  },
 ): Promise<void> {
-  const { keep, keepWithin, dryRun = false } = flags;
+  const { keep, keepWithin, force, dryRun = false } = flags;
   if ((keep ?? keepWithin) === undefined) throw usageError('say what stays, with --keep or --keep-within');
-  const keeping = {
-    newest: keep ?? 1,
-    sinceMs: keepWithin === undefined ? Number.POSITIVE_INFINITY : Date.now() - keepWithin * 1000,
-  };
+  const keeping = { newest: keep ?? 1, withinMs: keepWithin && keepWithin * 1000, force };
   await withPlace(typed, flags, async (place) => {
     const pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, dryRun);
-    report(flags, { ...pruned, removed: pruned.removed.map(jsonOf), dryRun }, [
-      ...pruned.removed.map((backup) => `  ${textOf(backup)}`),
-      prunedText(pruned, dryRun ? 'would delete' : 'deleted'),
-    ]);
+    report(
+      flags,
+      { ...pruned, removed: pruned.removed.map(jsonOf), dryRun },
+      prunedLines(pruned, dryRun ? 'would delete' : 'deleted'),
+    );
   });
 }

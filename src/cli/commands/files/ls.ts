@@ -52,7 +52,7 @@ async function listPath(
 
 const hidden = (path: Uint8Array): boolean => path.some((byte, i) => byte === DOT && path[i - 1] === 0x2f);
 
-function lineOf(name: Uint8Array, file: FileInfo, flags: LsFlags): Uint8Array {
+export function lineOf(name: Uint8Array, file: FileInfo, flags: LsFlags): Uint8Array {
   const text = nameBytes(name);
   if (flags.long !== true) return Buffer.concat([text, Buffer.from('\n')]);
   const size = flags.human === true ? shortBytes(file.size) : String(file.size);

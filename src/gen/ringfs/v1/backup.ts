@@ -32,6 +32,14 @@ export interface BackupManifest {
     | undefined;
   /** the objects that have said where its blocks are */
   indexes: string[];
+  /** `time`, but later than that of every earlier backup of the directory; 0: `time` */
+  orderMs: number;
+  /** names that it lacks, because their files were unreadable or purged */
+  omittedFiles: number;
+  /** the unreadable ones among them */
+  unreadableFiles: number;
+  /** the first of them */
+  omittedPaths: string[];
 }
 
 export interface BackupSums {
@@ -72,7 +80,7 @@ export interface BackupXattr {
 
 export interface BackupIndex {
   bundles: Bundle[];
-  /** indexes that a prune has deleted */
+  /** indexes that a prune of 0.2.0 has deleted */
   replaces: string[];
   /** these blocks could not be read in these bundles */
   damaged: boolean;
@@ -102,6 +110,10 @@ function createBaseBackupManifest(): BackupManifest {
     page: BinaryReader.NO_BYTES,
     sums: undefined,
     indexes: [],
+    orderMs: 0,
+    omittedFiles: 0,
+    unreadableFiles: 0,
+    omittedPaths: [],
   };
 }
 
@@ -133,6 +145,18 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     }
     for (const v of message.indexes) {
       writer.uint32(74).string(v!);
+    }
+    if (message.orderMs !== 0) {
+      writer.uint32(80).uint64(message.orderMs);
+    }
+    if (message.omittedFiles !== 0) {
+      writer.uint32(88).uint64(message.omittedFiles);
+    }
+    if (message.unreadableFiles !== 0) {
+      writer.uint32(96).uint64(message.unreadableFiles);
+    }
+    for (const v of message.omittedPaths) {
+      writer.uint32(106).string(v!);
     }
     return writer;
   },
@@ -220,6 +244,38 @@ export const BackupManifest: MessageFns<BackupManifest> = {
             }
 
             message.indexes.push(reader.string());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.orderMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.omittedFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 12: {
+            if (tag !== 96) {
+              break;
+            }
+
+            message.unreadableFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.omittedPaths.push(reader.string());
             continue;
           }
         }

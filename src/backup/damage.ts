@@ -1,0 +1,76 @@
+import { forEachLimited } from '../base/async.ts';
+import type { BlockId } from '../base/ids.ts';
+import { blockOfForm } from '../content/block-form.ts';
+import type { Bundle } from '../gen/ringfs/v1/backup.ts';
+import { BLOCKS_IN_FLIGHT_MAX, BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
+import { idOf, type Repository } from './repository.ts';
+
+export interface CheckOptions {
+  readonly signal?: AbortSignal | undefined;
+  readonly onBundle?: (bundle: Bundle) => void;
+}
+
+/**
+ * Decides whether blocks of a repository can be read. It asks for each bundle by name, and trusts
+ * no listing. The index learns each result. The methods throw ObjectStoreError.
+ */
+export class DamageCheck {
+  readonly #repository: Repository;
+  readonly #options: CheckOptions;
+
+  constructor(repository: Repository, options: CheckOptions = {}) {
+    this.#repository = repository;
+    this.#options = options;
+  }
+
+  /** Returns the blocks without a good copy. It reads a bundle only if that lacks its last byte. */
+  probe(ids: Iterable<BlockId>): Promise<BlockId[]> {
+    const { store, index } = this.#repository;
+    return this.#lacking([...ids], BLOCKS_IN_FLIGHT_MAX, async (bundle) => {
+      const end = await store.get(bundle.name, { offset: bundle.size - 1, length: 1 });
+      // A note of damage is checked again, because the store may have recovered.
+      if (end?.length !== 1 || !bundle.blocks.every(({ id }) => index.has(idOf(id))))
+        await this.#read(bundle);
+    });
+  }
+
+  /** Returns the blocks without a good copy. It compares each block with its hash. */
+  read(ids: Iterable<BlockId>): Promise<BlockId[]> {
+    return this.#lacking([...ids], BUNDLES_IN_FLIGHT_MAX, (bundle) => this.#read(bundle));
+  }
+
+  /** Whether the store gives back a bundle as it was written. */
+  async isWhole({ name, blocks }: Bundle): Promise<boolean> {
+    const bytes = await this.#repository.store.get(name);
+    return blocks.every((block) => hasBlock(bytes, block));
+  }
+
+  /** Each round takes the next location of the blocks that were bad in the round before. */
+  async #lacking(
+    ids: BlockId[],
+    limit: number,
+    check: (bundle: Bundle) => Promise<void>,
+  ): Promise<BlockId[]> {
+    const { index } = this.#repository;
+    const { signal, onBundle } = this.#options;
+    for (let open = ids; open.length > 0; ) {
+      const tried = open.map((id) => index.find(id));
+      await forEachLimited(index.bundlesOf(open), limit, async (bundle) => {
+        signal?.throwIfAborted();
+        await check(bundle);
+        onBundle?.(bundle);
+      });
+      open = open.filter((id, at) => tried[at]?.state === 'bad' && index.find(id)!.state !== 'bad');
+    }
+    return ids.filter((id) => !index.has(id));
+  }
+
+  async #read({ name, blocks }: Bundle): Promise<void> {
+    const { store, index } = this.#repository;
+    const bytes = await store.get(name);
+    for (const block of blocks) index.learn(idOf(block.id), name, hasBlock(bytes, block));
+  }
+}
+
+const hasBlock = (bytes: Uint8Array | undefined, { id, offset, size }: Bundle['blocks'][number]): boolean =>
+  bytes !== undefined && blockOfForm(idOf(id), bytes.subarray(offset, offset + size)) !== undefined;

@@ -1,0 +1,99 @@
+import type { BlockId } from '../base/ids.ts';
+import type { ObjectStore } from '../ports/object-store.ts';
+import { BackupError } from './backup-error.ts';
+import { listBundles } from './block-index.ts';
+import { DamageCheck } from './damage.ts';
+import { type Backup, MANIFESTS, readManifests, shortName } from './manifests.ts';
+import { reachOf } from './reach.ts';
+import type { Repository } from './repository.ts';
+
+/** What a prune must know before it deletes. The functions throw BackupError, ObjectStoreError. */
+
+/** The successor of more backups is read whole, which saves a walk of each of their trees. */
+const COMPARED_BACKUPS_MAX = 8;
+
+/** All backups of a place, oldest first. Fails at any sign that one is not among them. */
+export async function allBackups(store: ObjectStore, force: boolean): Promise<readonly Backup[]> {
+  const { backups, unreadable, vanished } = await readManifests(store);
+  if (unreadable.length > 0) {
+    throw new BackupError(
+      `the backup ${shortName(unreadable[0]!)} is damaged`,
+      `to give it up, delete ${MANIFESTS}/${unreadable[0]}`,
+    );
+  }
+  if (force) return backups;
+  if (vanished.length > 0) {
+    throw new BackupError(
+      `the store lists the backup ${shortName(vanished[0]!)} and does not give it, so nothing was deleted`,
+      'try again later; to give it up, add --force',
+    );
+  }
+  if (backups.length === 0 && (await listBundles(store)).length > 0) {
+    throw new BackupError(
+      'the store shows data and no backup, so nothing was deleted',
+      'if no backup was ever finished, add --force',
+    );
+  }
+  return backups;
+}
+
+export interface Plan {
+  readonly kept: readonly Backup[];
+  /** With the successor of each. */
+  readonly removed: ReadonlyMap<Backup, Backup>;
+  readonly force: boolean;
+}
+
+/**
+ * Returns the blocks that must stay. Unless the plan is forced, it proves three things:
+ *
+ * - Each bundle that a kept backup needs is there.
+ * - If a removed backup is whole, so is its successor. All blocks in which they differ were read.
+ * - If a block has several copies, the one that stays was read.
+ */
+export async function provenBlocks(
+  repository: Repository,
+  { kept, removed, force }: Plan,
+  signal: AbortSignal | undefined,
+): Promise<ReadonlySet<BlockId>> {
+  const { index } = repository;
+  const { blocks, lostPages } = await reachOf(
+    repository,
+    kept.map(({ page }) => page),
+    signal,
+  );
+  const refusal = (hint: string): BackupError =>
+    new BackupError(
+      'a backup that would stay is damaged, so nothing was deleted',
+      `run: ringfs backup verify; ${hint}`,
+    );
+  if (lostPages.size > 0 || [...blocks].some((id) => index.find(id) === undefined)) {
+    throw refusal('then repair it, or make a new backup and keep only whole ones');
+  }
+  const check = new DamageCheck(repository, { signal });
+  const doubled = [...blocks].filter((id) => index.locationsOf(id).length > 1);
+  const replacing = force ? [] : await replacingBlocks(repository, removed, signal);
+  const damaged = await check.read(new Set([...doubled, ...replacing]));
+  if (force || damaged.length + (await check.probe(blocks)).length === 0) return blocks;
+  throw refusal('a new backup may heal it; to prune anyway, add --force');
+}
+
+/** The blocks of each successor that one of the backups which it replaces lacks. */
+async function replacingBlocks(
+  repository: Repository,
+  removed: Plan['removed'],
+  signal: AbortSignal | undefined,
+): Promise<Set<BlockId>> {
+  const blocksOf = async ({ page }: Backup): Promise<ReadonlySet<BlockId>> =>
+    (await reachOf(repository, [page], signal)).blocks;
+  const replacing = new Set<BlockId>();
+  for (const successor of new Set(removed.values())) {
+    const own = await blocksOf(successor);
+    const replaced = [...removed.keys()].filter((backup) => removed.get(backup) === successor);
+    for (const backup of replaced.length > COMPARED_BACKUPS_MAX ? [undefined] : replaced) {
+      const shared = backup && (await blocksOf(backup));
+      for (const id of own) if (shared?.has(id) !== true) replacing.add(id);
+    }
+  }
+  return replacing;
+}

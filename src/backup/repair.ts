@@ -1,0 +1,47 @@
+import { INDEXES } from './block-index.ts';
+import { DamageCheck } from './damage.ts';
+import { Lock } from './lock.ts';
+import { readManifests } from './manifests.ts';
+import type { PruneComponents } from './prune.ts';
+import { reachOf } from './reach.ts';
+import { Repository } from './repository.ts';
+
+export interface Repaired {
+  /** Blocks of backups that were found in bundles where no index had them. */
+  readonly foundBlocks: number;
+  /** The names of the damaged indexes. */
+  readonly removedIndexes: readonly string[];
+  /** Blocks of backups that no bundle has. */
+  readonly lostBlocks: number;
+}
+
+/**
+ * Rebuilds lost and damaged indexes from the bundles. It deletes only indexes that cannot be read.
+ * Throws BackupError, ObjectStoreError.
+ */
+export function repair(c: PruneComponents, dryRun: boolean): Promise<Repaired> {
+  const { store, signal } = c;
+  const run = async (lock?: Lock): Promise<Repaired> => {
+    const { backups } = await readManifests(store);
+    const repository = await Repository.open(store, c.marker, c.key);
+    const { index } = repository;
+    const scanned = await index.scan(signal);
+    const { blocks } = await reachOf(
+      repository,
+      backups.map(({ page }) => page),
+      signal,
+    );
+    const lost = await new DamageCheck(repository, { signal }).probe(blocks);
+    const found = [...blocks].filter((id) => scanned.has(id));
+    const removedIndexes = index.unreadable.map((name) => `${INDEXES}/${name}`);
+    if (lock !== undefined) {
+      await lock.confirm();
+      await index.noteDamage();
+      if (found.length > 0) await index.write(index.bundlesOf(found));
+      // A rebuilt index may have the name of the damaged one.
+      await lock.delete(removedIndexes.filter((_, at) => !index.names.has(index.unreadable[at]!)));
+    }
+    return { foundBlocks: found.length, removedIndexes, lostBlocks: lost.length };
+  };
+  return dryRun ? run() : Lock.holding(c, 'prune', run);
+}

@@ -1,0 +1,55 @@
+import { type Backup, isEmpty, orderOf } from './manifests.ts';
+
+export interface Keeping {
+  /** So many of each directory stay. At least 1. */
+  readonly newest: number;
+  /** The backups of this span before the newest one stay too. */
+  readonly withinMs?: number | undefined;
+  /** If set, the backups of other directories all stay. */
+  readonly onlyPath?: string | undefined;
+  /** Any later backup of a directory replaces an earlier one, and the span ends now. */
+  readonly force?: boolean | undefined;
+}
+
+/** Chooses the backups that a prune deletes. A backup goes only when enough later ones replace it. */
+export class Retention {
+  readonly #keeping: Keeping;
+  readonly #nowMs: number;
+
+  constructor(keeping: Keeping, nowMs: number) {
+    this.#keeping = keeping;
+    this.#nowMs = nowMs;
+  }
+
+  /** Transitive. A backup of a new, emptied or damaged cluster does not replace a good one. */
+  replaces(later: Backup, earlier: Backup): boolean {
+    if (later.path !== earlier.path) return false;
+    return (
+      this.#keeping.force === true ||
+      (later.identity === earlier.identity &&
+        later.unreadableFiles <= earlier.unreadableFiles &&
+        (isEmpty(earlier) || !isEmpty(later)))
+    );
+  }
+
+  /** The backups that go, each with its successor: the first one that stays and replaces it. */
+  removedOf(oldestFirst: readonly Backup[]): Map<Backup, Backup> {
+    const kept: Backup[] = [];
+    const removed: [Backup, Backup][] = [];
+    for (const backup of oldestFirst.toReversed()) {
+      const later = kept.filter((each) => this.replaces(each, backup));
+      if (this.#stays(backup, later)) kept.push(backup);
+      else removed.push([backup, later.at(-1)!]);
+    }
+    return new Map(removed.reverse());
+  }
+
+  /** `later`: the backups that stay and replace it, newest first. */
+  #stays(backup: Backup, later: readonly Backup[]): boolean {
+    const { newest, withinMs, onlyPath = backup.path, force = false } = this.#keeping;
+    if (onlyPath !== backup.path || later.length < newest) return true;
+    // A backup is old only if the clocks of this machine and of the cluster both say so.
+    const endMs = force ? this.#nowMs : Math.min(this.#nowMs, orderOf(later[0]!));
+    return withinMs !== undefined && orderOf(backup) >= endMs - withinMs;
+  }
+}

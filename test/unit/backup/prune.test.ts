@@ -1,0 +1,54 @@
+import assert from 'node:assert/strict';
+import { describe } from 'node:test';
+import { chosen, readManifests } from '../../../src/backup/manifests.ts';
+import { prune } from '../../../src/backup/prune.ts';
+import { msOfInstant } from '../../../src/base/instant.ts';
+import { named, test } from '../../support/meta/backup-test.ts';
+
+const DAY_MS = 86_400_000;
+
+describe('a prune', () => {
+  test('deletes nothing if the store withholds a backup, or shows none', async (backups) => {
+    const { backup } = await backups.create();
+    await backups.create();
+    const [{ store }, bundles] = [backups.components(), named(backups, 'data/')];
+    const get: typeof store.get = async (name, range) =>
+      name.endsWith(backup.id) ? undefined : store.get(name, range);
+    await assert.rejects(backups.prune(2, { store: { ...store, get } }), /does not give it/);
+    await store.delete(named(backups, 'backups/'));
+    await assert.rejects(backups.prune(2), /shows data and no backup/);
+    assert.deepEqual(named(backups, 'data/'), bundles);
+  });
+
+  test('keeps the bundles whose copies the store has spoilt', async (backups, site) => {
+    await backups.create();
+    await site.remove('/src/a');
+    await backups.create();
+    const { store } = backups.components();
+    const put: typeof store.put = (name, bytes) =>
+      store.put(name, name.startsWith('data/') ? bytes.toReversed() : bytes);
+    await assert.rejects(backups.prune(1, { store: { ...store, put } }), /does not give back data\//);
+    assert.equal((await backups.verify()).damagedBlocks, 0);
+  });
+
+  test('spares the backups of a replaced cluster, unless it is forced', async (backups, site) => {
+    await backups.create();
+    for (const path of ['/src/a', '/src/b']) await site.remove(path);
+    for (const _ of [1, 2, 3])
+      await backups.create({ cluster: { identity: 'new', contentKey: '', epoch: '' } }, true);
+    const { kept, spared } = await backups.prune(2);
+    assert.deepEqual([kept, spared], [3, 1]);
+    const manifests = await readManifests(backups.store);
+    assert.throws(() => chosen(manifests, undefined), /is of a new cluster, and has no files/);
+    assert.equal((await backups.prune(2, {}, { force: true })).kept, 2);
+  });
+
+  test('counts a span back from the newest backup, and writes nothing in a dry run', async (backups, site) => {
+    const nowMs = msOfInstant(site.cluster.timers.wallTime());
+    for (const days of [120, 105, 100]) await backups.create({ sourceTimeMs: nowMs - days * DAY_MS });
+    backups.writesLeft = 0;
+    const keptWith = async (force: boolean): Promise<number> =>
+      (await prune(backups.components(), { newest: 1, withinMs: 10 * DAY_MS, force }, true)).kept;
+    assert.deepEqual([await keptWith(false), await keptWith(true)], [2, 1]);
+  });
+});
