@@ -1,3 +1,4 @@
+import { BACKUP } from '../backup/simulation.ts';
 import { BLOCKS } from '../block/simulator.ts';
 import { BOOTSTRAP } from '../bootstrap/simulator.ts';
 import { RING } from '../chord/simulator.ts';
@@ -29,6 +30,7 @@ export const SIMULATORS: readonly Simulator[] = [
   MIRROR,
   SPACE,
   HISTORY_SPACE,
+  BACKUP,
   BOOTSTRAP,
   HOSTILE_COMMITS,
   HOSTILE_MESSAGES,
