@@ -2,6 +2,7 @@ import { equalBytes, toBinary } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
 import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../base/limits.ts';
 import type { Version } from '../client/files/history/compare-files.ts';
+import { isContentRecord, recordOfCopy } from '../client/vfs/restore/content-record.ts';
 import { endOf, isSameExtent } from '../core/namespace/extents.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 
@@ -83,9 +84,15 @@ export async function xattrDifferences(
 ): Promise<Xattr[]> {
   const [wanted, found] = await Promise.all([xattrsOf(source, signal), xattrsOf(target, signal)]);
   const surplus = [...found].filter(([key]) => !wanted.has(key));
-  const other = [...wanted].filter(([key, { value }]) => {
+  const other = [...wanted].filter(([key, { name, value }]) => {
     const has = found.get(key)?.value;
-    return has === undefined || !equalBytes(has, value!);
+    if (has === undefined) return true;
+    if (equalBytes(has, value!)) return false;
+    // The two clusters count their own data versions.
+    return (
+      !isContentRecord(name) ||
+      !equalBytes(recordOfCopy(has, target.attr, target.attr), recordOfCopy(value!, source.attr, target.attr))
+    );
   });
   return [...surplus.map(([, { name }]) => ({ name, value: undefined })), ...other.map(([, xattr]) => xattr)];
 }

@@ -2,6 +2,7 @@ import type { Ino } from '../base/ids.ts';
 import { isRegular, isSymlink } from '../base/posix.ts';
 import type { Version } from '../client/files/history/compare-files.ts';
 import * as op from '../client/vfs/op.ts';
+import { isContentRecord, recordOfCopy } from '../client/vfs/restore/content-record.ts';
 import { inParts } from '../client/vfs/restore/tree-builder.ts';
 import { endOf } from '../core/namespace/extents.ts';
 import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
@@ -63,9 +64,27 @@ export async function writeInode(
         : op.setXattr({ ino, name, value, flags: 0, clearSgid: false }),
     );
   }
+  await keepEtag(c, attr);
   committer.add(setAttributes(attr));
   await committer.settled();
   return true;
+}
+
+/** The record of an S3 object names its data version, which is another one on the standby. */
+async function keepEtag(
+  { source, target, committer, signal }: InodeWriterComponents,
+  attr: Attr,
+): Promise<void> {
+  const ino = attr.ino as Ino;
+  const name = attr.hasXattrs ? (await source.listxattr(ino, signal)).find(isContentRecord) : undefined;
+  if (name === undefined) return;
+  await committer.settled();
+  const value = recordOfCopy(
+    await source.getxattr(ino, name, signal),
+    attr,
+    await target.getattr(ino, signal),
+  );
+  committer.add(op.setXattr({ ino, name, value, flags: 0, clearSgid: false }));
 }
 
 async function writeContent(

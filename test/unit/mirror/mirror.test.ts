@@ -12,10 +12,12 @@ import { ATTR } from '../../../src/core/namespace/rows.ts';
 import { mirrorMetrics } from '../../../src/daemon/server/mirror-metrics.ts';
 import type { Command, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { Bandwidth } from '../../../src/mirror/bandwidth.ts';
+import { xattrDifferences } from '../../../src/mirror/differences.ts';
 import { Mirror } from '../../../src/mirror/mirror.ts';
 import { sideOf } from '../../../src/mirror/pairing.ts';
 import { begin, promote } from '../../../src/mirror/standby.ts';
 import { verify } from '../../../src/mirror/verify.ts';
+import { storedContent } from '../../../src/protocols/s3/objects/content.ts';
 import { RESTORE_INDEX_GAP } from '../../../src/server/meta/limits.ts';
 import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { SimSite } from '../../sim/mirror/sim-site.ts';
@@ -96,6 +98,26 @@ class Pair {
 }
 
 describe('a delta', () => {
+  it(
+    'keeps the ETag of an S3 object, until its content changes',
+    Pair.test(async (p) => {
+      const [ino, etag] = [await p.file('object', 10), 'a'.repeat(32)];
+      await p.commit(op.truncate(ino, 9), op.truncate(ino, 8));
+      const { dataVersion: version } = await p.user.getattr(ino);
+      await p.commit(op.setXattr(ino, 'user.s3.content', op.bytes(JSON.stringify({ etag, version, ino }))));
+      for (const expected of [{ etag }, { changed: true }]) {
+        await p.round();
+        const [source, target] = [
+          { tree: p.user, attr: await p.user.getattr(ino) },
+          { tree: p.target.meta, attr: await p.target.meta.getattr(ino) },
+        ];
+        assert.deepEqual(await storedContent(target.tree, target.attr), expected);
+        assert.deepEqual(await xattrDifferences(source, target), []);
+        await p.commit(op.write(ino, [op.inline(0, 'new')]));
+      }
+    }),
+  );
+
   it(
     'reads only the directories above a change, and nothing of a tree that was moved',
     Pair.test(async (p) => {

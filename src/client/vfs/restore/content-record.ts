@@ -5,6 +5,10 @@ import type { NewInode, OpQueue } from './op-queue.ts';
 
 /** The extended attribute with the ETag of an S3 object. It holds for one data version of one inode. */
 export const CONTENT_RECORD = 'user.s3.content';
+/** Data versions begin at 1. */
+export const NO_VERSION = 0;
+/** S3 writes no longer record. With a longer one, the changed copy might not fit. */
+const RECORD_BYTES_MAX = 1_024;
 
 /** Gives a copy one extended attribute of `original`. The content of the copy must be queued before. */
 export async function copyXattr(
@@ -15,11 +19,20 @@ export async function copyXattr(
 ): Promise<void> {
   const plain = { name, flags: 0, clearSgid: false };
   await queue.add(() => op.setXattr({ ...plain, ino: copy.ino, value }));
-  const record = toBinary(name) === CONTENT_RECORD ? validRecord(value, original) : undefined;
-  if (record === undefined) return;
-  queue.afterCommit(copy, ({ ino, dataVersion: version }) =>
-    op.setXattr({ ...plain, ino, value: fromBinary(JSON.stringify({ ...record, version, ino })) }),
+  if (!isContentRecord(name)) return;
+  queue.afterCommit(copy, (attr) =>
+    op.setXattr({ ...plain, ino: attr.ino, value: recordOfCopy(value, original, attr) }),
   );
+}
+
+export const isContentRecord = (name: Uint8Array): boolean => toBinary(name) === CONTENT_RECORD;
+
+/** A record that holds for `copy` if and only if `value` holds for `original`. */
+export function recordOfCopy(value: Uint8Array, original: Attr, { ino, dataVersion }: Attr): Uint8Array {
+  const record = parsed(value);
+  if (record === undefined) return value;
+  const version = describes(record, original) ? dataVersion : NO_VERSION;
+  return fromBinary(JSON.stringify({ ...record, version, ino }));
 }
 
 /** Whether a record describes the content of this file. Old records have no `ino`. */
@@ -28,10 +41,11 @@ export const describes = (
   attr: Attr,
 ): boolean => version === attr.dataVersion && (ino ?? attr.ino) === attr.ino;
 
-function validRecord(value: Uint8Array, attr: Attr): object | undefined {
+function parsed(value: Uint8Array): object | undefined {
+  if (value.length > RECORD_BYTES_MAX) return undefined;
   try {
     const record: unknown = JSON.parse(toBinary(value));
-    return typeof record === 'object' && record !== null && describes(record, attr) ? record : undefined;
+    return typeof record === 'object' && record !== null ? record : undefined;
   } catch {
     // A mount can write any bytes there.
     return undefined;

@@ -5,15 +5,13 @@ import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
-import { CONTENT_RECORD, describes } from '../../../client/vfs/restore/content-record.ts';
+import { CONTENT_RECORD, describes, NO_VERSION } from '../../../client/vfs/restore/content-record.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { etagOf } from '../../http/conditions.ts';
 import { jsonIn, readXattr, type TextXattrs } from './text-xattrs.ts';
 
 /** The ETag of an object without content, which a directory is. */
 const EMPTY_ETAG = '"d41d8cd98f00b204e9800998ecf8427e"';
-/** Data versions begin at 1. */
-const NO_VERSION = 0;
 
 const contentSchema = z.object({
   /** Without quotes. Missing in a copy of a file that a mount has written. */
