@@ -18,8 +18,8 @@ Example:
 
 const RESTORE_HELP = `
 The copy has the old owners, modes, times, extended attributes and hard links. It shares the stored
-blocks, and appears at once when it is complete. Nothing is replaced: move the present one aside
-first, or name another place with --to.`;
+blocks, and appears at once when it is complete. Nothing is replaced: name another place with --to,
+or use ringfs restore --replace.`;
 
 export function addSnapshot(root: Command): void {
   const snapshot = root

@@ -141,6 +141,24 @@ describe('the settings of a path', () => {
       assert.equal((await listed(site)).filter((line) => line.endsWith(` ${replaced}/new`)).length, 3);
     }));
 
+  it('are named if their directory was moved aside by hand', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      for (const path of ['/top', '/top/p', '/top/p/sub']) await limit(site, path, 500);
+      const at = await site.later();
+      await site.move('/top/p', '/top/broken');
+      const { settings } = await site.history.restore('/top/p', { at });
+      const problem = 'it has followed its directory to another path';
+      assert.deepEqual(
+        settings,
+        ['/top/p', '/top/p/sub'].map((path) => ({ kind: 'quota', path, problem })),
+      );
+      assert.equal(
+        (await site.history.clone('/top/broken', '/top/p', { replace: true })).settings,
+        undefined,
+      );
+    }));
+
   it('do not displace a newer quota, nor shorten the past of a directory that exists', () =>
     HistorySite.run(async (site) => {
       await site.make(...TREE);

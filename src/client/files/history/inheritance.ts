@@ -39,15 +39,18 @@ export class Inheritance {
     return this.#settings.size === 0 ? {} : { settings: [...this.#settings.values()] };
   }
 
-  /** After `original` was copied to `path`. `aside` is the new path of what was there. */
-  async handOver({ snapshot }: Past, original: Attr, path: Names, aside?: Names): Promise<void> {
+  /**
+   * After a copy has got `path`. `original` is its source, if that had the same path. `aside` is the
+   * new path of the replaced entry.
+   */
+  async handOver({ snapshot }: Past, original: Attr | undefined, path: Names, aside?: Names): Promise<void> {
     const { present, visitor } = this.#c;
     const top = await attrIn(presentOf(this.#c), path, undefined);
     const old = aside && (await attrIn(presentOf(this.#c), aside, undefined));
     const replaced = old !== undefined && isDirectory(old) ? old.ino : undefined;
     if (top === undefined || (!isDirectory(top) && replaced === undefined)) return;
     const made = { inos: this.#made.splice(0).map(({ ino }) => ino), time: present.now() };
-    const request = { top: top.ino, original: original.ino, moment: snapshot.moment, aside: replaced, made };
+    const request = { top: top.ino, original: original?.ino, moment: snapshot.moment, aside: replaced, made };
     const handed = await present.settings?.handOver(request).catch((cause: unknown) => {
       const state =
         'the files are restored, but quotas, retentions, schedules and clients may need to be set again';

@@ -248,12 +248,13 @@ export class Restoring {
     }
     const done = await whereBothFit(this.#c, { path, target }, this.#signal, async (place, replaced) => {
       const outcome = await restore(this.#components(past, names, rules), source, place, this.#staging);
+      const isInPlace = textOfNames(path) === textOfNames(names);
       // A copy at another path that was free takes the place of nothing.
-      if (replaced !== undefined || textOfNames(path) === textOfNames(names)) {
+      if (replaced !== undefined || isInPlace) {
         const { ancestors = [] } = target;
         await this.#inheritance?.handOver(
           past,
-          ancestors[0]?.attr ?? source,
+          isInPlace ? (ancestors[0]?.attr ?? source) : undefined,
           path.slice(0, path.length - ancestors.length),
           replaced,
         );

@@ -47,9 +47,9 @@ export class Scopes {
   async hasInode(scope: Scope, attr: Attr, ifUnknown: boolean): Promise<boolean> {
     if (attr.nlink === 0) return false;
     if (scope.root === ROOT_INO) return true;
-    if (isDirectory(attr)) return await this.#hasDirectory(scope, attr.ino, ifUnknown);
+    if (isDirectory(attr)) return await this.hasDirectory(scope, attr.ino, ifUnknown);
     for (const directory of directoriesOf(attr)) {
-      if (await this.#hasDirectory(scope, directory.ino, ifUnknown)) return true;
+      if (await this.hasDirectory(scope, directory.ino, ifUnknown)) return true;
     }
     return ifUnknown && hasUnlistedNames(attr);
   }
@@ -72,7 +72,8 @@ export class Scopes {
     return (await findAttrs(new View(this.#source, moment), [ino]))[0];
   }
 
-  async #hasDirectory(scope: Scope, directory: number, ifUnknown: boolean): Promise<boolean> {
+  /** `has` for a directory that is known to have existed at the moment. */
+  async hasDirectory(scope: Scope, directory: number, ifUnknown: boolean): Promise<boolean> {
     const walked: string[] = [];
     let isInside: boolean | undefined;
     for (let ino = directory; isInside === undefined; ) {

@@ -52,8 +52,10 @@ export interface PlanReplacement {
 export interface HandOver {
   /** the directory that has the restored path */
   top: number;
-  /** the directory of the past that was copied to it */
-  original: number;
+  /** the directory of the past that was copied to it, if that had the same path */
+  original?:
+    | number
+    | undefined;
   /** of the original */
   moment: number;
   /** the directory that was replaced */
@@ -395,7 +397,7 @@ export const PlanReplacement: MessageFns<PlanReplacement> = {
 };
 
 function createBaseHandOver(): HandOver {
-  return { top: 0, original: 0, moment: 0, aside: undefined, made: undefined };
+  return { top: 0, original: undefined, moment: 0, aside: undefined, made: undefined };
 }
 
 export const HandOver: MessageFns<HandOver> = {
@@ -403,7 +405,7 @@ export const HandOver: MessageFns<HandOver> = {
     if (message.top !== 0) {
       writer.uint32(8).uint64(message.top);
     }
-    if (message.original !== 0) {
+    if (message.original !== undefined) {
       writer.uint32(16).uint64(message.original);
     }
     if (message.moment !== 0) {

@@ -19,6 +19,7 @@ import type { SessionContext } from '../context.ts';
 import { onlyInside } from '../permission.ts';
 import { proposeOrFail } from '../propose.ts';
 import { recallForQuota } from '../usage/recall.ts';
+import { movedAway } from './moved-away.ts';
 
 /** Settings in a reply. With their paths, they fit into one message. */
 const REPORTED_MAX = 200;
@@ -61,7 +62,7 @@ export async function handOver(ctx: SessionContext, request: HandOver): Promise<
       if (error.code !== 'EEXIST') handed.unshift({ ...shown, problem: error.reason });
     }
   }
-  return handed.slice(0, REPORTED_MAX);
+  return [...(await movedAway(ctx, request, made)), ...handed].slice(0, REPORTED_MAX);
 }
 
 /** Returns the top directories of the new trees. */
@@ -119,7 +120,10 @@ async function checkKey(
   { root, names }: Displaced,
   isTrusted: boolean,
 ): Promise<void> {
-  const copied = await directoriesAlong(new View(replica.state, moment), original, names);
+  const copied =
+    original === undefined
+      ? undefined
+      : await directoriesAlong(new View(replica.state, moment), original, names);
   if (isTrusted && copied?.at(-1) === root) return;
   throw new FsError('EPERM', 'an administrator must add the client again, with --path');
 }
