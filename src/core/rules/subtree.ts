@@ -53,8 +53,9 @@ const READ: Table<RequestBody, readonly number[]> = {
   wantCredit: ({ ino }) => (ino === 0 ? [] : [ino]),
   statFs: ({ place }) => (place === undefined ? [] : [place.ino]),
   pathSettings: ({ question }) => {
-    if (question?.$case === 'handOver')
+    if (question?.$case === 'handOver') {
       return [question.value.top, question.value.aside ?? question.value.top];
+    }
     if (question?.$case === 'plan') return [question.value.present, question.value.copy];
     return question === undefined ? [] : [question.value.ino];
   },

@@ -34,8 +34,9 @@ async function read(site: HistorySite, path: string): Promise<string> {
   const fs = withPast(present, past, op.bytes('.snapshots'));
   try {
     let ino = ROOT_INO;
-    for (const name of path.split('/').slice(1))
+    for (const name of path.split('/').slice(1)) {
       ino = (await fs.lookup(USER, ino, op.bytes(name))).ino as Ino;
+    }
     const { handle } = await fs.open(USER, ino, 0);
     return op.text(concatBytes(await fs.read(USER, ino, handle, 0, 100)));
   } catch (error) {

@@ -105,8 +105,9 @@ describe('the settings of a path', () => {
         await removeForGood(site, '/top/p');
         const { settings } = await site.history.undelete('/top/p');
         assert.match(settings![0]!.problem!, /cluster upgrade/);
-        for (const table of [TABLE.endedQuota, TABLE.restored])
+        for (const table of [TABLE.endedQuota, TABLE.restored]) {
           assert.deepEqual(site.cluster.machine.store.scanSync(tableRange(table)), []);
+        }
       },
       true,
       LEVEL.tiers,

@@ -80,8 +80,9 @@ export async function runUndelete(
     if (flags.json === true) return;
     const advice = `to get that back too, run: ringfs undelete ${quoted(typed)} --at`;
     if (done.earlier !== undefined) warn(`more was removed there shortly before; ${advice} ${done.earlier}`);
-    if (done.former !== undefined)
+    if (done.former !== undefined) {
       warn(`an earlier directory of this name was removed; ${advice} ${done.former}`);
+    }
   });
 }
 

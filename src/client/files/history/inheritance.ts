@@ -40,8 +40,8 @@ export class Inheritance {
   }
 
   /**
-   * After a copy has got `path`. `original` is its source, if that had the same path. `aside` is the
-   * new path of the replaced entry.
+   * After a copy has got `path`. `original` is its source, if that had the same path. `aside` is
+   * the new path of the replaced entry.
    */
   async handOver({ snapshot }: Past, original: Attr | undefined, path: Names, aside?: Names): Promise<void> {
     const { present, visitor } = this.#c;

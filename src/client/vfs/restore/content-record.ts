@@ -3,14 +3,18 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import * as op from '../op.ts';
 import type { NewInode, OpQueue } from './op-queue.ts';
 
-/** The extended attribute with the ETag of an S3 object. It holds for one data version of one inode. */
+/**
+ * The extended attribute with the ETag of an S3 object. It holds for one data version of one inode.
+ */
 export const CONTENT_RECORD = 'user.s3.content';
 /** Data versions begin at 1. */
 export const NO_VERSION = 0;
 /** S3 writes no longer record. With a longer one, the changed copy might not fit. */
 const RECORD_BYTES_MAX = 1_024;
 
-/** Gives a copy one extended attribute of `original`. The content of the copy must be queued before. */
+/**
+ * Gives a copy one extended attribute of `original`. The content of the copy must be queued before.
+ */
 export async function copyXattr(
   queue: OpQueue,
   original: Attr,

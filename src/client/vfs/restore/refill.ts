@@ -52,7 +52,9 @@ export class Refill {
     this.#c = components;
   }
 
-  /** The old entries go to a new directory `name` in `parent`. Only directories remain of `copy`. */
+  /**
+   * The old entries go to a new directory `name` in `parent`. Only directories remain of `copy`.
+   */
   async run(kept: Attr, copy: Attr, parent: number, name: Uint8Array): Promise<void> {
     await this.#exchangeEntries(kept, copy, parent, name);
     for (const each of this.#postponed) await this.#exchange(each.sides, each.name, true);

@@ -72,8 +72,9 @@ export async function restore(
     await builder.copy(source, await staging.directory(), ancestors);
     await staging.queue.flush();
     if (aside !== undefined) await replace(components, staging, { ...target, aside }, stagingName);
-    else
+    else {
       await present.commit([staging.moveOut(name, parent), ...staging.removal()], { uid: stagingName.uid });
+    }
   });
   await present.durable();
   return { ...builder.sums, skipped: survey.gaps };

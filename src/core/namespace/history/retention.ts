@@ -48,7 +48,9 @@ export function moveRetention(
   return done(index);
 }
 
-/** The kept seconds by directory. A directory's own retention goes before one that it has passed on. */
+/**
+ * The kept seconds by directory. A directory's own retention goes before one that it has passed on.
+ */
 export const keepSecondsByRoot = (retentions: readonly Retention[]): ReadonlyMap<number, number> =>
   new Map([
     ...retentions.flatMap(({ former, keepSeconds }) =>

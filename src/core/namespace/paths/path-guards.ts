@@ -42,7 +42,10 @@ export class PathGuards {
     this.#source = source;
   }
 
-  /** The only user beside root who may read an inode of a snapshot. Undefined: its old rights decide. */
+  /**
+   * The only user beside root who may read an inode of a snapshot. Undefined: its old rights
+   * decide.
+   */
   async ownerFor(snapshot: Snapshot, ino: number, withAncestors: boolean): Promise<number | undefined> {
     const { moment } = snapshot;
     const own = await guardedFor(this.#source, moment, ino, withAncestors);

@@ -10,7 +10,9 @@ import { directoriesAlong, NameIndex, type Names, namesOfPath, pathOfNames } fro
 /** A directory, and the path that was recorded with its setting or its snapshot. */
 export type Recorded = Pick<Snapshot, 'root' | 'path'>;
 
-/** An inode as it is, with `died` END, or as it last was with a name. Undefined: it is forgotten. */
+/**
+ * An inode as it is, with `died` END, or as it last was with a name. Undefined: it is forgotten.
+ */
 export async function lastVersionOf(
   source: RowSource,
   ino: number,

@@ -58,8 +58,9 @@ export async function formerFiles(
     stays = stays.concat(rootsOf(snapshots, (own) => own.length === depth && startsWith(names, own)));
     const name = new TextEncoder().encode(text);
     const next: Stay[] = [];
-    for (const stay of stays)
+    for (const stay of stays) {
       for await (const entry of entriesOf(source, stay, withEarlier, name)) next.push(entry);
+    }
     present = present?.isDirectory === true ? await presentEntry(source, present, name) : undefined;
     stays = distinct(present === undefined ? next : [present, ...next]);
   }
@@ -98,8 +99,9 @@ function distinct(stays: readonly Stay[], seen = new Map<number, Stay[]>()): Sta
       known.some(
         ({ born, died, arrived }) => born <= stay.born && stay.died <= died && arrived <= stay.arrived,
       )
-    )
+    ) {
       return false;
+    }
     seen.set(stay.ino, [...known, stay]);
     return true;
   });

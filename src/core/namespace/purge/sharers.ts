@@ -36,7 +36,9 @@ class BlockPieces {
 /** Shorter content is equal by chance too often, such as a number in a lock file. */
 const INLINE_BYTES_MIN = 8;
 
-/** The content of the purged versions. Uploads in parts, clones and restores copy inline content. */
+/**
+ * The content of the purged versions. Uploads in parts, clones and restores copy inline content.
+ */
 export class PurgedContent {
   isEmpty = true;
   readonly #blocks = new BlockPieces();

@@ -62,8 +62,9 @@ export function moveQuota(rows: Rows, index: number, { from, to }: MoveSetting):
   const live = rows.read(quotaKey(old), QUOTA);
   const limits = live ?? rows.read(endedQuotaKey(from), ENDED_QUOTA);
   if (limits === undefined) return undefined;
-  if (rows.read(quotaKey(heir), QUOTA) !== undefined)
+  if (rows.read(quotaKey(heir), QUOTA) !== undefined) {
     return refused(index, 'EEXIST', 'the path has another quota');
+  }
   const outcome = setQuota(rows, index, { ...heir, bytes: limits.bytes, files: limits.files });
   if (outcome.quotas === undefined) return outcome;
   if (live !== undefined) return { ...setQuota(rows, index, old), quotas: [...outcome.quotas, old] };

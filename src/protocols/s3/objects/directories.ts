@@ -23,8 +23,9 @@ const FOLDER = 'user.s3.folder';
 export async function isFolderObject(meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<boolean> {
   try {
     const names = await xattrNames(meta, attr, signal);
-    if (attr.size === 0)
+    if (attr.size === 0) {
       return !names.includes(IMPLICIT) || (await meta.settings?.has(attr.ino, signal)) !== true;
+    }
     return names.includes(FOLDER) && !names.includes(IMPLICIT);
   } catch (thrown) {
     if (isRemoved(thrown)) return false;

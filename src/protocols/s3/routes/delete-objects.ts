@@ -51,8 +51,9 @@ async function remove(
 }
 
 async function removeFolder(call: S3Call, { parent, name }: Entry, attr: Attr): Promise<void> {
-  if ((await call.tree.meta.settings?.has(attr.ino, call.ctx.signal)) === true)
+  if ((await call.tree.meta.settings?.has(attr.ino, call.ctx.signal)) === true) {
     return await unmarkFolder(call, attr);
+  }
   try {
     await call.tree.files.rmdir(call.ctx, parent, name);
   } catch (thrown) {

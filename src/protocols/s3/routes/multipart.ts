@@ -96,8 +96,9 @@ async function storePart(
     if (growth <= 0) return;
     // Parts that arrive together have not seen each other.
     await checkPartsFit(call, 0).catch(async (thrown: unknown) => {
-      if (asFsError(thrown).code === 'EDQUOT')
+      if (asFsError(thrown).code === 'EDQUOT') {
         await tree.files.unlink({ caller: ctx.caller }, entry.parent, entry.name);
+      }
       throw thrown;
     });
   } catch (thrown) {

@@ -88,8 +88,9 @@ class Filter {
   async #hasWanted(snapshot: Snapshot, scope: Scope): Promise<boolean> {
     const { replica, lead, rights } = this.#ctx;
     const { ino, byPath } = this.#request;
-    if (ino === undefined || (await lead.past.scopes.has(scope, ino, rights?.subtree === undefined)))
+    if (ino === undefined || (await lead.past.scopes.has(scope, ino, rights?.subtree === undefined))) {
       return true;
+    }
     if (byPath !== true) return false;
     this.#predecessors ??= predecessorsOf(replica.state, ino);
     const found = await (await this.#predecessors)?.(snapshot);

@@ -95,8 +95,9 @@ async function findDisplaced(
   const displaced: Displaced[] = [];
   for (const setting of settings) {
     const attr = living.get(setting.root);
-    if (attr !== undefined && (replaced === undefined || !(await lead.parents.isInside(attr, replaced))))
+    if (attr !== undefined && (replaced === undefined || !(await lead.parents.isInside(attr, replaced)))) {
       continue;
+    }
     // A directory that was made after the last snapshot leaves no version.
     const died = (await lastVersionOf(state, setting.root))?.died ?? moment;
     if (died < moment) continue;
@@ -107,8 +108,9 @@ async function findDisplaced(
     ];
     if (own === undefined || restored === undefined || aside === undefined) continue;
     const names = namesBelow(aside, own) ?? namesBelow(restored, own);
-    if (names !== undefined)
+    if (names !== undefined) {
       displaced.push({ ...setting, path: pathOfNames([...restored, ...names]), names, died });
+    }
   }
   return displaced.sort((a, b) => b.died - a.died);
 }
@@ -128,7 +130,9 @@ async function checkKey(
   throw new FsError('EPERM', 'an administrator must add the client again, with --path');
 }
 
-/** A retention holds for the whole past of its directory, so a shorter one would delete versions. */
+/**
+ * A retention holds for the whole past of its directory, so a shorter one would delete versions.
+ */
 async function checkRetention({ lead: { past } }: SessionContext, from: number, to: number): Promise<void> {
   const { retentions } = await past.catalog.read();
   if (retentions.some(({ root }) => root === to)) return;

@@ -2,7 +2,9 @@ import type { LeaderContext } from '../context.ts';
 
 type Lead = LeaderContext['lead'];
 
-/** Before a quota changes, in a freeze. Afterwards the rows have all that any client has answered. */
+/**
+ * Before a quota changes, in a freeze. Afterwards the rows have all that any client has answered.
+ */
 export async function recallForQuota(lead: Lead): Promise<void> {
   await Promise.all([lead.quotas.recallAll(), recallUncredited(lead)]);
 }

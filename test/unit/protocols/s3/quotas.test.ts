@@ -22,8 +22,9 @@ async function withBucket(
     .then(() => test(s3, mount))
     .finally(() => ended.abort());
   const tick = async (): Promise<void> => {
-    while (!ended.signal.aborted)
+    while (!ended.signal.aborted) {
       await Promise.all([timers.resolve(timers.sleep(5)), new Promise((resolve) => setImmediate(resolve))]);
+    }
   };
   await Promise.all([running, tick()]).finally(() => fixture.close());
 }
