@@ -2,8 +2,8 @@ import { equalBytes, toBinary } from '../base/bytes.ts';
 import type { Ino } from '../base/ids.ts';
 import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../base/limits.ts';
 import type { Version } from '../client/files/history/compare-files.ts';
-import { isContentRecord, recordOfCopy } from '../client/vfs/restore/content-record.ts';
 import { endOf, isSameExtent } from '../core/namespace/extents.ts';
+import { isContentRecord, recordOfCopy } from '../core/namespace/paths/content-record.ts';
 import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 
 /** Compares one inode of the source with that of the standby. */

@@ -2,10 +2,10 @@ import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, isRegular, isSymlink, S_IFDIR } from '../../../base/posix.ts';
 import { endOf } from '../../../core/namespace/extents.ts';
+import { isContentRecord, recordOfCopy } from '../../../core/namespace/paths/content-record.ts';
 import type { Attr, Extent, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import * as op from '../op.ts';
-import { copyXattr } from './content-record.ts';
 import type { Omissions } from './omissions.ts';
 import type { NewInode, OpQueue } from './op-queue.ts';
 import { extentsOf, type SourceEntry, SourceTree } from './source-tree.ts';
@@ -168,4 +168,21 @@ export function* inParts(extents: readonly Extent[], countMax = EXTENTS_PER_OP):
     part = [];
   }
   if (part.length > 0) yield part;
+}
+
+/**
+ * Gives a copy one extended attribute of `original`. The content of the copy must be queued before.
+ */
+export async function copyXattr(
+  queue: OpQueue,
+  original: Attr,
+  { name, value }: { readonly name: Uint8Array; readonly value: Uint8Array },
+  copy: NewInode,
+): Promise<void> {
+  const plain = { name, flags: 0, clearSgid: false };
+  await queue.add(() => op.setXattr({ ...plain, ino: copy.ino, value }));
+  if (!isContentRecord(name)) return;
+  queue.afterCommit(copy, (attr) =>
+    op.setXattr({ ...plain, ino: attr.ino, value: recordOfCopy(value, original, attr) }),
+  );
 }

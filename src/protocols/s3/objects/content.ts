@@ -5,7 +5,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
-import { CONTENT_RECORD, describes, NO_VERSION } from '../../../client/vfs/restore/content-record.ts';
+import { CONTENT_RECORD, describes, NO_VERSION } from '../../../core/namespace/paths/content-record.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { etagOf } from '../../http/conditions.ts';
 import { jsonIn, readXattr, type TextXattrs } from './text-xattrs.ts';

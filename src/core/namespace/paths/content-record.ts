@@ -1,7 +1,5 @@
 import { fromBinary, toBinary } from '../../../base/bytes.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import * as op from '../op.ts';
-import type { NewInode, OpQueue } from './op-queue.ts';
 
 /**
  * The extended attribute with the ETag of an S3 object. It holds for one data version of one inode.
@@ -11,23 +9,6 @@ export const CONTENT_RECORD = 'user.s3.content';
 export const NO_VERSION = 0;
 /** S3 writes no longer record. With a longer one, the changed copy might not fit. */
 const RECORD_BYTES_MAX = 1_024;
-
-/**
- * Gives a copy one extended attribute of `original`. The content of the copy must be queued before.
- */
-export async function copyXattr(
-  queue: OpQueue,
-  original: Attr,
-  { name, value }: { readonly name: Uint8Array; readonly value: Uint8Array },
-  copy: NewInode,
-): Promise<void> {
-  const plain = { name, flags: 0, clearSgid: false };
-  await queue.add(() => op.setXattr({ ...plain, ino: copy.ino, value }));
-  if (!isContentRecord(name)) return;
-  queue.afterCommit(copy, (attr) =>
-    op.setXattr({ ...plain, ino: attr.ino, value: recordOfCopy(value, original, attr) }),
-  );
-}
 
 export const isContentRecord = (name: Uint8Array): boolean => toBinary(name) === CONTENT_RECORD;
 
