@@ -1,3 +1,4 @@
+import { isSameLineage, type Lineage } from '../core/namespace/cluster-copies.ts';
 import type { ServerStatus } from '../gen/ringfs/v1/admin.ts';
 import { fetchServerStatus } from '../io/grpc/admin-client.ts';
 
@@ -22,9 +23,25 @@ export async function askServers(
   };
 }
 
-/** A deposed leader may still call itself leader: the highest term wins. */
+interface Leader {
+  readonly id: string;
+  readonly address: string;
+  readonly cluster?: Lineage | undefined;
+}
+
+/** Whether two leaders cannot be of one cluster: their histories differ, or one is a clone. */
+export function leadsAnother(a: Leader, b: Leader): boolean {
+  if (a.id === b.id && a.address !== b.address) return true;
+  return a.cluster !== undefined && b.cluster !== undefined && !isSameLineage(a.cluster, b.cluster);
+}
+
+/**
+ * Of two leaders of one cluster, the deposed one has the lower term. A copy of the cluster has terms
+ * of its own, so the server that was named first decides which cluster is meant.
+ */
 export function leaderAmong(statuses: readonly ServerStatus[]): ServerStatus | undefined {
-  const leaders = statuses.filter((status) => status.raft?.role === 'leader');
+  const all = statuses.filter((status) => status.raft?.role === 'leader');
+  const leaders = all.filter((leader) => !leadsAnother(leader, all[0]!));
   return leaders.sort((a, b) => (b.raft?.term ?? 0) - (a.raft?.term ?? 0))[0];
 }
 

@@ -22,6 +22,8 @@ export interface NodeAnswers {
   readonly warnings: readonly string[];
   /** Nodes that were not asked, because they are down. */
   readonly absent: readonly string[];
+  /** Of a take-over, for people. Undefined if this cluster was the owner. */
+  readonly formerOwner: string | undefined;
 }
 
 /** Administration of tiers, through the metadata leader and the block nodes. Throws CliError. */
@@ -92,18 +94,22 @@ export class TierClient {
     const pool = this.#pool;
     assert(pool !== undefined, 'nodes() makes the pool');
     const warnings = new Set<string>();
+    let formerOwner: string | undefined;
     const ask = async ({ id, address }: typeof first): Promise<void> => {
       const reply = await pool.call(address, { $case: 'tier', value: { body } }).catch((error: Error) => {
         throw new CliError(`block node ${id}: ${error.message}`, 'see: ringfs status');
       });
       if (reply.$case === 'error') throw new CliError(`block node ${id}: ${reply.value.message}`, hint);
-      if (reply.$case === 'tier') for (const warning of reply.value.warnings) warnings.add(warning);
+      if (reply.$case !== 'tier') return;
+      for (const warning of reply.value.warnings) warnings.add(warning);
+      formerOwner ??= reply.value.formerOwner;
     };
     await ask(first);
     await forEachLimited(rest, NODES_IN_FLIGHT_MAX, ask);
     this.cluster.progressed();
     return {
       warnings: [...warnings],
+      formerOwner,
       absent: nodes.flatMap(({ info, alive }) => (alive ? [] : (info?.id ?? []))),
     };
   }

@@ -10,7 +10,9 @@ import { RealStore } from '../support/objects/real-store.ts';
 import { StoreProxy, s3Error } from '../support/objects/store-proxy.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { fails, runRingfs, succeeds } from '../support/processes/run-ringfs.ts';
+import { ServerGroup } from '../support/processes/server-group.ts';
 import { shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
+import { REPOSITORY } from '../support/releases/fixtures.ts';
 
 useCommandThread();
 
@@ -146,6 +148,48 @@ describe('tiers of a cluster', () => {
     );
   });
 
+  it('are not harmed by the restore drill of the manual', async (t) => {
+    const spare = await ServerGroup.make(1);
+    t.after(() => spare.close());
+    const manual = readFileSync(path.join(REPOSITORY, 'docs/operate/restore-drill.md'), 'utf8');
+    const steps = manual
+      .split('## A dump')[1]!
+      .split('\n## ')[0]!
+      .match(/(?<=^ {4}ringfs )[^#\n]+/gm)!;
+    assert.equal(steps.length, 7);
+    const objects = await store.names('cold');
+    for (const step of steps) {
+      const words = step
+        .replaceAll('host1:7400', cluster.addresses[0]!)
+        .replaceAll('spare:7400', spare.address('s1'))
+        .replaceAll('/srv/drill', spare.root)
+        .replace('/project/report.pdf', '/b')
+        .trim()
+        .split(/ +/);
+      if (words[0] !== 'server') await succeeds(...words);
+      else {
+        await spare.start('s1').ready();
+        await until('the spare tells that it only reads', async () =>
+          (await spare.status()).servers.some(({ detail }) => /only reads/.test(detail)),
+        );
+      }
+    }
+    assert.deepEqual(readFileSync(path.join(spare.root, 'b')), files.get('b'));
+    const onSpare = ['cold', '--servers', spare.address('s1')];
+    assert.match(await succeeds('tier', 'take-over', '--dry-run', ...onSpare), /would take s3:.* over from/);
+    await succeeds('tier', 'drain', ...onSpare);
+    await succeeds('tier', 'remove', ...onSpare);
+    assert.deepEqual(await store.names('cold'), objects);
+    assert.deepEqual(
+      (await spare.status()).servers.map(({ ring }) => ring?.members),
+      [1, undefined, undefined],
+    );
+    assert.deepEqual(
+      (await report()).servers.map(({ address }) => address),
+      cluster.addresses,
+    );
+  });
+
   it('need two GETs for a cold 4 KiB, and one for each block that 16 clients read', async () => {
     proxy.takeForms();
     const fs = await open();
@@ -194,6 +238,16 @@ describe('tiers of a cluster', () => {
     assert.equal(status, 4);
     await client.put(name!, good);
     client.close();
+  });
+
+  it('follow their store to another address, and only plan with --dry-run', async () => {
+    for (const { endpoint } of [store, proxy]) {
+      assert.ok((await succeeds('tier', 'set', 'cold', '--endpoint', endpoint, ...on())).includes(endpoint));
+    }
+    assert.match(
+      await succeeds('tier', 'drain', 'cold', '--dry-run', ...on()),
+      /takes blocks at once.*would take 3 blocks/s,
+    );
   });
 
   it('go from the bucket to a code, whose fragments are rebuilt when they are lost or damaged', async () => {

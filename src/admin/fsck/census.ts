@@ -26,11 +26,12 @@ export interface ReferencedBlock {
 /** `unreachable`: the node did not answer. */
 export type CopyFinding = 'good' | 'missing' | 'corrupt' | 'unreachable';
 
-export type FormFinding = 'whole' | 'thin' | 'unavailable' | 'lost';
+export type FormFinding = 'whole' | 'thin' | 'crowded' | 'unavailable' | 'lost';
 
 const FORM_FINDINGS: ReadonlyMap<FormState, FormFinding> = new Map([
   [FormState.WHOLE, 'whole'],
   [FormState.THIN, 'thin'],
+  [FormState.CROWDED, 'crowded'],
   [FormState.UNAVAILABLE, 'unavailable'],
   [FormState.LOST, 'lost'],
 ]);
@@ -120,6 +121,7 @@ export class Census {
           blockIds: part.map((at) => blocks[at]!.id),
           read: question !== 'presence',
           heal: question === 'heal',
+          domains: true,
         };
         for (const address of owners[part[0]!]!) {
           const call = { $case: 'tier', value: { body: { $case: 'check', value } } } as const;

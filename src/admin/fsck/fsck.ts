@@ -240,9 +240,8 @@ export class Fsck {
     // If the ring has fewer nodes than copies, the report says so once, not for every block.
     const wanted = Math.min(this.#options.replicas, owners.length);
     const { form } = finding;
-    if (form === 'whole' || (good >= (form === undefined ? wanted : this.#options.replicas) && wanted > 0)) {
-      return undefined;
-    }
+    const hasCopies = good >= (form === undefined ? wanted : this.#options.replicas) && wanted > 0;
+    if (form === 'whole' || (hasCopies && form !== 'lost')) return undefined;
     if (isReadable(finding)) return 'degraded';
     if (form === 'unavailable') return form;
     return finding.copies.some((copy) => copy.state === 'unreachable') ? 'unavailable' : 'lost';
@@ -261,7 +260,9 @@ export class Fsck {
 }
 
 function isReadable({ copies, form }: BlockFinding): boolean {
-  return form === 'whole' || form === 'thin' || copies.some((copy) => copy.state === 'good');
+  return (
+    form === 'whole' || form === 'thin' || form === 'crowded' || copies.some((copy) => copy.state === 'good')
+  );
 }
 
 /**

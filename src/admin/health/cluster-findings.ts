@@ -40,7 +40,10 @@ export function clusterFindings(
 export function serverFinding({ id, address, health, detail }: ServerReport): Finding {
   if (health === 'ok') return ok(`${id} at ${address} works`);
   if (health === 'down') {
-    return failure(`${id} at ${address} does not answer`, 'start it, or check the network and its port');
+    return failure(
+      `${address === '' ? id : `${id} at ${address}`} does not answer`,
+      'start it, or check the network and its port',
+    );
   }
   return warning(`${id} at ${address} is ${health}: ${detail}`, 'see its log');
 }

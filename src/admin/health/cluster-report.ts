@@ -1,6 +1,8 @@
 import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, fetchServerStatus, requestBlockNodes } from '../../io/grpc/admin-client.ts';
-import { type Finding, warning } from './finding.ts';
+import { formatBytes } from '../../text/output.ts';
+import { leadsAnother } from '../server-statuses.ts';
+import { type Finding, failure, warning } from './finding.ts';
 import { type LackingCopies, lackingCopies, withAbsentPositions, withTrueShares } from './ring-state.ts';
 import { mayFailOf, risksOf } from './risks.ts';
 import { type Registry, registryOf, reportOf, type ServerReport } from './server-report.ts';
@@ -43,16 +45,22 @@ interface Answer {
   /** The leader should have told the registry, and has not. */
   readonly registryFailed?: boolean;
   readonly members?: readonly Target[];
+  /** The content of its copies, before compression. Absent if the server is down. */
+  readonly copyBytes?: number;
 }
 
 /** Report of `targets` and all servers that they name, sorted by name. */
 export async function clusterReport(targets: readonly Target[]): Promise<ClusterReport> {
-  const answers = await askAll(targets);
+  const all = await askAll(targets);
+  const leaders = all.filter(({ report }) => report.raft?.role === 'leader');
+  const strangers = leaders.filter(({ report }) => leadsAnother(report, leaders[0]!.report));
   // A deposed leader may still call itself leader: the highest term wins.
   const termOf = ({ report }: Answer): number => report.raft?.term ?? 0;
-  const [lead] = answers
-    .filter(({ report }) => report.raft?.role === 'leader')
-    .sort((a, b) => termOf(b) - termOf(a));
+  const [lead] = leaders.filter((each) => !strangers.includes(each)).sort((a, b) => termOf(b) - termOf(a));
+  // Commands act on the servers of a report. So it lacks those of another cluster.
+  const answers = all.filter(
+    (answer) => answer === lead || !strangers.some((other) => follows(answer, other)),
+  );
   const servers = withTrueShares(eachOnce(answers, lead, targets)).sort((a, b) =>
     a.id.localeCompare(b.id, 'en', { numeric: true }),
   );
@@ -70,9 +78,47 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
   };
   if (lead === undefined) return { health: 'down', leader: null, servers, risks: [], mayFail: 0, ...rest };
   const seen = { servers, leader: lead.report, registry: lead.registry };
-  const risks = [...risksOf(seen), ...registryRisks(lead)];
+  const risks = [
+    ...leaderRisks(leaders),
+    ...risksOf(seen),
+    ...registryRisks(lead),
+    ...(await contentRisks(answers, lead)),
+  ];
   const health = risks.length === 0 && servers.every((server) => server.health === 'ok') ? 'ok' : 'degraded';
   return { health, leader: lead.report.id, servers, risks, mayFail: mayFailOf(seen), ...rest };
+}
+
+function follows({ report }: Answer, leader: Answer): boolean {
+  const living = leader.registry?.nodes.filter(({ alive }) => alive) ?? [];
+  return [leader.report, ...living].some(({ address }) => address === report.address);
+}
+
+function leaderRisks(leaders: readonly Answer[]): readonly Finding[] {
+  const names = [...new Set(leaders.map(({ report }) => `${report.id} at ${report.address}`))];
+  if (names.length < 2) return [];
+  const advice =
+    'if that lasts, they are of different clusters, or one is a copy: name the servers of one, or stop the copy';
+  return [failure(`there are ${names.length} leaders: ${names.join(', ')}`, advice)];
+}
+
+/**
+ * Repair counts only blocks that still have a copy. So the totals must tell of blocks that have none.
+ * The servers answer at different moments, so a shortfall counts only if it shows again.
+ */
+async function contentRisks(answers: readonly Answer[], lead: Answer): Promise<readonly Finding[]> {
+  if (lead.registry === undefined || answers.some(({ report }) => report.health === 'down')) return [];
+  const sumOf = (amounts: readonly number[]): number => amounts.reduce((sum, each) => sum + each, 0);
+  const outsideTiers = ({ report: { content, tiers = [] } }: Answer): number =>
+    (content?.blockBytes ?? 0) - sumOf(tiers.map(({ contentBytes }) => contentBytes));
+  const held = (nodes: readonly Answer[]): number =>
+    sumOf(nodes.map(({ copyBytes }) => copyBytes ?? Number.POSITIVE_INFINITY));
+  if (outsideTiers(lead) <= held(answers)) return [];
+  // The leader is asked before and after the nodes. So neither writes nor conversions look like a loss.
+  const heldNow = held(await Promise.all(answers.map(({ report }) => ask(report))));
+  const missing = Math.min(outsideTiers(lead), outsideTiers(await ask(lead.report))) - heldNow;
+  if (missing <= 0) return [];
+  const what = `at least ${formatBytes(missing)} of content is on no block node and in no tier`;
+  return [failure(what, 'find the files with: ringfs fsck --fast')];
 }
 
 /** Without the registry, a block node may be down unnoticed. */
@@ -125,7 +171,9 @@ function eachOnce(
     const repeated = id === address && (failed === undefined || addresses.has(address));
     addresses.add(address);
     if (repeated || answering.has(id) || down.has(id)) continue;
-    down.set(id, downReport({ id, address }, failed?.detail ?? 'another server answers at its address'));
+    const why =
+      address === '' ? 'it has not reported since the recovery' : 'another server answers at its address';
+    down.set(id, downReport({ id, address }, failed?.detail ?? why));
   }
   return [...up.values(), ...down.values()];
 }
@@ -146,6 +194,7 @@ async function ask(target: Target): Promise<Answer> {
     const others = [...expectedBy(answer), ...ringOf(status)];
     return {
       ...answer,
+      copyBytes: status.block?.storedBytes ?? 0,
       others: others.filter(({ address }) => address !== '' && address !== status.address),
     };
   } catch (error) {

@@ -28,7 +28,7 @@ export interface TierReport {
   readonly refusal: string | null;
 }
 
-type Work = Pick<TierWork, 'converted' | 'rebuilt' | 'drained' | 'waiting' | 'thin' | 'lost'>;
+type Work = Pick<TierWork, 'converted' | 'rebuilt' | 'drained' | 'waiting' | 'thin' | 'lost' | 'crowded'>;
 
 export function tierReports(statuses: readonly TierStatus[]): TierReport[] {
   return statuses.flatMap(({ tier, absent, refusal }) => {
@@ -64,7 +64,7 @@ export function takesText({ state, writeThrough, afterSeconds }: TierReport): st
 }
 
 function sumOf(works: readonly Work[], name: keyof Work): number {
-  return works.reduce((sum, work) => sum + work[name], 0);
+  return works.reduce((sum, work) => sum + (work[name] ?? 0), 0);
 }
 
 /** One line for each tier, and one for the work of the nodes since their starts. */
@@ -101,7 +101,17 @@ export function tierRisks(tiers: readonly TierReport[], works: readonly Work[]):
         : warning(`${what}; further nodes that may fail: ${margin}`, advice),
     ];
   });
-  const [thin, lost] = [sumOf(works, 'thin'), sumOf(works, 'lost')];
+  const [thin, crowded] = [sumOf(works, 'thin'), sumOf(works, 'crowded')];
+  // Several nodes may have met the same loss.
+  const lost = Math.max(0, ...works.map((work) => work.lost));
+  if (crowded > 0) {
+    risks.push(
+      warning(
+        `${numbered(crowded, 'block has', 'blocks have')} too many fragments in one failure domain`,
+        'wait for the rebuild, or add a block node in another --domain',
+      ),
+    );
+  }
   if (thin > 0) {
     risks.push(
       warning(
@@ -112,7 +122,10 @@ export function tierRisks(tiers: readonly TierReport[], works: readonly Work[]):
   }
   if (lost > 0) {
     risks.push(
-      failure(`${numbered(lost, 'block')} cannot be read in a tier`, 'find the files with: ringfs fsck'),
+      failure(
+        `at least ${numbered(lost, 'block')} cannot be read in a tier`,
+        'find the files with: ringfs fsck',
+      ),
     );
   }
   return risks;

@@ -10,6 +10,8 @@ export interface FsckReport {
   /** Log index of the state that was checked. */
   readonly index: number;
   readonly replicas: number;
+  /** The cluster is one server. Like `ringfs status`, fsck expects no further copies of it. */
+  readonly isSingle?: boolean;
   readonly verify: boolean;
   readonly repair: boolean;
   /** Names of block nodes by address. */
@@ -131,6 +133,11 @@ async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>)
   );
 }
 
+const FORM_TEXTS: Readonly<Record<string, string>> = {
+  thin: 'fragments missing',
+  crowded: 'too many fragments in one failure domain',
+};
+
 function rangeText(
   { offset, length, block, verdict, copies, form }: DamagedRange,
   names: ReadonlyMap<string, string>,
@@ -138,13 +145,13 @@ function rangeText(
   const bad = copies
     .filter((copy) => copy.state !== 'good')
     .map(({ address, state }) => `${names.get(address) ?? address} ${state}`)
-    .concat(form === undefined ? [] : `${form === 'thin' ? 'fragments missing' : form} in its tier`)
+    .concat(form === undefined ? [] : `${FORM_TEXTS[form] ?? form} in its tier`)
     .join(', ');
   return `bytes ${offset} to ${offset + length - 1} ${verdict} (block ${block}: ${bad})`;
 }
 
-function tooSmall({ result, replicas }: FsckReport): boolean {
-  return result.ownersMax > 0 && result.ownersMax < replicas;
+function tooSmall({ result, replicas, isSingle }: FsckReport): boolean {
+  return !isSingle && result.ownersMax > 0 && result.ownersMax < replicas;
 }
 
 /** Message and exit status of the command; undefined if nothing is wrong. */
@@ -185,6 +192,7 @@ function hintOf({ repair, result }: FsckReport): string {
   const { degraded, unavailable, lost } = result.sums;
   if (!repair && degraded > 0) return 'copy good blocks from other nodes with: ringfs fsck --repair';
   if (unavailable > 0) return 'some nodes did not answer: find them with ringfs status, and start them';
-  if (lost > 0) return 'no node has a good copy of the lost blocks: restore these files from a backup';
+  if (lost > 0)
+    return 'no node has a good copy of the lost blocks: restore these files from a backup. If the metadata is from before a tier was added, add that tier again with the same bucket';
   return 'some nodes could not copy blocks: see ringfs status, and the logs of the servers';
 }

@@ -83,7 +83,8 @@ async function check(
       options,
     );
     const result: FsckResult = await fsck.run();
-    const report = { clusterId, index, ...options, names, result };
+    const isSingle = members.length === 1 && [...names.values()].join() === leader.id;
+    const report = { clusterId, index, ...options, names, result, isSingle };
     await output.report(report, result.book.files(stores.sorted));
     return outcomeOf(report);
   } finally {

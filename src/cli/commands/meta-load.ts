@@ -6,9 +6,15 @@ import { claimDataDirectory, recordInitialMembers, storedIdentity } from '../../
 import { LockHeld, lockFile } from '../../io/folder/lock-file.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
-import { type LoadedDump, loadDump } from '../../server/meta/maintenance/load-dump.ts';
+import {
+  copyRows,
+  type LoadedDump,
+  loadDump,
+  readDumpHeader,
+} from '../../server/meta/maintenance/load-dump.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered, printJson } from '../../text/output.ts';
+import { printable } from '../../text/terminal-text.ts';
 import { formatPeers, type Peer } from '../../text/values.ts';
 import { readDumpFile } from './dump-file.ts';
 import { metaFolder, withAdvice } from './meta-data.ts';
@@ -21,6 +27,7 @@ export interface LoadFlags {
   readonly clusterId?: string;
   readonly besideBlocks?: boolean;
   readonly keepClients?: boolean;
+  readonly dryRun?: boolean;
   readonly json?: boolean;
 }
 
@@ -39,6 +46,7 @@ export async function runMetaLoad(file: string, flags: LoadFlags): Promise<void>
   }
   const data = path.resolve(flags.data);
   refuseUsed(data, flags, id);
+  if (flags.dryRun === true) return await withAdvice(() => reportPlan(file, data, flags));
   const unfinished = path.join(data, UNFINISHED);
   const loaded = await withAdvice(async () => {
     const parts = readDumpFile(file);
@@ -70,6 +78,21 @@ export async function runMetaLoad(file: string, flags: LoadFlags): Promise<void>
     }
   });
   report(loaded, data, flags);
+}
+
+async function reportPlan(file: string, data: string, flags: LoadFlags): Promise<void> {
+  const parts = readDumpFile(file);
+  try {
+    const { clusterId, meta } = await readDumpHeader(parts);
+    const [rows, dumpIndex] = [await copyRows(parts, { write: async () => undefined }), meta?.index ?? 0];
+    if (flags.json === true) printJson({ dryRun: true, data, clusterId, dumpIndex, rows });
+    else
+      process.stdout.write(
+        `would load cluster ${printable(clusterId)} as of index ${dumpIndex} into ${data}; the dump has ${numbered(rows, 'row')}\n`,
+      );
+  } finally {
+    await parts.return?.();
+  }
 }
 
 /** Makes `data` if it is missing. Returns the function that releases the lock. Throws CliError. */
@@ -145,6 +168,8 @@ function report(
     `loaded ${rows} rows of cluster ${header.clusterId} as of index ${of} into ${data}; the new log starts at ${index}\n` +
       `left out ${numbered(dropped, 'row')} of sessions and locks: every mount starts a new session\n` +
       told.map((line) => `${line}\n`).join('') +
+      'this cluster only reads the bucket of a tier, until you run: ringfs tier take-over\n' +
+      'if a tier was added after the dump, add it again with the same bucket\n' +
       `load the dump for every server of --peers, with the same flags, then start them:\n` +
       `  ringfs server --id ${flags.id} --data ${data} --peers ${formatPeers(flags.peers)} ...\n`,
   );

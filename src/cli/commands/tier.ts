@@ -1,13 +1,15 @@
+import { isDeepStrictEqual } from 'node:util';
 import { type TierReport, takesText } from '../../admin/health/tier-report.ts';
 import { type NodeAnswers, TierClient } from '../../admin/tier-client.ts';
 import { availableBytes, takesBlocks } from '../../core/namespace/block-nodes.ts';
+import { bucketUrl } from '../../core/tiers/names.ts';
 import { activeTier, isActive } from '../../core/tiers/tier.ts';
-import { type Code, type Tier, TierMode } from '../../gen/ringfs/v1/tiers.ts';
+import { type Bucket, type Code, type Tier, TierMode } from '../../gen/ringfs/v1/tiers.ts';
 import { type BucketFlags, bucketOf } from '../../text/bucket-url.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
-import { warn } from '../../text/terminal-text.ts';
+import { printable, warn } from '../../text/terminal-text.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
 import { NodeClient } from './node.ts';
 
@@ -18,6 +20,7 @@ interface TierFlags extends ClusterFlags, BucketFlags {
   /** False with --no-wait. */
   readonly wait?: boolean;
   readonly loseData?: boolean;
+  readonly dryRun?: boolean;
 }
 
 /** Runs `work`, and prints the tiers with the line that it returns. */
@@ -29,7 +32,8 @@ async function withTiers(
   try {
     const line = await work(client);
     const tiers = await client.reports();
-    if (flags.json === true) return printJson({ tiers });
+    if (flags.json === true)
+      return printJson({ tiers, ...(flags.dryRun === true && { dryRun: true, plan: line }) });
     const lines = [...(tiers.length > 0 ? [tableOf(tiers)] : []), ...(line === undefined ? [] : [line])];
     process.stdout.write(`${lines.join('\n') || 'there are no tiers'}\n`);
   } finally {
@@ -78,14 +82,62 @@ function warnOfProbe({ warnings, absent }: NodeAnswers): void {
   if (absent.length > 0) warn(`${absent.join(', ')} did not try the bucket; each block node needs its key`);
 }
 
-export function runSet(name: string, flags: TierFlags): Promise<void> {
-  return withTiers(flags, async (client) => {
-    await client.change({
-      $case: 'set',
-      value: { ...(await client.named(name)), afterSeconds: flags.after ?? 0 },
-    });
+export async function runSet(name: string, flags: TierFlags): Promise<void> {
+  const moves = (flags.endpoint ?? flags.region ?? flags.profile) !== undefined;
+  if (!moves && flags.after === undefined)
+    throw usageError('name --after, --endpoint, --region or --profile');
+  await withTiers(flags, async (client) => {
+    const tier = await client.named(name);
+    const bucket = moves ? await triedAddress(client, tier, flags) : tier.bucket;
+    const value = { ...tier, bucket, afterSeconds: flags.after ?? tier.afterSeconds };
+    const now = (await client.change({ $case: 'set', value })).find(({ id }) => id === tier.id)?.bucket;
+    if (!isDeepStrictEqual(now, bucket)) {
+      throw new CliError(`at this cluster level, ${name} keeps its address`, 'run: ringfs cluster upgrade');
+    }
     return undefined;
   });
+}
+
+function bucketOfTier({ name, bucket }: Tier): Bucket {
+  if (bucket === undefined) throw new CliError(`${name} is a code, and has no bucket`);
+  return bucket;
+}
+
+/** The bucket of the tier at the address of the flags, once each node has found it there. */
+async function triedAddress(client: TierClient, tier: Tier, flags: TierFlags): Promise<Bucket> {
+  const old = bucketOfTier(tier);
+  const { endpoint = old.endpoint, region = old.region, profile = old.profile } = flags;
+  const bucket = { ...old, endpoint, region, profile };
+  await client.change({ $case: 'set', value: { ...tier, bucket } }, true);
+  if (flags.force === true) return bucket;
+  warnOfProbe(
+    await client.askNodes(
+      { $case: 'probeMove', value: bucket },
+      'the tier is unchanged; --force skips this check',
+    ),
+  );
+  return bucket;
+}
+
+export function runTakeOver(name: string, flags: TierFlags): Promise<void> {
+  const dryRun = flags.dryRun === true;
+  return withTiers(flags, async (client) => {
+    const tier = await client.named(name);
+    const url = bucketUrl(bucketOfTier(tier));
+    const { formerOwner } = await client.askNodes(
+      { $case: 'takeOver', value: { tier: tier.id, dryRun } },
+      'see: ringfs status',
+    );
+    if (formerOwner === undefined) return `this cluster is the owner of ${url} already`;
+    const from = `${url} over from ${printable(formerOwner)}`;
+    return dryRun
+      ? `would take ${from}; objects that only that cluster needs would then be deleted`
+      : `took ${from}; objects that only that cluster needs will be deleted`;
+  });
+}
+
+function amountOf({ use }: Tier): string {
+  return `${numbered(use?.forms ?? 0, 'block')} (${formatBytes(use?.contentBytes ?? 0)})`;
 }
 
 export function runResume(name: string, flags: TierFlags): Promise<void> {
@@ -102,7 +154,8 @@ export function runDrain(name: string, flags: TierFlags): Promise<void> {
   return withTiers(flags, async (client) => {
     const tier = await client.named(name);
     if (isActive(tier) && flags.force !== true) await checkRoom(client, tier);
-    await client.change({ $case: 'set', value: { ...tier, mode: TierMode.DRAINING } });
+    await client.change({ $case: 'set', value: { ...tier, mode: TierMode.DRAINING } }, flags.dryRun);
+    if (flags.dryRun === true) return `would take ${amountOf(tier)} out of ${name}`;
     if (flags.wait === false) return `${name} is being drained; see its progress with: ringfs tier list`;
     await untilEmpty(client, name, flags);
     return `${name} is drained; remove it with: ringfs tier remove ${name}`;
@@ -160,6 +213,8 @@ export function runRemove(name: string, flags: TierFlags): Promise<void> {
           : `take them out first: ringfs tier drain ${name}`,
       );
     }
+    if (flags.dryRun === true)
+      return `would remove the tier ${name}${givesUp ? `, and give up ${amountOf(tier)}` : ''}`;
     await client.change({
       $case: 'set',
       value: { ...tier, mode: givesUp ? TierMode.ABANDONED : TierMode.DRAINING },

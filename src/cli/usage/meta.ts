@@ -31,8 +31,9 @@ export function addMeta(root: Command): void {
     )
     .option(
       '--cluster-id <id>',
-      'another identity than in the dump; the new cluster cannot use the blocks of the old one',
+      'another name than in the dump; the new cluster cannot use the block nodes of the old one',
     )
+    .option('--dry-run', 'only read the dump, and check the directory')
     .option('--beside-blocks', 'the directory has the blocks of this server and no metadata')
     .option('--keep-clients', `${KEEP_CLIENTS_HELP}; the same for each server`)
     .addOption(json())

@@ -38,7 +38,9 @@ export const ofBucket = (command: Command): Command =>
 export function addTier(root: Command): void {
   const tier = root
     .command('tier')
-    .description('a bucket or an erasure code for old blocks: add, list, set, drain, resume, remove')
+    .description(
+      'a bucket or an erasure code for old blocks: add, list, set, drain, resume, remove, take-over',
+    )
     .addHelpText('after', TIER_HELP);
   const add = (name: string, timeoutHelp = 'give up when no server answers for this time'): Command =>
     askingLeader(tier.command(name), timeoutHelp);
@@ -65,13 +67,22 @@ export function addTier(root: Command): void {
     .description('show the tiers, and what they hold')
     .action(lazily(commands.tier, (module) => module.runList));
   named(add('set'))
-    .description('change the age at which blocks go to a tier')
-    .requiredOption('--after <time>', 'such as 7d; or 0', parseAge)
+    .description('change the age at which blocks go to a tier, or the address of its store')
+    .option('--after <time>', 'such as 7d; or 0', parseAge)
+    .option(
+      '--endpoint <url>',
+      'the new address of the store, which has all objects; empty for Amazon S3',
+      (text) => text && parseEndpoint(text),
+    )
+    .option('--region <name>', 'the new region')
+    .option('--profile <name>', 'the new profile of ~/.aws/credentials; empty for none')
+    .option('--force', 'without letting the block nodes try the new address')
     .action(lazily(commands.tier, (module) => module.runSet));
   named(add('drain', 'give up when no block has moved for this time; the nodes go on'))
     .description('take all blocks out of a tier: into a tier that is added meanwhile, or else the ring')
     .option('--no-wait', 'return at once')
     .option('--force', 'even if the ring has no room for them')
+    .option('--dry-run', 'only say what would move')
     .action(lazily(commands.tier, (module) => module.runDrain));
   named(add('resume'))
     .description('end a drain; the tier takes blocks again')
@@ -79,5 +90,10 @@ export function addTier(root: Command): void {
   named(add('remove'))
     .description('remove a drained tier')
     .option('--lose-data', 'give up what a draining tier still has, because it is gone for good')
+    .option('--dry-run', 'only say what would be removed or given up')
     .action(lazily(commands.tier, (module) => module.runRemove));
+  named(add('take-over'))
+    .description('let a restored or moved cluster write and delete in its bucket; the former owner loses it')
+    .option('--dry-run', 'only name the present owner')
+    .action(lazily(commands.tier, (module) => module.runTakeOver));
 }

@@ -4,7 +4,7 @@ import type { BlockClientComponents } from './block-client.ts';
 
 /** Addresses (host:port) of block nodes. */
 function addressesOf(nodes: readonly BlockNodeState[]): readonly string[] {
-  return nodes.flatMap(({ info }) => (info === undefined ? [] : [info.address]));
+  return nodes.flatMap(({ info }) => info?.address || []);
 }
 
 /**

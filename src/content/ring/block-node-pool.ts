@@ -7,6 +7,7 @@ import {
   type BlockHelloReply,
   type BlockReply,
   type BlockRequest,
+  type NodeOrigin,
 } from '../../gen/ringfs/v1/block.ts';
 import type { StoreFiles } from '../../ports/block-store.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
@@ -53,6 +54,8 @@ export interface BlockNodePoolOptions {
   readonly name: string;
   /** Nodes of other clusters are refused. Empty: any cluster. */
   readonly clusterId: string;
+  /** Of a block node, for its hello. */
+  readonly origin?: () => NodeOrigin;
   /**
    * The node does not answer, or no connection to it could be opened. With this option, a broken
    * connection is opened again at once. The attempt tells whether the node lives.
@@ -338,6 +341,7 @@ export class BlockNodePool {
     onClose: () => void,
     helloTimeoutMs: number,
   ): Promise<{ readonly connection: Connection } & BlockHelloReply> {
+    if (address === '') throw new RpcError('unavailable', 'a block node has not reported since the recovery');
     const connection = await this.#c.connector.connect(address, {
       connectTimeoutMs: CONNECT_TIMEOUT_MS,
       onClose,
@@ -353,8 +357,11 @@ export class BlockNodePool {
   }
 
   async #hello(address: string, connection: Connection, timeoutMs: number): Promise<BlockHelloReply> {
-    const { clusterId, name } = this.#options;
-    const hello = { $case: 'hello', value: { clusterId, from: name } } as const;
+    const { clusterId, name, origin } = this.#options;
+    const hello = {
+      $case: 'hello',
+      value: { clusterId, from: name, ...(origin && { origin: origin() }) },
+    } as const;
     const reply = await connection.call(hello, { silenceMs: timeoutMs });
     if (reply.$case === 'hello') {
       if (clusterId === '' || reply.value.clusterId === clusterId) return reply.value;

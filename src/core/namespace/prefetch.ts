@@ -114,6 +114,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'changeMirror':
     case 'setTier':
     case 'removeTier':
+    case 'renewTier':
     case 'tickTiers':
     case 'rollUp':
     case 'setQuota':

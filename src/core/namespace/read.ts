@@ -13,6 +13,7 @@ import type {
   SessionGrantsRow,
   SessionRow,
 } from '../../gen/ringfs/v1/rows.ts';
+import { hasOwnAddress } from './cluster-copies.ts';
 import {
   blockKey,
   CLIENTS_KEY,
@@ -319,12 +320,17 @@ function orphanAfter(ino: number): Uint8Array {
 
 export type RegistryRow = BlockNodeRow & { readonly node: BlockNodeInfo };
 
-/** The rows of all block nodes, removed ones included. */
+/**
+ * The rows of all block nodes, removed ones included. After a recovery, the address of a node is
+ * empty until it has reported.
+ */
 export async function listBlockNodes(source: RowSource): Promise<RegistryRow[]> {
   const out: RegistryRow[] = [];
+  const cluster = await readCluster(source);
   for await (const [, value] of source.scan(tableRange(TABLE.blockNode))) {
     const row = BLOCK_NODE.decode(value);
-    out.push({ ...row, node: defined(row.node, 'the node of a registry row') });
+    const node = defined(row.node, 'the node of a registry row');
+    out.push({ ...row, node: hasOwnAddress(row, cluster) ? node : { ...node, address: '' } });
   }
   return out;
 }

@@ -9,7 +9,7 @@ import {
 } from '../../base/limits.ts';
 import type { BlockRequest, LeafRange, RingExchange, RingMember } from '../../gen/ringfs/v1/block.ts';
 import { CHORD_LIMITS } from '../chord/types.ts';
-import { address, blockId, clusterId, logIndex, nodeId, nothing } from './fields.ts';
+import { address, blockId, clusterId, historyId, logIndex, nodeId, nothing } from './fields.ts';
 import { CLIENT_NAME_BYTES_MAX } from './limits.ts';
 import {
   between,
@@ -50,7 +50,11 @@ const ringExchange: Rule<RingExchange> = message({
 });
 
 export const blockRequest = oneOf<NonNullable<BlockRequest['body']>>({
-  hello: message({ clusterId, from: textUpTo(CLIENT_NAME_BYTES_MAX) }),
+  hello: message({
+    clusterId,
+    from: textUpTo(CLIENT_NAME_BYTES_MAX),
+    origin: optional(message({ identity: historyId, epoch: historyId, address })),
+  }),
   put: message({
     blockId,
     data: bytesUpTo(BLOCK_SIZE_BYTES_MAX),

@@ -73,7 +73,15 @@ export const raftMessage: Rule<RaftMessage> = message({
     }),
   ),
   room: optional(message({ bytes: free, index: logIndex, displaced: free })),
-  sender: optional(message({ levelMax: free, identity: optional(historyId), epoch: optional(historyId) })),
+  sender: optional(
+    message({
+      levelMax: free,
+      identity: optional(historyId),
+      epoch: optional(historyId),
+      epochIndex: free,
+      loadedIndex: free,
+    }),
+  ),
 });
 
 /** The messages are checked one by one, so a bad one does not lose the others. */

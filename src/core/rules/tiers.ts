@@ -90,6 +90,7 @@ export const formsRequest: Rule<FormsRequest> = message({
           FORMS_PER_REQUEST_MAX,
         ),
       }),
+      renew: message({ id: judgedLater }),
       judge: message({
         objects: listOf(
           message({ blockId, index: free, nonce, fragment: free, position: free }),
@@ -112,7 +113,8 @@ export const tiersRequest: Rule<TiersRequest> = message({
         afterSeconds: upTo(2 ** 40),
         writeThrough: free,
         mode: enumOf(TierMode),
-        // The state machine sets both.
+        // The state machine sets these.
+        renewedAt: free,
         modeSince: free,
         use: free,
       }),
@@ -143,7 +145,9 @@ export const tierCall: Rule<TierCall> = message({
     oneOf<NonNullable<TierCall['body']>>({
       probe: bucket,
       sweep: free,
-      check: message({ blockIds, read: free, heal: free }),
+      check: message({ blockIds, read: free, heal: free, domains: free }),
+      takeOver: message({ tier: judgedLater, dryRun: free }),
+      probeMove: bucket,
     }),
   ),
 });

@@ -103,3 +103,16 @@ export function absentHolders({ use }: Tier, nodes: readonly BlockNodeState[]): 
  */
 export const marginOf = ({ code }: Tier, absent: readonly string[]): number | undefined =>
   code && code.parity - absent.length;
+
+/**
+ * The positions whose fragments must move, so that no failure domain has more than `parity`.
+ * `members` has the node of each position, or undefined if it is unknown.
+ */
+export function crowdedPositions(members: readonly (Candidate | undefined)[], parity: number): number[] {
+  const taken = new Map<string, number>();
+  return members.flatMap((member, at) => {
+    if (member === undefined) return [];
+    count(taken, member.domain, 1);
+    return taken.get(member.domain)! > parity ? [at] : [];
+  });
+}

@@ -168,7 +168,7 @@ export class BlockRole {
 
   /** Returns the number of segments that may still have deleted blocks. */
   async erase(): Promise<number> {
-    if (!this.#removed) await this.#server.tiers?.sweep();
+    if (!this.#removed) await this.#server.tiers?.erase();
     await this.#tierDisk.cache.clear();
     return (await this.#store.erase?.()) ?? 0;
   }
@@ -223,6 +223,7 @@ export class BlockRole {
         nodeId: id,
         address: advertise,
         clusterId,
+        lineage: this.#pin.known,
         replicas,
         virtualNodes,
         domain,
@@ -288,7 +289,7 @@ export class BlockRole {
     const serving = reply.nodes.filter((node) => node.mode !== BlockNodeMode.REMOVED);
     const isFirstAnswer = this.#knownNodes.length === 0 && serving.length > 0;
     if (isFirstAnswer) this.#reportIntervalMs = FIRST_REPORT_INTERVAL_MS;
-    this.#knownNodes = serving.flatMap((node) => (node.info === undefined ? [] : [node.info.address]));
+    this.#knownNodes = serving.flatMap((node) => node.info?.address || []);
     await this.#followRegistry(reply);
   }
 

@@ -65,7 +65,7 @@ export function packsClient(
 ): BlockClient {
   const nodes = async (): Promise<string[]> =>
     (await listBlockNodes(replica.state)).flatMap(({ node, mode }) =>
-      mode === BlockNodeMode.REMOVED ? [] : [node.address],
+      mode === BlockNodeMode.REMOVED || node.address === '' ? [] : [node.address],
     );
   return new BlockClient(
     { ...components, connector: blockConnector(), nodes, seenIndex: () => replica.appliedIndex() },

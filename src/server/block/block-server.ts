@@ -11,6 +11,7 @@ import type { Random } from '../../base/random.ts';
 import { type RequestSnapshot, RequestStats } from '../../base/request-stats.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { virtualPositions } from '../../content/ring/virtual-positions.ts';
+import type { Lineage } from '../../core/namespace/cluster-copies.ts';
 import { blockRequest } from '../../core/rules/block.ts';
 import { textOf } from '../../core/rules/rule.ts';
 import {
@@ -67,6 +68,8 @@ export interface BlockServerOptions extends Omit<TierOptions, 'scrub'> {
   /** host:port at which other nodes and clients reach this node. */
   readonly address: string;
   readonly clusterId: string;
+  /** What the node has followed before this start. */
+  readonly lineage?: Lineage | undefined;
   /** Addresses where other nodes may be, perhaps with this node's own. They can change. */
   readonly seeds: () => readonly string[];
   readonly replicas?: number;
@@ -115,16 +118,18 @@ export class BlockServer {
       {
         name: nodeId,
         clusterId,
+        origin: () => registry.originAt(address),
         onDown: (other) => ring.nodeDown(other),
         onUp: (other) => ring.nodeUp(other),
       },
     );
+    const avoids = (seed: string): boolean => registry.unconfirmed.has(seed);
     const ring = new RingDriver(
       { pool, timers, logger },
-      { nodeId, address, positions, replicas, seeds, onChange: () => this.#ringChanged() },
+      { nodeId, address, positions, replicas, seeds, avoids, onChange: () => this.#ringChanged() },
     );
     const rateLimiter = new RateLimiter({ timers }, options.repairBytesPerSecond);
-    const registry = new RegistryView({ logger }, { nodeId, replicas });
+    const registry = new RegistryView({ logger }, { nodeId, replicas, lineage: options.lineage });
     const scrubOptions = scrubOptionsOf(options);
     const shared = { ring, pool, local, rateLimiter, timers, logger };
     const tiers =
@@ -191,6 +196,7 @@ export class BlockServer {
     if (this.#state !== 'running') return;
     const { ring, registry, repair, excess } = this.#context;
     const { known } = registry;
+    registry.lineage = rest.cluster ?? registry.lineage;
     const placement = registry.update(nodes, rest.cluster?.level);
     if (placement !== undefined) ring.place(placement);
     if (registry.takeRestarts() || (known && placement !== undefined)) repair.copiesInDoubt();

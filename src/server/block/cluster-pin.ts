@@ -51,6 +51,11 @@ export class ClusterPin {
     return { known, holdsBlocks: blocks > 0 && (known !== undefined || this.#hadBlocks) };
   }
 
+  /** Undefined if no leader has ever accepted this node. */
+  get known(): KnownCluster | undefined {
+    return this.#known;
+  }
+
   /** Why this node does not follow the leader that has answered last. Undefined if it does. */
   get problem(): string | undefined {
     return this.#problem;

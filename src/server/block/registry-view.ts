@@ -1,13 +1,16 @@
 import { virtualPositions } from '../../content/ring/virtual-positions.ts';
 import { type Placement, placementOf } from '../../core/chord/placement.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
+import { type Lineage, ringRefusal } from '../../core/namespace/cluster-copies.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
+import type { NodeOrigin } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { Logger } from '../../ports/logger.ts';
 
 export interface RegistryViewOptions {
   readonly nodeId: string;
   readonly replicas: number;
+  readonly lineage?: Lineage | undefined;
 }
 
 /** The registry of block nodes, as the metadata leader sent it last. */
@@ -19,17 +22,35 @@ export class RegistryView {
   #nodes: readonly BlockNodeState[] = [];
   /** The last start of each node that a leader has told. */
   readonly #startIds = new Map<string, number>();
+  /** Nodes that a leader has called alive since the start of this one. */
+  readonly #seenAlive = new Set<string>();
+  /** The addresses of all others. In a clone of a cluster, nodes of the original listen there. */
+  unconfirmed: ReadonlySet<string> = new Set();
   /** There are fewer failure domains than copies. */
   #domainsShared = false;
+  /** Undefined until a leader has accepted this node for the first time. */
+  lineage: Lineage | undefined;
 
   constructor(components: { readonly logger: Logger }, options: RegistryViewOptions) {
     this.#logger = components.logger;
     this.#options = options;
+    this.lineage = options.lineage;
+  }
+
+  /** What this node says of itself in a hello. */
+  originAt(address: string): NodeOrigin {
+    return { identity: this.lineage?.identity ?? '', epoch: this.lineage?.epoch ?? '', address };
+  }
+
+  /** Why the node `id` is no member of this ring. Undefined if it may be one. */
+  refusalOf(id: string, origin: NodeOrigin): string | undefined {
+    return ringRefusal(id, origin, this.lineage, this.#nodes);
   }
 
   /** Returns the new placement if it has changed. */
   update(nodes: readonly BlockNodeState[], level: number = LEVEL.base): Placement | undefined {
     this.#nodes = nodes;
+    this.#noteLiving();
     this.#checkDomains();
     const placed = nodes.flatMap((node) => {
       if (node.info === undefined) return [];
@@ -93,6 +114,14 @@ export class RegistryView {
     const taking = this.#taking();
     if (!taking.some((node) => domainOf(node) !== undefined)) return undefined;
     return new Set(taking.map((node) => domainOf(node) ?? `\n${node.info?.id}`)).size;
+  }
+
+  #noteLiving(): void {
+    for (const { info, alive } of this.#nodes) if (alive && info !== undefined) this.#seenAlive.add(info.id);
+    const infos = this.#nodes.flatMap(({ info }) => info ?? []);
+    const addresses = new Set(infos.map(({ address }) => address));
+    for (const { id, address } of infos) if (this.#seenAlive.has(id)) addresses.delete(address);
+    this.unconfirmed = addresses;
   }
 
   #taking(): BlockNodeState[] {

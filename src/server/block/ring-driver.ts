@@ -41,6 +41,8 @@ export interface RingDriverOptions {
   readonly replicas: number;
   /** Addresses where other nodes may be. Called often, because they can change. */
   readonly seeds: () => readonly string[];
+  /** Seeds that this node waits for, but does not contact. */
+  readonly avoids?: (address: string) => boolean;
   /** The ring around this node has changed. Called at most once per tick. */
   readonly onChange: () => void;
 }
@@ -247,7 +249,11 @@ export class RingDriver {
   }
 
   #addresses(): string[] {
-    const all = new Set([...this.#options.seeds(), ...this.#contacts.keys()]);
+    const { seeds, avoids } = this.#options;
+    const all = new Set([
+      ...seeds().filter((address) => avoids?.(address) !== true),
+      ...this.#contacts.keys(),
+    ]);
     all.delete(this.#options.address);
     return [...all];
   }

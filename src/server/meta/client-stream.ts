@@ -69,7 +69,7 @@ const waitsForChanges = (body: RequestBody): boolean =>
   body.$case === 'readChanges' && body.value.upTo === ChangesUpTo.NEXT;
 
 const revoked = ({ name }: Principal): string =>
-  `client ${name} was revoked, or has a newer key, or is suspended since a recovery`;
+  `client ${name} was revoked, or has a newer key, or is suspended since a recovery, or was never added to this cluster (a standby has clients of its own)`;
 
 interface Attached {
   readonly lead: LeaderState;

@@ -1,6 +1,7 @@
-import { EMPTY_BYTES, fromHex, toHex } from '../../../src/base/bytes.ts';
+import { fromHex, toHex } from '../../../src/base/bytes.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
+import type { Lineage } from '../../../src/core/namespace/cluster-copies.ts';
 import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { listBlockNodes } from '../../../src/core/namespace/read.ts';
@@ -11,7 +12,7 @@ import { NO_TIERS } from '../../../src/core/tiers/tier.ts';
 import type { BlockNodesReply, ChangeBlockNode } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
-import type { BlockCopy, BlockNodeInfo, Extent, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { BlockCopy, BlockNodeInfo, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
   type Form,
   type FormsReply,
@@ -31,7 +32,9 @@ import { manageBlockNodes } from '../../../src/server/meta/manage-block-nodes.ts
 import { FormService } from '../../../src/server/meta/tiers/form-service.ts';
 import { manageTiers } from '../../../src/server/meta/tiers/manage-tiers.ts';
 import type { TestBlock } from '../../support/blocks/test-blocks.ts';
+import { wholeBlock } from '../../support/blocks/tier-site.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
+import { copyMachine } from '../../support/namespace/copy-machine.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
 import { NamespaceFixture } from '../../support/namespace/namespace-fixture.ts';
 import { mkfile, truncate, write } from '../../support/namespace/namespace-ops.ts';
@@ -96,13 +99,24 @@ export class SimMetadata {
     components.processes.set('meta', this.#process);
     for (let i = 0; i < options.files; i++) this.#files.push(this.#fs.ino(mkfile(1, `f${i}`)));
     if (options.tierChanges > 0) {
-      this.#fs.machine.apply({ body: { $case: 'raiseLevel', value: { level: LEVEL.tiers } } });
+      this.#fs.machine.apply({ body: { $case: 'raiseLevel', value: { level: LEVEL.safetyNets } } });
     }
     this.elect();
   }
 
   get index(): number {
     return this.#fs.machine.index;
+  }
+
+  get lineage(): Lineage {
+    return { identity: 'sim', epoch: this.#epoch };
+  }
+
+  /** Takes the rows of `original`: as a loaded dump with this epoch, or as a clone without one. */
+  copyFrom(original: SimMetadata, epoch: string): void {
+    copyMachine(original.#fs.machine, this.#fs.machine, epoch);
+    this.#epoch = epoch;
+    this.elect();
   }
 
   get fileCount(): number {
@@ -197,7 +211,7 @@ export class SimMetadata {
     }
     await lead.registry.report(info, details);
     const nodes = await lead.registry.states();
-    const cluster = { identity: 'sim', epoch: this.#epoch, level: LEVEL.tiers, index: this.index };
+    const cluster = { ...this.lineage, level: LEVEL.safetyNets, index: this.index };
     const rest = this.#options.tierChanges > 0 && { cluster, tiers: await lead.forms.state() };
     await from.sleep(this.#reports.next() * latencyMs);
     if (!this.#c.reachable(info.address)) throw new RpcError('unavailable', 'no answer');
@@ -342,10 +356,4 @@ export class SimMetadata {
       connection.close();
     }
   }
-}
-
-function wholeBlock({ id, data }: TestBlock): Extent {
-  const { length } = data;
-  const blockId = fromHex(id);
-  return { offset: 0, length, blockId, blockOffset: 0, blockLength: length, inline: EMPTY_BYTES };
 }

@@ -2,6 +2,7 @@ import { defined } from '../../../src/base/assert.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { virtualPositions } from '../../../src/content/ring/virtual-positions.ts';
 import type { Position } from '../../../src/core/chord/identifiers.ts';
+import type { Lineage } from '../../../src/core/namespace/cluster-copies.ts';
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeReportReply } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type BlockCopy, type BlockNodeInfo, BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -39,6 +40,7 @@ export interface SimNodeComponents {
   readonly network: BlockNetwork;
   readonly processes: Map<string, SimProcess>;
   readonly seeds: () => readonly string[];
+  readonly lineage: () => Lineage;
   readonly reconcile: (process: SimProcess, copies: readonly BlockCopy[]) => Promise<number>;
   /** Reports the node's state to the metadata leader. */
   readonly report: (from: SimProcess, info: BlockNodeInfo, details: ReportDetails) => Promise<Reported>;
@@ -50,6 +52,8 @@ export interface SimNodeComponents {
 
 export interface SimMachine {
   readonly name: string;
+  /** Default: port 1 of `name`. */
+  readonly address?: string;
   /** In proportion to the capacity. */
   readonly virtualNodes: number;
   /** Failure domain. */
@@ -82,7 +86,7 @@ export class SimNode {
     this.#options = options;
     this.#machine = machine;
     this.name = machine.name;
-    this.address = `${machine.name}:1`;
+    this.address = machine.address ?? `${machine.name}:1`;
     this.disk = new SimDisk(machine.name);
     this.positions = virtualPositions(machine.name, machine.virtualNodes);
     this.disk.full = false;
@@ -148,6 +152,7 @@ export class SimNode {
         nodeId: this.name,
         address: this.address,
         clusterId: 'sim',
+        lineage: this.#c.lineage(),
         seeds,
         virtualNodes: this.#machine.virtualNodes,
         domain: this.#machine.domain,

@@ -98,6 +98,12 @@ export const DEFAULTS = {
   lateChanges: 0.05,
   /** Share of the runs in which the metadata is restored from before all conversions. */
   restores: 0.15,
+  /** Share of the runs with a second cluster, which is made from a dump or a clone of the first. */
+  secondClusters: 0.3,
+  /** Share of the listings of a bucket that lack objects, or end early. */
+  shortListings: 0.2,
+  /** Share of the converted blocks whose object the bucket acknowledges, and then loses or damages. */
+  spoiledPuts: 0.05,
 };
 
 export type BlocksOptions = Readonly<typeof DEFAULTS>;
@@ -125,6 +131,9 @@ export const FAULTS = [
   'outages',
   'lateChanges',
   'restores',
+  'secondClusters',
+  'shortListings',
+  'spoiledPuts',
 ] as const satisfies readonly (keyof BlocksOptions)[];
 
 export const PROFILES: Readonly<Record<string, Partial<BlocksOptions>>> = {
@@ -166,6 +175,7 @@ export function noCounts() {
     tierDrains: 0,
     formChanges: 0,
     restores: 0,
+    secondClusters: 0,
     healMs: 0,
     events: 0,
     simulatedMs: 0,

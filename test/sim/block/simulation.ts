@@ -16,6 +16,7 @@ import { type BlockNetwork, type NodeTampering, SimNode } from './node.ts';
 import { SimOperator } from './operator.ts';
 import { type BlocksOptions, noCounts } from './options.ts';
 import { FormChecks } from './tiers/form-checks.ts';
+import { SecondCluster } from './tiers/second-cluster.ts';
 import { SimTiers } from './tiers/sim-tiers.ts';
 import { type Holding, SimUser } from './user.ts';
 
@@ -194,8 +195,23 @@ class BlocksSimulation {
       this.#options,
     ).start();
     this.#watch();
-    this.#tiers?.start();
+    if (this.#tiers !== undefined) this.#startTiers(this.#tiers);
     for (const user of this.#users) user.start();
+  }
+
+  #startTiers(tiers: SimTiers): void {
+    tiers.start();
+    const shared = { world: this.world, network: this.#network, processes: this.#processes, tiers };
+    new SecondCluster(
+      {
+        ...shared,
+        original: this.#metadata,
+        tampering: this.#mutation.node ?? {},
+        seeds: () => this.#registered(),
+        onStart: () => void this.counts.secondClusters++,
+      },
+      this.#options,
+    ).plan();
   }
 
   /** Repairs everything. All operations must then end, and every block must reach its owners. */
@@ -264,6 +280,7 @@ class BlocksSimulation {
     for (const node of this.#nodes) node.kill();
     this.#metadata.restore();
     for (const node of this.#nodes) node.start();
+    this.#tiers?.takeOver(this.#nodes);
     const unsafe = (): BlockId | undefined =>
       [...this.#metadata.referenced()].find((id) => !this.#isKept(id));
     await this.#untilNone(() => (unsafe() ? `${unsafe()?.slice(0, 6)} was not restored` : forms.unsettled()));
@@ -368,6 +385,7 @@ class BlocksSimulation {
         network: this.#network,
         processes: this.#processes,
         seeds: () => this.#registered(),
+        lineage: () => this.#metadata.lineage,
         reconcile: (process, copies) => this.#metadata.reconcile(process, copies),
         report: (process, info, details) => this.#metadata.report(process, info, details),
         onDrop: (node, entry) => this.#copies.onDrop(node, entry),

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
-import { describe, it } from 'node:test';
+import { describe, it, type TestContext } from 'node:test';
 import { BlockGet } from '../../../src/client/blocks/block-get.ts';
+import { RegistryView } from '../../../src/server/block/registry-view.ts';
+import { BucketMarker } from '../../../src/server/block/tiers/bucket-marker.ts';
 import { Forms } from '../../../src/server/block/tiers/forms.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
@@ -17,11 +19,23 @@ describe('simulated block nodes with tiers', () => {
   it(`lose no block, convert, rebuild and drain all, and leave nothing behind, with ${SEEDS} seeds`, async () => {
     const total: Counts = {};
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { violation, counts } = await runBlocks(seed, { ...TIERS, restores: seed % 2 });
+      const { violation, counts } = await runBlocks(seed, {
+        ...TIERS,
+        restores: seed % 2,
+        secondClusters: 1 - (seed % 2),
+      });
       assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
       addCounts(total, counts);
     }
-    for (const name of ['tiers', 'tierDrains', 'formChanges', 'restores', 'diskLosses', 'rotten']) {
+    for (const name of [
+      'tiers',
+      'tierDrains',
+      'formChanges',
+      'restores',
+      'secondClusters',
+      'diskLosses',
+      'rotten',
+    ]) {
       assert.ok(total[name]! >= 2, `${name}: ${total[name]}`);
     }
   });
@@ -61,7 +75,11 @@ const DRAINS = {
 const CASES: readonly (readonly [keyof typeof TIER_MUTATIONS, check: string, Partial<BlocksOptions>])[] = [
   ['name-without-index', 'lost', { ...BUSY, ...THROUGH, lateRequests: 0.2 }],
   ['row-before-form', 'lost', THROUGH],
-  ['throttled-is-missing', 'unreadable', { ...THROUGH, throttling: 0.7, large: 0 }],
+  [
+    'throttled-is-missing',
+    'unreadable',
+    { ...THROUGH, throttling: 0.6, large: 0, founders: 3, nodes: 3, replicas: 2, reading: 0.7 },
+  ],
   ['no-parity', 'liveness', { coding: 1, seconds: 10, tierChanges: 0.001 }],
   ['sweep-only-form', 'liveness', { restores: 1, seconds: 10, tierChanges: 0.001 }],
   ['stale-row', 'lost', { ...BUSY, ...THROUGH }],
@@ -73,7 +91,49 @@ const CASES: readonly (readonly [keyof typeof TIER_MUTATIONS, check: string, Par
   ['drop-without-fence', 'lost', DRAINS],
 ];
 
+const COLD = { coding: 0, writingThrough: 0, tierChanges: 0.001, large: 0 };
+const DRILL = { ...COLD, secondClusters: 1 };
+
+/** Mistakes that take one rule out of the product. */
+const OMISSIONS: readonly (readonly [
+  string,
+  check: string,
+  Partial<BlocksOptions>,
+  (t: TestContext) => unknown,
+])[] = [
+  [
+    'every-copy-owns-the-bucket',
+    'copy',
+    DRILL,
+    (t) => t.mock.method(BucketMarker.prototype, 'isOwner', async () => true),
+  ],
+  [
+    'ring-takes-any-node',
+    'copy',
+    DRILL,
+    (t) => t.mock.method(RegistryView.prototype, 'refusalOf', () => undefined),
+  ],
+  [
+    'length-is-proof',
+    'lost',
+    { ...COLD, spoiledPuts: 0.5 },
+    (t) =>
+      t.mock.method(Forms.prototype, 'prove', function (this: Forms, ...form: Parameters<Forms['look']>) {
+        return this.look(...form);
+      }),
+  ],
+];
+
 describe('the checkers of tiers notice', () => {
+  for (const [mistake, check, options, plant] of OMISSIONS) {
+    it(`${mistake}, by ${check}`, async (t) => {
+      plant(t);
+      await searchSeed(t, MUTATION_SEEDS_MAX, async (seed) => {
+        return (await runBlocks(seed, { ...TIERS, ...options }, { only: [check] })).violation !== undefined;
+      });
+    });
+  }
+
   for (const [mistake, check, options] of CASES) {
     it(`${mistake}, by ${check}`, async (t) => {
       await searchSeed(t, MUTATION_SEEDS_MAX, async (seed) => {

@@ -6,6 +6,7 @@ import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { RpcConnection } from '../../../src/ports/rpc.ts';
 import { BlockServer } from '../../../src/server/block/block-server.ts';
+import type { TierAdapters } from '../../../src/server/block/tiers/tiers.ts';
 import { VirtualTimers } from '../clock/virtual-timers.ts';
 import { MemoryNetwork } from '../net/memory-rpc.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
@@ -31,6 +32,7 @@ export interface BlockClusterOptions {
   readonly scrubIntervalMs?: number;
   readonly reconcile?: (copies: readonly BlockCopy[]) => Promise<number>;
   readonly reconcileIntervalMs?: number;
+  readonly tiers?: (name: string) => TierAdapters;
   readonly awaitRegistry?: boolean;
   readonly repairDelayMs?: number;
   readonly repairBytesPerSecond?: number;
@@ -78,6 +80,7 @@ export class BlockCluster {
             this.freedBy.push(name);
             content.fill(0xee);
           },
+          tiers: this.#options.tiers?.(name),
           timers: this.timers,
           random: seededRandom((this.#options.seed ?? 1) * 100 + this.#starts++),
           logger,
@@ -93,6 +96,7 @@ export class BlockCluster {
           reconcileIntervalMs: this.#options.reconcileIntervalMs ?? 3_600_000,
           repairDelayMs: this.#options.repairDelayMs ?? 0,
           repairBytesPerSecond: this.#options.repairBytesPerSecond ?? REPAIR_BYTES_PER_SECOND_DEFAULT,
+          coldBytesMin: 0,
           awaitRegistry: this.#options.awaitRegistry ?? false,
         },
       );

@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import { clusterReport } from '../../../src/admin/health/cluster-report.ts';
+import { askServers, leaderAmong } from '../../../src/admin/server-statuses.ts';
 import { levelNotes } from '../../../src/cli/commands/status.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
+import { NodeInfo } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { GrpcServer } from '../../../src/io/grpc/server.ts';
@@ -145,6 +147,52 @@ describe('the note on the cluster level', () => {
       [{ levelMax: 2 }],
     ]) {
       assert.deepEqual(levelNotes(servers), []);
+    }
+  });
+});
+
+describe('two leaders', () => {
+  const cluster = { identity: 'a', epoch: '', level: 4, index: 1 };
+  for (const [what, other, isSameCluster] of [
+    ['a deposed one', { id: 'm2', cluster }, true],
+    ['a loaded dump', { id: 'm2', cluster: { ...cluster, epoch: 'drill' } }, false],
+    ['a cluster of the same name', { id: 'm2', cluster: { ...cluster, identity: 'b' } }, false],
+    ['a clone', { id: 'm1', cluster }, false],
+  ] as const) {
+    it(`are never ok, and commands stay with the cluster that was named: ${what}`, async () => {
+      const second = await serve({ ...other, raft: { ...leader.raft, term: 9 } });
+      const first = await serve({ ...leader, cluster, metaMembers: [{ id: other.id, address: second }] });
+      const report = await clusterReport([{ id: first, address: first }]);
+      assert.match(report.risks[0]!.what, /there are 2 leaders/);
+      assert.equal(
+        report.servers.some(({ address, health }) => address === second && health !== 'down'),
+        isSameCluster,
+      );
+      assert.equal(
+        leaderAmong((await askServers([first, second])).statuses)?.address,
+        isSameCluster ? second : first,
+      );
+    });
+  }
+});
+
+describe('block nodes that hold less than the files need', () => {
+  it('are a failure, although no block is known to lack a copy', async () => {
+    for (const [storedBytes, expected] of [
+      [1024, ['at least 2.0 KiB of content is on no block node and in no tier']],
+      [3072, []],
+    ] as const) {
+      const block = { ...NodeInfo.decode(new Uint8Array(0)), storedBytes };
+      const value = { nodes: [], replicas: 1, cost: undefined };
+      const content = { inodes: 2, fileBytes: 3072, blockBytes: 3072 };
+      const address = await serve({ ...leader, block, content }, async () => ({
+        result: { $case: 'nodes', value },
+      }));
+      const { risks } = await clusterReport([{ id: address, address }]);
+      assert.deepEqual(
+        risks.filter(({ state }) => state === 'failure').map(({ what }) => what),
+        expected,
+      );
     }
   });
 });

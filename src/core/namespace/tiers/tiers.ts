@@ -1,15 +1,19 @@
 import { isServerId } from '../../../base/address.ts';
 import {
   type RemoveTier,
+  type RenewTier,
   type TickTiers,
   type Tier,
   TierMode,
   type TiersRow,
 } from '../../../gen/ringfs/v1/tiers.ts';
 import { CODE_DATA_MAX, CODE_PARITY_MAX, TIER_TIMES_PER_AGE, TIERS_MAX } from '../../tiers/limits.ts';
+import { bucketUrl } from '../../tiers/names.ts';
 import { activeTier, isActive, NO_TIERS } from '../../tiers/tier.ts';
+import { CLUSTER_KEY } from '../keys.ts';
+import { LEVEL, levelOf } from '../level.ts';
 import { done, refused } from '../outcome.ts';
-import { TIERS } from '../rows.ts';
+import { CLUSTER, TIERS } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { TIERS_KEY } from './keys.ts';
 import { UseSum } from './use.ts';
@@ -52,19 +56,30 @@ function shapeRefusal({ name, bucket, code, writeThrough }: Tier): string | unde
     : `a code has 2 to ${CODE_DATA_MAX} fragments of data, and 1 to ${CODE_PARITY_MAX} of parity`;
 }
 
-/** Adds a tier, or sets its mode and its age. */
+/** Adds a tier, or sets its mode, its age and the way to its bucket. */
 export function setTier(rows: Rows, index: number, tier: Tier): ApplyOutcome {
   const row = tiersIn(rows);
   const refusal = tierRefusal(row, tier);
   if (refusal !== undefined) return refused(index, 'EINVAL', refusal);
   const { mode, afterSeconds } = tier;
   const old = row.tiers.find(({ id }) => id === tier.id);
+  const hasSafetyNets = levelOf(rows.read(CLUSTER_KEY, CLUSTER)) >= LEVEL.safetyNets;
   if (old === undefined) {
-    const added = { ...tier, id: row.lastId + 1, modeSince: index, use: new UseSum(undefined).use };
+    const renewedAt = hasSafetyNets && tier.bucket !== undefined ? index : undefined;
+    const added = {
+      ...tier,
+      renewedAt,
+      id: row.lastId + 1,
+      modeSince: index,
+      use: new UseSum(undefined).use,
+    };
     rows.write(TIERS_KEY, TIERS, { ...row, tiers: [...row.tiers, added], lastId: added.id });
     return done(index);
   }
-  const next = { ...old, mode, afterSeconds, modeSince: mode === old.mode ? old.modeSince : index };
+  const moved = old.bucket &&
+    tier.bucket && { ...tier.bucket, name: old.bucket.name, prefix: old.bucket.prefix };
+  const bucket = (hasSafetyNets && moved) || old.bucket;
+  const next = { ...old, bucket, mode, afterSeconds, modeSince: mode === old.mode ? old.modeSince : index };
   // No form that is under way will get a row, so a sweep may delete all that has none.
   const floor = isActive(old) && !isActive(next) ? index : row.floor;
   rows.write(TIERS_KEY, TIERS, {
@@ -72,6 +87,18 @@ export function setTier(rows: Rows, index: number, tier: Tier): ApplyOutcome {
     floor,
     tiers: row.tiers.map((each) => (each === old ? next : each)),
   });
+  return done(index);
+}
+
+/** A disk from before this command has an older claim to the bucket, however far its log grows. */
+export function renewTier(rows: Rows, index: number, { id }: RenewTier): ApplyOutcome {
+  const row = tiersIn(rows);
+  const bucket = row.tiers.find((tier) => tier.id === id)?.bucket;
+  if (bucket === undefined) return done(index, 0, true);
+  const tiers = row.tiers.map((tier) =>
+    tier.bucket && bucketUrl(tier.bucket) === bucketUrl(bucket) ? { ...tier, renewedAt: index } : tier,
+  );
+  rows.write(TIERS_KEY, TIERS, { ...row, tiers });
   return done(index);
 }
 

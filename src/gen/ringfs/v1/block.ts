@@ -118,6 +118,16 @@ export interface BlockHello {
   clusterId: string;
   /** id of the node, or name of the client */
   from: string;
+  /** only from a block node, and not from one of RingFS 0.2.0 or earlier */
+  origin?: NodeOrigin | undefined;
+}
+
+/** Tells a block node from one in a copy of its cluster. */
+export interface NodeOrigin {
+  /** empty until a leader has accepted the node */
+  identity: string;
+  epoch: string;
+  address: string;
 }
 
 export interface BlockHelloReply {
@@ -1005,7 +1015,7 @@ export const BlockError: MessageFns<BlockError> = {
 };
 
 function createBaseBlockHello(): BlockHello {
-  return { clusterId: "", from: "" };
+  return { clusterId: "", from: "", origin: undefined };
 }
 
 export const BlockHello: MessageFns<BlockHello> = {
@@ -1015,6 +1025,9 @@ export const BlockHello: MessageFns<BlockHello> = {
     }
     if (message.from !== "") {
       writer.uint32(18).string(message.from);
+    }
+    if (message.origin !== undefined) {
+      NodeOrigin.encode(message.origin, writer.uint32(26).fork()).join();
     }
     return writer;
   },
@@ -1046,6 +1059,82 @@ export const BlockHello: MessageFns<BlockHello> = {
             }
 
             message.from = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.origin = NodeOrigin.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNodeOrigin(): NodeOrigin {
+  return { identity: "", epoch: "", address: "" };
+}
+
+export const NodeOrigin: MessageFns<NodeOrigin> = {
+  encode(message: NodeOrigin, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.identity !== "") {
+      writer.uint32(10).string(message.identity);
+    }
+    if (message.epoch !== "") {
+      writer.uint32(18).string(message.epoch);
+    }
+    if (message.address !== "") {
+      writer.uint32(26).string(message.address);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NodeOrigin {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNodeOrigin();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.identity = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.epoch = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.address = reader.string();
             continue;
           }
         }

@@ -7,7 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
 import { ChangeMirror } from "./mirror.ts";
-import { ChangeForms, ForgetForms, RemoveTier, TickTiers, Tier } from "./tiers.ts";
+import { ChangeForms, ForgetForms, RemoveTier, RenewTier, TickTiers, Tier } from "./tiers.ts";
 import { CountInodes, Quota, RollUp } from "./usage.ts";
 
 export const protobufPackage = "ringfs.v1";
@@ -682,6 +682,7 @@ export interface Command {
     | { $case: "tickTiers"; value: TickTiers }
     | { $case: "changeForms"; value: ChangeForms }
     | { $case: "forgetForms"; value: ForgetForms }
+    | { $case: "renewTier"; value: RenewTier }
     | { $case: "changeMirror"; value: ChangeMirror }
     | { $case: "moveSetting"; value: MoveSetting }
     | { $case: "noteRestored"; value: NoteRestored }
@@ -5514,6 +5515,9 @@ export const Command: MessageFns<Command> = {
       case "forgetForms":
         ForgetForms.encode(message.body.value, writer.uint32(674).fork()).join();
         break;
+      case "renewTier":
+        RenewTier.encode(message.body.value, writer.uint32(682).fork()).join();
+        break;
       case "changeMirror":
         ChangeMirror.encode(message.body.value, writer.uint32(722).fork()).join();
         break;
@@ -5866,6 +5870,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "forgetForms", value: ForgetForms.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 85: {
+            if (tag !== 682) {
+              break;
+            }
+
+            message.body = { $case: "renewTier", value: RenewTier.decode(reader, reader.uint32()) };
             continue;
           }
           case 90: {

@@ -156,7 +156,15 @@ export interface RaftSender {
     | string
     | undefined;
   /** absent while it has no rows, or waits for the epoch of a restore */
-  epoch?: string | undefined;
+  epoch?:
+    | string
+    | undefined;
+  /** with `epoch`: the log index at which it began */
+  epochIndex?:
+    | number
+    | undefined;
+  /** while it waits for the epoch of a restore: that epoch begins above this index */
+  loadedIndex?: number | undefined;
 }
 
 /** Sessions that have been silent for some time. */
@@ -945,7 +953,7 @@ export const RaftRoom: MessageFns<RaftRoom> = {
 };
 
 function createBaseRaftSender(): RaftSender {
-  return { levelMax: 0, identity: undefined, epoch: undefined };
+  return { levelMax: 0, identity: undefined, epoch: undefined, epochIndex: undefined, loadedIndex: undefined };
 }
 
 export const RaftSender: MessageFns<RaftSender> = {
@@ -958,6 +966,12 @@ export const RaftSender: MessageFns<RaftSender> = {
     }
     if (message.epoch !== undefined) {
       writer.uint32(26).string(message.epoch);
+    }
+    if (message.epochIndex !== undefined) {
+      writer.uint32(32).uint64(message.epochIndex);
+    }
+    if (message.loadedIndex !== undefined) {
+      writer.uint32(40).uint64(message.loadedIndex);
     }
     return writer;
   },
@@ -997,6 +1011,22 @@ export const RaftSender: MessageFns<RaftSender> = {
             }
 
             message.epoch = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.epochIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.loadedIndex = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -58,6 +58,8 @@ export const FormState = {
   THIN: 2,
   UNAVAILABLE: 3,
   LOST: 4,
+  /** CROWDED - whole, but it would not outlive the loss of one failure domain */
+  CROWDED: 5,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -69,6 +71,7 @@ export namespace FormState {
   export type THIN = typeof FormState.THIN;
   export type UNAVAILABLE = typeof FormState.UNAVAILABLE;
   export type LOST = typeof FormState.LOST;
+  export type CROWDED = typeof FormState.CROWDED;
   export type UNRECOGNIZED = typeof FormState.UNRECOGNIZED;
 }
 
@@ -90,7 +93,10 @@ export interface Code {
   parity: number;
 }
 
-/** Has either `bucket` or `code`. As a command, it adds a tier if `id` is 0. Otherwise it sets the mode and the age. */
+/**
+ * Has either `bucket` or `code`. As a command, it adds a tier if `id` is 0. Otherwise it sets the mode and the age,
+ * and from level 5 on also the endpoint, the region and the profile.
+ */
 export interface Tier {
   id: number;
   name: string;
@@ -101,7 +107,11 @@ export interface Tier {
   mode: TierMode;
   /** log index; the state machine sets it and `use` */
   modeSince: number;
-  use: TierUse | undefined;
+  use:
+    | TierUse
+    | undefined;
+  /** log index of the last claim to the bucket; the state machine sets it from level 5 on */
+  renewedAt?: number | undefined;
 }
 
 export interface TierUse {
@@ -205,6 +215,11 @@ export interface TickTiers {
   floor: number;
 }
 
+/** The owner of the bucket renews its claim. Needs level 5. */
+export interface RenewTier {
+  id: number;
+}
+
 /** What the leader tells a block node with each report. */
 export interface TiersState {
   row:
@@ -226,6 +241,9 @@ export interface FormsRequest {
     { $case: "change"; value: ChangeForms }
     | { $case: "forget"; value: ForgetForms }
     | { $case: "judge"; value: JudgeObjects }
+    | //
+    /** answered with `tiers`; the id 0 only reads them */
+    { $case: "renew"; value: RenewTier }
     | undefined;
 }
 
@@ -261,6 +279,7 @@ export interface FormsReply {
   /** also one for each judged object */
   forms: BlockForm[];
   verdicts: Verdict[];
+  tiers?: TiersRow | undefined;
 }
 
 /** From an operator to the leader. Without a change it only lists. */
@@ -325,21 +344,35 @@ export interface TierCall {
     /** deletes the objects that no row names */
     { $case: "sweep"; value: boolean }
     | { $case: "check"; value: CheckForms }
+    | { $case: "takeOver"; value: TakeOver }
+    | //
+    /** tries a new address of a tier's bucket, which must have the objects already */
+    { $case: "probeMove"; value: Bucket }
     | undefined;
+}
+
+/** Makes this cluster the owner of a tier's bucket. */
+export interface TakeOver {
+  tier: number;
+  dryRun: boolean;
 }
 
 export interface CheckForms {
   blockIds: Uint8Array[];
   /** read and hash each form */
   read: boolean;
-  /** first rebuild missing fragments */
+  /** first rebuild missing fragments, and write a lost form again from a copy */
   heal: boolean;
+  /** the caller knows FORM_STATE_CROWDED */
+  domains?: boolean | undefined;
 }
 
 export interface TierCallReply {
   states: FormState[];
   /** for people */
   warnings: string[];
+  /** of TakeOver, for people; absent if this cluster was the owner */
+  formerOwner?: string | undefined;
 }
 
 /** Counts begin at the start of the node. */
@@ -362,8 +395,10 @@ export interface TierWork {
   waiting: number;
   /** forms that the last walk has left with a missing fragment */
   thin: number;
-  /** forms that the last walks could not read, although all places answered */
+  /** forms that this node could not read, although all places answered; other nodes may count them too */
   lost: number;
+  /** forms with too many fragments in one failure domain */
+  crowded?: number | undefined;
 }
 
 function createBaseBucket(): Bucket {
@@ -524,6 +559,7 @@ function createBaseTier(): Tier {
     mode: 0,
     modeSince: 0,
     use: undefined,
+    renewedAt: undefined,
   };
 }
 
@@ -555,6 +591,9 @@ export const Tier: MessageFns<Tier> = {
     }
     if (message.use !== undefined) {
       TierUse.encode(message.use, writer.uint32(74).fork()).join();
+    }
+    if (message.renewedAt !== undefined) {
+      writer.uint32(80).uint64(message.renewedAt);
     }
     return writer;
   },
@@ -642,6 +681,14 @@ export const Tier: MessageFns<Tier> = {
             }
 
             message.use = TierUse.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.renewedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1495,6 +1542,52 @@ export const TickTiers: MessageFns<TickTiers> = {
   },
 };
 
+function createBaseRenewTier(): RenewTier {
+  return { id: 0 };
+}
+
+export const RenewTier: MessageFns<RenewTier> = {
+  encode(message: RenewTier, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== 0) {
+      writer.uint32(8).uint32(message.id);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RenewTier {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRenewTier();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.id = reader.uint32();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
 function createBaseTiersState(): TiersState {
   return { row: undefined, index: 0, dueBelow: 0 };
 }
@@ -1585,6 +1678,9 @@ export const FormsRequest: MessageFns<FormsRequest> = {
       case "judge":
         JudgeObjects.encode(message.body.value, writer.uint32(42).fork()).join();
         break;
+      case "renew":
+        RenewTier.encode(message.body.value, writer.uint32(50).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1640,6 +1736,14 @@ export const FormsRequest: MessageFns<FormsRequest> = {
             }
 
             message.body = { $case: "judge", value: JudgeObjects.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.body = { $case: "renew", value: RenewTier.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -1906,7 +2010,7 @@ export const JudgeObjects: MessageFns<JudgeObjects> = {
 };
 
 function createBaseFormsReply(): FormsReply {
-  return { index: 0, forms: [], verdicts: [] };
+  return { index: 0, forms: [], verdicts: [], tiers: undefined };
 }
 
 export const FormsReply: MessageFns<FormsReply> = {
@@ -1923,6 +2027,9 @@ export const FormsReply: MessageFns<FormsReply> = {
         writer.int32(v);
       }
       writer.join();
+    }
+    if (message.tiers !== undefined) {
+      TiersRow.encode(message.tiers, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -1973,6 +2080,14 @@ export const FormsReply: MessageFns<FormsReply> = {
             }
 
             break;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.tiers = TiersRow.decode(reader, reader.uint32());
+            continue;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {
@@ -2497,6 +2612,12 @@ export const TierCall: MessageFns<TierCall> = {
       case "check":
         CheckForms.encode(message.body.value, writer.uint32(26).fork()).join();
         break;
+      case "takeOver":
+        TakeOver.encode(message.body.value, writer.uint32(34).fork()).join();
+        break;
+      case "probeMove":
+        Bucket.encode(message.body.value, writer.uint32(42).fork()).join();
+        break;
     }
     return writer;
   },
@@ -2538,6 +2659,79 @@ export const TierCall: MessageFns<TierCall> = {
             message.body = { $case: "check", value: CheckForms.decode(reader, reader.uint32()) };
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.body = { $case: "takeOver", value: TakeOver.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.body = { $case: "probeMove", value: Bucket.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseTakeOver(): TakeOver {
+  return { tier: 0, dryRun: false };
+}
+
+export const TakeOver: MessageFns<TakeOver> = {
+  encode(message: TakeOver, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.tier !== 0) {
+      writer.uint32(8).uint32(message.tier);
+    }
+    if (message.dryRun !== false) {
+      writer.uint32(16).bool(message.dryRun);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): TakeOver {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseTakeOver();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.tier = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2552,7 +2746,7 @@ export const TierCall: MessageFns<TierCall> = {
 };
 
 function createBaseCheckForms(): CheckForms {
-  return { blockIds: [], read: false, heal: false };
+  return { blockIds: [], read: false, heal: false, domains: undefined };
 }
 
 export const CheckForms: MessageFns<CheckForms> = {
@@ -2565,6 +2759,9 @@ export const CheckForms: MessageFns<CheckForms> = {
     }
     if (message.heal !== false) {
       writer.uint32(24).bool(message.heal);
+    }
+    if (message.domains !== undefined) {
+      writer.uint32(32).bool(message.domains);
     }
     return writer;
   },
@@ -2606,6 +2803,14 @@ export const CheckForms: MessageFns<CheckForms> = {
             message.heal = reader.bool();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.domains = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2620,7 +2825,7 @@ export const CheckForms: MessageFns<CheckForms> = {
 };
 
 function createBaseTierCallReply(): TierCallReply {
-  return { states: [], warnings: [] };
+  return { states: [], warnings: [], formerOwner: undefined };
 }
 
 export const TierCallReply: MessageFns<TierCallReply> = {
@@ -2634,6 +2839,9 @@ export const TierCallReply: MessageFns<TierCallReply> = {
     }
     for (const v of message.warnings) {
       writer.uint32(18).string(v!);
+    }
+    if (message.formerOwner !== undefined) {
+      writer.uint32(26).string(message.formerOwner);
     }
     return writer;
   },
@@ -2677,6 +2885,14 @@ export const TierCallReply: MessageFns<TierCallReply> = {
             message.warnings.push(reader.string());
             continue;
           }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.formerOwner = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -2704,6 +2920,7 @@ function createBaseTierWork(): TierWork {
     waiting: 0,
     thin: 0,
     lost: 0,
+    crowded: undefined,
   };
 }
 
@@ -2744,6 +2961,9 @@ export const TierWork: MessageFns<TierWork> = {
     }
     if (message.lost !== 0) {
       writer.uint32(96).uint64(message.lost);
+    }
+    if (message.crowded !== undefined) {
+      writer.uint32(104).uint64(message.crowded);
     }
     return writer;
   },
@@ -2855,6 +3075,14 @@ export const TierWork: MessageFns<TierWork> = {
             }
 
             message.lost = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 104) {
+              break;
+            }
+
+            message.crowded = longToNumber(reader.uint64());
             continue;
           }
         }

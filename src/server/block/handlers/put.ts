@@ -21,7 +21,8 @@ export async function put(
       throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'this node has not joined the ring');
     }
     const through = request.asCopies === true ? undefined : context.tiers?.put(block, progress);
-    if (through !== undefined) return { $case: 'put', value: { durableCopies: 1, ...(await through) } };
+    const written = through && (await through);
+    if (written !== undefined) return { $case: 'put', value: { durableCopies: 1, ...written } };
     const upload = { block, uploadedAt, progress, onAllDurable: () => context.free?.(request.data) };
     return { $case: 'put', value: await context.replication.put(upload) };
   }

@@ -1,40 +1,41 @@
 import { raceAbort } from '../../../base/async.ts';
-import { equalBytes, fromBinary, toBinary, toHex } from '../../../base/bytes.ts';
+import { equalBytes, toHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
 import { FORM_START_BYTES } from '../../../content/block-form.ts';
-import { bucketUrl, formName, formPrefix } from '../../../core/tiers/names.ts';
-import { type Bucket, type Form, FormState } from '../../../gen/ringfs/v1/tiers.ts';
+import { formName, formPrefix } from '../../../core/tiers/names.ts';
+import { type Form, FormState } from '../../../gen/ringfs/v1/tiers.ts';
 import { type ByteRange, type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
+import { BlockRequestError } from '../wire.ts';
+import { BucketMarker, type BucketMarkerComponents, bucketError } from './bucket-marker.ts';
 import type { FormStore } from './form-store.ts';
 
-const MARKER = 'ringfs-tier.json';
 const PROBES = 'probes/';
 
-export interface BucketFormsComponents {
-  readonly store: ObjectStore;
-  readonly bucket: Bucket;
-  /** Of the cluster. Two clusters may have one id, but not one identity. */
-  readonly identity: () => string;
+export interface BucketFormsComponents extends BucketMarkerComponents {
   /** Ends all waits for the store. */
   readonly signal: AbortSignal;
 }
 
 /**
  * Forms as objects. A marker says which cluster they belong to. Without it the store is not the one
- * that was added, so its lack of an object is an outage and no loss.
+ * that was added, so its lack of an object is an outage and no loss. Each write and each delete
+ * passes here, and is refused unless this cluster is the owner.
  */
 export class BucketForms implements FormStore {
   readonly #c: BucketFormsComponents;
-  #marked: Promise<void> | undefined;
+  readonly #marker: BucketMarker;
+  #marked: Promise<unknown> | undefined;
   /** Why the last request has failed. Undefined: it has not. */
   problem: string | undefined;
 
   constructor(components: BucketFormsComponents) {
     this.#c = components;
+    this.#marker = new BucketMarker(components);
   }
 
   async write(id: BlockId, form: Form, bytes: Uint8Array): Promise<Form> {
+    if (!(await this.isOwned())) throw new ObjectStoreError(this.refusal);
     await this.#use((store) => store.put(formName(id, form), bytes));
     return form;
   }
@@ -46,7 +47,7 @@ export class BucketForms implements FormStore {
   get(name: string, range?: ByteRange): Promise<Uint8Array | undefined> {
     return this.#use(async (store) => {
       const bytes = await store.get(name, range);
-      if (bytes === undefined) await this.#checkMarker();
+      if (bytes === undefined) await this.#marker.read();
       return bytes;
     });
   }
@@ -64,12 +65,38 @@ export class BucketForms implements FormStore {
     }
   }
 
-  delete(forms: readonly (readonly [BlockId, Form])[]): Promise<void> {
-    return this.deleteNames(forms.map(([id, form]) => formName(id, form)));
+  async delete(forms: readonly (readonly [BlockId, Form])[]): Promise<void> {
+    await this.deleteNames(forms.map(([id, form]) => formName(id, form)));
   }
 
-  deleteNames(names: readonly string[]): Promise<void> {
-    return this.#use((store) => store.delete(names));
+  /** Resolves with false if the objects stay, because another cluster is the owner. */
+  deleteNames(names: readonly string[]): Promise<boolean> {
+    return this.#use(async (store) => {
+      if (!(await this.#marker.isOwner())) return false;
+      await store.delete(names);
+      return true;
+    });
+  }
+
+  /** Whether this cluster may change the bucket. It asks the store only if it has not yet. */
+  async isOwned(): Promise<boolean> {
+    const { standing } = this.#marker;
+    return standing === undefined ? await this.#use(() => this.#marker.isOwner()) : standing === 'owner';
+  }
+
+  /** See BucketMarker.refusal. */
+  get refusal(): string | undefined {
+    return this.#marker.refusal;
+  }
+
+  /** Looks who the owner is. One node of the owner also renews the claim. */
+  async claim(): Promise<void> {
+    await this.#use<unknown>(() => (this.#c.view.isFirst ? this.#marker.renew() : this.#marker.isOwner()));
+  }
+
+  /** See BucketMarker.takeOver. */
+  takeOver(dryRun: boolean): Promise<string | undefined> {
+    return this.#marker.takeOver(dryRun);
   }
 
   /** The names of the forms, from the block whose id begins with `from`. */
@@ -86,23 +113,24 @@ export class BucketForms implements FormStore {
 
   /** Asks the store, so that `problem` is up to date. Never rejects. */
   async ping(): Promise<void> {
-    await this.#use(() => this.#checkMarker()).catch(() => undefined);
+    await this.#use(() => this.#marker.read()).catch(() => undefined);
   }
 
   /**
-   * Tries all that a tier needs, and writes the marker. Returns warnings. Throws ObjectStoreError.
+   * Tries all that a tier needs, and marks the prefix if it `mayBeNew`. Returns warnings. Throws
+   * ObjectStoreError.
    */
-  async probe(random: Random): Promise<string[]> {
-    const { store, identity } = this.#c;
-    if ((await store.get(MARKER)) === undefined) {
+  async probe(random: Random, mayBeNew: boolean): Promise<string[]> {
+    const { store } = this.#c;
+    if (mayBeNew && !(await this.#marker.exists())) {
       for await (const name of store.list('')) {
         if (!name.startsWith(PROBES)) {
           throw this.#error(`it has other objects, such as ${name}; name an empty prefix`);
         }
       }
-      await store.put(MARKER, fromBinary(`${JSON.stringify({ format: 1, identity: identity() })}\n`));
+      await this.#marker.create();
     }
-    await this.#checkMarker();
+    if (!(await this.#marker.isOwner())) return [this.refusal ?? 'this cluster only reads the bucket'];
     const [name, bytes] = [`${PROBES}${toHex(random.bytes(8))}`, random.bytes(64)];
     await store.put(name, bytes);
     const part = await store.get(name, { offset: 8, length: 8 });
@@ -121,7 +149,7 @@ export class BucketForms implements FormStore {
   async #use<T>(request: (store: ObjectStore) => Promise<T>): Promise<T> {
     const { store, signal } = this.#c;
     try {
-      this.#marked ??= this.#checkMarker();
+      this.#marked ??= this.#marker.read();
       const result = await raceAbort(
         this.#marked.then(() => request(store)),
         signal,
@@ -131,32 +159,13 @@ export class BucketForms implements FormStore {
       return result;
     } catch (error) {
       this.#marked = undefined;
-      this.problem = (error as Error).message;
+      // The lack of a leader is no problem of the bucket.
+      if (!(error instanceof BlockRequestError)) this.problem = (error as Error).message;
       throw error;
     }
   }
 
-  async #checkMarker(): Promise<void> {
-    const bytes = await this.#c.store.get(MARKER);
-    if (bytes === undefined) {
-      throw this.#error(`${MARKER} is missing: this is another store, or it was emptied`);
-    }
-    const { format, identity } = parseMarker(bytes);
-    if (format !== 1) throw this.#error(`${MARKER} is damaged, or of a later release`);
-    if (identity !== this.#c.identity()) {
-      throw this.#error('it belongs to another cluster; name another prefix');
-    }
-  }
-
   #error(reason: string): ObjectStoreError {
-    return new ObjectStoreError(`${bucketUrl(this.#c.bucket)}: ${reason}`);
-  }
-}
-
-function parseMarker(bytes: Uint8Array): { readonly format?: unknown; readonly identity?: unknown } {
-  try {
-    return { ...(JSON.parse(toBinary(bytes)) as object) };
-  } catch {
-    return {};
+    return bucketError(this.#c.bucket, reason);
   }
 }

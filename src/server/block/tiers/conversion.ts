@@ -43,11 +43,12 @@ export class Conversion implements TaskPlan {
   }
 
   async run(round: Round): Promise<void> {
-    const { view, local, rows, timers, signal } = this.#parts;
+    const { view, forms, local, rows, timers, signal } = this.#parts;
     this.#passedOver = 0;
     for (let after: BlockId | undefined; ; ) {
       const page = await local.store.list(after, undefined, FORM_QUESTIONS_MAX);
-      const { active: tier, epoch } = view;
+      const { epoch } = view;
+      const tier = await forms.writableTier();
       if (tier === undefined) return;
       const due = page.filter(
         ({ uploadedAt, length }) => uploadedAt < view.dueBelow && this.takes(tier, length),
@@ -62,12 +63,15 @@ export class Conversion implements TaskPlan {
   }
 
   async #settle(tier: Tier, copy: BlockEntry, row: FormRow & { readonly epoch: string }): Promise<void> {
-    const { forms, local, view } = this.#parts;
+    const { forms, local, view, rateLimiter, signal } = this.#parts;
     const { form } = row;
     if (form === undefined) return await this.#convert(tier, copy);
     if (!row.replacesCopies) return;
-    // An operator or a recovery may have left a row whose form is gone.
-    const state = await forms.storeOf(form)?.look(copy.id, form);
+    // A code with a node that is away replaces no copies, and is not worth reading in each round.
+    if (form.dataFragments > 0 && (await forms.look(copy.id, form)) === FormState.THIN) return;
+    if (view.crowded(form).length > 0) return;
+    await rateLimiter.take(copy.length, signal);
+    const state = await forms.prove(copy.id, form);
     if (state === FormState.LOST) return await this.#convert(tier, copy, row);
     if (state === FormState.UNAVAILABLE) throw new ObjectStoreError(`the tier ${tier.name} does not answer`);
     if (state !== FormState.WHOLE || view.epoch !== row.epoch) return;

@@ -9,6 +9,7 @@ import type {
   FormsReply,
   FormsRequest,
   FoundObject,
+  Tier,
 } from '../../../gen/ringfs/v1/tiers.ts';
 import { BlockRequestError } from '../wire.ts';
 import type { Share } from './tier-view.ts';
@@ -77,6 +78,11 @@ export class FormRows {
 
   judge(objects: readonly FoundObject[]): Promise<FormsReply> {
     return this.#alone({ $case: 'judge', value: { objects: [...objects] } });
+  }
+
+  /** The present tiers. With `renewed`, the claim to the bucket of that tier is renewed first. */
+  async tiers(renewed = 0): Promise<readonly Tier[]> {
+    return (await this.#alone({ $case: 'renew', value: { id: renewed } })).tiers?.tiers ?? [];
   }
 
   #alone(body: Body): Promise<FormsReply> {

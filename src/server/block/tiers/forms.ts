@@ -3,7 +3,7 @@ import type { Random } from '../../../base/random.ts';
 import { blockOfForm, formOf } from '../../../content/block-form.ts';
 import { FORM_NONCE_BYTES } from '../../../core/tiers/limits.ts';
 import { isSameForm, tierOf } from '../../../core/tiers/tier.ts';
-import { type Bucket, type Form, type Tier, TierMode } from '../../../gen/ringfs/v1/tiers.ts';
+import { type Bucket, type Form, FormState, type Tier, TierMode } from '../../../gen/ringfs/v1/tiers.ts';
 import type { HashedBlock } from '../../../ports/block-store.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
@@ -11,6 +11,7 @@ import { BucketForms } from './bucket-forms.ts';
 import type { CodedForms } from './coded-forms.ts';
 import type { FormRow, FormRows } from './form-rows.ts';
 import type { FormStore } from './form-store.ts';
+import { LOST_FORMS_MAX } from './limits.ts';
 import type { TierView } from './tier-view.ts';
 
 export interface FormsComponents {
@@ -18,7 +19,6 @@ export interface FormsComponents {
   readonly rows: FormRows;
   readonly coded: CodedForms;
   readonly openBucket: (bucket: Bucket) => ObjectStore;
-  readonly identity: () => string;
   readonly random: Random;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -26,6 +26,8 @@ export interface FormsComponents {
 
 /** Reads and writes blocks as forms, in any tier. All methods throw ObjectStoreError. */
 export class Forms {
+  /** Forms that were found gone or damaged. Their rows may have changed since: see Losses. */
+  readonly suspects = new Map<BlockId, Form>();
   readonly #c: FormsComponents;
   readonly #buckets = new Map<string, BucketForms>();
 
@@ -51,6 +53,17 @@ export class Forms {
     );
   }
 
+  /** Why this cluster only reads one of its buckets, for people. */
+  get refusal(): string | undefined {
+    return this.buckets.find(({ refusal }) => refusal !== undefined)?.refusal;
+  }
+
+  /** The active tier, unless its bucket belongs to another copy of the cluster. */
+  async writableTier(): Promise<Tier | undefined> {
+    const tier = this.#c.view.active;
+    return tier?.bucket === undefined || (await this.bucket(tier.bucket).isOwned()) ? tier : undefined;
+  }
+
   /** Undefined if the tier was given up. */
   storeOf(form: Form): FormStore | undefined {
     const tier = tierOf(this.#c.view.row, form);
@@ -66,7 +79,36 @@ export class Forms {
     if (bytes !== undefined && block === undefined) {
       this.#c.logger.error({ block: id }, 'the form of a block is corrupt');
     }
+    if (block === undefined) this.#suspect(id, form);
+    else if (isSameForm(this.suspects.get(id), form)) this.suspects.delete(id);
     return block;
+  }
+
+  /** Whether the parts of a form are there. It reads no content, so it justifies no deletion. */
+  async look(id: BlockId, form: Form): Promise<FormState> {
+    const state = (await this.storeOf(form)?.look(id, form)) ?? FormState.LOST;
+    if (state === FormState.LOST) this.#suspect(id, form);
+    return state;
+  }
+
+  /**
+   * Reads the form, and compares it with the hash of its block. Only this proof lets a form replace
+   * other data: a copy, another form, or the content of a put.
+   */
+  async prove(id: BlockId, form: Form): Promise<FormState> {
+    // A read of a code passes over the parity.
+    const parts = form.dataFragments > 0 ? await this.#c.coded.look(id, form, true) : FormState.WHOLE;
+    if (parts === FormState.UNAVAILABLE) return parts;
+    try {
+      return (await this.read(id, form)) === undefined ? FormState.LOST : parts;
+    } catch (error) {
+      if (error instanceof ObjectStoreError) return FormState.UNAVAILABLE;
+      throw error;
+    }
+  }
+
+  #suspect(id: BlockId, form: Form): void {
+    if (this.suspects.size < LOST_FORMS_MAX || this.suspects.has(id)) this.suspects.set(id, form);
   }
 
   /**
@@ -86,6 +128,10 @@ export class Forms {
     const named = { ...name, length: block.data.length, size: bytes.length, dataFragments: 0, fragments: [] };
     const after = await this.storeOf(named)?.write(block.id, named, bytes);
     if (after === undefined) throw new ObjectStoreError(`the tier ${tier.name} was given up`);
+    // The change ends the former form, which may be all that the block has.
+    if (row.form !== undefined && (await this.prove(block.id, after)) !== FormState.WHOLE) {
+      throw new ObjectStoreError(`the tier ${tier.name} does not give back what was just written`);
+    }
     const now = await rows.change(block.id, { before: row.form, after, ofPut });
     return { ...now, isNew: isSameForm(now.form, after) };
   }

@@ -17,11 +17,20 @@ export interface RebuildOptions {
   readonly intervalMs: number;
 }
 
+interface Replacement {
+  /** Of the fragments that need a new node, or must be written again. */
+  readonly positions: readonly number[];
+  readonly presence: Presence;
+}
+
 /**
  * Looks at the fragments of the forms in the share of this node, and replaces those that are gone.
+ * It also moves fragments out of a failure domain that has too many.
  */
 export class Rebuild implements TaskPlan {
   readonly name = 'the rebuild';
+  /** Crowded forms that the round under way has met. More are likely to follow. */
+  spreading = 0;
   readonly #parts: TierParts;
   readonly #options: RebuildOptions;
 
@@ -36,6 +45,7 @@ export class Rebuild implements TaskPlan {
     if (view.active?.code === undefined) return undefined;
     const states = view.nodes.map(({ info, alive, mode, startId }) => [
       info?.id,
+      info?.domain,
       alive,
       mode,
       startId,
@@ -50,15 +60,18 @@ export class Rebuild implements TaskPlan {
 
   async run(round: Round): Promise<void> {
     const { view, rows, coded } = this.#parts;
+    this.spreading = 0;
     if (view.share === undefined) return;
     for await (const page of rows.list(view.share, false)) {
       const own = page.filter(({ form }) => form!.tier === view.active?.id && form!.dataFragments > 0);
       const forms = own.map(({ blockId, form }) => [toHex(blockId) as BlockId, form!] as const);
       const presence = await coded.presence(forms);
+      this.spreading += forms.filter(([, form]) => view.crowded(form).length > 0).length;
       await round.each([...forms.entries()], ([at, [id, form]]) =>
         this.#mend(round, id, form, presence[at]!),
       );
     }
+    this.spreading = 0;
   }
 
   /** Rebuilds the missing fragments of one block now, also those of absent nodes. Never rejects. */
@@ -90,8 +103,9 @@ export class Rebuild implements TaskPlan {
     }
     const nodes =
       state === FormState.WHOLE || state === FormState.THIN
-        ? this.#newNodes(id, form, positions)
+        ? this.#newNodes(id, form, { positions, presence })
         : new Map<number, string>();
+    if (view.crowded(form).some((at) => !nodes.has(at))) round.crowded++;
     if (nodes.size === 0) {
       if (state === FormState.THIN || state === FormState.UNAVAILABLE) round.thin++;
       if (state === FormState.LOST && isSameForm((await rows.read(id)).form, form)) round.lost++;
@@ -102,7 +116,11 @@ export class Rebuild implements TaskPlan {
     const { form: now, index } = await rows.read(id);
     if (!isSameForm(now, form)) return void round.left++;
     if (block === undefined) return void round.lost++;
-    const { after, stored, failure } = await this.#store(id, form, formOf(block), { positions, index });
+    const { after, stored, failure } = await this.#store(id, form, formOf(block), {
+      positions,
+      presence,
+      index,
+    });
     if (!isSameForm((await rows.change(id, { before: form, after })).form, after)) return void round.left++;
     counts.rebuilt += stored.size;
     if (presence.some((there, at) => there !== true && !stored.has(at))) round.thin++;
@@ -121,11 +139,11 @@ export class Rebuild implements TaskPlan {
     id: BlockId,
     form: Form,
     bytes: Uint8Array,
-    { positions, index }: { readonly positions: readonly number[]; readonly index: number },
+    { index, ...replacement }: Replacement & { readonly index: number },
   ): Promise<{ after: Form; stored: ReadonlyMap<number, string>; failure: Error | undefined }> {
     const refused = new Map<string, Error>();
     for (let tries = 0; tries < REBUILD_TRIES_MAX; tries++) {
-      const nodes = this.#newNodes(id, form, positions, refused);
+      const nodes = this.#newNodes(id, form, replacement, refused);
       if (nodes.size === 0) break;
       const fragments = form.fragments.map((old, at) =>
         nodes.has(at) ? { node: nodes.get(at)!, index } : old,
@@ -153,7 +171,7 @@ export class Rebuild implements TaskPlan {
     const leaving = [...presence.keys()].filter(
       (at) => !takesBlocks(view.node(form.fragments[at]!.node) ?? {}),
     );
-    return [...new Set([...lacking.filter(isGone), ...leaving])];
+    return [...new Set([...lacking.filter(isGone), ...leaving, ...view.crowded(form)])];
   }
 
   /**
@@ -162,21 +180,23 @@ export class Rebuild implements TaskPlan {
   #newNodes(
     id: BlockId,
     form: Form,
-    positions: readonly number[],
+    { positions, presence }: Replacement,
     refused?: ReadonlyMap<string, Error>,
   ): Map<number, string> {
     const { view, coded } = this.#parts;
     const candidates =
       positions.length === 0 ? [] : coded.candidates(form).filter((each) => !refused?.has(each.id));
+    const crowded = view.crowded(form);
     const members = form.fragments.map(({ node }) => node);
     const nodes = new Map<number, string>();
     for (const at of positions) {
       const kept = members.flatMap((node, other) =>
         other === at || !view.node(node) ? [] : candidateOf(view.node(node)!),
       );
-      const [node] = candidates.some((each) => each.id === members[at])
-        ? [members[at]]
-        : chooseMembers(fromHex(id), candidates, { kept, wanted: 1, ...codeOf(form) });
+      const same = candidates.find((each) => each.id === members[at])?.id;
+      const [other] = chooseMembers(fromHex(id), candidates, { kept, wanted: 1, ...codeOf(form) });
+      // A missing fragment is better in a crowded domain than nowhere.
+      const node = crowded.includes(at) ? (other ?? (presence[at] ? undefined : same)) : (same ?? other);
       if (node === undefined) continue;
       nodes.set(at, node);
       members[at] = node;

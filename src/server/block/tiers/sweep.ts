@@ -18,7 +18,8 @@ interface Listed extends FoundObject {
 interface Place {
   /** The whole form to which an object belongs. Undefined if it is gone. */
   read(id: BlockId, object: Listed): Promise<Uint8Array | undefined>;
-  delete(names: readonly string[]): Promise<void>;
+  /** Resolves with false if the place belongs to another copy of the cluster. */
+  delete(names: readonly string[]): Promise<boolean>;
 }
 
 /**
@@ -53,7 +54,7 @@ export class Sweep implements TaskPlan {
     const files = this.#files;
     const place: Place = {
       read: (id, object) => coded.find(id, object),
-      delete: (names) => files.delete(names),
+      delete: (names) => files.delete(names).then(() => true),
     };
     await this.#sweep(round, place, files.list(''));
     await round.each(forms.buckets, (bucket) => this.#sweepBucket(round, bucket));
@@ -93,24 +94,25 @@ export class Sweep implements TaskPlan {
       const isSpare = await this.#secure(place, page[at]!, forms[at]!.form, index);
       if (isSpare && verdicts[at] === Verdict.SPARE) garbage.push(page[at]!);
     });
-    if (garbage.length > 0) await place.delete(garbage.map(({ name }) => name));
-    counts.deleted += garbage.length;
+    if (garbage.length > 0 && (await place.delete(garbage.map(({ name }) => name))))
+      counts.deleted += garbage.length;
   }
 
   /** Makes sure that the block does not depend on this object. Returns false if it still may. */
   async #secure(place: Place, object: Listed, named: Form | undefined, index: number): Promise<boolean> {
     const { forms, copies, logger } = this.#parts;
     const id = toHex(object.blockId) as BlockId;
-    const state = named && (await forms.storeOf(named)?.look(id, named));
+    const state = named && (await forms.prove(id, named));
     if (state === FormState.WHOLE) return true;
     if (state === FormState.THIN) return !haveOneName(named!, object);
     if (state === FormState.UNAVAILABLE) throw new ObjectStoreError(`the form of ${id} cannot be seen`);
     const owners = await copies.owners(id);
     const held = await Promise.all(owners.map((owner) => copies.has(owner, id)));
-    if (held.length > 0 && held.every((has) => has === true)) return true;
+    const hasGoodCopy = held.includes(true) && (await copies.fetch(id)) !== undefined;
+    if (hasGoodCopy && held.every((has) => has === true)) return true;
     const bytes = await place.read(id, object);
     const block = bytes && blockOfForm(id, bytes);
-    if (block === undefined) return held.includes(true);
+    if (block === undefined) return hasGoodCopy;
     await copies.store(block, index);
     if (!held.includes(true)) logger.warn({ block: id }, 'restored a block from an object that no row names');
     return true;

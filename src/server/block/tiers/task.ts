@@ -13,6 +13,7 @@ export class Round {
   left = 0;
   thin = 0;
   lost = 0;
+  crowded = 0;
   problem: string | undefined;
   readonly #signal: AbortSignal;
   #failuresInARow = 0;

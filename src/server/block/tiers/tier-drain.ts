@@ -37,21 +37,21 @@ export class TierDrain implements TaskPlan {
       await round.each(page, async ({ blockId, form }) => {
         const tier = tierOf(view.row, form!);
         if (tier !== undefined && !isActive(tier)) {
-          await this.#move(round, toHex(blockId) as BlockId, form!, tier);
+          await this.#move(toHex(blockId) as BlockId, form!, tier);
         }
       });
     }
   }
 
-  async #move(round: Round, id: BlockId, form: Form, from: Tier): Promise<void> {
-    const { view, rows, forms, copies, rateLimiter, counts, signal } = this.#parts;
+  async #move(id: BlockId, form: Form, from: Tier): Promise<void> {
+    const { rows, forms, copies, rateLimiter, counts, signal } = this.#parts;
     if (from.mode === TierMode.ABANDONED) return void (await rows.change(id, { before: form }));
     await rateLimiter.take(form.length, signal);
     const block = (await forms.read(id, form)) ?? (await copies.fetch(id));
     const row = await rows.read(id);
     if (!isSameForm(row.form, form)) return;
-    if (block === undefined) return void round.lost++;
-    const to = view.active;
+    if (block === undefined) return;
+    const to = await forms.writableTier();
     if (to !== undefined && this.#conversion.takes(to, form.length)) {
       counts.drained += Number((await forms.write(block, to, row)).isNew);
       return;

@@ -1,7 +1,8 @@
-import { activeTier, NO_TIERS } from '../../../core/tiers/tier.ts';
+import { candidateOf, crowdedPositions } from '../../../core/tiers/members.ts';
+import { activeTier, codeOf, NO_TIERS } from '../../../core/tiers/tier.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
-import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Tier, TiersRow, TiersState } from '../../../gen/ringfs/v1/tiers.ts';
+import { BlockNodeMode, type ClusterStamp } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Form, Tier, TiersRow, TiersState } from '../../../gen/ringfs/v1/tiers.ts';
 import type { Clock } from '../../../ports/clock.ts';
 
 /** A range of block ids, by their first bytes. */
@@ -21,16 +22,25 @@ export class TierView {
   dueBelow = 0;
   /** Names the history of the cluster. It changes with a recovery. */
   epoch = '';
+  /** Of the cluster. Two clusters may have one id, but not one identity. */
+  identity = '';
+  level = 0;
 
   constructor(clock: Pick<Clock, 'nowMs'>, nodeId: string) {
     this.#clock = clock;
     this.#nodeId = nodeId;
   }
 
-  update(nodes: readonly BlockNodeState[], state: TiersState | undefined, epoch: string): void {
+  update(
+    nodes: readonly BlockNodeState[],
+    state: TiersState | undefined,
+    cluster: ClusterStamp | undefined,
+  ): void {
     this.row = state?.row ?? NO_TIERS;
     this.dueBelow = state?.dueBelow ?? 0;
-    this.epoch = epoch;
+    this.epoch = cluster?.epoch ?? '';
+    this.identity = cluster?.identity ?? '';
+    this.level = cluster?.level ?? 0;
     this.#nodes = new Map(nodes.map((node) => [node.info?.id ?? '', node]));
     const [before, nowMs] = [this.#absentSinceMs, this.#clock.nowMs()];
     const absent = [...this.#nodes.keys()].filter((id) => !this.isPresent(id));
@@ -57,6 +67,25 @@ export class TierView {
   isPresent(id: string): boolean {
     const node = this.#nodes.get(id);
     return node?.alive === true && node.mode !== BlockNodeMode.REMOVED;
+  }
+
+  /** Of the living nodes. */
+  get addresses(): string[] {
+    return [...this.#nodes].flatMap(([id, { info }]) => (this.isPresent(id) && info?.address) || []);
+  }
+
+  /** This node has the first share. It does the work that one node does for all. */
+  get isFirst(): boolean {
+    return this.share?.from.every((byte) => byte === 0) === true;
+  }
+
+  /** The positions of a form that have to leave their failure domain. */
+  crowded(form: Form): number[] {
+    const members = form.fragments.map(({ node }) => this.#nodes.get(node));
+    return crowdedPositions(
+      members.map((node) => node && candidateOf(node)),
+      codeOf(form).parity,
+    );
   }
 
   absentMs(id: string): number {

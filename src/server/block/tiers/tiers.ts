@@ -1,25 +1,18 @@
 import { defined } from '../../../base/assert.ts';
-import { forEachLimited } from '../../../base/async.ts';
-import { toHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { REBUILD_DELAY_MS_DEFAULT } from '../../../base/limits.ts';
 import type { Random } from '../../../base/random.ts';
 import { fragmentsOn } from '../../../core/tiers/tier.ts';
 import type { GetBlock, GetReply } from '../../../gen/ringfs/v1/block.ts';
 import type { BlockNodeReportReply } from '../../../gen/ringfs/v1/meta.ts';
-import {
-  type Bucket,
-  type CheckForms,
-  FormState,
-  type TierCall,
-  type TierCallReply,
-  type TierWork,
-} from '../../../gen/ringfs/v1/tiers.ts';
+import type { Bucket, TierCall, TierCallReply, TierWork } from '../../../gen/ringfs/v1/tiers.ts';
 import type { HashedBlock } from '../../../ports/block-store.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
 import type { LeafCache } from '../../../ports/leaf-cache.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
 import type { ScrubOptions } from '../scrub.ts';
+import { Audit } from './audit.ts';
+import { Claims } from './claims.ts';
 import { CodedForms } from './coded-forms.ts';
 import { ColdReads } from './cold-reads.ts';
 import { Conversion } from './conversion.ts';
@@ -28,8 +21,10 @@ import { type AskForms, FormRows } from './form-rows.ts';
 import { Forms } from './forms.ts';
 import { FragmentCalls } from './fragment-calls.ts';
 import { FragmentScrub } from './fragment-scrub.ts';
-import { FORMS_IN_FLIGHT_MAX, PROGRESS_INTERVAL_MS, PROGRESS_MS_MAX } from './limits.ts';
+import { PROGRESS_INTERVAL_MS, PROGRESS_MS_MAX } from './limits.ts';
 import { LocalFragments } from './local-fragments.ts';
+import { Losses } from './losses.ts';
+import { checkForms, probeBucket, takeOver } from './operator-calls.ts';
 import type { TierParts } from './parts.ts';
 import { Rebuild } from './rebuild.ts';
 import { RingCopies, type RingCopiesComponents } from './ring-copies.ts';
@@ -70,8 +65,13 @@ export class Tiers {
   readonly #reads: ColdReads;
   readonly #writeThrough: WriteThrough;
   readonly #rebuild: Rebuild;
-  readonly #tasks: Readonly<Record<'conversion' | 'dead' | 'drain' | 'rebuild' | 'sweep' | 'scrub', Task>>;
-  #identity = '';
+  readonly #losses: Losses;
+  readonly #tasks: Readonly<
+    Record<
+      'claims' | 'audit' | 'losses' | 'conversion' | 'dead' | 'drain' | 'rebuild' | 'sweep' | 'scrub',
+      Task
+    >
+  >;
   #pinging = false;
 
   constructor(
@@ -89,7 +89,7 @@ export class Tiers {
       view,
       calls: new FragmentCalls({ ...c, view, local: fragments, signal }),
     });
-    const forms = new Forms({ ...c, view, rows, coded, signal, identity: () => this.#identity });
+    const forms = new Forms({ ...c, view, rows, coded, signal });
     const copies = new RingCopies({ ...c, signal });
     const counts = { converted: 0, convertedBytes: 0, rebuilt: 0, drained: 0, deleted: 0 };
     const parts = { ...c, view, rows, coded, forms, copies, counts, signal };
@@ -105,7 +105,11 @@ export class Tiers {
     });
     this.#writeThrough = new WriteThrough(parts);
     this.#rebuild = new Rebuild(parts, { delayMs: rebuildDelayMs, intervalMs: scrub.intervalMs });
+    this.#losses = new Losses(parts);
     this.#tasks = {
+      claims: new Task(parts, new Claims(parts)),
+      audit: new Task(parts, new Audit(parts, scrub.intervalMs)),
+      losses: new Task(parts, this.#losses),
       conversion: new Task(parts, conversion),
       dead: new Task(parts, new DeadForms(parts)),
       drain: new Task(parts, new TierDrain(parts, conversion)),
@@ -117,8 +121,7 @@ export class Tiers {
 
   /** Takes the leader's answer to a report, and begins the work that is due. */
   update({ nodes, tiers, cluster }: Pick<BlockNodeReportReply, 'nodes' | 'tiers' | 'cluster'>): void {
-    this.#identity = cluster?.identity ?? '';
-    this.#parts.view.update(nodes, tiers, cluster?.epoch ?? '');
+    this.#parts.view.update(nodes, tiers, cluster);
     if (this.#c.ring.joined) for (const task of Object.values(this.#tasks)) task.poll();
     if (!this.#pinging) void this.#pingFailedBuckets();
   }
@@ -145,22 +148,32 @@ export class Tiers {
     return this.#withProgress(this.#reads.get(id, request), progress);
   }
 
-  /** Undefined unless a tier is written through. See WriteThrough.put. */
-  put(block: HashedBlock, progress?: () => void): Promise<{ readonly existed: boolean }> | undefined {
-    const tier = this.#parts.view.active;
-    if (tier?.writeThrough !== true) return undefined;
-    return this.#withProgress(this.#writeThrough.put(block, tier), progress).then((result) => {
+  /**
+   * Undefined unless a tier is written through. Resolves with undefined if this cluster only reads
+   * its bucket. In both cases the block needs copies. See WriteThrough.put.
+   */
+  put(
+    block: HashedBlock,
+    progress?: () => void,
+  ): Promise<{ readonly existed: boolean } | undefined> | undefined {
+    if (this.#parts.view.active?.writeThrough !== true) return undefined;
+    const work = async (): Promise<{ readonly existed: boolean } | undefined> => {
+      const tier = await this.#parts.forms.writableTier();
+      if (tier?.writeThrough !== true) return undefined;
+      const result = await this.#writeThrough.put(block, tier);
       this.#reads.keep(block);
       return result;
-    });
+    };
+    return this.#withProgress(work(), progress);
   }
 
   /** Those of the blocks that need no copies. None if the leader does not answer. Never rejects. */
   async replaced(ids: readonly BlockId[]): Promise<ReadonlySet<BlockId>> {
-    const { view, rows } = this.#parts;
-    if (view.active === undefined) return new Set();
+    const { view, rows, forms } = this.#parts;
+    const { active } = view;
+    if (active === undefined || (active.bucket && forms.bucket(active.bucket).refusal)) return new Set();
     const found = await Promise.all(ids.map((id) => rows.read(id))).catch(() => []);
-    return new Set(ids.filter((_, at) => found[at]?.replacesCopies));
+    return new Set(ids.filter((id, at) => found[at]?.replacesCopies && !forms.suspects.has(id)));
   }
 
   /** These blocks were deleted. */
@@ -175,59 +188,61 @@ export class Tiers {
     if (sweep.problem !== undefined) throw new ObjectStoreError(sweep.problem);
   }
 
-  /** Throws ObjectStoreError, BlockRequestError. */
-  async serve(call: TierCall, progress?: () => void): Promise<TierCallReply> {
-    const { $case, value } = defined(call.body, 'a checked request');
-    const work = async (): Promise<TierCallReply> => {
-      if ($case === 'check') return { states: await this.#check(value), warnings: [] };
-      if ($case === 'probe') return { states: [], warnings: await this.#probe(value) };
-      await this.sweep();
-      return { states: [], warnings: [] };
-    };
-    return await this.#withProgress(work(), progress, true);
+  /** Like `sweep`, but also throws if deleted blocks stay in the bucket of another owner. */
+  async erase(): Promise<void> {
+    await this.sweep();
+    const { refusal } = this.#parts.forms;
+    if (refusal !== undefined) throw new ObjectStoreError(refusal);
   }
 
-  async #probe(bucket: Bucket): Promise<string[]> {
-    if (this.#identity === '') throw new ObjectStoreError('this node has not heard from the leader yet');
-    const forms = this.#parts.forms.newBucket(bucket);
-    try {
-      return await forms.probe(this.#c.random);
-    } finally {
-      forms.close();
+  /** Throws ObjectStoreError, BlockRequestError. */
+  async serve(call: TierCall, progress?: () => void): Promise<TierCallReply> {
+    return { states: [], warnings: [], ...(await this.#withProgress(this.#answer(call), progress, true)) };
+  }
+
+  async #answer(call: TierCall): Promise<Partial<TierCallReply>> {
+    const { $case, value } = defined(call.body, 'a checked request');
+    const [parts, { random }] = [this.#parts, this.#c];
+    switch ($case) {
+      case 'check':
+        return { states: await checkForms(parts, value, (id) => this.#mend(id)) };
+      case 'probe':
+        return { warnings: await probeBucket(parts, random, value, 'add') };
+      case 'probeMove':
+        return { warnings: await probeBucket(parts, random, value, 'move') };
+      case 'takeOver':
+        return { formerOwner: await takeOver(parts, value) };
+      case 'sweep':
+        await this.sweep();
+        return {};
     }
   }
 
-  async #check({ blockIds, read, heal }: CheckForms): Promise<FormState[]> {
-    const { rows, forms } = this.#parts;
-    const states = blockIds.map((): FormState => FormState.UNSPECIFIED);
-    await forEachLimited([...blockIds.keys()], FORMS_IN_FLIGHT_MAX, async (at) => {
-      const id = toHex(blockIds[at]!) as BlockId;
-      if (heal) await this.#rebuild.block(id, { hurries: true });
-      const { form } = await rows.read(id);
-      if (form === undefined) return;
-      const state = (await forms.storeOf(form)?.look(id, form, read)) ?? FormState.LOST;
-      const isRead = read && (state === FormState.WHOLE || state === FormState.THIN);
-      const block = isRead && (await forms.read(id, form).catch(() => 'away'));
-      states[at] = block === 'away' ? FormState.UNAVAILABLE : block === undefined ? FormState.LOST : state;
+  /** Never rejects. The check that follows tells what is left. */
+  async #mend(id: BlockId): Promise<void> {
+    await this.#rebuild.block(id, { hurries: true });
+    await this.#losses.heal(id).catch((error: unknown) => {
+      this.#c.logger.warn({ err: error, block: id }, 'a lost form was not written again');
     });
-    return states;
   }
 
   /** Undefined without tiers. */
   status(): TierWork | undefined {
     const { view, forms, counts } = this.#parts;
     if (view.row.tiers.length === 0) return undefined;
-    const { conversion, rebuild, drain } = this.#tasks;
+    const { conversion, rebuild } = this.#tasks;
     const problems = [...forms.buckets, ...Object.values(this.#tasks)].map(({ problem }) => problem);
     return {
       ...counts,
-      problem: problems.find((problem) => problem !== undefined) ?? '',
+      problem: problems.find((problem) => problem !== undefined) ?? forms.refusal ?? '',
       coldReads: this.#reads.reads,
       cacheHits: this.#reads.cacheHits,
       cacheBytes: this.#c.cache.stats().bytes,
       waiting: conversion.last?.left ?? 0,
       thin: rebuild.last?.thin ?? 0,
-      lost: (rebuild.last?.lost ?? 0) + (drain.last?.lost ?? 0),
+      lost: Math.max(rebuild.last?.lost ?? 0, this.#losses.count),
+      crowded:
+        view.active?.code === undefined ? 0 : Math.max(rebuild.last?.crowded ?? 0, this.#rebuild.spreading),
     };
   }
 

@@ -46,7 +46,7 @@ export class WriteThrough {
     // commit.
     const row = await rows.read(block.id);
     const { form } = row;
-    const state = form?.tier === tier.id ? await forms.storeOf(form)?.look(block.id, form) : undefined;
+    const state = form?.tier === tier.id ? await forms.prove(block.id, form) : undefined;
     if (state === FormState.WHOLE) return { existed: true };
     const now = await forms.write(block, tier, row, true);
     // Another node may have written the same block meanwhile.

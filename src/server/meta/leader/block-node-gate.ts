@@ -35,7 +35,7 @@ export interface BlockNodeGateComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly registry: Pick<BlockNodeRegistry, 'has' | 'states'>;
+  readonly registry: Pick<BlockNodeRegistry, 'has' | 'states' | 'twinOf'>;
 }
 
 /**
@@ -65,6 +65,7 @@ export class BlockNodeGate {
   /** The stamp for the reply. Throws WrongClusterError, NotLeaderError. */
   async admit(id: string, report: BlockNodeReport, cluster: ClusterRow): Promise<ClusterStamp> {
     const { replica, timers, logger, registry } = this.#c;
+    await this.#refuseTwin(report);
     const isRegistered = await registry.has(id);
     if ((report.known?.index ?? 0) > replica.appliedIndex()) await replica.readBarrier();
     const index = replica.appliedIndex();
@@ -92,6 +93,16 @@ export class BlockNodeGate {
     ).length;
     if (this.fence() !== undefined) this.onFenced();
     throw new WrongClusterError(problem);
+  }
+
+  /** A clone says nothing about the metadata, so its refusal never fences the leader. */
+  async #refuseTwin({ node, startId }: BlockNodeReport): Promise<void> {
+    if (node === undefined || startId === undefined) return;
+    const other = await this.#c.registry.twinOf(node, startId, this.#unconfirmedUntilMs === 0);
+    if (other === undefined) return;
+    throw new WrongClusterError(
+      `block node ${node.id} seems to run at ${other} too. If it has moved, it is accepted in a few seconds. If this is a clone of its disk, stop it`,
+    );
   }
 
   /**

@@ -132,6 +132,25 @@ export class BlockNodeRegistry {
     return (await this.#load()).has(id);
   }
 
+  /**
+   * The other address at which a second process may run under the name of this node. `isPatient`:
+   * a new leader assumes that until the node at the address of the row has had time to report.
+   */
+  async twinOf(
+    { id, address }: BlockNodeInfo,
+    startId: number,
+    isPatient: boolean,
+  ): Promise<string | undefined> {
+    const row = (await this.#load()).get(id);
+    if (row === undefined || row.node.address === '' || row.node.address === address) return undefined;
+    const report = this.#reports.get(id);
+    const mayRun =
+      report === undefined
+        ? isPatient && this.#c.timers.nowMs() - this.#sinceMs <= BLOCK_NODE_ALIVE_MS
+        : this.#isAlive(report) && report.startId !== startId;
+    return mayRun ? row.node.address : undefined;
+  }
+
   /** All registered nodes, also removed ones, with their latest reports. */
   async states(): Promise<BlockNodeState[]> {
     const rows = await this.#load();

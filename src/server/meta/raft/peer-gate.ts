@@ -1,3 +1,4 @@
+import { isLoadedAfter } from '../../../core/namespace/cluster-copies.ts';
 import { awaitsEpoch, identityOf } from '../../../core/namespace/identity.ts';
 import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import type { RaftMessage, RaftSender } from '../../../gen/ringfs/v1/raft.ts';
@@ -44,8 +45,10 @@ export class PeerGate {
   follow(cluster: ClusterRow | undefined): void {
     if (cluster === undefined) return;
     this.#level = levelOf(cluster);
-    const epoch = awaitsEpoch(cluster) ? undefined : (cluster.epoch?.id ?? '');
-    this.#self = { levelMax: this.levelMax, identity: identityOf(cluster), epoch };
+    const history = awaitsEpoch(cluster)
+      ? { loadedIndex: cluster.version }
+      : { epoch: cluster.epoch?.id ?? '', epochIndex: cluster.epoch?.index };
+    this.#self = { levelMax: this.levelMax, identity: identityOf(cluster), ...history };
   }
 
   /** The highest level that a peer knew at its last message. Undefined if it has sent none. */
@@ -70,11 +73,16 @@ export class PeerGate {
     return false;
   }
 
-  #problemOf(from: string, { levelMax, identity, epoch }: RaftSender): string | undefined {
+  #problemOf(from: string, sender: RaftSender): string | undefined {
+    const { levelMax, identity, epoch } = sender;
     if (differ(identity, this.#self.identity)) {
       return `${from} has the metadata of another cluster of the same name: check the data directories of both servers`;
     }
-    if (differ(epoch, this.#self.epoch)) {
+    if (
+      differ(epoch, this.#self.epoch) ||
+      isLoadedAfter(sender, this.#self) ||
+      isLoadedAfter(this.#self, sender)
+    ) {
       return `a recovery lies between the metadata of ${from} and that of this server: stop the one that was not recovered, move its folder meta away, and start it with --join`;
     }
     if (levelMax >= this.#level) return undefined;

@@ -1,6 +1,8 @@
 import { defined } from '../../../base/assert.ts';
 import { GC_GRACE_MS_DEFAULT, RECONCILE_INTERVAL_GRACES } from '../../../base/limits.ts';
 import { blockKey, condemnedKey } from '../../../core/namespace/keys.ts';
+import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { readCluster } from '../../../core/namespace/read.ts';
 import { BLOCK, CONDEMNED } from '../../../core/namespace/rows.ts';
 import { listForms, readForms, readTiers } from '../../../core/namespace/tiers/read.ts';
 import { needsTime } from '../../../core/namespace/tiers/tiers.ts';
@@ -79,6 +81,7 @@ export class FormService {
     const body = defined(request.body, 'a checked request');
     if (body.$case === 'change') await proposeCommand(replica, { $case: 'changeForms', value: body.value });
     if (body.$case === 'forget') await proposeCommand(replica, { $case: 'forgetForms', value: body.value });
+    if (body.$case === 'renew') await this.#renew(body.value.id);
     await replica.readBarrier();
     // In this order: the proofs need forms that are at least as new as the index and the floor.
     const index = replica.appliedIndex();
@@ -99,9 +102,17 @@ export class FormService {
         return reply(await listForms(replica.state, body.value, FORMS_PER_REQUEST_MAX));
       case 'forget':
         return reply([]);
+      case 'renew':
+        return { ...reply([]), tiers };
       case 'judge':
         return { index, ...(await this.#judge(tiers, body.value.objects)) };
     }
+  }
+
+  async #renew(id: number): Promise<void> {
+    const { replica } = this.#c;
+    if (id === 0 || levelOf(await readCluster(replica.state)) < LEVEL.safetyNets) return;
+    await proposeCommand(replica, { $case: 'renewTier', value: { id } });
   }
 
   async #blocks(ids: readonly Uint8Array[]): Promise<(BlockRow | undefined)[]> {

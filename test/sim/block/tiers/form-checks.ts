@@ -44,9 +44,8 @@ export class FormChecks {
   #parts(id: BlockId, form: Form, without?: SimNode): string[] {
     const { bucket } = tierOf(this.#metadata.tiers(), form) ?? {};
     if (bucket !== undefined) {
-      return [formName(id, form)].filter((name) =>
-        this.#tiers.buckets.get(bucket.name)!.content.objects.has(name),
-      );
+      const { content, damaged } = this.#tiers.buckets.get(bucket.name)!;
+      return [formName(id, form)].filter((name) => content.objects.has(name) && !damaged.has(name));
     }
     return form.fragments.flatMap(({ node }, at) => {
       const member = this.#members().find((each) => each.name === node && each !== without);

@@ -2,8 +2,8 @@ import { fromBinary } from '../../../../src/base/bytes.ts';
 import type { Random } from '../../../../src/base/random.ts';
 import { activeTier, isActive } from '../../../../src/core/tiers/tier.ts';
 import { type Tier, TierMode } from '../../../../src/gen/ringfs/v1/tiers.ts';
-import type { LeafCache } from '../../../../src/ports/leaf-cache.ts';
 import type { TierAdapters } from '../../../../src/server/block/tiers/tiers.ts';
+import { NO_CACHE } from '../../../support/blocks/tier-site.ts';
 import { SimProcess, Violation, type World } from '../../harness/world.ts';
 import type { SimMetadata } from '../metadata.ts';
 import type { SimNode } from '../node.ts';
@@ -11,18 +11,12 @@ import type { BlocksCounts, BlocksOptions } from '../options.ts';
 import { filesOf, SimBucket } from './stores.ts';
 
 const OUTAGE_MS_MAX = 15_000;
+const TAKE_OVER_MS = 5_000;
 const CODES = [
   { data: 2, parity: 1 },
   { data: 2, parity: 2 },
   { data: 3, parity: 1 },
 ];
-const NO_CACHE: LeafCache = {
-  read: async () => undefined,
-  write: () => undefined,
-  drop: () => undefined,
-  stats: () => ({ hits: 0, hitBytes: 0, bytes: 0, failures: 0 }),
-  flush: async () => undefined,
-};
 
 /** The buckets of a run, and an operator who adds, drains, resumes and removes tiers. */
 export class SimTiers {
@@ -62,6 +56,19 @@ export class SimTiers {
       }
     };
     work().catch((cause: unknown) => this.#world.fail(new Violation('simulation', String(cause), { cause })));
+  }
+
+  /** The operator of a restored cluster takes the buckets over, whenever a node asks for that. */
+  takeOver(nodes: readonly SimNode[]): void {
+    this.#world.queue.after(TAKE_OVER_MS, () => this.takeOver(nodes));
+    const tiers = nodes.find(
+      ({ serving, server }) => serving && server?.tiers?.status()?.problem.includes('take-over'),
+    )?.server?.tiers;
+    for (const { id } of this.#metadata.tiers().tiers.filter(({ bucket }) => bucket !== undefined)) {
+      void tiers
+        ?.serve({ body: { $case: 'takeOver', value: { tier: id, dryRun: false } } })
+        .catch(() => undefined);
+    }
   }
 
   #outage(): void {
@@ -106,10 +113,15 @@ export class SimTiers {
     if (this.#random.next() < coding) {
       return { ...rest, afterSeconds, writeThrough: false, code: this.#pick(CODES) };
     }
-    const store = new SimBucket(this.#world, this.#options, name);
+    const writeThrough = this.#random.next() < writingThrough;
+    // A block that is written through has nothing but its object.
+    const store = new SimBucket(
+      this.#world,
+      { ...this.#options, ...(writeThrough && { spoiledPuts: 0 }) },
+      name,
+    );
     store.content.objects.set('ringfs-tier.json', fromBinary(JSON.stringify({ format: 1, identity: 'sim' })));
     this.buckets.set(name, store);
-    const writeThrough = this.#random.next() < writingThrough;
     const bucket = { name, prefix: '', endpoint: '', region: 'sim', profile: '' };
     return { ...rest, bucket, writeThrough, afterSeconds: writeThrough ? 0 : afterSeconds };
   }

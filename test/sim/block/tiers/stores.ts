@@ -10,10 +10,15 @@ const TIMEOUT_MS = 3_000;
 const LATE_MS_MAX = 40_000;
 const LISTED_MS_MAX = 10_000;
 
-/** A bucket that throttles, is away, lists late, and applies requests long after their timeout. */
+/**
+ * A bucket that throttles, is away, lies in listings, spoils objects, and applies requests long after
+ * their timeout.
+ */
 export class SimBucket {
   readonly content = new MemoryObjectStore();
   readonly counts = { bucketRefusals: 0, lateRequests: 0 };
+  /** Names of the objects with a wrong bit. */
+  readonly damaged = new Set<string>();
   awayUntilMs = 0;
   /** Requests that have timed out, and will still be applied. */
   pending = 0;
@@ -39,7 +44,7 @@ export class SimBucket {
     const listed = (prefix: string, after: string) =>
       this.#request(process, async () => this.#listed(prefix, after));
     return {
-      put: (name, bytes) => change([name], () => content.put(name, bytes)),
+      put: (name, bytes) => change([name], () => this.#put(name, bytes)),
       delete: (names) => change(names, () => content.delete(names)),
       get: (name, range) => this.#request(process, () => content.get(name, range)),
       async *list(prefix, after = '') {
@@ -47,6 +52,19 @@ export class SimBucket {
       },
       close: () => undefined,
     };
+  }
+
+  async #put(name: string, bytes: Uint8Array): Promise<void> {
+    const isSpoiled = name.startsWith('forms') && this.#happens(this.#options.spoiledPuts);
+    if (!isSpoiled) return await this.content.put(name, bytes);
+    this.#world.trace(`the bucket spoils ${name}`);
+    if (this.#random.below(2) === 0) return;
+    this.damaged.add(name);
+    await this.content.put(name, bytes.with(0, bytes[0]! ^ 1));
+  }
+
+  #happens(share: number): boolean {
+    return !this.#world.healing && this.#random.next() < share;
   }
 
   #listLate(name: string): void {
@@ -61,7 +79,9 @@ export class SimBucket {
       else if (existed) names.add(name);
       else names.delete(name);
     }
-    return [...names].filter((name) => name.startsWith(prefix) && name > after).sort();
+    const all = [...names].filter((name) => name.startsWith(prefix) && name > after).sort();
+    if (!this.#happens(this.#options.shortListings)) return all;
+    return all.slice(0, this.#random.below(all.length + 1)).filter(() => this.#random.below(4) > 0);
   }
 
   async #request<T>(process: SimProcess, apply: () => Promise<T>): Promise<T> {

@@ -5,13 +5,16 @@ import { seededRandom } from '../../../../src/base/random.ts';
 import { MetaObserver } from '../../../../src/client/meta/meta-observer.ts';
 import { FORMAT_VERSION } from '../../../../src/core/namespace/cluster.ts';
 import { followed } from '../../../../src/core/namespace/identity.ts';
-import { readCluster } from '../../../../src/core/namespace/read.ts';
+import { listBlockNodes, readCluster } from '../../../../src/core/namespace/read.ts';
 import type { BlockNodeReport, MetaReply, MetaRequest } from '../../../../src/gen/ringfs/v1/meta.ts';
-import type { KnownCluster } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { BlockNodeMode, type KnownCluster } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { RaftMessage } from '../../../../src/gen/ringfs/v1/raft.ts';
+import type { ClusterRow } from '../../../../src/gen/ringfs/v1/rows.ts';
 import { ClusterPin } from '../../../../src/server/block/cluster-pin.ts';
 import { GarbageCollector } from '../../../../src/server/meta/leader/garbage-collector.ts';
 import { BLOCK_NODE_ALIVE_MS } from '../../../../src/server/meta/limits.ts';
 import { proposeCommand } from '../../../../src/server/meta/propose.ts';
+import { PeerGate } from '../../../../src/server/meta/raft/peer-gate.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { MemoryReplica } from '../../../support/meta/memory-replica.ts';
 import { MetaServerFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
@@ -41,8 +44,8 @@ async function leader(identity?: string, registered: readonly string[] = []) {
   await turn();
   const observer = f.stub();
   await observer.observe();
-  const report = (id: string, fields: Omit<BlockNodeReport, 'node'>, usedBytes = 0) => {
-    const node = { id, address: `${id}:1`, capacityBytes: 1 << 30, usedBytes, virtualNodes: 1 };
+  const report = (id: string, fields: Omit<BlockNodeReport, 'node'>, usedBytes = 0, address = `${id}:1`) => {
+    const node = { id, address, capacityBytes: 1 << 30, usedBytes, virtualNodes: 1 };
     return observer.call({ $case: 'blockNodeReport', value: { node, ...fields } });
   };
   const hello = (known?: KnownCluster, session = 0) => {
@@ -339,5 +342,55 @@ describe('the brake of garbage collection', () => {
       [undefined, 0],
     );
     second.close();
+  });
+});
+
+describe('a copy of a cluster', () => {
+  it('knows no address of a block node until that has reported to it', async () => {
+    const { f, recover } = await leader('a', ['b1', 'b2', 'b3']);
+    const [first] = await listBlockNodes(f.replica.state);
+    recover('drill');
+    await proposeCommand(f.replica, { $case: 'registerBlockNode', value: { node: first!.node } });
+    await proposeCommand(f.replica, {
+      $case: 'setBlockNodeMode',
+      value: { id: 'b2', mode: BlockNodeMode.DRAINING },
+    });
+    assert.deepEqual(
+      (await listBlockNodes(f.replica.state)).map(({ node }) => node.address),
+      ['b1:1', '', ''],
+    );
+  });
+
+  it('cannot register the clone of a block node while that runs, and fences no leader', async () => {
+    const { f, report, hello } = await leader('a');
+    const clone = async () => (await report('b1', { startId: 2 }, 0, 'clone:1')).$case;
+    for (let second = 0; second < 10; second++) {
+      assert.equal((await report('b1', { startId: 1 })).$case, 'blockNodeReport');
+      assert.equal(await clone(), 'error');
+      await f.timers.advance(1_000);
+    }
+    assert.equal((await hello()).$case, 'hello');
+    await f.timers.advance(BLOCK_NODE_ALIVE_MS);
+    assert.equal(await clone(), 'blockNodeReport', 'the node has moved');
+  });
+
+  it('exchanges no Raft message with its original, also before its epoch has begun', async () => {
+    const row = (await readCluster((await leader('a')).f.replica.state))!;
+    const gate = (epoch: ClusterRow['epoch']) =>
+      new PeerGate(new RecordingLogger(), {
+        levelMax: FORMAT_VERSION,
+        cluster: { ...row, version: 50, epoch },
+      });
+    const hears = (to: PeerGate, from: PeerGate) =>
+      to.admits(from.outgoing([RaftMessage.decode(new Uint8Array())])[0]!);
+    const loaded = gate({ id: '', index: 0 });
+    for (const [epoch, admits] of [
+      [undefined, false],
+      [{ id: 'of the dump', index: 50 }, false],
+      [{ id: '', index: 0 }, true],
+      [{ id: 'of the load', index: 2 ** 40 }, true],
+    ] as const) {
+      assert.deepEqual([hears(loaded, gate(epoch)), hears(gate(epoch), loaded)], [admits, admits]);
+    }
   });
 });

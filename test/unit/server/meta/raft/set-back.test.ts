@@ -8,7 +8,7 @@ import { BlockNodeGate } from '../../../../../src/server/meta/leader/block-node-
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
-const NO_NODES = { has: async () => false, states: async () => [] };
+const NO_NODES = { has: async () => false, states: async () => [], twinOf: async () => undefined };
 
 describe('the only metadata server, set back to an image', () => {
   it('refuses a block node also after its log has passed the index that the node knows', async () => {
