@@ -5,10 +5,11 @@ import { LruMap } from '../base/lru-map.ts';
 import { blockOf } from '../content/extents.ts';
 import { extentsSentBy } from '../core/namespace/operations.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
+import { BlockLost } from '../ports/block-service.ts';
 import { BlocksMissing, type MetaService } from '../ports/meta-service.ts';
 import type { Bandwidth } from './bandwidth.ts';
 import { BLOCKS_IN_FLIGHT_MAX, COMMIT_TRIES_MAX, STORED_BLOCKS_MAX } from './limits.ts';
-import type { Site } from './site.ts';
+import { type Site, unlessLost } from './site.ts';
 
 export interface BlockCopierComponents {
   readonly from: Site;
@@ -33,12 +34,15 @@ export class BlockCopier {
    */
   readonly #stored = new LruMap<BlockId, Promise<number>>(STORED_BLOCKS_MAX);
 
+  /** Blocks that neither side has. */
+  readonly #lost = new Set<BlockId>();
+
   constructor(components: BlockCopierComponents) {
     this.#c = components;
   }
 
-  /** Resolves when a commit may name these extents. */
-  async prepare(extents: readonly Extent[]): Promise<void> {
+  /** Resolves when a commit may name these extents, with one whose block is lost if there is any. */
+  async prepare(extents: readonly Extent[]): Promise<Extent | undefined> {
     const { to, bandwidth, signal } = this.#c;
     const blocks = byBlock(extents);
     const unknown = [...blocks].filter(([id]) => this.#stored.get(id) === undefined);
@@ -46,11 +50,14 @@ export class BlockCopier {
     const ids = unknown.map(([, { blockId }]) => blockId);
     const known = ids.length === 0 ? Promise.resolve([]) : to.meta.mirror.knownBlocks(ids, signal);
     for (const [at, [id, extent]] of unknown.entries()) {
-      const stored = known.then((found) => (found[at] === true ? askedAt : this.#copy(id, extent)));
+      const stored = known.then(async (found) =>
+        found[at] === true && (await this.#isOnStandby(id)) ? askedAt : this.#copy(id, extent),
+      );
       this.#stored.set(id, stored);
     }
     const inline = extents.reduce((sum, extent) => sum + extent.inline.length, 0);
     await Promise.all([bandwidth.take(inline, signal), this.#uploadedAt(blocks.keys())]);
+    return [...blocks].find(([id]) => this.#lost.has(id))?.[1];
   }
 
   async commit(ops: readonly Op[]): ReturnType<MetaService['commit']> {
@@ -64,8 +71,16 @@ export class BlockCopier {
       } catch (error) {
         if (!(error instanceof BlocksMissing) || tries === COMMIT_TRIES_MAX) throw error;
       }
-      for (const [id, extent] of blocks) this.#stored.set(id, this.#copy(id, extent));
+      for (const [id, extent] of blocks) this.#stored.set(id, this.#copyAgain(id, extent));
     }
+  }
+
+  /** `prepare` has told of no loss, so a commit must not pass over one now. */
+  async #copyAgain(id: BlockId, extent: Extent): Promise<number> {
+    const wasLost = this.#lost.has(id);
+    const uploadedAt = await this.#copy(id, extent);
+    if (!wasLost && this.#lost.has(id)) throw new BlockLost(id);
+    return uploadedAt;
   }
 
   async #uploadedAt(ids: Iterable<BlockId>): Promise<number> {
@@ -73,12 +88,28 @@ export class BlockCopier {
     return Math.min(this.#c.to.meta.seenIndex(), ...indexes);
   }
 
-  #copy(id: BlockId, { blockLength }: Extent): Promise<number> {
+  /** A row does not prove that the ring still has the block. An undo has nowhere else to get it. */
+  async #isOnStandby(id: BlockId): Promise<boolean> {
+    const { from, to, signal } = this.#c;
+    if (from === to) return true;
+    return await this.#inFlight.run(async () => {
+      signal.throwIfAborted();
+      return (await unlessLost(to.blocks.getStored(id))) !== undefined;
+    });
+  }
+
+  #copy(id: BlockId, { blockId, blockLength }: Extent): Promise<number> {
     const { from, to, bandwidth, signal } = this.#c;
     return this.#inFlight.run(async () => {
       signal.throwIfAborted();
       await bandwidth.take(blockLength, signal);
-      const block = await from.blocks.getStored(id);
+      const block = await unlessLost(from.blocks.getStored(id));
+      if (block === undefined) {
+        const [isInUse] = await from.meta.mirror.knownBlocks([blockId], signal);
+        if (isInUse !== true) throw new FsError('EAGAIN', `the block ${id} was deleted during the delta`);
+        this.#lost.add(id);
+        return to.meta.seenIndex();
+      }
       if (block.data.length !== blockLength) {
         throw new FsError('EIO', `the block ${id} has another length than its file says`);
       }

@@ -1,19 +1,22 @@
-import { Semaphore } from '../base/async.ts';
-import { toHex } from '../base/bytes.ts';
+import { forEachLimited, Semaphore } from '../base/async.ts';
+import { EMPTY_BYTES, toHex } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 import { type Ino, ROOT_INO } from '../base/ids.ts';
-import { isDirectory } from '../base/posix.ts';
+import { pathBelow } from '../base/path-bytes.ts';
+import { isDirectory, isRegular } from '../base/posix.ts';
 import type { Random } from '../base/random.ts';
 import * as op from '../client/vfs/op.ts';
+import type { DamagedFile } from '../gen/ringfs/v1/mirror.ts';
 import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { Bandwidth } from './bandwidth.ts';
 import { type Baseline, unlessGone } from './baseline.ts';
 import { BlockCopier } from './block-copier.ts';
 import { Committer } from './committer.ts';
+import { Damage } from './damage.ts';
 import { DirectoryMover, type Place } from './directory-mover.ts';
 import { type InodeWriterComponents, setAttributes, writeInode } from './inode-writer.ts';
-import { DIRECTORIES_IN_FLIGHT_MAX, FILES_IN_FLIGHT_MAX } from './limits.ts';
+import { BLOCKS_IN_FLIGHT_MAX, DIRECTORIES_IN_FLIGHT_MAX, FILES_IN_FLIGHT_MAX } from './limits.ts';
 import { loadLayouts, type Pair, pairedPages } from './paired-pages.ts';
 import { Pool } from './pool.ts';
 import type { Site } from './site.ts';
@@ -24,6 +27,10 @@ export interface DeltaComponents {
   readonly tree: MetaService;
   readonly to: Site;
   readonly baselines: { readonly source: Baseline; readonly target: Baseline };
+  /** Also read the blocks that the standby should have already. */
+  readonly checksAll?: boolean;
+  /** What earlier deltas have passed over. */
+  readonly damaged?: readonly DamagedFile[] | undefined;
   readonly bandwidth: Bandwidth;
   readonly random: Random;
   readonly signal: AbortSignal | undefined;
@@ -85,7 +92,8 @@ export class Delta {
     const signal = AbortSignal.any([this.#abort.signal, ...(components.signal ? [components.signal] : [])]);
     const blocks = new BlockCopier({ ...components, signal });
     const committer = new Committer((ops) => blocks.commit(ops));
-    this.#io = { source: components.tree, target: components.to.meta, committer, blocks, signal };
+    const damage = new Damage({ source: components.tree, mirror: components.to.meta.mirror, blocks, signal });
+    this.#io = { source: components.tree, target: components.to.meta, committer, blocks, damage, signal };
     this.#mover = new DirectoryMover({ ...this.#io, token: toHex(components.random.bytes(TOKEN_BYTES)) });
   }
 
@@ -106,6 +114,9 @@ export class Delta {
       while (this.#moves.length > 0) await this.#moveDirectories(this.#moves.splice(0));
       await this.#mover.deleteParked();
       await this.#write(root, false);
+      await forEachLimited(this.#c.damaged ?? [], BLOCKS_IN_FLIGHT_MAX, (file) =>
+        this.#io.damage.retry(file),
+      );
       return this.#sums;
     } finally {
       this.#abort.abort(new FsError('EINTR', 'the delta has ended'));
@@ -146,7 +157,11 @@ export class Delta {
   async #visit(directory: Attr): Promise<void> {
     const { source, target } = this.#c.baselines;
     const { ino } = directory;
+    const { paths } = this.#io.damage;
+    const path = paths.get(directory) ?? EMPTY_BYTES;
     for await (const { after, pairs } of pairedPages(this.#io, ino)) {
+      for (const { name, wanted } of pairs)
+        if (wanted !== undefined) paths.set(wanted, pathBelow(path, name));
       const kept = pairs.filter(({ wanted, found }) => wanted?.ino === found?.ino);
       const others = pairs.filter(({ wanted, found }) => wanted?.ino !== found?.ino);
       const compareKept = async (): Promise<void> => {
@@ -217,6 +232,7 @@ export class Delta {
 
   async #write(attr: Attr, withContent: boolean): Promise<void> {
     if (await writeInode(this.#io, attr, withContent)) this.#inodes++;
+    if (this.#c.checksAll === true && isRegular(attr)) await this.#io.damage.check(attr);
     this.#c.onProgress?.(this.#sums);
   }
 }

@@ -16,7 +16,10 @@ export interface Difference {
   readonly found: readonly Extent[];
 }
 
-async function* chunksOf({ tree, attr }: Version, signal?: AbortSignal): AsyncGenerator<Chunk, undefined> {
+export async function* chunksOf(
+  { tree, attr }: Version,
+  signal?: AbortSignal,
+): AsyncGenerator<Chunk, undefined> {
   const [ino, end] = [attr.ino as Ino, Math.ceil(attr.size / CHUNK_SIZE_BYTES)];
   for (let first = attr.allocatedBytes === 0 ? end : 0; first < end; ) {
     const count = Math.min(CHUNKS_PER_REQUEST, end - first);

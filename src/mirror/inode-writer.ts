@@ -9,6 +9,7 @@ import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { BlockCopier } from './block-copier.ts';
 import type { Committer } from './committer.ts';
+import type { Damage } from './damage.ts';
 import { COMPARED, layoutDifferences, xattrDifferences } from './differences.ts';
 import { EXTENTS_PER_OP } from './limits.ts';
 
@@ -18,6 +19,7 @@ export interface InodeWriterComponents {
   readonly target: MetaService;
   readonly committer: Committer;
   readonly blocks: BlockCopier;
+  readonly damage: Damage;
   readonly signal: AbortSignal;
 }
 
@@ -88,7 +90,7 @@ async function keepEtag(
 }
 
 async function writeContent(
-  { target: tree, committer, blocks, signal }: InodeWriterComponents,
+  { target: tree, committer, damage, signal }: InodeWriterComponents,
   source: Version,
   found: Version,
 ): Promise<boolean> {
@@ -107,7 +109,7 @@ async function writeContent(
     const hole = { ...KEEPS_MODE, ino, offset: from, length: to - from, punch: true, keepSize: true };
     if (old.length > 0) committer.add(op.fallocate(hole));
     for (const extents of inParts(wanted, EXTENTS_PER_OP)) {
-      await blocks.prepare(extents);
+      await damage.prepare(source.attr, extents);
       committer.add(op.writeExtents({ ...KEEPS_MODE, ino, extents, keepSize: false, keepTimes: false }));
       end = Math.max(end, endOf(extents.at(-1)!));
     }

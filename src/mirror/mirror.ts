@@ -1,7 +1,7 @@
 import { FsError } from '../base/errno.ts';
 import { ROOT_INO } from '../base/ids.ts';
 import { msOfInstant } from '../base/instant.ts';
-import { isUnfinished } from '../core/namespace/mirror/row.ts';
+import { damagedPaths, isUnfinished } from '../core/namespace/mirror/row.ts';
 import { MirrorRole } from '../gen/ringfs/v1/mirror.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import { ALL_CHANGED, MomentBaseline } from './baseline.ts';
@@ -12,6 +12,7 @@ import {
   followAsNew,
   frozenUnlessFailed,
   hasFollowed,
+  hasSent,
   isStandby,
   keepTree,
   needsRejoin,
@@ -19,7 +20,7 @@ import {
   relationOf,
   retried,
   type Side,
-  sideOf,
+  sidesOf,
 } from './pairing.ts';
 import { MirrorError, type Site } from './site.ts';
 import { begin, type StandbyComponents, standbyBaseline, undo } from './standby.ts';
@@ -36,12 +37,14 @@ export interface Round extends DeltaSums {
   readonly timeMs: number;
   /** History could not tell what has changed. */
   readonly comparedAll: boolean;
+  /** Files that neither side can read. */
+  readonly damaged: readonly Uint8Array[];
   /** Of the source. Their pending changes come with a later round. */
   readonly silentClients: readonly string[];
 }
 
 interface RoundOptions {
-  /** Compare all files. */
+  /** Compare all files, and send the blocks again that the standby has lost. */
   readonly full?: boolean;
   /** The source is frozen, and the standby takes its place. */
   readonly promotes?: boolean;
@@ -80,17 +83,26 @@ export class Mirror {
     });
   }
 
+  /** Whether `rejoin` or `switch` has anything to do. Changes nothing, and throws their refusals. */
+  async plan(step: 'rejoin' | 'switch'): Promise<boolean> {
+    const [source, target] = await this.#sides();
+    if (step === 'switch' && isStandby(source) && hasFollowed(source, target)) return false;
+    const relation = relationOf(source, target);
+    if (relation === 'new') throw await this.#refusal(source, target);
+    if (step === 'rejoin') return relation !== 'standby';
+    if (isStandby(source)) throw new MirrorError(`${source.site.name} is itself a standby`);
+    if (relation === 'standby' || (relation === 'promoted' && this.#wasSwitched(source, target))) return true;
+    throw needsRejoin(source, target, relation);
+  }
+
   /** Brings the standby to the present of the source. */
   async round(options: RoundOptions = {}): Promise<Round> {
-    const { signal, everySeconds } = this.#c;
+    const { signal } = this.#c;
     const [source, target] = await this.#sides();
     if (relationOf(source, target) !== 'standby') throw await this.#refusal(source, target);
-    const { versions, mirror } = source.site.meta;
+    const { versions } = source.site.meta;
     const send = (snapshot: Snapshot): Promise<Round> => this.#send(source, target, snapshot, options);
-    const round = await versions.holding({ ino: ROOT_INO, path: '/' }, send, signal);
-    const standby = peerOf(target, { timeMs: round.timeMs, everySeconds });
-    await mirror.change({ $case: 'noteStandby', value: standby }, signal);
-    return round;
+    return await versions.holding({ ino: ROOT_INO, path: '/' }, send, signal);
   }
 
   /**
@@ -109,7 +121,7 @@ export class Mirror {
     if (relation === 'standby') {
       if (!force) checkUnsent(before.site, before.state.silentClients);
       // Most changes are sent while the source still takes writes.
-      const silent = await this.#catchUp();
+      const silent = await this.#catchUp(force);
       if (!force) checkUnsent(before.site, silent);
       await frozenUnlessFailed(before, { ifEmpty: false, force }, async () => undefined);
       await this.round({ promotes: true });
@@ -121,9 +133,14 @@ export class Mirror {
   }
 
   /** Returns the silent clients. If another process keeps the standby in step, there is no need. */
-  async #catchUp(): Promise<readonly string[]> {
+  async #catchUp(force: boolean): Promise<readonly string[]> {
     try {
-      return (await this.round()).silentClients;
+      const { damaged, silentClients } = await this.round();
+      if (damaged.length === 0 || force) return silentClients;
+      throw new MirrorError(
+        'the source has damaged files',
+        'find them with ringfs fsck; to switch anyway, add --force',
+      );
     } catch (error) {
       if (error instanceof FsError && ['EBUSY', 'EAGAIN'].includes(error.code)) return [];
       throw error;
@@ -143,7 +160,7 @@ export class Mirror {
     if (snapshot.moment <= common) {
       throw new MirrorError(`${source.site.name} is older than its standby; its disks were set back`);
     }
-    await begin(target, { takesOver: promotes, promoting: false }, signal);
+    const { row } = await begin(target, { takesOver: promotes, promoting: false }, signal);
     const [ofSource, ofTarget] = await Promise.all([
       MomentBaseline.sinceIndex(source.site, full ? 0 : common, snapshot.moment, signal),
       standbyBaseline(target, signal),
@@ -154,12 +171,22 @@ export class Mirror {
       tree: source.site.meta.snapshots.open(snapshot),
       to: target.site,
       baselines: { source: ofSource, target: ofTarget },
+      checksAll: full,
+      damaged: row.damaged?.files,
     }).run();
     const timeMs = msOfInstant(snapshot.time!);
     const value = { source: peerOf(source, { moment: snapshot.moment, timeMs, everySeconds }), promotes };
-    await target.site.meta.mirror.change({ $case: 'finish', value }, signal);
+    const note = (arrivedMs: number): Promise<unknown> => {
+      const standby = peerOf(target, { moment: snapshot.moment, timeMs: arrivedMs, everySeconds });
+      return source.site.meta.mirror.change({ $case: 'noteStandby', value: standby }, signal);
+    };
+    await note(target.state.row.source!.timeMs);
+    const damaged = damagedPaths(
+      (await target.site.meta.mirror.change({ $case: 'finish', value }, signal)).row,
+    );
+    await note(timeMs);
     const comparedAll = ofSource === ALL_CHANGED && common > 0 && !full;
-    return { ...sums, timeMs, comparedAll, silentClients: snapshot.silentClients };
+    return { ...sums, timeMs, comparedAll, damaged, silentClients: snapshot.silentClients };
   }
 
   /** It also lets the status of the source warn of a promotion. */
@@ -169,7 +196,8 @@ export class Mirror {
       return new MirrorError(`${target.site.name} is no standby`, 'begin with: ringfs mirror --to SERVERS');
     }
     if (relation === 'promoted') {
-      const value = peerOf(target, { timeMs: target.state.row.source!.timeMs, promoted: true });
+      const { moment, timeMs } = target.state.row.source!;
+      const value = peerOf(target, { ...(hasSent(source, target) && { moment, timeMs }), promoted: true });
       await source.site.meta.mirror.change({ $case: 'noteStandby', value });
     }
     return needsRejoin(source, target, relation);
@@ -177,6 +205,6 @@ export class Mirror {
 
   #sides(): Promise<[source: Side, target: Side]> {
     const { source, target, signal } = this.#c;
-    return Promise.all([sideOf(source, signal), sideOf(target, signal)]);
+    return sidesOf(source, target, signal);
   }
 }

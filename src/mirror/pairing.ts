@@ -1,5 +1,6 @@
 import { FsError } from '../base/errno.ts';
 import { instantOfMs, utcText } from '../base/instant.ts';
+import { STANDBYS_MAX } from '../core/namespace/mirror/commands.ts';
 import { takesWrites } from '../core/namespace/mirror/row.ts';
 import { MIRROR_NAME_LENGTH_MAX } from '../core/rules/mirror.ts';
 import { type Freeze, type MirrorPeer, MirrorRole } from '../gen/ringfs/v1/mirror.ts';
@@ -18,6 +19,16 @@ export async function sideOf(site: Site, signal: AbortSignal | undefined): Promi
   return { site, state: await site.meta.mirror.read(signal) };
 }
 
+/** The source is read last, so that it has noted every moment that the target shows. */
+export async function sidesOf(
+  source: Site,
+  target: Site,
+  signal: AbortSignal | undefined,
+): Promise<[source: Side, target: Side]> {
+  const ofTarget = await sideOf(target, signal);
+  return [await sideOf(source, signal), ofTarget];
+}
+
 export function peerOf({ site, state }: Side, more: Partial<MirrorPeer>): MirrorPeer {
   const { identity, epoch } = state;
   const name = site.name.slice(0, MIRROR_NAME_LENGTH_MAX);
@@ -30,13 +41,30 @@ export const hasFollowed = (a: Side, b: Side): boolean => a.state.row.source?.id
 export const isStandby = ({ state }: Side): boolean => state.row.shown > 0;
 
 /**
+ * Whether the history of `source` has the moment that `follower` got from it last. A source notes
+ * each moment before the standby shows it. An older disk lacks that note, and never gets it.
+ */
+export function hasSent(source: Side, follower: Side): boolean {
+  const { row, epoch } = source.state;
+  const common = follower.state.row.source;
+  if (common?.epoch !== epoch) return false;
+  if (common.moment === 0 || (hasFollowed(source, follower) && common.moment <= row.ownMoment)) return true;
+  const note = row.standbys.find(({ identity }) => identity === follower.state.identity);
+  // The notes of other standbys may have displaced it.
+  if (note === undefined) return row.standbys.length === STANDBYS_MAX;
+  // RingFS 0.2.0 has noted only the time.
+  return note.moment === 0 ? note.timeMs === common.timeMs : note.moment >= common.moment;
+}
+
+/**
  * - `standby`: the target follows the source.
  * - `new`: it has never been related to it.
  * - `promoted`: it was the standby, and takes writes of its own.
  * - `former-source`: the source was its standby.
  * - `recovered`: it follows a history of the source that a recovery has ended.
+ * - `set-back`: it has a moment that the source does not know.
  */
-export type Relation = 'standby' | 'new' | 'promoted' | 'former-source' | 'recovered';
+export type Relation = 'standby' | 'new' | 'promoted' | 'former-source' | 'recovered' | 'set-back';
 
 /** Throws MirrorError if the target cannot follow the source at all. */
 export function relationOf(source: Side, target: Side): Relation {
@@ -60,7 +88,10 @@ export function relationOf(source: Side, target: Side): Relation {
   if (row.role === MirrorRole.PROMOTING) {
     throw new MirrorError(`${to} is being promoted`, 'finish that with: ringfs mirror promote');
   }
-  if (isStandby(target)) return row.source?.epoch === source.state.epoch ? 'standby' : 'recovered';
+  if (isStandby(target)) {
+    if (row.source?.epoch !== source.state.epoch) return 'recovered';
+    return hasSent(source, target) ? 'standby' : 'set-back';
+  }
   if (!hasFollowed(target, source)) return hasFollowed(source, target) ? 'former-source' : 'new';
   // Each has followed the other. The one that was promoted last has the later common state.
   const isBack = hasFollowed(source, target) && source.state.row.source!.timeMs > row.source!.timeMs;
@@ -136,7 +167,7 @@ export async function followAgain(source: Side, target: Side, relation: Relation
   // The cluster that was the standby knows the common state.
   const [knower, other] = isBack ? [source, target] : [target, source];
   const { ownMoment, source: known } = knower.state.row;
-  const otherMoment = known?.epoch === other.state.epoch ? known.moment : 0;
+  const otherMoment = hasSent(other, knower) ? known!.moment : 0;
   const value = {
     source: peerOf(source, { moment: isBack ? ownMoment : otherMoment, timeMs: known?.timeMs ?? 0 }),
     ownMoment: isBack ? otherMoment : ownMoment,
@@ -163,6 +194,12 @@ export function needsRejoin({ site: from }: Side, { site: to }: Side, relation: 
     return new MirrorError(
       `${to.name} was promoted, and takes writes of its own`,
       `stop the writes to ${from.name} with: ringfs mirror freeze; then rejoin in the other direction. If the promotion was a test: ${rejoin}`,
+    );
+  }
+  if (relation === 'set-back') {
+    return new MirrorError(
+      `${from.name} does not know the last moment of ${to.name}: its disks were set back, it is a clone, or it has forgotten this standby`,
+      `${to.name} may have the only copy of later files; to go on there: ringfs mirror promote. Otherwise ${rejoin}`,
     );
   }
   const problem =

@@ -1,6 +1,7 @@
 import { isUnfinished, SHOWN_SNAPSHOT, takesWrites } from '../core/namespace/mirror/row.ts';
 import { type BeginDelta, MirrorRole } from '../gen/ringfs/v1/mirror.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
+import type { MirrorState } from '../ports/mirror.ts';
 import { type Baseline, MomentBaseline, NOTHING_CHANGED } from './baseline.ts';
 import { Delta, type DeltaComponents } from './delta.ts';
 import { SOURCE_ALIVE_MS } from './limits.ts';
@@ -16,10 +17,14 @@ export async function begin(
   { site: { meta }, state: { row } }: Side,
   options: Omit<BeginDelta, 'after'>,
   signal: AbortSignal | undefined,
-): Promise<void> {
-  await meta.mirror.change({ $case: 'begin', value: { ...options, after: row.version } }, signal);
+): Promise<MirrorState> {
+  const state = await meta.mirror.change(
+    { $case: 'begin', value: { ...options, after: row.version } },
+    signal,
+  );
   // A commit of a failed delta may still be on its way. It takes effect before this one.
   if (isUnfinished(row)) await meta.commit([], { signal });
+  return state;
 }
 
 const shownOf = ({ meta }: Site, signal: AbortSignal | undefined): Promise<Snapshot> =>
@@ -60,9 +65,15 @@ export async function undo(c: StandbyComponents, side: Side, promotes: boolean):
  * Lets a standby or a frozen cluster take writes. Returns the state before. Throws MirrorError and
  * FsError.
  */
-export async function promote(c: StandbyComponents, site: Site, force: boolean): Promise<Side> {
+export async function promote(
+  c: StandbyComponents,
+  site: Site,
+  force: boolean,
+  dryRun = false,
+): Promise<Side> {
   const before = await sideOf(site, c.signal);
   if (!force) checkPromotion(before);
+  if (dryRun) return before;
   await retried(async () => {
     const side = await sideOf(site, c.signal);
     if (side.state.row.shown > 0) await undo(c, side, true);

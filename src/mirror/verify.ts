@@ -1,24 +1,38 @@
 import { Semaphore } from '../base/async.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
-import { ROOT_INO } from '../base/ids.ts';
+import { type BlockId, ROOT_INO } from '../base/ids.ts';
+import { LruMap } from '../base/lru-map.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular } from '../base/posix.ts';
 import { areSameBytes } from '../client/files/history/compare-files.ts';
+import { blockOf } from '../content/extents.ts';
 import { isSameKind } from '../core/namespace/mirror/import-inode.ts';
 import type { Attr, Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import { ALL_CHANGED, type Baseline, MomentBaseline, NOTHING_CHANGED } from './baseline.ts';
-import { COMPARED, layoutDifferences, xattrDifferences } from './differences.ts';
-import { DIRECTORIES_IN_FLIGHT_MAX, FILES_IN_FLIGHT_MAX } from './limits.ts';
+import { COMPARED, chunksOf, layoutDifferences, xattrDifferences } from './differences.ts';
+import {
+  BLOCKS_IN_FLIGHT_MAX,
+  DIRECTORIES_IN_FLIGHT_MAX,
+  FILES_IN_FLIGHT_MAX,
+  STORED_BLOCKS_MAX,
+} from './limits.ts';
 import { loadLayouts, type Pair, pairedPages, type Trees } from './paired-pages.ts';
-import { relationOf, sideOf } from './pairing.ts';
+import { needsRejoin, relationOf, sidesOf } from './pairing.ts';
 import { Pool } from './pool.ts';
-import { MirrorError, type Site } from './site.ts';
+import { MirrorError, type Site, unlessLost } from './site.ts';
 
 const LISTED_MAX = 100;
 
 export interface Finding {
   readonly path: Uint8Array;
-  readonly problem: 'missing' | 'surplus' | 'another file' | 'attributes' | 'xattrs' | 'content';
+  readonly problem:
+    | 'missing'
+    | 'surplus'
+    | 'another file'
+    | 'attributes'
+    | 'xattrs'
+    | 'content'
+    | 'unreadable';
 }
 
 export interface Verdict {
@@ -40,8 +54,12 @@ class Comparison {
   readonly #baseline: Baseline;
   readonly #directories = new Pool(DIRECTORIES_IN_FLIGHT_MAX);
   readonly #files = new Semaphore(FILES_IN_FLIGHT_MAX);
+  readonly #readsBlocks: boolean;
+  readonly #reading = new Semaphore(BLOCKS_IN_FLIGHT_MAX);
+  readonly #readable = new LruMap<BlockId, Promise<boolean>>(STORED_BLOCKS_MAX);
 
-  constructor(sites: readonly [Site, Site], trees: Trees, baseline: Baseline) {
+  constructor(sites: readonly [Site, Site], trees: Trees, baseline: Baseline, readsBlocks: boolean) {
+    this.#readsBlocks = readsBlocks;
     const knowsChanges = baseline !== ALL_CHANGED;
     this.#sites = sites;
     this.#trees = trees;
@@ -62,6 +80,8 @@ class Comparison {
 
   async #inode(path: Uint8Array, wanted: Attr, found: Attr): Promise<void> {
     const hasChanged = (await this.#baseline.before(wanted))?.version !== wanted.version;
+    if (this.#readsBlocks && isRegular(found) && !(await this.#isReadable(found)))
+      return this.#note(path, 'unreadable');
     this.#note(path, hasChanged ? 'changed' : await this.#problem(wanted, found));
     if (isDirectory(wanted)) this.#directories.add(() => this.#entries(path, wanted.ino, hasChanged));
   }
@@ -109,9 +129,30 @@ class Comparison {
     ] as const;
     // Either side may have moved small files into another pack.
     for await (const difference of layoutDifferences(source, target, signal)) {
-      if (!(await areSameBytes(rings, difference.wanted, difference.found))) return 'content';
+      const isSame = await unlessLost(areSameBytes(rings, difference.wanted, difference.found));
+      if (isSame !== true) return isSame === false ? 'content' : 'unreadable';
     }
     return 'equal';
+  }
+
+  /** Of a file of the standby. */
+  async #isReadable(attr: Attr): Promise<boolean> {
+    const { target: tree, signal } = this.#trees;
+    for await (const { extents } of chunksOf({ tree, attr }, signal)) {
+      const ids = extents.flatMap((extent) => blockOf(extent) ?? []);
+      if ((await Promise.all(ids.map((id) => this.#hasBlock(id)))).includes(false)) return false;
+    }
+    return true;
+  }
+
+  #hasBlock(id: BlockId): Promise<boolean> {
+    const read = async (): Promise<boolean> => {
+      this.#trees.signal?.throwIfAborted();
+      return (await unlessLost(this.#sites[1].blocks.getStored(id))) !== undefined;
+    };
+    const has = this.#readable.get(id) ?? this.#reading.run(read);
+    this.#readable.set(id, has);
+    return has;
   }
 
   #note(path: Uint8Array, outcome: Finding['problem'] | 'equal' | 'changed'): void {
@@ -123,10 +164,17 @@ class Comparison {
 const isSameInode = (a: Attr, b: Attr): boolean => a.ino === b.ino && isSameKind(a, b);
 
 /** Throws MirrorError and FsError. */
-export async function verify(source: Site, target: Site, signal: AbortSignal | undefined): Promise<Verdict> {
-  const [from, to] = await Promise.all([sideOf(source, signal), sideOf(target, signal)]);
+export async function verify(
+  source: Site,
+  target: Site,
+  signal: AbortSignal | undefined,
+  readsBlocks = true,
+): Promise<Verdict> {
+  const [from, to] = await sidesOf(source, target, signal);
+  const relation = relationOf(from, to);
+  if (relation === 'set-back' || relation === 'recovered') throw needsRejoin(from, to, relation);
   const { row } = to.state;
-  if (relationOf(from, to) !== 'standby' || row.source!.moment === 0 || row.ownMoment !== row.shown) {
+  if (relation !== 'standby' || row.source!.moment === 0 || row.ownMoment !== row.shown) {
     throw new MirrorError(`${target.name} has no moment of ${source.name} yet`, 'see: ringfs mirror status');
   }
   const holding = <T>(site: Site, work: (snapshot: Snapshot) => Promise<T>): Promise<T> =>
@@ -141,7 +189,7 @@ export async function verify(source: Site, target: Site, signal: AbortSignal | u
         target: target.meta.snapshots.open(ofTarget),
         signal,
       };
-      return await new Comparison([source, target], trees, baseline).run();
+      return await new Comparison([source, target], trees, baseline, readsBlocks).run();
     }),
   );
 }

@@ -1,3 +1,4 @@
+import { FsError } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Pins } from '../base/pins.ts';
 
@@ -39,4 +40,11 @@ export interface BlockService {
   /** These blocks may be read soon. Finds out where they lie, and fetches no content. */
   expect(ids: readonly BlockId[]): void;
   close(): Promise<void>;
+}
+
+/** All block nodes have answered, and none has the block. Another attempt is useless. */
+export class BlockLost extends FsError {
+  constructor(id: BlockId, cause?: unknown) {
+    super('EIO', `no good copy of block ${id}`, { cause });
+  }
 }

@@ -1,6 +1,8 @@
-import { isUnfinished, NO_MIRROR } from '../../core/namespace/mirror/row.ts';
+import { damagedPaths, isUnfinished, NO_MIRROR } from '../../core/namespace/mirror/row.ts';
 import type { MirrorStatus } from '../../gen/ringfs/v1/admin.ts';
 import { type MirrorPeer, MirrorRole } from '../../gen/ringfs/v1/mirror.ts';
+import { numbered } from '../../text/output.ts';
+import { printable } from '../../text/terminal-text.ts';
 import { type Finding, failure, warning } from './finding.ts';
 
 /** A mirror is late if its lag is this much more than two of its periods. */
@@ -32,6 +34,8 @@ export interface MirrorReport {
   /** A delta has begun, and has not ended. */
   readonly inDelta: boolean;
   readonly standbys: readonly PeerReport[];
+  /** Files of a standby that its source could not read. Absent if there are none. */
+  readonly damaged?: readonly string[];
 }
 
 export function mirrorReport({ row = NO_MIRROR, nowMs }: MirrorStatus): MirrorReport {
@@ -45,6 +49,7 @@ export function mirrorReport({ row = NO_MIRROR, nowMs }: MirrorStatus): MirrorRe
     source: row.shown > 0 && row.source !== undefined ? reportOf(row.source) : null,
     inDelta: isUnfinished(row),
     standbys: row.standbys.map(reportOf),
+    ...(row.shown > 0 && row.damaged && { damaged: damagedPaths(row).map((path) => `${Buffer.from(path)}`) }),
   };
 }
 
@@ -65,9 +70,19 @@ export function mirrorLines({ source, inDelta, standbys }: MirrorReport): string
   return [`mirror: a read-only standby of ${source.name}, ${lagText(source)}${delta}`, ...lines];
 }
 
+const DAMAGED_NAMED_MAX = 10;
+
+export function damageFinding(paths: readonly string[]): Finding {
+  const names = [...paths.slice(0, DAMAGED_NAMED_MAX), ...(paths.length > DAMAGED_NAMED_MAX ? ['...'] : [])];
+  return failure(
+    `${numbered(paths.length, 'file')} cannot be read at the source, nor on the standby: ${printable(names.join(', '))}`,
+    'run ringfs fsck at the source, and restore or remove what it names',
+  );
+}
+
 const CHECK = 'see that ringfs mirror runs, and reaches both sites';
 
-export function mirrorRisks({ role, source, standbys }: MirrorReport): Finding[] {
+export function mirrorRisks({ role, source, standbys, damaged = [] }: MirrorReport): Finding[] {
   const risks = standbys.flatMap((peer) => {
     if (peer.promoted && role === 'writable') {
       const what = `the standby ${peer.name} was promoted, so both clusters take writes`;
@@ -76,6 +91,7 @@ export function mirrorRisks({ role, source, standbys }: MirrorReport): Finding[]
     const advice = `${CHECK}; if the standby is gone: ringfs mirror forget ${peer.name}`;
     return peer.late && !peer.promoted ? warning(`the standby ${peer.name} is ${lagText(peer)}`, advice) : [];
   });
+  if (damaged.length > 0) risks.push(damageFinding(damaged));
   if (role === 'frozen') {
     risks.push(
       warning(

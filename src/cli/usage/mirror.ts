@@ -22,6 +22,7 @@ function parseBandwidth(text: string): number {
   throw new InvalidArgumentError('Write bytes per second, at least 1K, such as 20M.');
 }
 
+const DRY_RUN_HELP = 'only say what would change';
 const FORCE_HELP = 'give up the changes of mounts that do not answer';
 
 export function addMirror(root: Command): void {
@@ -43,21 +44,24 @@ export function addMirror(root: Command): void {
     .option('--every <time>', 'from one delta to the next', duration(1, DAY), 10)
     .option('--bandwidth <bytes>', 'limit of the content that is sent in a second', parseBandwidth)
     .option('--once', 'send one delta, and end')
-    .option('--full', 'compare all files in the first delta')
+    .option('--full', 'compare all files in the first delta, and send lost blocks again')
     .action(lazily(commands.mirrorRun, (module) => module.runMirror));
   ofOne('status')
     .description('show the role of a cluster and the lag; status 1 if there is a warning')
     .action(lazily(commands.mirrorStatus, (module) => module.runStatus));
   ofBoth('verify')
-    .description('compare both trees; status 1 if they differ')
+    .description('compare both trees, and read the standby; status 1 if it differs, is damaged or is late')
+    .option('--trees-only', 'read no blocks, and accept any lag')
     .action(lazily(commands.mirrorStatus, (module) => module.runVerify));
   ofBoth('switch')
     .description('exchange the roles of source and standby; it loses nothing')
     .option('--force', FORCE_HELP)
+    .option('--dry-run', DRY_RUN_HELP)
     .action(lazily(commands.mirrorRoles, (module) => module.runSwitch));
   ofOne('promote')
     .description('let a standby or a frozen cluster take writes')
     .option('--force', 'even if the other cluster seems to be alive')
+    .option('--dry-run', DRY_RUN_HELP)
     .action(lazily(commands.mirrorRoles, (module) => module.runPromote));
   ofOne('freeze')
     .description('let a cluster take no more writes')
@@ -66,6 +70,7 @@ export function addMirror(root: Command): void {
   ofBoth('rejoin')
     .description('make a former source a standby; a snapshot keeps what it had not sent')
     .option('--force', FORCE_HELP)
+    .option('--dry-run', DRY_RUN_HELP)
     .action(lazily(commands.mirrorRoles, (module) => module.runRejoin));
   ofOne('forget')
     .description('let a source stop warning of a standby that is gone')

@@ -1,10 +1,10 @@
 import { Backoff } from '../../base/backoff.ts';
-import { FsError } from '../../base/errno.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { CALL_SILENCE_MS } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { BlockErrorCode, type GetBlock } from '../../gen/ringfs/v1/block.ts';
+import { BlockLost } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
@@ -92,7 +92,7 @@ export class BlockGet {
         if (good !== undefined) return { content: good, bad: [] };
         if (failed === 0) {
           this.#c.logger.error({ block: id, nodes: asked, err: cause }, 'no node has a good copy of a block');
-          throw new FsError('EIO', `no good copy of block ${id}`, { cause });
+          throw new BlockLost(id, cause);
         }
       }
       await deadline.sleep(backoff.nextMs(), cause);

@@ -1,6 +1,7 @@
+import { BLOCK_ID_BYTES } from '../../base/limits.ts';
 import type { ChangeMirror, MirrorPeer, MirrorRequest } from '../../gen/ringfs/v1/mirror.ts';
 import { logIndex } from './fields.ts';
-import { free, message, oneOf, optional, type Rule, required, textUpTo, upTo } from './rule.ts';
+import { bytesUpTo, free, message, oneOf, optional, type Rule, required, textUpTo, upTo } from './rule.ts';
 
 export const MIRROR_NAME_LENGTH_MAX = 256;
 /** The last time that a Date can have. */
@@ -28,6 +29,11 @@ const change: Rule<ChangeMirror> = message({
       finish: message({ source: optional(peer), promotes: free }),
       noteStandby: peer,
       forgetStandby: text,
+      noteDamage: message({
+        ino: free,
+        path: bytesUpTo(MIRROR_NAME_LENGTH_MAX),
+        blockId: bytesUpTo(BLOCK_ID_BYTES),
+      }),
     }),
   ),
   // The leader replaces these.

@@ -2,7 +2,7 @@ import { toHex } from '../../../src/base/bytes.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
-import type { BlockService } from '../../../src/ports/block-service.ts';
+import { BlockLost, type BlockService } from '../../../src/ports/block-service.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
 import type { DeleteCopies } from '../../../src/server/meta/leader/garbage-collector.ts';
 import { blockIdOf } from '../../support/blocks/test-blocks.ts';
@@ -56,7 +56,7 @@ export class SimRing {
       read: async (id, { offset, length }) => {
         await this.#timers().sleep(random.below(5));
         const block = this.blocks.get(id);
-        if (block === undefined) throw new FsError('EIO', `no node has block ${id}`);
+        if (block === undefined) throw new BlockLost(id);
         return block.data.subarray(offset, offset + length);
       },
       prefetch: async () => undefined,

@@ -6,15 +6,17 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import { inodeKey } from '../../../src/core/namespace/keys.ts';
+import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { LINK_COUNT_MAX } from '../../../src/core/namespace/limits.ts';
-import { SHOWN_SNAPSHOT } from '../../../src/core/namespace/mirror/row.ts';
+import { readMirror, SHOWN_SNAPSHOT } from '../../../src/core/namespace/mirror/row.ts';
+import { readCluster } from '../../../src/core/namespace/read.ts';
 import { ATTR } from '../../../src/core/namespace/rows.ts';
 import { mirrorMetrics } from '../../../src/daemon/server/mirror-metrics.ts';
 import type { Command, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { Bandwidth } from '../../../src/mirror/bandwidth.ts';
 import { xattrDifferences } from '../../../src/mirror/differences.ts';
 import { Mirror } from '../../../src/mirror/mirror.ts';
-import { sideOf } from '../../../src/mirror/pairing.ts';
+import { relationOf, type Side, sideOf } from '../../../src/mirror/pairing.ts';
 import { begin, promote } from '../../../src/mirror/standby.ts';
 import { verify } from '../../../src/mirror/verify.ts';
 import { storedContent } from '../../../src/protocols/s3/objects/content.ts';
@@ -23,6 +25,7 @@ import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { SimSite } from '../../sim/mirror/sim-site.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
+import { releasedRows } from '../../support/releases/tier-files.ts';
 
 const DAY_MS = 86_400_000;
 
@@ -386,4 +389,117 @@ describe('the status of a mirror', () => {
       }
     }),
   );
+});
+
+describe('a source from an older disk', () => {
+  for (const rounds of [0, 1]) {
+    it(
+      `is refused however far its log grows, with an image after ${rounds} deltas`,
+      Pair.test(async (p) => {
+        if (rounds > 0) await p.round();
+        const [note] = (await p.one.row()).standbys;
+        await p.file('later', 10);
+        await p.round();
+        // The source gets the notes of the image back. Its log is past the standby's moment already.
+        const change =
+          note === undefined
+            ? ({ $case: 'forgetStandby', value: 'two' } as const)
+            : ({ $case: 'noteStandby', value: note } as const);
+        await p.propose(p.one, {
+          $case: 'changeMirror',
+          value: { change, session: 0, timeMs: 0, nextIno: 0 },
+        });
+        for (const attempt of [
+          () => p.mirror.pair(),
+          () => p.round(true),
+          () => p.mirror.switch(true),
+          () => p.mirror.plan('switch'),
+          () => verify(p.source, p.target, undefined),
+          () => p.round(),
+        ]) {
+          await assert.rejects(attempt, /its disks were set back/);
+        }
+        const row = await p.two.row();
+        assert.equal(await p.mirror.plan('rejoin'), true);
+        await promote(p.c, p.target, true, true);
+        assert.deepEqual(await p.two.row(), row, 'a dry run changes nothing');
+        await p.mirror.rejoin(false);
+        await p.round();
+        await p.expectEqual();
+      }),
+    );
+  }
+
+  it('is told from the right one by the rows of RingFS 0.2.0 too', async () => {
+    const stateOf = async (of: 'source' | 'standby') => {
+      const { store } = await releasedRows(of);
+      return { row: await readMirror(store), identity: (await readCluster(store))!.identity! };
+    };
+    const [source, standby] = [await stateOf('source'), await stateOf('standby')];
+    await Pair.test(async (p) => {
+      const side = await sideOf(p.source, undefined);
+      const as = (state: typeof source): Side => ({ ...side, state: { ...side.state, ...state } });
+      assert.equal(relationOf(as(source), as(standby)), 'standby');
+      source.row.standbys[0]!.timeMs -= 10_000;
+      assert.equal(relationOf(as(source), as(standby)), 'set-back');
+    })();
+  });
+});
+
+describe('a block that the source has lost', () => {
+  for (const end of ['comes back', 'loses its file']) {
+    it(
+      `stops no other file, and is named by each delta until it ${end}`,
+      Pair.test(async (p) => {
+        const directory = await p.commit(op.mkdir(ROOT_INO, 'd'));
+        await p.file('broken', 10, directory);
+        const [lost] = p.one.ring.blocks;
+        p.one.ring.blocks.clear();
+        await p.file('sound', 10);
+        for (const sent of [1, 0]) {
+          const { damaged, blocks } = await p.round();
+          assert.deepEqual([damaged.map(op.text), blocks], [['/d/broken'], sent]);
+        }
+        assert.match(mirrorRisks(mirrorReport(await p.target.meta.mirror.read()))[0]!.what, /d.broken/);
+        await assert.rejects(p.mirror.switch(false), /damaged files/);
+        if (end === 'comes back') p.one.ring.blocks.set(...lost!);
+        else await p.commit(op.unlink(directory, 'broken'));
+        assert.deepEqual((await p.round()).damaged, []);
+        await p.expectEqual();
+      }),
+    );
+  }
+
+  it(
+    'ends the delta with the name of its file, if the standby cannot note it',
+    Pair.test(async (p) => {
+      const mirror = p.mirrorOf({ target: p.site('old', LEVEL.mirror).connect() });
+      await mirror.pair();
+      await p.file('broken', 10);
+      p.one.ring.blocks.clear();
+      await assert.rejects(mirror.round(), /cannot read .broken .*cluster level/);
+    }),
+  );
+});
+
+describe('a block that the standby has lost', () => {
+  for (const by of ['a full delta', 'a new file with it']) {
+    it(
+      `is found by verify, and sent again by ${by}`,
+      Pair.test(async (p) => {
+        const ino = await p.file('f', 50_000);
+        await p.round();
+        p.two.ring.blocks.clear();
+        assert.deepEqual(
+          (await verify(p.source, p.target, undefined)).findings.map(({ problem }) => problem),
+          ['unreadable'],
+        );
+        assert.equal((await verify(p.source, p.target, undefined, false)).different, 0);
+        if (by !== 'a full delta')
+          await p.commit(op.copyRange(ino, 0, await p.commit(op.mkfile(ROOT_INO, 'g')), 0, 50_000));
+        assert.equal((await p.round(by === 'a full delta')).blocks, 1);
+        await p.expectEqual();
+      }),
+    );
+  }
 });

@@ -17,6 +17,11 @@ import {
 
 interface Force {
   readonly force?: boolean;
+  readonly dryRun?: boolean;
+}
+
+function reportPlan(flags: FileFlags, changes: boolean, plan: string): void {
+  report(flags, { dryRun: true, changes }, [changes ? plan : 'nothing would change']);
 }
 
 const mirrorCommand = (from: string, to: string): string => `ringfs mirror --servers ${from} --to ${to}`;
@@ -24,6 +29,12 @@ const mirrorCommand = (from: string, to: string): string => `ringfs mirror --ser
 export const runSwitch = (flags: PairFlags & Force): Promise<void> =>
   untilStopped((signal) =>
     withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
+      if (flags.dryRun === true)
+        return reportPlan(
+          flags,
+          await mirror.plan('switch'),
+          `${to} would take the writes, and ${from} would be its standby`,
+        );
       await mirror.switch(flags.force === true);
       report(flags, { source: to, standby: from }, [
         `${to} takes the writes, and ${from} is its standby; keep it in step with: ${mirrorCommand(to, from)}`,
@@ -34,6 +45,12 @@ export const runSwitch = (flags: PairFlags & Force): Promise<void> =>
 export const runRejoin = (flags: PairFlags & Force): Promise<void> =>
   untilStopped((signal) =>
     withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
+      if (flags.dryRun === true)
+        return reportPlan(
+          flags,
+          await mirror.plan('rejoin'),
+          `a snapshot would keep the tree of ${to}, and the next delta would replace it with that of ${from}`,
+        );
       const snapshot = await mirror.rejoin(flags.force === true);
       report(flags, { source: from, standby: to, snapshot: snapshot ?? null }, [
         ...(snapshot === undefined ? [] : [`the snapshot ${snapshot} of ${to} keeps the tree that it had`]),
@@ -46,9 +63,15 @@ export const runPromote = (flags: FileFlags & Force): Promise<void> =>
   untilStopped((signal) =>
     withSite(ownContact(flags), signal, async (site) => {
       const parts = partsOf({}, signal);
-      const { row } = (await promote(parts, site, flags.force === true).finally(() => parts.bar.end())).state;
+      const { row } = (
+        await promote(parts, site, flags.force === true, flags.dryRun).finally(() => parts.bar.end())
+      ).state;
       const source = row.shown > 0 && row.source?.timeMs !== 0 ? row.source : undefined;
       const asOf = source === undefined ? null : new Date(source.timeMs);
+      if (flags.dryRun === true) {
+        const tree = asOf === null ? '' : `, with the tree of ${source?.name} as of ${whenText(asOf)}`;
+        return reportPlan(flags, !takesWrites(row), `${site.name} would take writes${tree}`);
+      }
       report(flags, { promoted: !takesWrites(row), asOf }, [
         `${site.name} takes writes${takesWrites(row) ? ' already' : ''}`,
         ...(asOf === null

@@ -1,5 +1,8 @@
+import { lineOf } from '../../../admin/health/finding.ts';
+import { damageFinding } from '../../../admin/health/mirror-report.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { Mirror, Round } from '../../../mirror/mirror.ts';
+import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
 import { Stopped } from '../../until-signal.ts';
@@ -66,13 +69,14 @@ class MirrorLoop {
     }
   }
 
-  #show({ timeMs, inodes, blocks, bytes, comparedAll, silentClients }: Round): void {
+  #show({ timeMs, inodes, blocks, bytes, comparedAll, silentClients, ...round }: Round): void {
+    const damaged = round.damaged.map((path) => `${Buffer.from(path)}`);
     const time = new Date(timeMs);
     const sent = `${numbered(inodes, 'file or directory', 'files and directories')} changed; sent ${formatBytes(bytes)}`;
     this.#parts.bar.end();
     if (this.#flags.json === true) {
       process.stdout.write(
-        `${jsonText({ time, inodes, sentBlocks: blocks, sentBytes: bytes, silentClients })}\n`,
+        `${jsonText({ time, inodes, sentBlocks: blocks, sentBytes: bytes, silentClients, damaged })}\n`,
       );
     } else if (inodes > 0 || this.#rounds === 0 || this.#hasFailed) {
       process.stdout.write(`the standby has the tree as of ${whenText(time)}: ${sent}\n`);
@@ -89,6 +93,10 @@ class MirrorLoop {
         'all files were compared, because the history of the source does not reach back to the last delta; see: ringfs retention list',
       );
     }
+    if (damaged.length === 0) return;
+    const finding = damageFinding(damaged);
+    if (this.#flags.once === true) throw new CliError(finding.what, finding.advice);
+    this.#warn('damage', lineOf(finding));
   }
 
   #warn(kind: string, text: string): void {

@@ -72,7 +72,7 @@ export async function withSite<T>(
   const name = addresses.join(',');
   const components = {
     timers: new SystemTimers(),
-    logger: createLogger({ level: 'error', format: 'auto' }),
+    logger: createLogger({ level: 'fatal', format: 'auto' }),
     keys,
   };
   const clientName = `${hostname()}:${process.pid}:mirror`;

@@ -25,10 +25,17 @@ export const runStatus = (flags: FileFlags): Promise<void> =>
     if (warnings.length > 0) throw new CliError(warnings.join('\n  '));
   });
 
-export const runVerify = (flags: PairFlags): Promise<void> =>
+export const runVerify = (flags: PairFlags & { readonly treesOnly?: boolean }): Promise<void> =>
   untilStopped((signal) =>
     withMirror(contactsOf(flags), partsOf(flags, signal), async (_, source, target) => {
-      const { equal, changed, different, knowsChanges, ...verdict } = await verify(source, target, signal);
+      const isWhole = flags.treesOnly !== true;
+      const standby = mirrorReport(await target.meta.mirror.read(signal));
+      const { equal, changed, different, knowsChanges, ...verdict } = await verify(
+        source,
+        target,
+        signal,
+        isWhole,
+      );
       const findings = verdict.findings.map(({ path, problem }) => ({
         path: `${Buffer.from(path)}` || '/',
         problem,
@@ -37,6 +44,9 @@ export const runVerify = (flags: PairFlags): Promise<void> =>
         ...findings.map(({ path, problem }) => `${path}: ${problem}`),
         `${equal} equal, ${different} different, and ${changed} changed at the source since the last delta`,
       ]);
+      if (different === 0 && changed > 0 && isWhole && standby.source?.late === true) {
+        throw new CliError(mirrorRisks(standby).map(lineOf).join('\n  '));
+      }
       if (different === 0) return;
       const mend = 'stop the mirror, and start it with --full';
       throw new CliError(

@@ -6,6 +6,7 @@ import { instantOfMs } from '../../../base/instant.ts';
 import {
   type BeginDelta,
   type ChangeMirror,
+  type DamagedFile,
   type FinishDelta,
   type Follow,
   type MirrorPeer,
@@ -15,14 +16,17 @@ import {
 import { fail } from '../context.ts';
 import { skipInos } from '../counters.ts';
 import { changeHistory, historyOf } from '../history/totals.ts';
-import { COUNTERS_KEY, inodeKey, snapshotKey } from '../keys.ts';
+import { CLUSTER_KEY, COUNTERS_KEY, inodeKey, snapshotKey } from '../keys.ts';
+import { LEVEL, levelOf } from '../level.ts';
 import { done, refused } from '../outcome.ts';
-import { ATTR, COUNTERS, MIRROR, SNAPSHOT } from '../rows.ts';
+import { ATTR, CLUSTER, COUNTERS, MIRROR, SNAPSHOT } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { isUnfinished, MIRROR_KEY, mirrorOf, SHOWN_SNAPSHOT, takesWrites, UNFINISHED } from './row.ts';
 
 /** The standbys that a source remembers. */
-const STANDBYS_MAX = 8;
+export const STANDBYS_MAX = 8;
+/** A source with more has lost its disks rather than some files. The standby should not follow it. */
+const DAMAGED_FILES_MAX = 256;
 
 interface Step {
   readonly rows: Rows;
@@ -36,7 +40,7 @@ export function changeMirror(rows: Rows, index: number, command: ChangeMirror): 
   const row = mirrorOf(rows);
   try {
     const changes = changesOf({ rows, index, command, row });
-    const isNote = command.change?.$case === 'noteStandby' || command.change?.$case === 'forgetStandby';
+    const isNote = ['noteStandby', 'forgetStandby', 'noteDamage'].includes(command.change?.$case ?? '');
     const mirror = { ...row, ...changes, version: isNote ? row.version : index };
     assert(mirror.shown > 0 || !isUnfinished(mirror), 'a standby has a moment to show during a delta');
     rows.write(MIRROR_KEY, MIRROR, mirror);
@@ -71,6 +75,8 @@ function changesOf(step: Step): Partial<MirrorRow> {
       return { standbys: [...without(row, change.value.identity), change.value].slice(-STANDBYS_MAX) };
     case 'forgetStandby':
       return { standbys: without(row, change.value) };
+    case 'noteDamage':
+      return noteDamage(step, change.value);
     default:
       return unreachable(change);
   }
@@ -78,6 +84,17 @@ function changesOf(step: Step): Partial<MirrorRow> {
 
 const without = ({ standbys }: MirrorRow, identity: string): MirrorPeer[] =>
   standbys.filter((standby) => standby.identity !== identity);
+
+function noteDamage({ rows, row, command }: Step, file: DamagedFile): Partial<MirrorRow> {
+  if (levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.safetyNets) {
+    fail('EINVAL', `passing over it needs cluster level ${LEVEL.safetyNets} on the standby`);
+  }
+  if (row.writer !== command.session) fail('EAGAIN', 'another process has taken the delta over');
+  const others = row.damaged?.files.filter(({ ino }) => ino !== file.ino) ?? [];
+  const files = file.blockId.length === 0 ? others : [...others, file];
+  if (files.length > DAMAGED_FILES_MAX) fail('EINVAL', `${DAMAGED_FILES_MAX} other files are damaged too`);
+  return { damaged: files.length === 0 ? undefined : { files } };
+}
 
 function checkEmpty(rows: Rows): void {
   if (rows.read(inodeKey(ROOT_INO), ATTR)?.size !== 0) fail('ENOTEMPTY', 'the cluster has files');

@@ -36,3 +36,6 @@ export const UNFINISHED = 'the standby is in the middle of a delta; see: ringfs 
 
 export const readOnlyReason = ({ role }: MirrorRow): string =>
   `the cluster is ${role === MirrorRole.FROZEN ? 'frozen' : 'a standby'}; see: ringfs mirror status`;
+
+export const damagedPaths = ({ damaged }: MirrorRow): Uint8Array[] =>
+  damaged?.files.map(({ path }) => path) ?? [];

@@ -38,7 +38,10 @@ export interface MirrorPeer {
   epoch: string;
   /** for people */
   name: string;
-  /** of a source: its log index at the common state, or an earlier one; 0: not known */
+  /**
+   * Of a source: its log index at the common state, or an earlier one. Of a standby: it has no later moment
+   * of this history. 0: not known.
+   */
   moment: number;
   /** of the common state, by the clock of the source; 0: no delta has arrived */
   timeMs: number;
@@ -63,8 +66,22 @@ export interface MirrorRow {
   writer: number;
   /** log index of the last change of the fields above */
   version: number;
-  /** only for status */
   standbys: MirrorPeer[];
+  /** from level 5 on */
+  damaged?: DamagedFiles | undefined;
+}
+
+/** Files of a standby with a block that the source had lost. Each delta tries them again. */
+export interface DamagedFiles {
+  files: DamagedFile[];
+}
+
+export interface DamagedFile {
+  ino: number;
+  /** for people: the end of the path that it had when the damage was found */
+  path: Uint8Array;
+  /** one of its lost blocks; empty in a command: the file is whole again, or gone */
+  blockId: Uint8Array;
 }
 
 export interface ChangeMirror {
@@ -78,6 +95,9 @@ export interface ChangeMirror {
     | //
     /** its identity */
     { $case: "forgetStandby"; value: string }
+    | //
+    /** only from the writer; needs level 5 */
+    { $case: "noteDamage"; value: DamagedFile }
     | undefined;
   /** The leader sets these. */
   session: number;
@@ -257,7 +277,16 @@ export const MirrorPeer: MessageFns<MirrorPeer> = {
 };
 
 function createBaseMirrorRow(): MirrorRow {
-  return { role: 0, source: undefined, ownMoment: 0, shown: 0, writer: 0, version: 0, standbys: [] };
+  return {
+    role: 0,
+    source: undefined,
+    ownMoment: 0,
+    shown: 0,
+    writer: 0,
+    version: 0,
+    standbys: [],
+    damaged: undefined,
+  };
 }
 
 export const MirrorRow: MessageFns<MirrorRow> = {
@@ -282,6 +311,9 @@ export const MirrorRow: MessageFns<MirrorRow> = {
     }
     for (const v of message.standbys) {
       MirrorPeer.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.damaged !== undefined) {
+      DamagedFiles.encode(message.damaged, writer.uint32(66).fork()).join();
     }
     return writer;
   },
@@ -355,6 +387,128 @@ export const MirrorRow: MessageFns<MirrorRow> = {
             message.standbys.push(MirrorPeer.decode(reader, reader.uint32()));
             continue;
           }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.damaged = DamagedFiles.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDamagedFiles(): DamagedFiles {
+  return { files: [] };
+}
+
+export const DamagedFiles: MessageFns<DamagedFiles> = {
+  encode(message: DamagedFiles, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.files) {
+      DamagedFile.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DamagedFiles {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDamagedFiles();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.files.push(DamagedFile.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseDamagedFile(): DamagedFile {
+  return { ino: 0, path: BinaryReader.NO_BYTES, blockId: BinaryReader.NO_BYTES };
+}
+
+export const DamagedFile: MessageFns<DamagedFile> = {
+  encode(message: DamagedFile, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.path.length !== 0) {
+      writer.uint32(18).bytes(message.path);
+    }
+    if (message.blockId.length !== 0) {
+      writer.uint32(26).bytes(message.blockId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): DamagedFile {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseDamagedFile();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.path = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.blockId = reader.bytes();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -395,6 +549,9 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
         break;
       case "forgetStandby":
         writer.uint32(58).string(message.change.value);
+        break;
+      case "noteDamage":
+        DamagedFile.encode(message.change.value, writer.uint32(90).fork()).join();
         break;
     }
     if (message.session !== 0) {
@@ -476,6 +633,14 @@ export const ChangeMirror: MessageFns<ChangeMirror> = {
             }
 
             message.change = { $case: "forgetStandby", value: reader.string() };
+            continue;
+          }
+          case 11: {
+            if (tag !== 90) {
+              break;
+            }
+
+            message.change = { $case: "noteDamage", value: DamagedFile.decode(reader, reader.uint32()) };
             continue;
           }
           case 8: {

@@ -53,7 +53,12 @@ async function make(ctx: SessionContext, change: Change): Promise<void> {
   if (change.$case === 'follow' && !change.value.related) await freeNumbers(ctx);
   if (change.$case === 'begin' && !change.value.takesOver) checkWriter(ctx);
   const now = timers.wallTime();
-  const value = { change, session: session.id, timeMs: msOfInstant(now), nextIno: firstInoAt(now) };
+  const value = {
+    change: stamped(change, replica.appliedIndex()),
+    session: session.id,
+    timeMs: msOfInstant(now),
+    nextIno: firstInoAt(now),
+  };
   await proposeOrFail(replica, { $case: 'changeMirror', value });
   lead.check();
   const deed = deedOf(change);
@@ -65,6 +70,12 @@ async function make(ctx: SessionContext, change: Change): Promise<void> {
     lead.past.ticker.changed();
     await lead.past.ticker.cut();
   }
+}
+
+/** A late note of one mirror must not take back the note of another. */
+function stamped(change: Change, index: number): Change {
+  if (change.$case !== 'noteStandby' || change.value.moment === 0) return change;
+  return { ...change, value: { ...change.value, moment: Math.max(change.value.moment, index) } };
 }
 
 /** Clients may have cached deleted inodes without a lease, and a delta can bring these back. */
