@@ -9,6 +9,7 @@ import { MirrorState } from '../../../src/server/meta/mirror/mirror-state.ts';
 import { orLong } from '../../support/long.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import { World } from '../harness/world.ts';
+import { SimSite } from './sim-site.ts';
 import { runMirror } from './simulation.ts';
 
 const SEEDS = orLong(6, 60);
@@ -20,10 +21,17 @@ const MISTAKES: Readonly<Record<string, (t: TestContext) => unknown>> = {
     t.mock.method(MomentBaseline.prototype, 'before', NOTHING_CHANGED.before),
   'a deleted directory stays': (t) =>
     t.mock.method(DirectoryMover.prototype, 'deleteParked', async () => undefined),
-  'a block is not sent': (t) =>
-    t.mock.method(MirrorClient.prototype, 'knownBlocks', async (ids: readonly unknown[]) =>
-      ids.map(() => true),
-    ),
+  'a block is not sent': (t) => {
+    const { connect } = SimSite.prototype;
+    t.mock.method(
+      SimSite.prototype,
+      'connect',
+      function (this: SimSite, ...args: Parameters<typeof connect>) {
+        const site = connect.apply(this, args);
+        return { ...site, blocks: { ...site.blocks, putStored: async () => undefined } };
+      },
+    );
+  },
   'mounts see an unfinished delta': (t) => t.mock.getter(MirrorState.prototype, 'row', () => undefined),
   'an unfinished delta is forgotten': (t) => {
     const { read } = MirrorClient.prototype;

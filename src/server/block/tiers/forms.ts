@@ -130,6 +130,8 @@ export class Forms {
     if (after === undefined) throw new ObjectStoreError(`the tier ${tier.name} was given up`);
     // The change ends the former form, which may be all that the block has.
     if (row.form !== undefined && (await this.prove(block.id, after)) !== FormState.WHOLE) {
+      // Each further try would take space until the next sweep.
+      await this.storeOf(after)?.delete([[block.id, after]]);
       throw new ObjectStoreError(`the tier ${tier.name} does not give back what was just written`);
     }
     const now = await rows.change(block.id, { before: row.form, after, ofPut });

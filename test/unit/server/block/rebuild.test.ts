@@ -23,7 +23,7 @@ async function rebuilt(scene: { nodes: string; empty: string; refusing: string }
     info: { id, capacityBytes: 1e12, usedBytes: 0 },
   }));
   const node = (id: string) => nodes.find(({ info }) => info.id === id);
-  const view = { nodes, node, active: { id: 1 }, share: {}, isPresent: () => true };
+  const view = { nodes, node, active: { id: 1 }, share: {}, isPresent: () => true, crowded: () => [] };
   const calls = {
     async call(to: string, body: NonNullable<FragmentsRequest['body']>) {
       if (body.$case !== 'put') return { present: [holders.has(to)] };
