@@ -69,7 +69,13 @@ const waitsForChanges = (body: RequestBody): boolean =>
   body.$case === 'readChanges' && body.value.upTo === ChangesUpTo.NEXT;
 
 const revoked = ({ name }: Principal): string =>
-  `client ${name} was revoked, or has a newer key, or is suspended since a recovery, or was never added to this cluster (a standby has clients of its own)`;
+  `client ${name} was revoked, or has a newer key, or is suspended since a recovery`;
+
+/** A cluster that has never had a client has revoked none. That is the case of a new standby. */
+const withoutRights = (principal: Principal, { version }: { readonly version: number }): string =>
+  version === 0
+    ? `client ${principal.name} is unknown to this cluster, which has no clients; a standby or a restored backup needs its own: ringfs client add`
+    : revoked(principal);
 
 interface Attached {
   readonly lead: LeaderState;
@@ -340,11 +346,12 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (principal?.role !== 'client') return;
     if (this.#rights === undefined) await server.clients.refresh();
     if (this.#rights !== undefined) return;
-    if (hello.observer) throw new AccessError('EACCES', revoked(principal));
+    if (hello.observer) throw new AccessError('EACCES', withoutRights(principal, server.clients.table.list));
     this.#lead();
     await server.replica.readBarrier();
     await server.clients.refresh();
-    if (this.#rights === undefined) throw new RevokedError('EACCES', revoked(principal));
+    if (this.#rights === undefined)
+      throw new RevokedError('EACCES', withoutRights(principal, server.clients.table.list));
   }
 
   /**
