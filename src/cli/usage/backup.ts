@@ -4,6 +4,7 @@ import { READABLE_CLASSES } from '../../io/objects/s3-warnings.ts';
 import { duration } from '../../text/duration.ts';
 import { integer } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
+import { guarded } from './guards.ts';
 import { ofBucket } from './tier.ts';
 
 const BACKUP_HELP = `
@@ -75,7 +76,7 @@ function addUpkeep(add: (name: string) => Command): void {
     .description('rebuild damaged or lost indexes from the bundles')
     .option('--dry-run', 'only show what would change')
     .action(lazily(commands.backupUpkeep, (module) => module.runRepair));
-  writing(add('prune'))
+  guarded(writing(add('prune')), { durations: ['--keep-within'] })
     .description('delete old backups, and the blocks that only they have')
     .option('--keep <n>', 'the newest so many of each directory stay', parseCount)
     .option(
@@ -96,7 +97,7 @@ function addReading(add: (name: string) => Command): void {
     .option('-l, --long', 'with mode, owner, size and time')
     .option('-R, --recursive', 'all below the directory')
     .action(lazily(commands.backupLs, (module) => module.runLs));
-  add('restore')
+  guarded(add('restore'), { treePaths: ['--path', '--to'] })
     .description('bring back a backup, or one path of it; it replaces nothing')
     .option('--backup <name>', 'which one (default: the newest)', parseName)
     .option('--path <path>', 'a file or a directory, by the path that it had (default: all)')

@@ -31,6 +31,8 @@ describe('a command that restores or destroys', () => {
     'snapshot restore s --to X',
     'snapshot schedule X s --every 1h --keep 1',
     'purge X',
+    'backup restore place --to X',
+    'backup restore place --path X',
     'sync folder X',
   ]) {
     it(`takes the root only if that is written: ${line}`, async () => {
@@ -45,6 +47,7 @@ describe('a command that restores or destroys', () => {
     'retention set / X',
     'gc --history X',
     'gc --older-than X',
+    'backup prune place --keep-within X',
     'snapshot schedule / s --every X --keep 1',
   ]) {
     it(`demands a unit: ${line}`, async () => {
