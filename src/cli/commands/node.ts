@@ -209,8 +209,9 @@ export async function runNodeRemove(id: string, flags: NodeFlags): Promise<void>
 }
 
 export function expectedCost(cost: RemovalCost | undefined): string {
-  if (cost === undefined)
+  if (cost === undefined) {
     return 'nothing was checked: it is removed already, or the leader is too old for that';
+  }
   const lost = `${numbered(cost.lostBlocks, 'block')} (${formatBytes(cost.lostBytes)})`;
   return `${lost} would be lost, and ${cost.thinBlocks} would have too few copies`;
 }

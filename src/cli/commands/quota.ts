@@ -114,8 +114,9 @@ export async function runRemove(path: string | undefined, flags: TargetFlags): P
       return report(flags, { removed: target }, 'removed the quota');
     }
     const [quota] = await quotas.get(target);
-    if ((quota.bytes ?? quota.files) === null)
+    if ((quota.bytes ?? quota.files) === null) {
       throw new CliError(`${nameOf(quota)} has no quota`, HINTS.ENODATA);
+    }
     report(flags, { removed: target }, `would remove the quota of ${nameOf(quota)}`);
   });
 }

@@ -1,6 +1,8 @@
 import { MIB } from '../../base/limits.ts';
 
-/** For each user, in the life of a mount. Without a limit, a memory map would defeat every quota. */
+/**
+ * For each user, in the life of a mount. Without a limit, a memory map would defeat every quota.
+ */
 export const OVERDRAFT_BYTES_MAX = 64 * MIB;
 /** Further users get no overdraft. */
 const USERS_MAX = 4_096;

@@ -1,4 +1,6 @@
-/** Writes count for this long. It is below the floor of history, so a removal after them is safe. */
+/**
+ * Writes count for this long. It is below the floor of history, so a removal after them is safe.
+ */
 export const DEMAND_WINDOW_MS = 300_000;
 /** Reports that are closer together share a sample. */
 const SAMPLE_MS = 1_000;

@@ -121,8 +121,9 @@ class HistoryRun {
     }
     if (this.#random.next() < this.#options.elections) this.cluster.elect(++this.counts.elections % 2);
     await timers.sleep(this.#random.below(REST_MS));
-    if ((await this.#oldestMoment()) > first)
+    if ((await this.#oldestMoment()) > first) {
       throw new Violation('slip', 'a removal is lost, though no write has followed it');
+    }
     await this.#checkDrops();
   }
 

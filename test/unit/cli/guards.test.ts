@@ -36,8 +36,9 @@ describe('a command that restores or destroys', () => {
     'sync folder X',
   ]) {
     it(`takes the root only if that is written: ${line}`, async () => {
-      for (const path of ['', '.', './', 'a/..'])
+      for (const path of ['', '.', './', 'a/..']) {
         await assert.rejects(parse(line, path), /is empty|whole tree/);
+      }
       for (const path of ['/', 'a']) await parse(line, path);
       await parse(`${line} --lenient`, '.');
     });

@@ -22,6 +22,7 @@ export async function withGaps(
     warn(printable(`${treePathText(path)}: this version was purged or not kept`));
   };
   await withFiles(flags, (session) => work({ ...session, onGap }));
-  if (gaps > 0)
+  if (gaps > 0) {
     throw new CliError(`left out ${numbered(gaps, 'file')}`, 'for other versions, see: ringfs history PATH');
+  }
 }

@@ -27,9 +27,9 @@ export async function runRm(paths: readonly string[], flags: RmFlags): Promise<v
       const onProgress = (removed: number): void =>
         bar.show(0, 0, `${path}: ${numbered(removed, 'entry', 'entries')} removed`);
       try {
-        if (flags.dryRun === true)
+        if (flags.dryRun === true) {
           for await (const each of entriesToRemove(files, path, recursive)) await tell(each);
-        else await files.remove(path, { recursive, onProgress });
+        } else await files.remove(path, { recursive, onProgress });
         if (tells) await tell(treePathText(rootedPath(path)));
       } catch (thrown) {
         if (flags.force !== true || asFsError(thrown).code !== 'ENOENT') throw thrown;

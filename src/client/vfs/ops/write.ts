@@ -55,8 +55,9 @@ async function overdraw(
   const { state, uid } = file;
   if (error.code === 'EDQUOT') {
     const fate = file.wasClosed === true && core.overdrafts.tryTake(uid, length) ? 'accepted' : 'lost';
-    if (file.overQuota !== fate)
+    if (file.overQuota !== fate) {
       core.logger.warn({ ino: state.ino, uid }, `pages of a memory map exceed a quota, and are ${fate}`);
+    }
     file.overQuota = fate;
     if (fate === 'accepted') return await writeBack.reserve(state, length, signal);
   }

@@ -114,8 +114,9 @@ export class PastFiles {
   async getattr(ctx: OpContext, number: Ino): Promise<Attr> {
     const { owner: place, ino } = this.#find(number);
     const { snapshot, directory } = place;
-    if (place.real !== undefined)
+    if (place.real !== undefined) {
       return { ...(await this.#c.present.getattr(ctx, place.real.ino)), ino: number };
+    }
     if (snapshot === undefined) return this.#listAttr(place, await this.#c.present.getattr(ctx, directory));
     return this.#shown(place, await snapshot.files.getattr(ctx, ino));
   }
@@ -297,7 +298,10 @@ const isUnused = (attr: Attr): boolean =>
   attr.ctimeSec === attr.btimeSec &&
   attr.ctimeNsec === attr.btimeNsec;
 
-/** For the users who may make a real `.snapshots`. With an access list, the mode tells only of the owner. */
+/**
+ * For the users who may make a real `.snapshots`. With an access list, the mode tells only of the
+ * owner.
+ */
 const writeBitsOf = ({ mode, hasAccessAcl }: Attr): number => mode & (hasAccessAcl ? 0o200 : 0o222);
 
 export const readOnly = (): FsError => new FsError('EROFS', 'a snapshot cannot be changed');

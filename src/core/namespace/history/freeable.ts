@@ -50,11 +50,14 @@ export class Freeable {
     this.#sorted = undefined;
   }
 
-  /** A hold goes with its last version. That of a deleted file dies later, when the file is reaped. */
+  /**
+   * A hold goes with its last version. That of a deleted file dies later, when the file is reaped.
+   */
   async #endOf({ ino, born, died }: Lifetime): Promise<number> {
     const range = { gte: copyKey(inodeKey(ino), born + 1), lt: copyKey(inodeKey(ino), died + 1) };
-    for await (const [key] of this.#source.scan({ ...range, limit: 1, reverse: true }))
+    for await (const [key] of this.#source.scan({ ...range, limit: 1, reverse: true })) {
       return diedOfCopyKey(key);
+    }
     return died;
   }
 

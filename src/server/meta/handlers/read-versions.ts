@@ -110,8 +110,9 @@ async function linkCounts(
     await requireReadable(ctx, moment);
     for (const attr of await findAttrs(new View(source, moment), inos)) {
       const isHigher = attr.nlink > (counts.get(attr.ino) ?? 0);
-      if (isHigher && (await scopes.hasInode({ moment, root }, attr, false)))
+      if (isHigher && (await scopes.hasInode({ moment, root }, attr, false))) {
         counts.set(attr.ino, attr.nlink);
+      }
     }
   }
   return inos.map((ino) => counts.get(ino) ?? 0);

@@ -42,8 +42,9 @@ export class BlockShortage {
     const cut = (await this.#claims()).length === 0 ? 0 : await this.#search();
     // A search reads the whole past, and a cluster may stay full for days.
     const endMs = timers.nowMs();
-    if (cut === 0)
+    if (cut === 0) {
       this.#nextSearchMs = endMs + Math.min(SWEEP_PAUSE_FACTOR * (endMs - startMs), SWEEP_CHECK_MS);
+    }
     return cut;
   }
 
@@ -106,8 +107,9 @@ export class BlockShortage {
     const freeable = new Freeable(replica.state, scopes);
     for (let range = tableRange(TABLE.hold); ; ) {
       const page: Row[] = [];
-      for await (const row of replica.state.scan({ ...range, limit: SWEEP_PAGE_ROWS, reverse: true }))
+      for await (const row of replica.state.scan({ ...range, limit: SWEEP_PAGE_ROWS, reverse: true })) {
         page.push(row);
+      }
       await freeable.add(page, (await catalog.read()).snapshots);
       if (page.length < SWEEP_PAGE_ROWS) return freeable;
       range = { ...range, lt: page.at(-1)![0] };
