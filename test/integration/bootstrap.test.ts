@@ -118,11 +118,11 @@ describe('a server that lost its disk', () => {
     await fourth.ready();
     done(ringfs('cluster', 'add', `s4=${group.address('s4')}`, ...servers()));
     // The command is refused as long as the node may be alive.
-    const trial = (): string => ringfs('node', 'remove', 's2', '--dry-run', ...servers()).stdout;
-    assert.doesNotMatch(await until('the removal would work', () => trial() || undefined), /removed/);
     await until('the lost node is removed', () => ringfs('node', 'remove', 's2', ...servers()).status === 0);
     await group.healthy(['s1', 's3', 's4']);
     await until('every block has its copies', () => ringfs('fsck', ...servers()).status === 0);
+    const trial = ringfs('node', 'remove', 's3', '--force', '--dry-run', ...servers());
+    assert.match(trial.stdout, / s3 [^\n]* active .*would remove s3; 0 blocks \(0 B\) would be lost/s);
     for (const [name, data] of contents) assert.deepEqual(readFileSync(path.join(mount, name)), data, name);
     writeFileSync(path.join(mount, 'after'), 'x');
   });

@@ -105,7 +105,7 @@ describe('ringfs sync', () => {
     assert.deepEqual([type, uid, String(client).endsWith(cluster.path(''))], ['create', 1234, true]);
     assert.equal(ringfs('mv', '/seen/a', '/seen/b', '--data', cluster.data).status, 0);
     const { stdout, stderr } = ringfs(...args, '--once', '--since', String(lines.at(-1)!['cursor']));
-    assert.match(stdout, /^[-\d :]+rename +\/seen\/a -> \/seen\/b {2}\(uid 0, .*:cli\)\n$/);
+    assert.match(stdout, /^[-\d :]+\.\d{3}[-+\d: ]+rename +\/seen\/a -> \/seen\/b {2}\(uid 0, .*:cli\)\n$/);
     assert.match(stderr, /add: --since [-0-9a-f]+\n$/);
     const refused = ringfs(...args, '--since', 'yesterday');
     assert.deepEqual([refused.status, refused.stdout], [1, '']);
