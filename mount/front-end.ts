@@ -11,7 +11,7 @@ export interface MountFlags {
 
 /**
  * Whether a mount has the type fuseblk, for which the kernel passes on sync(2) and the unmount.
- * `auto`: if there is a loop device, and the source can stay as it is.
+ * `auto`: if that is safe (devfuse/fuseblk.ts), and the source can stay as it is.
  */
 export type FuseblkChoice = 'on' | 'off' | 'auto';
 

@@ -1,6 +1,7 @@
 import { writeFile } from 'node:fs/promises';
 import type { FuseblkChoice, MountFlags } from '../front-end.ts';
 import { findMount, umountHelperOptions } from '../mount-point.ts';
+import { decideFuseblk } from './fuseblk.ts';
 import { sourceName, withLoopDevice } from './loop-device.ts';
 import { INHERITED_FD, runMountProgram } from './mount-program.ts';
 
@@ -40,7 +41,7 @@ export async function mountKernel(fd: number, directory: string, options: Kernel
   const list = [kernelMountOptions(options), ...umountHelperOptions()].join(',');
   const name = sourceName(fsName);
   // `mount -a` recognises a line of fstab(5) by its source, so `auto` must not change that.
-  if (fuseblk === 'on' || (fuseblk === 'auto' && name === fsName)) {
+  if (fuseblk === 'on' || (fuseblk === 'auto' && name === fsName && decideFuseblk().isChosen)) {
     // -c: pass the relative name of the device as it is.
     const args = ['-i', '-c', '-t', 'fuseblk', '-o', list, name, directory];
     try {

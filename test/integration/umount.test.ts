@@ -5,6 +5,7 @@ import { once } from 'node:events';
 import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { decideFuseblk } from '../../mount/devfuse/fuseblk.ts';
 import { findMount } from '../../mount/mount-point.ts';
 import { RINGFS_MAIN, ringfs, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
@@ -22,7 +23,9 @@ describe('unmounting', () => {
   });
   after(() => cluster.remove());
 
-  for (const option of ['fuseblk=off', 'fuseblk=auto', 'driver=fuse-native']) {
+  // `auto` never chooses fuseblk in the mount namespace of the script.
+  const fuseblk = decideFuseblk().isChosen ? 'on' : 'auto';
+  for (const option of ['fuseblk=off', `fuseblk=${fuseblk}`, 'driver=fuse-native']) {
     it(`with umount(8) and ${option} lets the process be killed at once, and no mount waits for it`, () => {
       const root = path.dirname(cluster.mount);
       // The helper is normally in /sbin. Here an overlay in a mount namespace provides it.

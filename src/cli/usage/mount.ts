@@ -20,7 +20,8 @@ Mount options:
                        for the disks of a majority
   fuseblk=on|off|auto  mount with the type fuseblk.ringfs, on a loop device. umount(8) then
                        always waits for the data, and so do sync and syncfs from Linux 6.18
-                       on; auto (default): for root, unless the source ends with :/
+                       on; auto (default): for root on such a kernel, outside of containers,
+                       unless the source has :/. Elsewhere this type can hang
   followers=on|off     reach the leader through other servers while there is no direct
                        connection (default: on)
   handoff=on|off       share a CPU with a program that makes one small call after the other;

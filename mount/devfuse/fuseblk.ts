@@ -1,0 +1,58 @@
+import { existsSync, statSync } from 'node:fs';
+import { release } from 'node:os';
+import { ownUid } from '../user-folder.ts';
+
+/**
+ * Decides whether a mount gets the type fuseblk by default. For that type, the kernel waits for the
+ * answers to RELEASE and DESTROY, and no signal ends the wait. The mount hangs if the waiting thread
+ * is one of its own process:
+ *
+ * - The last process of a mount namespace sends DESTROY while it exits. In a container, that can be
+ *   the mount process.
+ * - Before Linux 6.18 (commit 26e5c67deb2e), the thread that answers an asynchronous read of a
+ *   closed file sends the RELEASE.
+ */
+
+/** Inode numbers of the machine's own namespaces. linux/nsfs.h has them since Linux 6.18. */
+const INITIAL_NAMESPACES = { mnt: 0xefff_fff8, pid: 0xefff_fffc } as const;
+
+export interface FuseblkMachine {
+  /** As uname -r prints it. */
+  readonly kernel: string;
+  readonly isRoot: boolean;
+  /** The process is in the mount and PID namespaces that last as long as the machine runs. */
+  readonly inInitialNamespaces: boolean;
+  readonly hasLoopDevices: boolean;
+}
+
+export interface FuseblkDecision {
+  readonly isChosen: boolean;
+  /** A clause for people, which can follow "because". */
+  readonly reason: string;
+}
+
+/** What `fuseblk=auto` means on a machine. A source with a slash never gets the type by default. */
+export function decideFuseblk(machine: FuseblkMachine = ownMachine()): FuseblkDecision {
+  const refused = (reason: string): FuseblkDecision => ({ isChosen: false, reason });
+  const [major = 0, minor = 0] = machine.kernel.split('.').map((part) => Number.parseInt(part, 10));
+  if (!machine.isRoot) return refused('fuseblk needs root');
+  if (!(major > 6 || (major === 6 && minor >= 18))) {
+    return refused('any user can deadlock a fuseblk mount before Linux 6.18');
+  }
+  if (!machine.inInitialNamespaces) {
+    return refused('a fuseblk mount can keep a container or mount namespace from ending');
+  }
+  if (!machine.hasLoopDevices) return refused('fuseblk needs a loop device');
+  return { isChosen: true, reason: 'root mounts outside of a container, on Linux 6.18 or later' };
+}
+
+function ownMachine(): FuseblkMachine {
+  return {
+    kernel: release(),
+    isRoot: ownUid() === 0,
+    inInitialNamespaces: Object.entries(INITIAL_NAMESPACES).every(
+      ([name, ino]) => statSync(`/proc/self/ns/${name}`, { throwIfNoEntry: false })?.ino === ino,
+    ),
+    hasLoopDevices: existsSync('/dev/loop-control'),
+  };
+}
