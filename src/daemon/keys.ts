@@ -2,7 +2,8 @@ import { existsSync } from 'node:fs';
 import { hostname, userInfo } from 'node:os';
 import path from 'node:path';
 import type { PeerRole } from '../core/rules/access.ts';
-import { ownClusterAt, ownKeyFile } from '../io/os/own-clusters.ts';
+import { ifReadable } from '../io/os/if-readable.ts';
+import { loopbackAddresses, ownClusterAt, ownKeyFile } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
@@ -10,7 +11,7 @@ import { setProcessKeys } from '../io/tls/process-keys.ts';
 import { CliError } from '../text/cli-error.ts';
 import { KEY_VARIABLE } from '../text/settings.ts';
 import { DEFAULT_DATA } from './cluster-choice.ts';
-import { readRun } from './local-cluster/run-state.ts';
+import { readCluster, readRun } from './local-cluster/run-state.ts';
 
 /** Where processes find their keys. A key is never an argument, because all users see those. */
 
@@ -41,10 +42,11 @@ interface KeyFlags {
  * key is taken. Undefined: there is none.
  */
 export function keyFileFor(
-  { key, data = DEFAULT_DATA }: KeyFlags,
+  flags: KeyFlags,
   namesServers: boolean,
   addresses: readonly string[] = [],
 ): string | undefined {
+  const { key, data = DEFAULT_DATA } = flags;
   if (key !== undefined) return key;
   const beside = ownKeyFile(data);
   const own = existsSync(beside) ? beside : undefined;
@@ -53,7 +55,14 @@ export function keyFileFor(
   const named = namesServers ? given : (own ?? given);
   if (named !== undefined) return named;
   const local = ownClusterAt(addresses);
-  return local === undefined ? own : local.keyFile;
+  if (local !== undefined) return local.keyFile;
+  // The default directory is here by chance, so its key says nothing about other servers.
+  return !namesServers || flags.data !== undefined || hasServerAt(data, addresses) ? own : undefined;
+}
+
+function hasServerAt(data: string, addresses: readonly string[]): boolean {
+  const servers = ifReadable(() => readCluster(path.resolve(data)))?.servers ?? [];
+  return servers.some(({ address }) => loopbackAddresses(addresses).includes(address));
 }
 
 /**

@@ -25,7 +25,7 @@ if (addresses === undefined) {
   process.stderr.write('usage: layers.js HOST:PORT[,HOST:PORT...] [--commits N] [--mib N]\n');
   process.exit(2);
 }
-useAdministratorKeys(keyFileFor({}, true));
+useAdministratorKeys(keyFileFor({}, true, addresses));
 const alive = setInterval(() => {}, 60_000);
 const parts = { timers: new SystemTimers(), random: systemRandom, logger: new RecordingLogger() };
 const meta = new MetaClient({ connector: metaConnector(), ...parts }, { addresses, clientName: 'bench' });

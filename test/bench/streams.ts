@@ -79,7 +79,7 @@ async function references(): Promise<object> {
 }
 
 async function connect(addresses: readonly string[]): Promise<{ meta: MetaClient; blocks: BlockClient }> {
-  useAdministratorKeys(keyFileFor({}, true));
+  useAdministratorKeys(keyFileFor({}, true, addresses));
   const parts = { timers: new SystemTimers(), random: systemRandom, logger: new RecordingLogger() };
   const meta = new MetaClient({ connector: metaConnector(), ...parts }, { addresses, clientName: 'bench' });
   const { replicas, clusterId } = await meta.topology();

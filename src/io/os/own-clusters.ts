@@ -44,14 +44,19 @@ function clusterOf({ pid, args }: RingfsProcess): OwnCluster | undefined {
   return { data, mount, addresses: servers.map(({ address }) => address), keyFile };
 }
 
+/** The addresses that are on loopback, as `ringfs up` writes them. */
+export function loopbackAddresses(addresses: readonly string[]): string[] {
+  return addresses
+    .map((address) => address.replace(/^localhost:/i, '127.0.0.1:'))
+    .filter((address) => address.startsWith('127.'));
+}
+
 /** The cluster that has a server at one of these addresses. */
 export function ownClusterAt(
   addresses: readonly string[],
   find: () => readonly OwnCluster[] = ownClusters,
 ): OwnCluster | undefined {
-  const local = addresses
-    .map((address) => address.replace(/^localhost:/i, '127.0.0.1:'))
-    .filter((address) => address.startsWith('127.'));
+  const local = loopbackAddresses(addresses);
   if (local.length === 0) return undefined;
   return find().find((cluster) => cluster.addresses.some((address) => local.includes(address)));
 }
