@@ -5,7 +5,7 @@ import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import type { Timers } from '../src/ports/clock.ts';
 import type { MountEntry } from './mount-point.ts';
-import { isPrivateFolder, userFolder } from './user-folder.ts';
+import { isPrivateFolder, rootFolder, userFolder } from './user-folder.ts';
 
 /**
  * A Unix socket on which commands ask the process of a mount to store its data. The kernel does not
@@ -56,7 +56,7 @@ export interface Conversation {
 
 export type Place = Pick<MountEntry, 'device' | 'ownerUid'>;
 
-const folderOf = (uid: number): string => (uid === 0 ? '/run/ringfs/control' : userFolder(uid));
+const folderOf = (uid: number): string => (uid === 0 ? join(rootFolder(), 'control') : userFolder(uid));
 
 /** Throws unless only this user can use the folder. */
 function socketPath({ device, ownerUid = 0 }: Place, folder = folderOf(ownerUid)): string {

@@ -1,7 +1,7 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
-import { isPrivateFolder, ownUid, userFolder } from './user-folder.ts';
+import { isPrivateFolder, ownUid, rootFolder, userFolder } from './user-folder.ts';
 
 /**
  * Records which process serves a mount, because the kernel does not tell.
@@ -19,7 +19,7 @@ const RECORD_MODE = 0o1644;
 
 /** The folder with the records of the mounts of this user. */
 export function recordFolder(uid = ownUid()): string {
-  if (uid === 0) return '/run/ringfs/mounts';
+  if (uid === 0) return join(rootFolder(), 'mounts');
   return isPrivateFolder(userFolder(uid), uid) ? join(userFolder(uid), 'mounts') : NO_FOLDER;
 }
 

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSy
 import { join } from 'node:path';
 import type { SessionTicket } from '../src/client/meta/connection/session.ts';
 import { isRunning, startTicksOf } from '../src/io/os/process-state.ts';
-import { isPrivateFolder, ownUid, userFolder } from './user-folder.ts';
+import { isPrivateFolder, ownUid, rootFolder, userFolder } from './user-folder.ts';
 
 /** Only the owner may read a nonce. The sticky bit keeps systemd-tmpfiles(8) from deleting it. */
 const RECORD_MODE = 0o1600;
@@ -31,7 +31,7 @@ export interface DeadSession {
 /** Makes the folder of this user. Throws if that fails, or if another user could write there. */
 export function sessionFolder(): string {
   const uid = ownUid();
-  const parent = uid === 0 ? '/run/ringfs' : userFolder(uid);
+  const parent = uid === 0 ? rootFolder() : userFolder(uid);
   mkdirSync(parent, { recursive: true, mode: uid === 0 ? 0o755 : 0o700 });
   if (uid !== 0 && !isPrivateFolder(parent, uid)) throw new Error(`${parent} is not private to this user`);
   const folder = join(parent, 'sessions');

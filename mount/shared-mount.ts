@@ -14,7 +14,7 @@ import {
 } from './mount-point.ts';
 import { isServed, recordFolder, type ServedFileSystem, servedMounts } from './serving-process.ts';
 import { programEnvironment } from './system-programs.ts';
-import { ownUid } from './user-folder.ts';
+import { ownUid, rootFolder } from './user-folder.ts';
 
 /**
  * A second mount of a cluster on the same machine is a bind mount of the first. Two separate file
@@ -23,7 +23,7 @@ import { ownUid } from './user-folder.ts';
  */
 
 const CHECK_INTERVAL_MS = 1_000;
-const LOCK_FILE = '/run/ringfs/mount.lock';
+const lockFile = (): string => `${rootFolder()}/mount.lock`;
 
 /** A mount point whose file system another process serves. */
 export interface SharedMount {
@@ -131,7 +131,7 @@ export async function unmountShared({ directory, device }: SharedMount): Promise
  * flock(1) holds the lock until its input closes, which also happens when this process dies. If
  * /run is not writable, there is no lock, but there are no records of mounts to share either.
  */
-export async function oneAtATime<T>(work: () => Promise<T>, file = LOCK_FILE): Promise<T> {
+export async function oneAtATime<T>(work: () => Promise<T>, file = lockFile()): Promise<T> {
   await mkdir(dirname(file), { recursive: true }).catch(() => {});
   const holder = spawn('flock', [file, 'sh', '-c', 'echo locked; exec cat'], {
     stdio: ['pipe', 'pipe', 'ignore'],
