@@ -2,11 +2,25 @@
 // bytecode can be cached (src/cli/launcher.ts). Packages with native code stay in node_modules. Types
 // are not checked here; `tsc -b` does that.
 import { hash } from 'node:crypto';
-import { appendFileSync, copyFileSync, readFileSync, rmSync } from 'node:fs';
+import {
+  appendFileSync,
+  copyFileSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+} from 'node:fs';
 import { build } from 'esbuild';
 import { NATIVE_PACKAGES } from './native-packages.mjs';
 
-const PROGRAM = 'dist/cli/program.cjs';
+mkdirSync('dist/cli', { recursive: true });
+// Beside dist/cli, so that the relative paths in source maps hold there too.
+const stage = mkdtempSync('dist/cli-');
+process.once('exit', () => rmSync(stage, { recursive: true }));
+
+const PROGRAM = `${stage}/program.cjs`;
 const common = {
   bundle: true,
   sourcemap: true,
@@ -23,7 +37,6 @@ const awsSdkApart = {
     onResolve({ filter: /\/aws-sdk\.ts$/ }, () => ({ path: './aws-sdk.cjs', external: true })),
 };
 
-rmSync('dist/cli', { recursive: true, force: true });
 await build({
   ...common,
   entryPoints: ['src/cli/main.ts'],
@@ -43,7 +56,7 @@ await build({
 await build({
   ...common,
   entryPoints: ['src/io/objects/aws-sdk.ts'],
-  outfile: 'dist/cli/aws-sdk.cjs',
+  outfile: `${stage}/aws-sdk.cjs`,
   format: 'cjs',
   sourcemap: false,
   legalComments: 'linked',
@@ -59,7 +72,7 @@ await build({
     'hash-worker': 'src/io/os/hash-worker.ts',
     'watchdog-worker': 'src/io/os/scheduling/watchdog-worker.ts',
   },
-  outdir: 'dist/cli',
+  outdir: stage,
   format: 'esm',
   // Packages in the old module format call it for modules of Node.js.
   banner: {
@@ -70,6 +83,13 @@ await build({
 // The Lua engine looks for these files beside its code. Its package is no dependency of the installed
 // command, because it asks npm for Node.js 22, although it runs on 20.
 for (const file of ['redis_lua.mjs', 'redis_lua.wasm']) {
-  copyFileSync(`node_modules/lua-redis-wasm/dist/${file}`, `dist/cli/${file}`);
+  copyFileSync(`node_modules/lua-redis-wasm/dist/${file}`, `${stage}/${file}`);
 }
-copyFileSync('node_modules/lua-redis-wasm/THIRD_PARTY_NOTICES.md', 'dist/cli/redis_lua.NOTICES.md');
+copyFileSync('node_modules/lua-redis-wasm/THIRD_PARTY_NOTICES.md', `${stage}/redis_lua.NOTICES.md`);
+
+// A running cluster starts processes and threads from dist/cli, so no file may be missing or partial.
+const built = readdirSync(stage);
+for (const file of built) renameSync(`${stage}/${file}`, `dist/cli/${file}`);
+for (const file of readdirSync('dist/cli')) {
+  if (!built.includes(file)) rmSync(`dist/cli/${file}`, { recursive: true, force: true });
+}
