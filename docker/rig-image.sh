@@ -3,7 +3,7 @@
 # programs of the workload.
 set -eu
 cd "$(dirname "$0")/.."
-sh docker/image.sh
+RINGFS_IMAGE=ringfs:local sh docker/image.sh
 log=$(mktemp)
 trap 'rm -f "$log"' EXIT
 docker build -q -t ringfs-rig:local -f docker/Dockerfile.rig . >"$log" 2>&1 || { cat "$log" >&2; exit 1; }

@@ -3,7 +3,8 @@
 # The last line is "N passed, N failed". With RINGFS_TALLY=FILE, the two numbers are also appended
 # to FILE. Files whose path matches the regular expression EXCEPT are left out. JOBS files run at
 # a time; by default two. The files of the layers without clusters share a few processes, unless
-# ISOLATE is set. The files that took longest are listed.
+# ISOLATE is set. The files that took longest are listed. Each process has a sandbox, and each
+# failure goes to standard error when it happens.
 set -u
 cd "$(dirname "$0")/.."
 files=""
@@ -20,8 +21,13 @@ if [ -z "$files" ]; then
   echo '0 passed, 1 failed'
   exit 1
 fi
-scratch=$(mktemp -d)
-trap 'rm -rf "$scratch"' EXIT
+# The tests fetch this program when they need it, but their home lacks the settings for that.
+if grep -qs 'objects/real-store' $files; then sh scripts/garage.sh >/dev/null; fi
+scratch=$(realpath "$(mktemp -d -t rt.XXXXXX)") || exit 1
+chmod 755 "$scratch"
+# The folders in it are the sandboxes of processes that were killed.
+trap 'find "$scratch" -mindepth 1 -maxdepth 1 -type d -exec node dist/test/support/sandbox/remove.js {} + && rm -rf "$scratch"' EXIT
+trap 'exit 130' HUP INT TERM
 output=$scratch/output
 entries=""
 for file in $files; do
@@ -32,19 +38,20 @@ for file in $files; do
     dist/test/sim/cluster/*) entry=$scratch/sim-cluster.mjs ;;
     dist/test/sim/block/* | dist/test/sim/chord/* | dist/test/sim/operator/* | dist/test/sim/raft/*) entry=$scratch/sim-blocks.mjs ;;
     dist/test/sim/*) entry=$scratch/sim.mjs ;;
-    *) entries="$entries $file" && continue ;;
+    *) entry=$scratch/$(echo "${file%.test.js}" | tr / -).mjs ;;
   esac
-  if [ ! -f "$entry" ]; then
-    echo "const { runFile } = await import(process.cwd() + '/dist/test/support/one-process.js');" >"$entry"
-    entries="$entries $entry"
-  fi
-  echo "await runFile('$file');" >>"$entry"
+  [ -f "$entry.files" ] || entries="$entries $entry"
+  echo "'$file'," >>"$entry.files"
+done
+for entry in $entries; do
+  cat >"$entry" <<END
+const { runFiles } = await import(process.cwd() + '/dist/test/support/one-process.js');
+await runFiles(import.meta.dirname, [$(cat "$entry.files")]);
+END
 done
 # Tests start processes without the `ringfs` script, which explains these settings.
 export UV_THREADPOOL_SIZE=16 MALLOC_TRIM_THRESHOLD_=33554432 MALLOC_MMAP_THRESHOLD_=33554432 MALLOC_TOP_PAD_=8388608
 export NODE_COMPILE_CACHE="$PWD/dist/test/.compile-cache"
-# See useDefaultRing().
-export RINGFS_VIRTUAL_NODES=2
 # A test process collects its garbage seldom, optimizes little, and keeps its compiled code.
 # Node.js refuses unknown options.
 known=$(node --v8-options)
@@ -58,8 +65,8 @@ done
 # The timeout only ends files that hang, so that the others still run.
 node $flags --enable-source-maps --test --test-timeout=1500000 --test-concurrency="${JOBS:-2}" \
   --test-reporter=spec --test-reporter-destination=stdout \
-  --test-reporter=./dist/test/support/output/slow-files.js --test-reporter-destination="$scratch/slow" \
-  $entries >"$output" 2>&1
+  --test-reporter=./dist/test/support/output/reporter.js --test-reporter-destination="$scratch/slow" \
+  $entries >"$output"
 status=$?
 if [ "$status" -ne 0 ] || [ -n "${VERBOSE:-}" ]; then cat "$output"; fi
 count() { sed -n "s/^ℹ $1 \([0-9][0-9]*\)$/\1/p" "$output" | tail -n 1; }

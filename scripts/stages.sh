@@ -14,36 +14,17 @@ wait
 if node=$(sh scripts/node-version.sh 24); then PATH="$(dirname "$node"):$PATH"; fi
 echo "Node.js $(node --version)"
 
-RINGFS_TALLY=$(mktemp)
-export RINGFS_TALLY
-started=$(date +%s)
-
-stage() { printf '== %s (%ss)\n' "$1" "$(($(date +%s) - started))"; }
-
-# A check counts as one test.
-check() {
-  name=$1
-  shift
-  stage "$name"
-  log=$(mktemp)
-  if "$@" >"$log" 2>&1; then
-    echo '1 0' >>"$RINGFS_TALLY"
-  else
-    echo '0 1' >>"$RINGFS_TALLY"
-    cat "$log"
-    echo "FAILED: $name"
-  fi
-  rm -f "$log"
-}
+. scripts/checks.sh
 
 # Runs a function of stages in the background, at a lower priority. `join_background` prints its
 # output. With this priority, the background of `npm test` lasts about as long as its foreground.
+# Failures go to standard error, which is not held back.
 in_background() {
   background_log=$(mktemp)
   (
     renice -n 11 -p "$(exec sh -c 'echo $PPID')" >/dev/null
     "$@"
-  ) >"$background_log" 2>&1 &
+  ) >"$background_log" &
   background=$!
 }
 
@@ -58,7 +39,7 @@ join_background() {
 
 tests() {
   stage "tests: $*"
-  sh scripts/run-tests.sh "$@" || echo "FAILED: tests: $*"
+  sh scripts/run-tests.sh "$@" || echo "FAILED: tests: $*" >&2
 }
 
 # TypeScript 7. Other tools need the library of TypeScript 6, which also has a command tsc.
@@ -78,12 +59,4 @@ linters() {
   check 'types of the web page' $tsc -p src/protocols/http/page
   check 'lock file names no registry' sh -c '! grep -q "\"resolved\"" package-lock.json'
   join_background
-}
-
-finish() {
-  stage 'end'
-  awk '{ p += $1; f += $2 } END { printf "%d passed, %d failed\n", p, f; exit f > 0 }' "$RINGFS_TALLY"
-  status=$?
-  rm -f "$RINGFS_TALLY"
-  exit $status
 }

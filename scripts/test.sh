@@ -3,7 +3,7 @@
 set -u
 cd "$(dirname "$0")/.."
 . scripts/stages.sh
-unset EXCEPT ISOLATE JOBS
+unset EXCEPT ISOLATE JOBS RINGFS_IMAGE
 # npm run test:long has these too: the POSIX cases on the local disk, and rings that change under load.
 long_only='posix/local-disk|integration/(churn|drain)'
 [ -n "${RINGFS_LONG:-}" ] || export EXCEPT="$long_only"

@@ -6,6 +6,7 @@ import path from 'node:path';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../src/io/tls/cluster-key.ts';
 import { KEY_VARIABLE } from '../../src/text/settings.ts';
+import { useOwnSettings } from '../support/sandbox/sandbox.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
 import { type ClusterSpec, type Machine, machinesOf, PORT } from './cluster.ts';
 import { sh, until } from './commands.ts';
@@ -72,6 +73,7 @@ export class Rig {
     onMade: (rig: Rig) => void,
   ): Promise<Rig> {
     const root = mkdtempSync(path.join(tmpdir(), 'ringfs-rig-'));
+    useOwnSettings(root);
     const rig = new Rig(makeBackend(root), spec);
     onMade(rig);
     try {

@@ -7,6 +7,7 @@ import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../../src/io/tls/cluster-key.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
 import { RINGFS_SCRIPT } from '../../support/processes/test-cluster.ts';
+import { useOwnSettings } from '../../support/sandbox/sandbox.ts';
 import { sh, until } from '../commands.ts';
 
 const READY_MS = 120_000;
@@ -109,6 +110,7 @@ export class TwoSites {
 
   async start(roundTripMs: number): Promise<void> {
     const [a, b] = this.sites;
+    useOwnSettings(this.root);
     process.env[KEY_VARIABLE] = path.join(this.root, 'cluster.key');
     writeFileSync(process.env[KEY_VARIABLE], formatClusterKey(systemRandom.bytes(SECRET_BYTES)), {
       mode: 0o600,

@@ -7,7 +7,7 @@ const SECONDS_MIN = 10;
 export default async function* slowFiles(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
   const seconds = new Map<string, number>();
   for await (const { type, data } of events) {
-    // A file with its own process is a test of this name. In a shared process it is a suite.
+    // Each file is a suite of its name.
     if (type !== 'test:complete' || !data.name.endsWith('.test.js')) continue;
     seconds.set(data.name.replace(/^.*dist\/test\//, ''), data.details.duration_ms / 1000);
   }

@@ -54,6 +54,9 @@ export class UserMachine {
     const ids = who === 'user' ? [`--setuid=${NOBODY.uid}`, `--setgid=${NOBODY.gid}`] : [];
     const env = {
       HOME: who === 'user' ? home : `${home}/.system`,
+      TMPDIR: tmpdir(),
+      RINGFS_RUN_DIR: tmpdir(),
+      ...(who === 'root' && { RINGFS_UNSENT_DIR: `${home}/.system/unsent` }),
       CLONE: `${home}/.system/clone`,
       PATH: `${home}/.system/bin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin`,
     };
