@@ -42,6 +42,7 @@ export interface DispatcherComponents {
   readonly fileSystem: FileSystem;
   readonly logger: Logger;
   readonly names: KernelNames;
+  readonly caches: Pick<HandlerContext, 'pages' | 'inodes'>;
   /** Default: no stand-ins are given. */
   readonly moved?: MovedDirectories;
   /** Default: an interrupted request ends at once. */
@@ -69,6 +70,7 @@ export class Dispatcher {
   readonly #logger: Logger;
   readonly #names: KernelNames;
   readonly #moved: MovedDirectories;
+  readonly #caches: DispatcherComponents['caches'];
   readonly #interrupts: InterruptPolicy;
   readonly #options: DispatcherOptions;
   readonly #validities: Validities;
@@ -94,6 +96,7 @@ export class Dispatcher {
     this.#profile =
       components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
     this.#handoff = components.handoff;
+    this.#caches = components.caches;
     this.#options = options;
     this.#validities = {
       entry: validityOf(0),
@@ -159,7 +162,9 @@ export class Dispatcher {
       const request = decodeInit(body);
       const negotiated = negotiate(request, this.#options.init);
       if (negotiated !== undefined) {
+        this.#caches.inodes.start(request.minor);
         this.#context = {
+          ...this.#caches,
           fileSystem: this.#fileSystem,
           validities: this.#validities,
           names: this.#names,

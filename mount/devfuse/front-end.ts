@@ -21,12 +21,14 @@ import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
 import { setMountFlags } from '../shared-mount.ts';
 import { ownUid } from '../user-folder.ts';
+import { AppendedPages } from './appended-pages.ts';
 import { Channel } from './channel.ts';
 import { KernelDevice } from './device.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Handoff } from './handoff.ts';
 import { GracefulInterrupts } from './interrupts.ts';
 import { dropAttributes, InvalidationQueue } from './invalidation-queue.ts';
+import { KernelInodes } from './kernel-inodes.ts';
 import { mountKernel, raiseReadahead } from './kernel-mount.ts';
 import { KernelNames } from './kernel-names.ts';
 import {
@@ -185,8 +187,13 @@ export class DevfuseFrontEnd implements FrontEnd {
     const names = new KernelNames(timers);
     const moved = new MovedDirectories();
     const handoff = cpu && new Handoff({ clock: timers, cpu, logger });
+    const caches = {
+      pages: new AppendedPages({ channel, timers }),
+      inodes: new KernelInodes({ channel, timers }),
+    };
+    fileSystem.useKernel?.(caches.inodes);
     const dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts, names, moved, profiler, handoff },
+      { channel, fileSystem, logger, interrupts, names, caches, moved, profiler, handoff },
       {
         init: {
           maxWriteBytes: MAX_WRITE_BYTES,

@@ -150,6 +150,24 @@ export interface CacheReset {
 
 export type InvalidationListener = (invalidations: readonly CacheInvalidation[], reset?: CacheReset) => void;
 
+/** What a file system can ask of the kernel, beyond invalidations. No promise here rejects. */
+export interface KernelControl {
+  /** Whether `evict` works for an inode that the kernel references. */
+  canEvict(ino: Ino): boolean;
+  /**
+   * Makes the kernel forget deleted inodes, unless they are in use. A bind mount, an O_PATH
+   * descriptor and a working directory use an inode without opening it.
+   */
+  evict(inos: readonly Ino[]): Promise<void>;
+  /** The kernel has given up its last reference to the inode. */
+  forgotten(ino: Ino): void;
+  /**
+   * Resolves when the next pages have arrived that the kernel has queued for write-back, if there
+   * are any. Undefined: munmap(2) waits for all of them.
+   */
+  queuedPages(): Promise<void> | undefined;
+}
+
 /**
  * POSIX semantics by inode number. Front ends translate their requests to these calls. Every method
  * throws FsError.
@@ -357,6 +375,8 @@ export interface FileSystem {
    * resolves once the kernel has done so.
    */
   onInvalidate(listener: InvalidationListener, told?: () => Promise<void>): void;
+  /** Without this call, a deleted inode stays only while it is open or was just looked up. */
+  useKernel?(control: KernelControl): void;
   /** Flushes all written data and closes. */
   close(): Promise<void>;
 }

@@ -26,6 +26,7 @@ import {
   VISIBLE_AT_ONCE,
 } from './cross-mount-programs.ts';
 import { EXTREME_VALUES } from './extreme-values.ts';
+import { FOLLOWED_LOG, HELD_WITHOUT_NAME, PUBLISHED_MAPS } from './finished-work.ts';
 import { MOVED_DIRECTORIES } from './moved-directories.ts';
 import { type Capability, pattern, python, sameBytes } from './posix-case.ts';
 import { withPrelude } from './python-case.ts';
@@ -330,6 +331,22 @@ export function crossMountCases(
       needs: ['rename-flags'],
       root: true,
       run: (dirs) => pythonOn(dirs, MOVED_DIRECTORIES, String(300 * scale)),
+    },
+    {
+      name: 'a file that was filled through a map is whole when it is announced',
+      needs: ['mapped-append', 'cluster-locks'],
+      run: (dirs) => pythonOn(dirs, PUBLISHED_MAPS),
+    },
+    {
+      name: 'a reader beside appenders of two mounts sees each line once',
+      needs: ['whole-appends'],
+      run: (dirs) => pythonOn(dirs, FOLLOWED_LOG, String(200 * scale)),
+    },
+    {
+      name: 'a removed inode stays while it is held, and goes if it is merely cached',
+      needs: ['file-handles', 'removed-directory'],
+      root: true,
+      run: (dirs) => pythonOn(dirs, HELD_WITHOUT_NAME, scale < 1 ? '0' : '4'),
     },
     {
       name: 'calls with extreme numbers lose no other change',

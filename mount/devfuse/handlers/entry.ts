@@ -66,7 +66,10 @@ function lookupAnswer(
 ): Answer | Promise<Answer> {
   if (found !== null && isDirectory(found)) {
     const place = { ino: found.ino as Ino, parent: ino };
-    if (context.moved.told(place)) return movedReply(found, place, ctx, context);
+    if (context.moved.told(place)) {
+      context.inodes.told({ parent: ino, name }, found);
+      return movedReply(found, place, ctx, context);
+    }
   }
   if (found !== null) return entryReply(found, ctx, context, { parent: ino, name });
   const { entry } = entryValidities({ parent: ino, name }, null, ctx, context);

@@ -2,8 +2,9 @@ import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { Pins } from '../../../src/base/pins.ts';
-import { O_ACCMODE, O_APPEND, O_CREAT, O_EXCL, O_RDONLY } from '../../../src/base/posix.ts';
-import type { OpenResult } from '../../../src/ports/file-system.ts';
+import { O_ACCMODE, O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_WRONLY } from '../../../src/base/posix.ts';
+import type { FileHandle, OpenResult } from '../../../src/ports/file-system.ts';
+import type { WriteRoute } from '../appended-pages.ts';
 import { MAX_WRITE_BYTES } from '../limits.ts';
 import { FOPEN } from '../protocol/constants.ts';
 import {
@@ -18,7 +19,7 @@ import {
 } from '../protocol/files.ts';
 import { encodeEmpty } from '../protocol/plain.ts';
 import { MalformedRequest } from '../protocol/wire.ts';
-import type { Handler, HandlerContext } from './handler.ts';
+import type { Handler, HandlerContext, Reply } from './handler.ts';
 import { clearCapability, clearSuidSgid, lacksCapability } from './suid-sgid.ts';
 
 /**
@@ -31,11 +32,15 @@ import { clearCapability, clearSuidSgid, lacksCapability } from './suid-sgid.ts'
  * after a page that it has not read before (fuse_fill_write_pages). One write(2) then arrives as
  * two requests, and an append of another mount could come between them.
  *
- * Before Linux 6.6, a write with DIRECT_IO leaves old pages in the cache. So it is not set there,
- * even for O_DIRECT. The kernel's own path for O_DIRECT drops the pages.
+ * Before Linux 6.6, a write with DIRECT_IO leaves old pages in the cache, and the descriptor cannot
+ * be mapped. There it is set only for appends without the right to read, and `write` drops the
+ * pages. The kernel's own path for O_DIRECT drops them too.
  */
 export function openFlags(opened: OpenResult, flags: number, context: HandlerContext): number {
-  const direct = context.hasCoherentDirectIo && (opened.directIo || (flags & O_APPEND) !== 0);
+  const appends = (flags & O_APPEND) !== 0;
+  const direct = context.hasCoherentDirectIo
+    ? appends || opened.directIo
+    : appends && (flags & O_ACCMODE) === O_WRONLY;
   if (direct) context.directHandles.add(opened.handle);
   return (
     (direct ? FOPEN.DIRECT_IO : 0) |
@@ -64,6 +69,7 @@ export const open: Handler = async (request, context) => {
   }
   // This saves the READ, and the GETATTR for the access time that would follow it.
   const content = opened.directIo ? undefined : context.fileSystem.firstPages?.(opened.handle);
+  if (content !== undefined) context.pages.reading(ino, FILE_SIZE_BYTES_MAX);
   const result = content === undefined ? opened : { ...opened, keepCache: context.storePages(ino, content) };
   return {
     message: encodeOpen(opened.handle, openFlags(result, flags, context)),
@@ -71,32 +77,53 @@ export const open: Handler = async (request, context) => {
   };
 };
 
-export const read: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
+export const read: Handler = async ({ ctx, ino, body }, { fileSystem, directHandles, pages }) => {
   const { handle, offset, size } = decodeRead(body);
   // A correct kernel never reads more than max_write. A hostile read of a hole would fill the
   // memory with zeros.
   if (size > MAX_WRITE_BYTES) throw new MalformedRequest(`a read of ${size} bytes`);
   if (offset >= FILE_SIZE_BYTES_MAX) return { message: encodeEmpty() };
+  if (!directHandles.has(handle)) pages.reading(ino, offset + size);
   const pins = new Pins();
   return { message: encodeEmpty(), data: await fileSystem.read(ctx, ino, handle, offset, size, pins), pins };
 };
 
+function routeOf(handle: FileHandle, { directHandles, hasCoherentDirectIo }: HandlerContext): WriteRoute {
+  if (!directHandles.has(handle)) return 'cached';
+  return hasCoherentDirectIo ? 'direct' : 'unnoticed';
+}
+
 export const write: Handler = (request, context) => {
   const { ctx, ino, body } = request;
-  const { fileSystem, directHandles, provisional } = context;
+  const { fileSystem, pages, provisional } = context;
   const { handle, offset, data, openFlags, killSuidSgid, fromPageCache } = decodeWrite(body);
   if (offset + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   provisional.written(ino, handle);
   const append = (openFlags & O_APPEND) !== 0;
   const options = { fromPageCache, append, unlessSuidSgid: killSuidSgid, pid: ctx.caller.pid };
-  const mayHaveCapability = directHandles.has(handle) && !fromPageCache && !lacksCapability(request, context);
-  if (!mayHaveCapability && fileSystem.tryWrite?.(handle, offset, data, options) === true) {
-    return { message: encodeWrite(data.length) };
+  const route = fromPageCache ? 'cached' : routeOf(handle, context);
+  const mayHaveCapability = route !== 'cached' && !lacksCapability(request, context);
+  // fcntl(2) has cleared O_APPEND.
+  const overwritesPages = route === 'unnoticed' && !append;
+  const answer = (written: number): Reply | Promise<Reply> => {
+    const reply = { message: encodeWrite(written) };
+    if (overwritesPages) return pages.drop(ino, offset, written).then(() => reply);
+    if (!append || fromPageCache) return reply;
+    return pages.appended(ino, offset, written, route)?.then(() => reply) ?? reply;
+  };
+  if (
+    !mayHaveCapability &&
+    !overwritesPages &&
+    fileSystem.tryWrite?.(handle, offset, data, options) === true
+  ) {
+    return answer(data.length);
   }
   return (async () => {
     if (killSuidSgid) await clearSuidSgid(request, context, handle);
     if (mayHaveCapability) await clearCapability(request, context);
-    return { message: encodeWrite(await fileSystem.write(ctx, ino, handle, offset, data, options)) };
+    // A page that a map has changed must not be written back over the new bytes.
+    if (overwritesPages) await pages.drop(ino, offset, data.length);
+    return await answer(await fileSystem.write(ctx, ino, handle, offset, data, options));
   })();
 };
 

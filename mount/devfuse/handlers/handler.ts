@@ -2,6 +2,8 @@ import type { ErrnoName } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { Pins } from '../../../src/base/pins.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
+import type { AppendedPages } from '../appended-pages.ts';
+import type { KernelInodes } from '../kernel-inodes.ts';
 import type { KernelNames } from '../kernel-names.ts';
 import type { MovedDirectories } from '../moved-directories.ts';
 import type { Validities } from '../protocol/attributes.ts';
@@ -48,6 +50,8 @@ export interface HandlerContext {
   readonly hasCoherentDirectIo: boolean;
   /** Open files that bypass the page cache. */
   readonly directHandles: Set<FileHandle>;
+  readonly pages: AppendedPages;
+  readonly inodes: KernelInodes;
   /** Fills the kernel's pages of a file at once. It waits for their locks. False: it has failed. */
   readonly storePages: (ino: Ino, content: readonly Uint8Array[]) => boolean;
 }

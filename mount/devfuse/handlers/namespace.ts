@@ -11,12 +11,14 @@ import { changing } from './validities.ts';
 export const unlink: Handler = async ({ ctx, ino, body }, context) => {
   const name = decodeName(body);
   await changing([ino], ctx, context, () => context.fileSystem.unlink(ctx, ino, name));
+  context.inodes.told({ parent: ino, name }, null);
   return { message: encodeEmpty() };
 };
 
 export const rmdir: Handler = async ({ ctx, ino, body }, context) => {
   const name = decodeName(body);
   await changing([ino], ctx, context, () => context.fileSystem.rmdir(ctx, ino, name));
+  context.inodes.told({ parent: ino, name }, null);
   return { message: encodeEmpty() };
 };
 
@@ -28,6 +30,8 @@ async function renameAs(request: Request, context: HandlerContext, message: Rena
   const places = placesAfter(ino, message, context);
   await changing([ino, target], ctx, context, () => context.names.moving(ino, target, run));
   for (const place of places) context.moved.renamed(place);
+  const exchanges = (flags & RENAME_EXCHANGE) !== 0;
+  context.inodes.renamed({ parent: ino, name }, { parent: target, name: newName }, exchanges);
   return { message: encodeEmpty() };
 }
 

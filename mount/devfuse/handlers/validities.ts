@@ -31,12 +31,13 @@ export function listingValidities(
   parent: Ino,
   entries: number,
   { caller }: OpContext,
-  { fileSystem, validities, names, provisional }: HandlerContext,
+  { fileSystem, validities, names, provisional, inodes }: HandlerContext,
 ): (name: Uint8Array, attr: Attr | null) => Validities {
   let isOwn: boolean | undefined;
   const validityMs = names.validityMs(caller.pid, entries);
   const kept = { entry: validityOf(validityMs), attr: validities.attr };
   return (name, attr) => {
+    inodes.told({ parent, name }, attr);
     // This counts as a use of a turn. A worker that polls an empty queue must not keep it.
     isOwn ??= fileSystem.mayKeepNames(parent);
     if (attr !== null && !names.keepsAttributes(attr.ino)) return NOT_KEPT;

@@ -131,7 +131,12 @@ export const FSYNC_DATA_ONLY = 1 << 0;
 export const LK_FLOCK = 1 << 0;
 
 export const NOTIFY_INVAL_INODE = 2;
+export const NOTIFY_INVAL_ENTRY = 3;
 export const NOTIFY_STORE = 4;
+export const NOTIFY_PRUNE = 9;
+
+/** The smallest page of any machine. */
+export const PAGE_BYTES = 4096;
 
 /** sizeof(struct fuse_in_header). */
 export const IN_HEADER_BYTES = 40;

@@ -1,4 +1,4 @@
-import { FUSE_MAJOR, FUSE_MINOR, FUSE_MINOR_MIN, INIT_FLAG, INIT_FLAG2 } from './constants.ts';
+import { FUSE_MAJOR, FUSE_MINOR, FUSE_MINOR_MIN, INIT_FLAG, INIT_FLAG2, PAGE_BYTES } from './constants.ts';
 import { MalformedRequest, MessageWriter, type RequestReader } from './wire.ts';
 
 export interface InitRequest {
@@ -33,7 +33,6 @@ export interface Negotiated {
   readonly maxReadaheadBytes: number;
 }
 
-const PAGE_BYTES = 4096;
 /** Pages per request without MAX_PAGES. */
 const MAX_PAGES_DEFAULT = 32;
 

@@ -102,6 +102,8 @@ export class VfsCore {
 
   /** Waits for the calls that may be opening one of them. */
   async #openAmong(inos: readonly Ino[]): Promise<readonly Ino[]> {
+    const evicting = this.kernel.evict(inos.filter((ino) => !this.inodes.isOpen(ino)));
+    if (evicting !== undefined) await evicting;
     await Promise.allSettled(this.#opening);
     return inos.filter((ino) => this.#isOpen(ino));
   }
@@ -109,6 +111,11 @@ export class VfsCore {
   #isOpen(ino: Ino): boolean {
     const open = this.inodes.isOpen(ino) || this.handles.hasOpenDirectory(ino);
     return open || this.kernel.inUse(ino);
+  }
+
+  /** Whether no program can open the file again, so that its unflushed data is not needed. */
+  isUnreachable(state: InodeState): boolean {
+    return state.unnamed && state.handles === 0 && !this.kernel.holds(state.ino);
   }
 
   /** Commits `ops`, and adopts the attributes of all inodes that the commit has changed. */

@@ -103,7 +103,7 @@ export class Flusher {
     request: FlushRequest = {},
   ): Promise<Committed | undefined> {
     const extra = request.extra ?? [];
-    if (state.unnamed && state.handles === 0) this.discard(state);
+    if (this.#core.isUnreachable(state)) this.discard(state);
     if (extra.length === 0 && !hasSlices(state, through)) return undefined;
     if (request.truncateTo !== 0) this.#uploads.start(state, through);
     const { lockLosses } = state;

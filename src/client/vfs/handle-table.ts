@@ -13,6 +13,12 @@ export interface OpenFile {
   readonly writable: boolean;
   /** The user that has opened it. Unless that is root, writes clear the setuid and setgid bits. */
   readonly uid: number;
+  /** The thread that has opened it. */
+  readonly opener: number;
+  /** It is open for reading and writing, as a map needs it that changes the file. */
+  readonly mappable: boolean;
+  /** One of its descriptors was closed. The kernel does not tell whether that was the last one. */
+  wasClosed: boolean;
   readonly readAhead: ReadAhead;
   /** The inode's `errorSequence` at the last report through this handle. */
   errorSeen: number;

@@ -102,6 +102,11 @@ export class InodeState {
     return this.attr.nlink === 0;
   }
 
+  /** The last flush has failed although the servers answered, as it does on full disks. */
+  get isRefused(): boolean {
+    return this.failedAttempts > 0 && this.lastError?.code !== 'ETIMEDOUT';
+  }
+
   /** Sequence number of the newest slice. */
   get lastSequence(): number {
     return this.#sequence;
@@ -115,6 +120,14 @@ export class InodeState {
   /** Size of the file with unflushed writes. */
   size(): number {
     return this.dirty ? sizeWithLayers(this.layers(), this.attr.size) : this.attr.size;
+  }
+
+  /** Where the first uncommitted append is shown. Its commit may move it. Infinity: there is none. */
+  appendsFrom(): number {
+    if (!this.dirty) return Number.POSITIVE_INFINITY;
+    const layers = this.layers();
+    const first = layers.findIndex(({ kind }) => kind === 'append');
+    return first < 0 ? Number.POSITIVE_INFINITY : sizeWithLayers(layers.slice(0, first), this.attr.size);
   }
 
   adopt(attr: Attr): void {

@@ -2,7 +2,12 @@ import { count } from '../../base/counts.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import type { CommitOk } from '../../gen/ringfs/v1/namespace.ts';
-import type { CacheInvalidation, FileHandle, InvalidationListener } from '../../ports/file-system.ts';
+import type {
+  CacheInvalidation,
+  FileHandle,
+  InvalidationListener,
+  KernelControl,
+} from '../../ports/file-system.ts';
 import type { InodeChange } from '../../ports/meta-service.ts';
 import { VFS_CACHED_INODES_MAX, VFS_LOOKUP_HOLD_MS } from './limits.ts';
 
@@ -37,6 +42,7 @@ export class KernelCache {
   readonly #pages = new LruMap<number, number>(VFS_CACHED_INODES_MAX);
   #listener: InvalidationListener | undefined;
   #invalidated: (() => Promise<void>) | undefined;
+  control: KernelControl | undefined;
 
   constructor(nowMs: () => number, root: Ino = ROOT_INO) {
     this.#nowMs = nowMs;
@@ -64,11 +70,25 @@ export class KernelCache {
   }
 
   /**
-   * Whether the kernel looked the inode up so recently that a system call may be about to open or
-   * change it. On a local file system, that call succeeds even if the name is removed in between.
-   * So the inode must still exist.
+   * Whether a program may reach the inode without a name. A reference counts only if `evict` can end
+   * it, because the kernel also references all that it caches.
    */
-  inUse(ino: number): boolean {
+  holds(ino: Ino): boolean {
+    return this.#lookups.has(ino) && this.control?.canEvict(ino) === true;
+  }
+
+  /** Ends the references to those deleted inodes that the kernel merely caches. */
+  evict(inos: readonly Ino[]): Promise<void> | undefined {
+    const held = inos.filter((ino) => this.holds(ino));
+    return held.length === 0 ? undefined : this.control?.evict(held);
+  }
+
+  /**
+   * Whether a deleted inode must still exist. That is also so shortly after a lookup, because a
+   * system call may be about to open or change it.
+   */
+  inUse(ino: Ino): boolean {
+    if (this.holds(ino)) return true;
     this.#expireRecent();
     return this.#lookups.has(ino) && (this.#recent.has(ino) || this.#lessRecent.has(ino));
   }
@@ -89,6 +109,7 @@ export class KernelCache {
       this.#lookups.delete(ino);
       this.#opens.delete(ino);
       this.#dropping.delete(ino);
+      this.control?.forgotten(ino as Ino);
     }
   }
 

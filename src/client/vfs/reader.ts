@@ -8,11 +8,15 @@ import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
 import { cachedLayout, type Layout, loadLayout } from './fetch.ts';
 import { type OpenFile, staleError } from './handle-table.ts';
+import type { InodeState } from './inode-state.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
 import type { Range } from './overlay.ts';
+import { interruptible } from './wait.ts';
 
 const ZEROS = new Uint8Array(128 * 1024);
 const NOTHING: readonly Uint8Array[] = [];
+/** Times that a read starts over because the file has grown. Writers may never pause. */
+const GROWTH_ROUNDS_MAX = 3;
 
 interface ReadPlan {
   readonly from: number;
@@ -25,7 +29,8 @@ interface ReadPlan {
 }
 
 /**
- * read(2): unflushed writes over committed extents over zeros, as views. Never waits for a flush.
+ * read(2): unflushed writes over committed extents over zeros, as views. Waits for a flush only if
+ * it reaches uncommitted appends.
  */
 export async function readFile(
   ctx: VfsContext,
@@ -34,8 +39,40 @@ export async function readFile(
   length: number,
   pins?: Pins,
 ): Promise<readonly Uint8Array[]> {
-  const { core, signal } = ctx;
+  const { state } = file;
   const ahead = file.readAhead.observe(offset, length);
+  for (let round = 0; ; round++) {
+    if (offset + length > placedEnd(state)) await placeAppends(ctx, state);
+    const pieces = await readPlaced(ctx, file, { offset, length, ahead }, pins);
+    // The kernel fills a short read up with zeros. They show if it has learned a larger size since.
+    const end = pieces.reduce((sum, piece) => sum + piece.length, offset);
+    if (end === offset + length || end >= state.size() || round === GROWTH_ROUNDS_MAX) return pieces;
+  }
+}
+
+/**
+ * The offset up to which a read may go. A reader that saw an append before its commit could see it
+ * again at its final place. Temporary files and data that cannot be stored are shown as they are.
+ */
+const placedEnd = (state: InodeState): number =>
+  state.unnamed || state.isRefused ? Number.POSITIVE_INFINITY : state.appendsFrom();
+
+async function placeAppends({ writeBack, signal }: VfsContext, state: InodeState): Promise<void> {
+  try {
+    await interruptible(writeBack.flush(state, { ahead: true }), signal);
+  } catch (error) {
+    // The handles of the writers report all other errors.
+    if (signal?.aborted === true || asFsError(error).code === 'ETIMEDOUT') throw error;
+  }
+}
+
+async function readPlaced(
+  ctx: VfsContext,
+  file: OpenFile,
+  { offset, length, ahead }: { offset: number; length: number; ahead: Range | undefined },
+  pins: Pins | undefined,
+): Promise<readonly Uint8Array[]> {
+  const { core, signal } = ctx;
   for (let attempt = 1; ; attempt++) {
     const plan = await planRead(ctx, file, offset, length, ahead);
     if (file.state.stale) throw staleError();
@@ -77,7 +114,7 @@ async function planRead(
   let layout: Layout | undefined;
   for (let attempt = 0; attempt < VFS_READ_ATTEMPTS_MAX; attempt++) {
     // Nothing is awaited from here to the return. So size, overlay and extents are of one moment.
-    const to = Math.min(offset + length, state.size());
+    const to = Math.min(offset + length, state.size(), placedEnd(state));
     const { dataVersion, size } = state.attr;
     if (offset >= to) return { from: offset, to: offset, pieces: [], extents: [], dataVersion };
     const { pieces, gaps } = state.overlay(offset, to);

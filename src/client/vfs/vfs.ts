@@ -15,6 +15,7 @@ import type {
   FileHandle,
   HeldLock,
   InvalidationListener,
+  KernelControl,
   LockRequest,
   OpContext,
   OpenResult,
@@ -150,6 +151,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   forget(ino: Ino, count: number): void {
     this.#core.kernel.forget(this.#real(ino), count);
+    const state = this.#core.inodes.get(ino);
+    if (state && this.#core.isUnreachable(state)) this.#writeBack.discard(state);
   }
 
   getattr(ctx: OpContext, ino: Ino, _handle?: FileHandle): Promise<Attr> {
@@ -362,7 +365,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   release(ino: Ino, handle: FileHandle): Promise<void> {
     return this.#stats.measure('release', ino, async () => {
-      const { state, locksLost } = this.#core.handles.removeFile(handle);
+      const file = this.#core.handles.removeFile(handle);
+      const { state, locksLost } = file;
+      this.#writeBack.mapped.released(file);
       if (locksLost) this.#core.tenures.closed();
       const unlocked = this.#locks.releaseHandle(ino, handle);
       // `letGo` drops the data of a deleted file. The next holder of the lock needs it.
@@ -475,6 +480,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   onInvalidate(listener: InvalidationListener, invalidated?: () => Promise<void>): void {
     this.#core.kernel.onInvalidate(listener, invalidated);
+  }
+
+  useKernel(control: KernelControl): void {
+    this.#core.kernel.control = control;
   }
 
   /** See store-all.ts. Unlike `syncfs`, it leaves losses to the caller. */

@@ -7,6 +7,7 @@ import type { Committed, VfsCore } from './core.ts';
 import { Flusher, type FlushRequest } from './flusher.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_FLUSHES_MAX, VFS_SLICES_MAX } from './limits.ts';
+import { MappedFiles } from './mapped-files.ts';
 import { interruptible } from './wait.ts';
 import { isStored } from './write-slice.ts';
 
@@ -23,6 +24,7 @@ interface Freeing {
  * are full, after a delay, or when memory is needed.
  */
 export class WriteBack {
+  readonly mapped: MappedFiles;
   readonly #core: VfsCore;
   readonly #flusher: Flusher;
   readonly #tasks = new Set<Promise<void>>();
@@ -33,6 +35,7 @@ export class WriteBack {
 
   constructor(core: VfsCore, compactor: Compactor) {
     this.#core = core;
+    this.mapped = new MappedFiles(core, (state) => this.flush(state, { ahead: true }));
     this.#flusher = new Flusher(core, compactor, {
       onStored: (state) => this.#commitStoredPrefix(state),
       onRetry: () => this.#armTimer(),
@@ -130,6 +133,7 @@ export class WriteBack {
     if (this.#timer || this.#closed) return;
     this.#timer = this.#core.timers.after(this.#core.options.writeBackDelayMs, () => {
       this.#timer = undefined;
+      this.mapped.collect();
       const now = this.#core.timers.nowMs();
       const dirty = this.#core.inodes.dirty();
       const due = dirty.filter((s) => !s.flushing && s.retryAtMs <= now && !(s.unnamed && s.handles > 0));

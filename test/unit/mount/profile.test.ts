@@ -16,6 +16,7 @@ import { deferred } from '../../../src/base/async.ts';
 import { ERRNO } from '../../../src/base/errno.ts';
 import { profileLines, profileReport } from '../../../src/cli/commands/profile/report.ts';
 import { cstrings, fuseRequest, initBody } from '../../support/mount/fuse-requests.ts';
+import { kernelCaches } from '../../support/mount/kernel-caches.ts';
 import { MemoryFileSystem } from '../../support/mount/memory-file-system.ts';
 import { HandTimers, settle } from '../../support/mount/vfs-fixture.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
@@ -50,7 +51,7 @@ function mounted(profiler: Profiler) {
   const init = { maxWriteBytes: 1 << 20, maxReadaheadBytes: 0, maxBackground: 8, congestionThreshold: 8 };
   const [logger, names] = [new RecordingLogger(), new KernelNames(new HandTimers())];
   const dispatcher = new Dispatcher(
-    { channel: { reply: () => 'delivered' }, fileSystem, logger, names, profiler },
+    { channel: { reply: () => 'delivered' }, fileSystem, logger, names, caches: kernelCaches(), profiler },
     { init: { ...init, remoteLocks: false }, attrTimeoutMs: 0 },
   );
   let unique = 0;

@@ -30,9 +30,23 @@ export class LockedData {
    * database that does not sync its log would pay one commit for each transaction.
    */
   async flush(owner: LockOwner, signal: AbortSignal | undefined): Promise<void> {
+    const barrier = this.#barrier(owner);
+    if (barrier !== undefined) await interruptible(barrier, signal);
     for (const state of this.filesOf(owner)) {
       if (state === owner.state || state.slices.length > 0) await this.#flushFile(owner, state, signal);
     }
+  }
+
+  /** Commits the pages of maps, before a release for which no program waits. Never rejects. */
+  flushMapped(owner: LockOwner): Promise<unknown> | undefined {
+    return this.#barrier(owner)?.catch(async () => {
+      await this.#core.timers.sleep(LOCK_RELEASE_RETRY_MS);
+      if (!this.#isClosed()) await this.flushMapped(owner);
+    });
+  }
+
+  #barrier({ held }: LockOwner): Promise<unknown> | undefined {
+    return this.#writeBack.mapped.barrier(held[0]?.pid);
   }
 
   /**

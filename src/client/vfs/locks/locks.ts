@@ -362,6 +362,8 @@ export class Locks {
   /** Releases all locks of the owner in the inode, even if that takes long. */
   #releaseAll(owner: LockOwner): Promise<void> {
     const release = async (): Promise<void> => {
+      const mapped = this.#data.flushMapped(owner);
+      if (mapped !== undefined) await mapped;
       for (const state of this.#data.filesOf(owner)) await this.#data.flushOrDrop(owner, state);
       // Cleared before the request is sent, so that a lock granted to another thread after it is
       // kept.

@@ -5,6 +5,7 @@ import type { VfsContext } from '../context.ts';
 import type { Committed } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import { isTakenOver, LocksInDoubt, LockTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';
+import { interruptible } from '../wait.ts';
 
 /** Commits `ops` for the calling process. `tenures` are the locks on which they rely. */
 export function commitCall(
@@ -12,6 +13,17 @@ export function commitCall(
   ops: readonly Op[],
   options: CommitOptions = {},
   tenures = tenuresOfNames(ctx, ops),
+): Promise<Committed> {
+  const barrier = ctx.writeBack.mapped.barrier(ctx.caller.pid);
+  if (barrier === undefined) return commitGuarded(ctx, ops, options, tenures);
+  return interruptible(barrier, ctx.signal).then(() => commitGuarded(ctx, ops, options, tenures));
+}
+
+function commitGuarded(
+  ctx: VfsContext,
+  ops: readonly Op[],
+  options: CommitOptions,
+  tenures: readonly Tenure[],
 ): Promise<Committed> {
   const { core, caller, signal } = ctx;
   const request = { signal, uid: caller.uid, ...options };
@@ -22,7 +34,7 @@ export function commitCall(
     .catch((error: unknown) => {
       // A second attempt could be in another session.
       if (!(error instanceof LocksInDoubt) || options.sameSession === true) throw error;
-      return commitCall(ctx, ops, options, tenures);
+      return commitGuarded(ctx, ops, options, tenures);
     });
 }
 

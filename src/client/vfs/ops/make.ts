@@ -72,6 +72,8 @@ export async function link(ctx: VfsContext, ino: Ino, parent: Ino, name: Uint8Ar
   const commit = async (): Promise<Attr> =>
     linked(ctx, ino, await commitCall(ctx, [op.link(ino, parent, name)]));
   const state = ctx.core.inodes.get(ino);
+  const { mapped } = ctx.writeBack;
+  if (state && !mapped.isEmpty) await interruptible(mapped.publish(state), ctx.signal);
   return await (state?.unnamed ? withHandle(ctx, state, commit) : commit());
 }
 

@@ -9,6 +9,7 @@ import {
   O_DIRECT,
   O_EXCL,
   O_RDONLY,
+  O_RDWR,
   O_TRUNC,
   S_IFREG,
 } from '../../../base/posix.ts';
@@ -108,6 +109,9 @@ function addHandle({ core, caller }: VfsContext, state: InodeState, flags: numbe
     append: (flags & O_APPEND) !== 0,
     writable: (flags & O_ACCMODE) !== O_RDONLY,
     uid: caller.uid,
+    opener: caller.pid,
+    mappable: (flags & O_ACCMODE) === O_RDWR,
+    wasClosed: false,
     readAhead: new ReadAhead(blockSizeBytes, readAheadBlocksMax),
     errorSeen: state.errorSequence,
     locksLost: false,

@@ -19,8 +19,9 @@ import { nodeOp } from './make.ts';
 export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: number): Promise<void> {
   checkName(from.name);
   checkName(to.name);
-  if (from.parent !== to.parent && needsCredit(ctx.core)) {
-    await flushMoved(ctx, (flags & RENAME_EXCHANGE) === 0 ? [from] : [from, to]);
+  const changesCredit = from.parent !== to.parent && needsCredit(ctx.core);
+  if (changesCredit || !ctx.writeBack.mapped.isEmpty) {
+    await flushMoved(ctx, (flags & RENAME_EXCHANGE) === 0 ? [from] : [from, to], changesCredit);
   }
   const move = op.rename({
     ...from,
@@ -45,12 +46,21 @@ export async function rename(ctx: VfsContext, from: Entry, to: Entry, flags: num
   }
 }
 
-/** Written data has the credit of the old directory. The new one is judged by committed bytes. */
-async function flushMoved({ core, writeBack, signal }: VfsContext, entries: readonly Entry[]): Promise<void> {
+/**
+ * Commits the pages of maps. With `changesCredit`, commits all data: it has the credit of the old
+ * directory, and the new one is judged by committed bytes.
+ */
+async function flushMoved(
+  { core, writeBack, signal }: VfsContext,
+  entries: readonly Entry[],
+  changesCredit: boolean,
+): Promise<void> {
   for (const { parent, name } of entries) {
     const attr = await core.meta.lookup(parent, name, signal);
     const state = attr && core.inodes.get(attr.ino);
-    if (state?.dirty === true) await interruptible(writeBack.flush(state, { ahead: true }), signal);
+    if (!state) continue;
+    await interruptible(writeBack.mapped.publish(state), signal);
+    if (changesCredit && state.dirty) await interruptible(writeBack.flush(state, { ahead: true }), signal);
   }
 }
 

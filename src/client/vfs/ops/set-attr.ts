@@ -30,6 +30,8 @@ export async function setattr(
   const { core, signal } = ctx;
   const file = handle === undefined ? undefined : core.handles.openFile(handle);
   const { size } = request;
+  const barrier = ctx.writeBack.mapped.barrier(ctx.caller.pid, core.inodes.get(ino));
+  if (barrier !== undefined) await interruptible(barrier, signal);
   checkFile(file, request);
   const { owner } = core.options;
   if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {

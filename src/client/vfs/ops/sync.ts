@@ -18,10 +18,12 @@ export async function fsync(ctx: VfsContext, file: OpenFile): Promise<void> {
 
 /** When it resolves, other mounts see everything that was written to the inode before. */
 async function commitWritten(
-  { writeBack, signal }: VfsContext,
+  { writeBack, caller, signal }: VfsContext,
   file: OpenFile,
   request?: FlushRequest,
 ): Promise<void> {
+  const barrier = writeBack.mapped.barrier(caller.pid, file.state);
+  if (barrier !== undefined) await interruptible(barrier, signal);
   try {
     await interruptible(writeBack.flush(file.state, request), signal);
   } catch (thrown) {
@@ -35,10 +37,11 @@ async function commitWritten(
 /**
  * close(2) of one descriptor. Waits until the data is committed, so no later change overtakes it.
  * Under a delegation, the log of changes waits for the blocks instead.
- * The data of an unnamed file without another handle is not needed: it cannot be opened again.
+ * The data of an unnamed file without another handle is left to `letGo`.
  */
 export async function flush(ctx: VfsContext, file: OpenFile): Promise<void> {
   if (!file.writable) return;
+  ctx.writeBack.mapped.closed(file);
   const { state } = file;
   if (state.unnamed && state.handles === 1) return;
   if (state.dirty) await commitWritten(ctx, file, { ahead: true });
@@ -47,7 +50,7 @@ export async function flush(ctx: VfsContext, file: OpenFile): Promise<void> {
 
 /**
  * Removes one handle from the inode. If data cannot be flushed now, the background write-back tries
- * again.
+ * again. It also gets the data of an unnamed file, unless the kernel forgets the file before.
  */
 export async function letGo(
   { core, writeBack }: Pick<VfsContext, 'core' | 'writeBack'>,
@@ -55,10 +58,7 @@ export async function letGo(
 ): Promise<void> {
   state.handles--;
   if (state.handles > 0) return;
-  if (state.unnamed) {
-    writeBack.discard(state);
-    return;
-  }
-  if (state.dirty) await writeBack.flushClosed(state);
+  if (core.isUnreachable(state)) writeBack.discard(state);
+  else if (state.dirty && !state.unnamed) await writeBack.flushClosed(state);
   core.inodes.collect(state);
 }

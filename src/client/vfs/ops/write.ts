@@ -14,12 +14,23 @@ import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
  * Pages that the kernel writes back are taken after such a failure, because the kernel would drop
  * them. The error stays for the next call of a program.
  */
-export async function write(
+export function write(
   ctx: VfsContext,
   file: OpenFile,
   offset: number,
   data: Uint8Array,
   options: WriteOptions = {},
+): Promise<number> {
+  const copying = reserveAndCopy(ctx, file, offset, data, options);
+  return options.fromPageCache === true ? ctx.writeBack.mapped.receive(file, copying) : copying;
+}
+
+async function reserveAndCopy(
+  ctx: VfsContext,
+  file: OpenFile,
+  offset: number,
+  data: Uint8Array,
+  options: WriteOptions,
 ): Promise<number> {
   const { state } = file;
   if (data.length === 0) return 0;
@@ -46,7 +57,7 @@ export async function write(
   return copyIn(ctx, file, offset, data, append);
 }
 
-/** See FileSystem.tryWrite. It leaves every error to `write`. */
+/** See FileSystem.tryWrite. It leaves every error, and the pages of maps, to `write`. */
 export function tryWrite(
   ctx: WriteContext,
   file: OpenFile,
@@ -54,6 +65,7 @@ export function tryWrite(
   data: Uint8Array,
   options: TryWriteOptions,
 ): boolean {
+  if (options.fromPageCache === true) return false;
   const { state } = file;
   const append = isAppend(file, options);
   const isValid = data.length > 0 && Number.isSafeInteger(offset) && offset >= 0;

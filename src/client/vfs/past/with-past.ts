@@ -2,7 +2,7 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { type ErrnoName, FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { FileSystem, OpContext } from '../../../ports/file-system.ts';
+import type { FileSystem, KernelControl, OpContext } from '../../../ports/file-system.ts';
 import { type PastFiles, readOnly } from './past-files.ts';
 import { isPast } from './past-numbers.ts';
 
@@ -21,6 +21,7 @@ const failing = (code: ErrnoName) => (): never => {
  */
 export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Array): Whole => ({
   ...names(present, past, listName),
+  ...references(present, past),
   ...reads(present, past),
   ...changes(present),
   ...locks(present),
@@ -30,7 +31,7 @@ export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Ar
   close: () => present.close(),
 });
 
-type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'forget' | 'mayKeepNames' | 'isExclusive' | 'isLeased';
+type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'mayKeepNames' | 'isExclusive' | 'isLeased';
 
 function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick<Whole, Names> {
   const isList = (name: Uint8Array): boolean => equalBytes(name, listName);
@@ -49,11 +50,25 @@ function names(present: FileSystem, past: PastFiles, listName: Uint8Array): Pick
     // The numbers of the past last only while the kernel has them.
     lookupInode: (ctx, ino) =>
       isPast(ino) ? Promise.reject(new FsError('ESTALE')) : present.lookupInode(ctx, ino),
-    forget: (ino, count) => (isPast(ino) ? past : present).forget(ino, count),
     isExclusive: (ino) => !isPast(ino) && present.isExclusive(ino),
     mayKeepNames: (directory) => !isPast(directory) && present.mayKeepNames(directory),
     // Each lookup in the past checks the rights of its caller.
     isLeased: (entry, attr) => !isPast(entry.parent) && !isList(entry.name) && present.isLeased(entry, attr),
+  };
+}
+
+function references(present: FileSystem, past: PastFiles): Pick<Whole, 'forget' | 'useKernel'> {
+  let kernel: KernelControl | undefined;
+  return {
+    forget(ino, count) {
+      (isPast(ino) ? past : present).forget(ino, count);
+      // The past is never evicted, so it does not matter whether references are left.
+      if (isPast(ino)) kernel?.forgotten(ino);
+    },
+    useKernel(control) {
+      kernel = control;
+      present.useKernel?.(control);
+    },
   };
 }
 

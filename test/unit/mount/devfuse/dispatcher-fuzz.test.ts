@@ -22,6 +22,7 @@ import {
   u32s,
   u64s,
 } from '../../../support/mount/fuse-requests.ts';
+import { kernelCaches } from '../../../support/mount/kernel-caches.ts';
 import { Cluster } from '../../../support/mount/vfs-fixture.ts';
 import { lineLogger } from '../../../support/output/mount-logger.ts';
 
@@ -77,7 +78,7 @@ class Harness {
     };
     const names = new KernelNames(new SteppedTimers());
     this.dispatcher = new Dispatcher(
-      { channel, fileSystem: this.mount.vfs, logger, names },
+      { channel, fileSystem: this.mount.vfs, caches: kernelCaches(), logger, names },
       { init, attrTimeoutMs: 1000 },
     );
   }

@@ -25,6 +25,7 @@ import {
   u32s,
   u64s,
 } from '../../../support/mount/fuse-requests.ts';
+import { kernelCaches } from '../../../support/mount/kernel-caches.ts';
 import { MemoryFileSystem } from '../../../support/mount/memory-file-system.ts';
 import { acl } from '../../../support/namespace/acls.ts';
 import { lineLogger } from '../../../support/output/mount-logger.ts';
@@ -42,6 +43,7 @@ class Harness {
   #unique = 2;
   readonly #waiting = new Map<number, (reply: DecodedReply) => void>();
   readonly unexpected: DecodedReply[] = [];
+  onNotice: (notice: Buffer) => Promise<void> = () => Promise.resolve();
 
   constructor(fileSystem = new MemoryFileSystem({ clock: CLOCK })) {
     this.fileSystem = fileSystem;
@@ -64,7 +66,14 @@ class Harness {
     };
     const names = new KernelNames(new SteppedTimers());
     this.dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, names, moved: this.moved },
+      {
+        channel,
+        fileSystem,
+        caches: kernelCaches((notice) => this.onNotice(notice)),
+        logger,
+        names,
+        moved: this.moved,
+      },
       { init, attrTimeoutMs: 1000 },
     );
   }
@@ -354,7 +363,7 @@ describe('Dispatcher', () => {
     for (const flags of [1, 2]) assert.equal((await flagsOf(flags)) & FOPEN.NOFLUSH, 0);
   });
 
-  it('lets appends bypass the page cache, if the kernel then updates cached pages', async () => {
+  it('lets appends bypass the page cache, unless the kernel would then refuse a map', async () => {
     for (const [flags2, expected] of [
       [INIT_FLAG2.DIRECT_IO_ALLOW_MMAP, FOPEN.DIRECT_IO],
       [0, 0],
@@ -362,10 +371,29 @@ describe('Dispatcher', () => {
       const h = await new Harness().initialized(0xffff_ffff, flags2);
       const { ino } = await h.fileSystem.mknod(CTX, ROOT_INO, Buffer.from('f'), 0o100644, 0);
       const opened = await h.call(OPCODE.OPEN, u32s(0o2001, 0), { nodeId: ino });
-      assert.equal(opened.body.readUInt32LE(8) & FOPEN.DIRECT_IO, expected);
+      assert.equal(opened.body.readUInt32LE(8) & FOPEN.DIRECT_IO, FOPEN.DIRECT_IO);
+      const readable = await h.call(OPCODE.OPEN, u32s(0o2002, 0), { nodeId: ino });
+      assert.equal(readable.body.readUInt32LE(8) & FOPEN.DIRECT_IO, expected);
       const other = await h.call(OPCODE.OPEN, u32s(1, 0), { nodeId: ino });
       assert.equal(other.body.readUInt32LE(8) & FOPEN.DIRECT_IO, 0);
     }
+  });
+
+  it('drops the pages that a direct write of an older kernel leaves, before its answer', async () => {
+    const h = await new Harness().initialized();
+    const { ino } = await h.fileSystem.mknod(CTX, ROOT_INO, Buffer.from('f'), 0o100644, 0);
+    const handle = (await h.call(OPCODE.OPEN, u32s(0o2001, 0), { nodeId: ino })).body.subarray(0, 8);
+    let dropped = 0;
+    h.onNotice = async () => {
+      await new Promise(setImmediate);
+      dropped++;
+    };
+    const write = async (offset: number, flags: number): Promise<number> => {
+      const body = Buffer.concat([handle, u64s(offset), u32s(1, 0, 0, 0, flags, 0), Buffer.from('x')]);
+      assert.equal((await h.call(OPCODE.WRITE, body, { nodeId: ino })).errno, 0);
+      return dropped;
+    };
+    assert.deepEqual([await write(0, 0o2001), await write(1, 0o2001), await write(0, 1)], [1, 1, 3]);
   });
 
   it('leaves O_DIRECT to a kernel whose direct writes would keep old pages', async () => {

@@ -1,0 +1,102 @@
+import { settlesWithin } from '../../src/base/async.ts';
+import type { Ino } from '../../src/base/ids.ts';
+import { isDirectory } from '../../src/base/posix.ts';
+import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../src/ports/clock.ts';
+import type { Entry, KernelControl } from '../../src/ports/file-system.ts';
+import type { Channel } from './channel.ts';
+import { DentryTable } from './dentry-table.ts';
+import { encodeInvalEntry, encodePrune } from './protocol/notices.ts';
+
+/** From Linux 6.16 on, munmap(2) waits for the answers to its WRITE requests. */
+const AWAITED_PAGES_FUSE_MINOR_MIN = 44;
+/** Linux 6.18 has FUSE_NOTIFY_PRUNE. */
+const PRUNE_FUSE_MINOR_MIN = 45;
+/** The leader waits for an eviction. After this time the inodes count as used, and it asks again. */
+const EVICTION_WAIT_MS_MAX = 200;
+
+interface KernelInodesComponents {
+  readonly channel: Pick<Channel, 'notify'>;
+  readonly timers: Pick<Timers, 'after' | 'sleep'>;
+}
+
+/**
+ * Evicts deleted inodes from the kernel's cache, so that only those in use stay referenced.
+ *
+ * FUSE_NOTIFY_PRUNE does that by number. Older kernels need the names. So do directories, because
+ * the names that are cached below them would keep them. See docs/internals/mount.md.
+ */
+export class KernelInodes implements KernelControl {
+  readonly #c: KernelInodesComponents;
+  readonly #dentries = new DentryTable();
+  /** Inodes whose names are to be dropped. */
+  readonly #doomed = new Set<Ino>();
+  #dropping: Promise<void> | undefined;
+  #kernelMinor = 0;
+
+  constructor(components: KernelInodesComponents) {
+    this.#c = components;
+  }
+
+  /** `kernelMinor` is the version of FUSE that the kernel has offered. */
+  start(kernelMinor: number): void {
+    this.#kernelMinor = kernelMinor;
+  }
+
+  get #canPrune(): boolean {
+    return this.#kernelMinor >= PRUNE_FUSE_MINOR_MIN;
+  }
+
+  /** A reply tells the kernel what a name leads to. Null: nothing. */
+  told(entry: Entry, attr: Attr | null): void {
+    const needsName = attr !== null && (!this.#canPrune || isDirectory(attr));
+    this.#dentries.set(entry, needsName ? attr.ino : undefined);
+  }
+
+  renamed(from: Entry, to: Entry, exchanges: boolean): void {
+    this.#dentries.rename(from, to, exchanges);
+  }
+
+  forgotten(ino: Ino): void {
+    this.#dentries.forget(ino);
+    this.#doomed.delete(ino);
+  }
+
+  canEvict(ino: Ino): boolean {
+    return this.#canPrune || this.#dentries.knows(ino);
+  }
+
+  async evict(inos: readonly Ino[]): Promise<void> {
+    const { channel, timers } = this.#c;
+    for (const ino of inos) if (this.#dentries.knows(ino)) this.#doomed.add(ino);
+    if (this.#canPrune) await channel.notify(encodePrune(inos));
+    this.#dropping ??= this.#dropNames().finally(() => {
+      this.#dropping = undefined;
+    });
+    await settlesWithin(this.#dropping, EVICTION_WAIT_MS_MAX, timers);
+    await this.#readRequests();
+  }
+
+  queuedPages(): Promise<void> | undefined {
+    return this.#kernelMinor < AWAITED_PAGES_FUSE_MINOR_MIN ? this.#readRequests() : undefined;
+  }
+
+  /**
+   * A notice waits for the lock of the directory, so one is sent at a time. A name is taken only
+   * when its turn has come. Until then, a lookup may give it to another inode.
+   */
+  async #dropNames(): Promise<void> {
+    for (const ino of this.#doomed) {
+      for (let entry = this.#dentries.take(ino); entry !== undefined; entry = this.#dentries.take(ino)) {
+        await this.#c.channel.notify(encodeInvalEntry(entry));
+      }
+      this.#doomed.delete(ino);
+    }
+  }
+
+  /** The event loop polls the device between two timers. */
+  async #readRequests(): Promise<void> {
+    await this.#c.timers.sleep(1);
+    await this.#c.timers.sleep(1);
+  }
+}
