@@ -53,6 +53,8 @@ export interface DevfuseComponents {
   readonly profiler?: Profiler;
   /** Default: there is no `Handoff`. */
   readonly cpu?: CpuSharing | undefined;
+  /** See InterruptComponents. */
+  readonly hasLeader?: () => boolean;
 }
 
 export interface DevfuseOptions extends MountFlags {
@@ -176,7 +178,7 @@ export class DevfuseFrontEnd implements FrontEnd {
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
   #serve(device: KernelDevice): { dispatcher: Dispatcher; invalidations: InvalidationQueue } {
     const { fileSystem, logger, timers, profiler, cpu } = this.#components;
-    const interrupts = new GracefulInterrupts({ timers });
+    const interrupts = new GracefulInterrupts(this.#components);
     const channel = new Channel(
       { device, logger },
       {

@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { FsError } from '../../src/base/errno.ts';
 import type { Timers } from '../../src/ports/clock.ts';
+import { type CallerSignals, signalsOf } from '../caller-signals.ts';
 
 /** A request without a reply yet. */
 export interface PendingRequest {
@@ -16,32 +16,43 @@ export interface InterruptPolicy {
   interrupt(request: PendingRequest, isPending: () => boolean): void;
 }
 
-/** Time for which a request continues although its caller has a signal to handle. */
+/** Time for which a request continues although its caller may want to end. */
 const GRACE_MS = 5_000;
 const LOOK_INTERVAL_MS = 100;
-const SIGKILL_BIT = 1n << 8n;
+/** Longest wait after an unknown signal. It outlasts an election and a dead mount's delegations. */
+const UNKNOWN_SIGNAL_MS_MAX = 30_000;
 
 /** Ends the request at once. */
 export const immediateInterrupts: InterruptPolicy = {
   interrupt: ({ controller }) => controller.abort(new FsError('EINTR')),
 };
 
+export interface InterruptComponents {
+  readonly timers: Timers;
+  /** Whether a leader of the cluster answers now. Default: always. */
+  readonly hasLeader?: (() => boolean) | undefined;
+  readonly signalsOf?: (thread: number) => CallerSignals;
+}
+
 /**
- * Ends an interrupted request at once only if its caller is being killed. Other requests end after
- * GRACE_MS.
+ * Ends an interrupted request only if its caller is to end.
  *
  * The kernel reports every signal, even SIGCHLD or a timer that the program handles. On a local
- * disk, these never end a file operation, and programs do not expect EINTR from open(2) or
- * rename(2). A fatal signal shows as a pending SIGKILL (complete_signal() in the kernel). The grace
- * time is for programs that handle ^C: it must work even if the servers are gone.
+ * disk, these never end a file operation. A shell takes EINTR from stat(2) for a missing file.
+ * The kernel reports only the first signal of a request, so later ones are polled.
+ *
+ * The signal of a hidden caller may be of either kind. Such a request continues while the cluster
+ * has a leader, because its answer is then near.
  */
 export class GracefulInterrupts implements InterruptPolicy {
   readonly #timers: Timers;
-  readonly #isBeingKilled: (pid: number) => boolean;
+  readonly #hasLeader: () => boolean;
+  readonly #signalsOf: (thread: number) => CallerSignals;
 
-  constructor(components: { readonly timers: Timers; readonly isBeingKilled?: (pid: number) => boolean }) {
+  constructor(components: InterruptComponents) {
     this.#timers = components.timers;
-    this.#isBeingKilled = components.isBeingKilled ?? hasFatalSignal;
+    this.#hasLeader = components.hasLeader ?? (() => true);
+    this.#signalsOf = components.signalsOf ?? signalsOf;
   }
 
   interrupt(request: PendingRequest, isPending: () => boolean): void {
@@ -49,26 +60,18 @@ export class GracefulInterrupts implements InterruptPolicy {
       request.controller.abort(new FsError('EINTR'));
       return;
     }
-    const endMs = this.#timers.nowMs() + GRACE_MS;
+    const startMs = this.#timers.nowMs();
+    let graceFromMs = startMs;
     const look = (): void => {
       if (!isPending()) return;
-      if (this.#isBeingKilled(request.pid) || this.#timers.nowMs() >= endMs) {
+      const nowMs = this.#timers.nowMs();
+      const signals = this.#signalsOf(request.pid);
+      if (signals === 'harmless' || (signals === 'unknown' && this.#hasLeader())) graceFromMs = nowMs;
+      const isOverdue = signals === 'unknown' && nowMs - startMs >= UNKNOWN_SIGNAL_MS_MAX;
+      if (signals === 'fatal' || isOverdue || nowMs - graceFromMs >= GRACE_MS) {
         request.controller.abort(new FsError('EINTR'));
       } else this.#timers.after(LOOK_INTERVAL_MS, look);
     };
     look();
-  }
-}
-
-/** True if the thread has SIGKILL pending or is gone, see proc_pid_status(5). */
-export function hasFatalSignal(pid: number): boolean {
-  if (pid === 0) return false;
-  try {
-    const status = readFileSync(`/proc/${pid}/status`, 'latin1');
-    return [...status.matchAll(/^(?:SigPnd|ShdPnd):\s*([0-9a-f]+)$/gm)].some(
-      ([, mask]) => (BigInt(`0x${mask}`) & SIGKILL_BIT) !== 0n,
-    );
-  } catch {
-    return true;
   }
 }

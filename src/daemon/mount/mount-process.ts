@@ -185,7 +185,8 @@ async function serveMount(
   const fileSystem =
     driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }, () => mounted?.device) : vfs;
   const cpu = options.handoff === 'on' ? new CpuYielder() : undefined;
-  const components = { fileSystem, logger, timers, profiler, cpu };
+  const hasLeader = (): boolean => problemOf(client) === undefined;
+  const components = { fileSystem, logger, timers, profiler, cpu, hasLeader };
   const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
   await frontEnd.start();
   mounted = await findMount(frontEnd.directory);

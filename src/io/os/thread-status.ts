@@ -1,4 +1,5 @@
-import { readProc } from './if-readable.ts';
+import { readlinkSync } from 'node:fs';
+import { ifReadable, readProc } from './if-readable.ts';
 
 /** See proc_pid_status(5). */
 export interface ThreadStatus {
@@ -16,12 +17,8 @@ export interface ThreadStatus {
  * read their `stat` or `cmdline`, which take locks that a caller may hold while it waits.
  */
 export function threadStatus(thread: number): ThreadStatus | undefined {
-  const text = readProc(`${thread}/status`);
-  if (text === '') return undefined;
-  const field = (name: string): string => {
-    const at = text.indexOf(`\n${name}:\t`);
-    return at < 0 ? '0' : text.slice(at + name.length + 3, text.indexOf('\n', at + 1));
-  };
+  const field = fieldsOf(thread);
+  if (field === undefined) return undefined;
   const uids = field('Uid').split('\t');
   return {
     state: field('State').charAt(0),
@@ -29,5 +26,47 @@ export function threadStatus(thread: number): ThreadStatus | undefined {
     parent: Number(field('PPid')),
     realUid: Number(uids[0]),
     fileUid: Number(uids[3]),
+  };
+}
+
+/** Bit n - 1 stands for signal n. */
+export interface SignalMasks {
+  /** For the thread, or for its process. */
+  readonly pending: bigint;
+  readonly blocked: bigint;
+  readonly ignored: bigint;
+  readonly caught: bigint;
+}
+
+/** What a request of the kernel does not tell about its thread. */
+export interface CallerStatus {
+  readonly signals: SignalMasks;
+  /** The supplementary groups. */
+  readonly groups: readonly number[];
+}
+
+/** Undefined if the thread is hidden, or if /proc has the numbers of another PID namespace. */
+export function callerStatus(thread: number): CallerStatus | undefined {
+  if (ifReadable(() => readlinkSync('/proc/self')) !== String(process.pid)) return undefined;
+  const field = fieldsOf(thread);
+  if (field === undefined) return undefined;
+  const mask = (name: string): bigint => BigInt(`0x${field(name)}`);
+  return {
+    signals: {
+      pending: mask('SigPnd') | mask('ShdPnd'),
+      blocked: mask('SigBlk'),
+      ignored: mask('SigIgn'),
+      caught: mask('SigCgt'),
+    },
+    groups: field('Groups').match(/\d+/g)?.map(Number) ?? [],
+  };
+}
+
+function fieldsOf(thread: number): ((name: string) => string) | undefined {
+  const text = readProc(`${thread}/status`);
+  if (text === '') return undefined;
+  return (name) => {
+    const at = text.indexOf(`\n${name}:\t`);
+    return at < 0 ? '0' : text.slice(at + name.length + 3, text.indexOf('\n', at + 1));
   };
 }
