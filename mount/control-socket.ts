@@ -3,9 +3,10 @@ import { lstatSync, mkdirSync, renameSync, rmSync } from 'node:fs';
 import { connect, createServer, type Server, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { isPrivateFolder } from '../src/io/os/state-folder.ts';
 import type { Timers } from '../src/ports/clock.ts';
 import type { MountEntry } from './mount-point.ts';
-import { isPrivateFolder, rootFolder, userFolder } from './user-folder.ts';
+import { rootFolder, userFolder } from './user-folder.ts';
 
 /**
  * A Unix socket on which commands ask the process of a mount to store its data. The kernel does not

@@ -1,7 +1,8 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
-import { isPrivateFolder, ownUid, rootFolder, userFolder } from './user-folder.ts';
+import { isPrivateFolder } from '../src/io/os/state-folder.ts';
+import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 
 /**
  * Records which process serves a mount, because the kernel does not tell.

@@ -4,7 +4,8 @@ import { mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSy
 import { join } from 'node:path';
 import type { SessionTicket } from '../src/client/meta/connection/session.ts';
 import { isRunning, startTicksOf } from '../src/io/os/process-state.ts';
-import { isPrivateFolder, ownUid, rootFolder, userFolder } from './user-folder.ts';
+import { isPrivateFolder } from '../src/io/os/state-folder.ts';
+import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 
 /** Only the owner may read a nonce. The sticky bit keeps systemd-tmpfiles(8) from deleting it. */
 const RECORD_MODE = 0o1600;

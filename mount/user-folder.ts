@@ -1,4 +1,3 @@
-import { lstatSync } from 'node:fs';
 import { resolve } from 'node:path';
 
 /** The user of this process. */
@@ -15,9 +14,3 @@ export const rootFolder = (): string => resolve(runDirectory('/run'), 'ringfs');
  * it may be missing, and it is removed at logout while the mount stays.
  */
 export const userFolder = (uid: number): string => resolve(runDirectory('/tmp'), `ringfs-${uid}`);
-
-/** True if only this user can use the folder. Another user could have made it first. */
-export function isPrivateFolder(folder: string, uid: number): boolean {
-  const found = lstatSync(folder, { throwIfNoEntry: false });
-  return found?.isDirectory() === true && found.uid === uid && (found.mode & 0o077) === 0;
-}

@@ -6,9 +6,10 @@ import { isAscii } from 'node:buffer';
 import { readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import path from 'node:path';
-import { isPrivateFolder, ownUid } from '../../mount/user-folder.ts';
+import { ownUid } from '../../mount/user-folder.ts';
 import { CachedScript } from '../io/os/code-cache.ts';
 import { keepHeapTogether } from '../io/os/heap-placement.ts';
+import { isPrivateFolder } from '../io/os/state-folder.ts';
 import { commandWords } from './command-words.ts';
 
 /** scripts/bundle.mjs ends the program with its SHA-256. */

@@ -1,8 +1,9 @@
 import { existsSync } from 'node:fs';
-import { hostname, userInfo } from 'node:os';
+import { hostname } from 'node:os';
 import path from 'node:path';
 import type { PeerRole } from '../core/rules/access.ts';
 import { ifReadable } from '../io/os/if-readable.ts';
+import { ownUserName } from '../io/os/own-account.ts';
 import { loopbackAddresses, ownClusterAt, ownKeyFile } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyError } from '../io/tls/key-error.ts';
@@ -27,7 +28,8 @@ function openKeys(file: string, role: PeerRole, name: string): KeyRing {
 
 /** Names the person at this machine, in the form of a server id. */
 export function administratorName(): string {
-  const name = `${userInfo().username}.${hostname()}`.replaceAll(/[^A-Za-z0-9._-]/g, '-');
+  const user = ownUserName() ?? `uid-${process.geteuid?.()}`;
+  const name = `${user}.${hostname()}`.replaceAll(/[^A-Za-z0-9._-]/g, '-');
   return name.replace(/^[^A-Za-z0-9]+/, '').slice(0, 63) || 'admin';
 }
 

@@ -1,14 +1,14 @@
 import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
-import { homedir } from 'node:os';
 import path from 'node:path';
+import { ownHome } from '../io/os/own-account.ts';
 import { warn } from './terminal-text.ts';
 
 /** Paths of this machine. No shell expands `~` in a config file, a unit, or after `--data=`. */
 
 /** getent(1) also knows the users of a directory service. Undefined: there is no such user. */
 function homeOf(user: string): string | undefined {
-  if (user === '') return homedir();
+  if (user === '') return ownHome();
   const { status, stdout } = spawnSync('getent', ['passwd', user], { encoding: 'utf8' });
   return status === 0 ? stdout.split(':')[5] : undefined;
 }

@@ -6,6 +6,7 @@ import { MIB } from '../../base/limits.ts';
 import { bucketUrl } from '../../core/tiers/names.ts';
 import type { Bucket } from '../../gen/ringfs/v1/tiers.ts';
 import { type ByteRange, type ObjectStore, ObjectStoreError } from '../../ports/object-store.ts';
+import { NO_HOME, ownHome } from '../os/own-account.ts';
 import type * as Sdk from './aws-sdk.ts';
 import { reasonOf, type S3Failure } from './s3-failure.ts';
 
@@ -167,6 +168,8 @@ export class S3Store implements ObjectStore {
   async #open(): Promise<Opened> {
     // Otherwise the SDK warns of the age of Node.js 20.
     process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+    // The SDK looks for ~/.aws, and throws for a uid that has no home.
+    if (ownHome() === undefined) process.env['HOME'] = NO_HOME;
     const sdk = await import('./aws-sdk.ts');
     const { endpoint, region, profile } = this.#bucket;
     const client = new sdk.S3Client({
