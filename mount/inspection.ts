@@ -20,6 +20,10 @@ export interface MountDescription {
   readonly addresses: readonly string[];
   /** Absent if the mount is of an earlier release. */
   readonly clusterId?: string | undefined;
+  /** The path of the file system's root when it was mounted. Absent in earlier releases: `/`. */
+  readonly directory?: string | undefined;
+  /** The squash options. Absent in earlier releases, which squash no user. */
+  readonly squash?: string | undefined;
   /** Absolute. Absent if the cluster has no keys. */
   readonly keyFile?: string | undefined;
   /** Absolute. Absent if the log goes to standard error. */

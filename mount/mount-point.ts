@@ -114,13 +114,15 @@ export async function resolveMount(path: string): Promise<MountEntry | undefined
   return (await findMount(target)) ?? (await findMount(await realpath(target).catch(() => target)));
 }
 
-/** Mount points that show the whole file system of this device, in mount order. */
-export async function mountPointsOf(device: string): Promise<string[]> {
+/** Mount points that show the file system of this device or a part of it, in mount order. */
+export async function mountPointsOf(device: string, { whole = false } = {}): Promise<string[]> {
   const mounts = await readMounts();
   const isOnTop = ({ mountPoint }: MountEntry): boolean =>
     mounts.findLast((entry) => entry.mountPoint === mountPoint)?.device === device;
-  const whole = mounts.filter((entry) => entry.device === device && entry.root === '/' && isOnTop(entry));
-  return whole.map((entry) => entry.mountPoint);
+  const found = mounts.filter(
+    (entry) => entry.device === device && (!whole || entry.root === '/') && isOnTop(entry),
+  );
+  return found.map((entry) => entry.mountPoint);
 }
 
 /** Whether any mount shows the file system of this device, or a part of it. */

@@ -1,5 +1,6 @@
 import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
+import type { PathStep } from '../src/client/files/subdirectory.ts';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
 import { ownUid, rootFolder, userFolder } from './user-folder.ts';
@@ -30,6 +31,10 @@ export interface ServedFileSystem {
   readonly allowOther: boolean;
   readonly locks: 'cluster' | 'local';
   readonly durable: 'always' | 'fsync';
+  /** The way to the root of the file system. Absent if that is the root of the cluster. */
+  readonly steps?: readonly PathStep[];
+  /** The squash options. Absent if no user is squashed. */
+  readonly squash?: string;
 }
 
 /** What `ringfs warmup` needs to know about a mount. */
@@ -64,7 +69,10 @@ export async function recordServing(
   folder ??= recordFolder();
   await mkdir(folder, { recursive: true });
   const server = `${process.pid} ${processState(process.pid)?.startTicks}`;
-  const lines = [server, ...[shared, cache].map((part) => (part === undefined ? '' : JSON.stringify(part)))];
+  // An earlier release takes a file system in the second line for the whole tree with all rights.
+  const isPlain = shared?.steps === undefined && shared?.squash === undefined;
+  const parts = isPlain ? [shared, cache] : [undefined, cache, shared];
+  const lines = [server, ...parts.map((part) => (part === undefined ? '' : JSON.stringify(part)))];
   await writeFile(fileOf(device, folder), `${lines.join('\n')}\n`, { mode: RECORD_MODE });
 }
 
@@ -78,8 +86,9 @@ export async function servedMounts(folder = recordFolder()): Promise<ServedMount
   const found: ServedMount[] = [];
   for (const name of await readdir(folder).catch(() => [])) {
     const device = name.replace('-', ':');
-    const [server = '', shared = '', cache = ''] = (await readRecord(device, folder)).split('\n');
+    const [server = '', plain = '', cache = '', other = ''] = (await readRecord(device, folder)).split('\n');
     if (!(await isServed(device, folder))) continue;
+    const shared = plain || other;
     found.push({
       device,
       pid: Number.parseInt(server, 10),

@@ -1,6 +1,7 @@
 import { spawn } from 'node:child_process';
 import { mkdir } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { dirname, join } from 'node:path';
+import { pathOfSteps } from '../src/client/files/subdirectory.ts';
 import type { Timers } from '../src/ports/clock.ts';
 import type { FuseblkChoice, MountFlags } from './front-end.ts';
 import {
@@ -60,8 +61,19 @@ function commonOptions({ allowOther, locks, durable }: ServedFileSystem): string
   return `${allowOther ? 'allow_other' : 'noallow_other'},locks=${locks},durable=${durable}`;
 }
 
+/** The path of the root of `inner` in the file system `outer`. Undefined if it lies outside. */
+function pathWithin(
+  outer: ServedFileSystem,
+  { clusterId, steps = [] }: ServedFileSystem,
+): string | undefined {
+  if (outer.clusterId !== clusterId) return undefined;
+  const root = outer.steps?.at(-1);
+  const depth = steps.findIndex(({ ino }) => ino === root?.ino) + 1;
+  return root !== undefined && depth === 0 ? undefined : pathOfSteps(steps.slice(depth));
+}
+
 /**
- * If this mount namespace has a mount of the cluster, makes the same file system visible at `path`.
+ * If a mount of this namespace has the wanted directory and squash options, binds it to `path`.
  * Returns undefined if there is none. Throws MountError, also if the other mount has different
  * options that apply to all mount points of a file system.
  */
@@ -71,9 +83,10 @@ export async function shareMount(
   flags: MountFlags & { readonly fuseblk?: FuseblkChoice },
 ): Promise<SharedMount | undefined> {
   for (const { device, shared: served } of await servedMounts()) {
-    if (served?.clusterId !== wanted.clusterId) continue;
-    const [sharedWith] = await mountPointsOf(device);
-    if (sharedWith === undefined) continue;
+    if (served === undefined || served.squash !== wanted.squash) continue;
+    const part = pathWithin(served, wanted);
+    const [sharedWith] = await mountPointsOf(device, { whole: true });
+    if (part === undefined || sharedWith === undefined) continue;
     const has = commonOptions(served);
     const lacksFuseblk = flags.fuseblk === 'on' && (await findMount(sharedWith))?.fsType !== 'fuseblk.ringfs';
     if (has !== commonOptions(wanted) || lacksFuseblk) {
@@ -83,25 +96,30 @@ export async function shareMount(
       );
     }
     const directory = await checkMountPoint(path);
-    const { failed, output } = await runCommand('mount', ['-i', '--bind', sharedWith, directory]);
+    const { failed, output } = await runCommand('mount', ['-i', '--bind', join(sharedWith, part), directory]);
+    // A squashed root may lack the right to reach the part.
+    if (failed && part !== '/') continue;
     if (failed) throw new MountError('failed', `mount(8) refused ${directory}: ${output}`);
-    if ((await findMount(directory))?.device === device) {
+    const bound = await findMount(directory);
+    if (bound?.device === device && bound.root === part) {
       await setMountFlags(directory, flags);
       return { directory, device, sharedWith };
     }
-    // The older mount point was unmounted meanwhile. The bind mount shows the directory beneath it.
+    // The older mount point was unmounted meanwhile, or another mount covers the part.
     await umountPath(directory);
   }
   return undefined;
 }
 
 /**
- * A mount point of the cluster that root or this user has made, if there is one. An ordinary user
- * cannot share it, because a bind mount needs root.
+ * A mount point of root or of this user that shows some of the same files, if there is one.
  */
-export async function mountPointOfCluster(clusterId: string): Promise<string | undefined> {
+export async function overlappingMountPoint(own: ServedFileSystem): Promise<string | undefined> {
   const mounts = [...(await servedMounts()), ...(await servedMounts(recordFolder(0)))];
-  const same = mounts.filter(({ shared }) => shared?.clusterId === clusterId);
+  const same = mounts.filter(
+    ({ shared }) =>
+      shared !== undefined && (pathWithin(shared, own) ?? pathWithin(own, shared)) !== undefined,
+  );
   return (await Promise.all(same.map(({ device }) => mountPointsOf(device)))).flat()[0];
 }
 

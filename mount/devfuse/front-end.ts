@@ -142,7 +142,8 @@ export class DevfuseFrontEnd implements FrontEnd {
 
   async #attach(directory: string, isRoot: boolean): Promise<KernelDevice> {
     const { fsName = 'ringfs', allowOther = isRoot } = this.#options;
-    const options = { ...this.#options, fsName, allowOther, maxReadBytes: MAX_WRITE_BYTES };
+    const ownPermissions = this.#components.fileSystem.access !== undefined;
+    const options = { ...this.#options, fsName, allowOther, ownPermissions, maxReadBytes: MAX_WRITE_BYTES };
     if (!isRoot) {
       const mounted = await mountAsUser(directory, options);
       this.#allowOther = mounted.allowOther;
@@ -203,6 +204,7 @@ export class DevfuseFrontEnd implements FrontEnd {
           maxBackground: MAX_BACKGROUND,
           congestionThreshold: CONGESTION_THRESHOLD,
           remoteLocks: this.#options.remoteLocks ?? false,
+          ownPermissions: fileSystem.access !== undefined,
         },
         attrTimeoutMs: this.#options.attrTimeoutMs ?? 1000,
       },

@@ -10,6 +10,8 @@ export interface KernelMountOptions extends MountFlags {
   readonly fsName: string;
   readonly allowOther: boolean;
   readonly maxReadBytes: number;
+  /** The file system checks permissions, and the kernel does not. Default false. */
+  readonly ownPermissions?: boolean;
   /** Default `off`. */
   readonly fuseblk?: FuseblkChoice;
 }
@@ -24,7 +26,7 @@ export function kernelMountOptions(options: KernelMountOptions): string {
     'rootmode=40000',
     'user_id=0',
     'group_id=0',
-    'default_permissions',
+    ...(options.ownPermissions === true ? [] : ['default_permissions']),
     `max_read=${options.maxReadBytes}`,
     'subtype=ringfs',
   ];

@@ -1,6 +1,7 @@
 import { mkdir, mkdtemp, rm, symlink, writeFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { MountError, runCommand } from '../mount-point.ts';
+import { splitSource } from '../source.ts';
 
 const FOLDER = '/run/ringfs';
 const NAME_BYTES_MAX = 255;
@@ -10,7 +11,7 @@ const NAME_BYTES_MAX = 255;
  * commands find the servers there. A file name has no slash and a limited length.
  */
 export function sourceName(source: string): string {
-  const addresses = source.replace(/:\/$/, '').replaceAll('/', '_').split(',');
+  const addresses = splitSource(source).servers.replaceAll('/', '_').split(',');
   while (addresses.length > 1 && Buffer.byteLength(addresses.join(',')) > NAME_BYTES_MAX) addresses.pop();
   return addresses.join(',');
 }

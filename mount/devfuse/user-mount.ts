@@ -38,7 +38,7 @@ export function userMountOptions(options: KernelMountOptions): string {
   const list = [
     `fsname=${options.fsName.replace(/[\\,]/g, '\\$&')}`,
     'subtype=ringfs',
-    'default_permissions',
+    ...(options.ownPermissions === true ? [] : ['default_permissions']),
     `max_read=${options.maxReadBytes}`,
   ];
   if (options.allowOther) list.push('allow_other');

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { splitSource } from '../../mount/source.ts';
 import type { Target } from '../admin/health/cluster-report.ts';
 import { type ClusterChoice, DEFAULT_DATA, SERVERS_VARIABLE } from '../daemon/cluster-choice.ts';
 import { serversIn } from '../daemon/local-cluster/run-state.ts';
@@ -14,9 +15,6 @@ export interface Surroundings {
   /** Content of /proc/self/mountinfo; empty on other systems. */
   readonly mounts: string;
 }
-
-/** A source of fstab(5) ends with the directory of the file system. */
-const withoutDirectory = (source: string): string => source.replace(/:\/$/, '');
 
 /**
  * The servers of the user's cluster. The first of these decides: the named servers, the named data
@@ -67,7 +65,7 @@ function serversOfMount({ mounts, directory }: Surroundings): readonly string[] 
   const mount = ringfsMountOf(directory, mounts);
   if (mount === undefined) return undefined;
   try {
-    return parseAddresses(withoutDirectory(mount.source));
+    return parseAddresses(splitSource(mount.source).servers);
   } catch {
     return ownClusters().find((cluster) => cluster.mount === mount.mountPoint)?.addresses;
   }

@@ -1,6 +1,8 @@
 import { readFileSync } from 'node:fs';
+import path from 'node:path';
 import { type MountDescription, MountInspector } from '../../mount/inspection.ts';
 import { isRingfs, type MountEntry, mountOf, parseMountInfo } from '../../mount/mount-point.ts';
+import { splitSource } from '../../mount/source.ts';
 import { ifReadable } from '../io/os/if-readable.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 
@@ -30,3 +32,7 @@ export async function describeMount(mount: MountEntry): Promise<MountDescription
     inspector?.close();
   }
 }
+
+/** The directory of the tree that a mount point shows. Not every source names it. */
+export const directoryOf = ({ source, root }: MountEntry, told: MountDescription | undefined): string =>
+  path.resolve(told?.directory ?? splitSource(source).directory, `.${root}`);

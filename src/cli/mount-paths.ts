@@ -1,13 +1,13 @@
 import { realpath, stat } from 'node:fs/promises';
 import path from 'node:path';
 import type { MountEntry } from '../../mount/mount-point.ts';
-import { ringfsMountOf } from './local-mounts.ts';
+import { describeMount, directoryOf, ringfsMountOf } from './local-mounts.ts';
 
 /** For commands that take a path of the tree, or one that leads into a mount of this machine. */
 
 export interface MountPath {
   readonly mount: MountEntry;
-  /** From the root of the mounted tree. */
+  /** From the root of the tree, also if the mount shows a subdirectory. */
   readonly path: string;
   /** The nearest directory above it that exists, on this machine and in the tree. */
   readonly anchor: { readonly local: string; readonly path: string };
@@ -21,7 +21,8 @@ export async function mountPathOf(typed: string, mounts?: string): Promise<Mount
   const local = path.join(above.real, path.relative(above.named, absolute));
   const mount = ringfsMountOf(local, mounts);
   if (mount === undefined) return undefined;
-  const inTree = (each: string): string => path.join(mount.root, path.relative(mount.mountPoint, each));
+  const top = directoryOf(mount, await describeMount(mount));
+  const inTree = (each: string): string => path.join(top, path.relative(mount.mountPoint, each));
   const anchor = local === mount.mountPoint ? local : above.real;
   return { mount, path: inTree(local), anchor: { local: anchor, path: inTree(anchor) } };
 }

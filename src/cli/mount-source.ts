@@ -1,13 +1,15 @@
+import { splitSource } from '../../mount/source.ts';
 import { usageError } from '../text/cli-error.ts';
 import { parseLocalPath } from '../text/local-path.ts';
 import { KEY_VARIABLE } from '../text/settings.ts';
+import { printable } from '../text/terminal-text.ts';
 import { parseAddresses, parseNamed } from '../text/values.ts';
 import { type ChosenCluster, chosenCluster } from './chosen-cluster.ts';
 import { findServers } from './find-servers.ts';
 
 /** What `ringfs mount` is to mount, and where. */
 export interface MountRequest {
-  /** The text that named the servers. mount(8) shows it as the device. */
+  /** The text that named the servers and their directory. mount(8) shows it as the device. */
   readonly source: string;
   readonly addresses: readonly string[];
   readonly directory: string;
@@ -27,7 +29,7 @@ export async function mountRequest(
   [first, second]: readonly [string, string | undefined],
   named: ChosenCluster,
 ): Promise<MountRequest> {
-  if (second === undefined && /^[^/]+:\d+(:\/)?$/.test(first)) {
+  if (second === undefined && /^[^/]+:\d+(:\/|$)/.test(first)) {
     throw usageError("missing required argument 'dir'", `name a mount point: ringfs mount ${first} DIR`);
   }
   if (second === undefined) {
@@ -35,8 +37,14 @@ export async function mountRequest(
     const addresses = findServers(chosen).map(({ address }) => address);
     return { source: addresses.join(','), addresses, directory: parseLocalPath(first), key: chosen.key };
   }
-  // fstab(5) names a file system of the network with a directory: HOST:PORT:/
-  const addresses = parseNamed('the servers', first.replace(/:\/$/, ''), parseAddresses);
+  const { servers, directory } = splitSource(first);
+  if (servers.includes('/') || directory.split('/').includes('..')) {
+    throw usageError(
+      printable(`invalid source '${first}'`),
+      'write HOST:PORT[,HOST:PORT...][:/DIRECTORY], without ..',
+    );
+  }
+  const addresses = parseNamed('the servers', servers, parseAddresses);
   const key = named.data === undefined ? named.key : (await choose({ ...named, servers: undefined })).key;
   return { source: first, addresses, directory: second, key };
 }

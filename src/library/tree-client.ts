@@ -2,6 +2,7 @@ import { VERSION } from '../base/version.ts';
 import { blockAddresses } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
 import { ContentCipher } from '../client/blocks/content-cipher.ts';
+import { type PathStep, stepsTo } from '../client/files/subdirectory.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
 import type { MetaClientComponents } from '../client/meta/options.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
@@ -39,6 +40,8 @@ export interface TreeClientOptions {
   readonly diskCache?: DiskCacheOptions | undefined;
   /** The name of a snapshot, which `tree` and `files` show in place of the present. */
   readonly at?: string | undefined;
+  /** The directory of `tree` that `files` shows as its root, for a mount. */
+  readonly directory?: string | undefined;
 }
 
 /** Limit of the first search for a server, even if operations may wait longer. */
@@ -70,13 +73,13 @@ function cipherFor(wanted: string | undefined, found: ContentKey | undefined): C
 async function learnCluster(
   meta: MetaClient,
   keys: TransportKeys | undefined,
-  at: string | undefined,
-): Promise<{ topology: Topology; cipher: ContentCipher | undefined; tree: MetaService }> {
+  { at, directory = '/' }: TreeClientOptions,
+): Promise<{ topology: Topology; cipher: ContentCipher | undefined; tree: MetaService; steps: PathStep[] }> {
   try {
     const topology = await meta.topology();
     const cipher = cipherFor(topology.contentKey, (keys ?? processKeys())?.contentKey);
     const tree = at === undefined ? meta : meta.snapshots.open(await meta.snapshots.find(at));
-    return { topology, cipher, tree };
+    return { topology, cipher, tree, steps: await stepsTo({ meta: tree }, directory) };
   } catch (error) {
     await meta.close();
     throw error;
@@ -90,6 +93,8 @@ export class TreeClient {
   /** The metadata under `files`: `meta`, or a snapshot. */
   readonly tree: MetaService;
   readonly files: Vfs;
+  /** The way from the root of `tree` to that of `files`, when the client connected. */
+  readonly steps: readonly PathStep[];
   /** Of a client with a key of its own. */
   readonly rights: ClientRights | undefined;
   readonly clusterId: string;
@@ -104,11 +109,13 @@ export class TreeClient {
       blocks,
       files,
       leafCache,
-    }: Pick<TreeClient, 'meta' | 'tree' | 'blocks' | 'files' | 'leafCache'>,
+      steps,
+    }: Pick<TreeClient, 'meta' | 'tree' | 'blocks' | 'files' | 'leafCache' | 'steps'>,
   ) {
     this.leafCache = leafCache;
     this.clusterId = clusterId;
     this.files = files;
+    this.steps = steps;
     this.rights = rights;
     this.meta = meta;
     this.tree = tree;
@@ -136,7 +143,7 @@ export class TreeClient {
   /**
    * Without `keys`, connections have the keys of this process. `signal` ends the search for
    * servers. Throws NoServersError, KeyError without the content key of the cluster, and FsError
-   * ENOENT without the snapshot.
+   * ENOENT without the snapshot or the directory.
    */
   static async connect(
     {
@@ -162,7 +169,7 @@ export class TreeClient {
       await meta.close();
       throw new NoServersError(failure.message, { refused: failure.refused });
     }
-    const { topology, cipher, tree } = await learnCluster(meta, keys, options.at);
+    const { topology, cipher, tree, steps } = await learnCluster(meta, keys, options);
     const { replicas, clusterId } = topology;
     const leafCache = options.diskCache && new DiskCache({ timers, logger }, options.diskCache);
     hashInLanes();
@@ -185,9 +192,9 @@ export class TreeClient {
     );
     const files = new Vfs(
       { meta: tree, blocks, timers, logger, lineageOf },
-      { owner: topology.rights?.squash },
+      { owner: topology.rights?.squash, root: steps.at(-1)?.ino },
     );
-    return new TreeClient(topology, { meta, tree, blocks, files, leafCache });
+    return new TreeClient(topology, { meta, tree, blocks, files, leafCache, steps });
   }
 
   /** Flushes written data, and closes. */

@@ -173,11 +173,17 @@ export interface KernelControl {
  * throws FsError.
  *
  * - Names are single components as bytes, never `.` or `..`.
- * - The kernel checks access permissions before a call arrives (default_permissions).
+ * - The kernel checks access permissions before a call arrives (default_permissions), unless the
+ *   file system has `access`.
  * - An inode is referenced until `forget` if one of these returned its number: `lookup`,
  *   `lookupInode`, `create`, `mknod`, `mkdir`, `symlink`, `link`, or an entry of readdirplus.
  */
 export interface FileSystem {
+  /**
+   * access(2) and chdir(2), with the bits R_OK, W_OK and X_OK. A file system that has this method
+   * checks the permissions of all calls itself.
+   */
+  access?(ctx: OpContext, ino: Ino, wanted: number): Promise<void>;
   lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr>;
   /**
    * `lookup` without waiting. Null: there is no such name. Undefined: call `lookup`. A promise and
@@ -380,6 +386,9 @@ export interface FileSystem {
   /** Flushes all written data and closes. */
   close(): Promise<void>;
 }
+
+/** For decorators, which must pass the optional methods on too. */
+export type WholeFileSystem = Required<Omit<FileSystem, 'access'>>;
 
 /** A name in a directory. */
 export interface Entry {

@@ -1,4 +1,5 @@
 import { OPCODE } from '../protocol/constants.ts';
+import { access } from './access.ts';
 import { getattr, setattr, statfs, statx } from './attributes.ts';
 import { create, tmpfile } from './create.ts';
 import { fsyncdir, opendir, readdir, readdirplus, releasedir } from './directories.ts';
@@ -13,7 +14,7 @@ import { getxattr, listxattr, removexattr, setxattr } from './xattrs.ts';
 
 /**
  * The handler of each request. The reply to others is ENOSYS. The kernel then does the work itself
- * (ACCESS under default_permissions, POLL), or the program gets EOPNOTSUPP, and the kernel mostly
+ * (POLL), or the program gets EOPNOTSUPP, and the kernel mostly
  * does not ask again. The dispatcher handles INIT, FORGET, BATCH_FORGET and INTERRUPT itself: they
  * concern the connection, or have no reply.
  */
@@ -21,6 +22,7 @@ export const HANDLERS: ReadonlyMap<number, Handler> = new Map<number, Handler>([
   [OPCODE.LOOKUP, lookup],
   [OPCODE.GETATTR, getattr],
   [OPCODE.SETATTR, setattr],
+  [OPCODE.ACCESS, access],
   [OPCODE.READLINK, readlink],
   [OPCODE.SYMLINK, symlink],
   [OPCODE.MKNOD, mknod],

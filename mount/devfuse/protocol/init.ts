@@ -21,6 +21,8 @@ export interface InitOptions {
    * false.
    */
   readonly remoteLocks?: boolean;
+  /** The file system checks permissions, and the kernel does not. Default false. */
+  readonly ownPermissions?: boolean;
 }
 
 /** The negotiated protocol. */
@@ -63,9 +65,9 @@ const WANTED2 = INIT_FLAG2.DIRECT_IO_ALLOW_MMAP | INIT_FLAG2.HAS_SYNCFS;
  */
 const ACCESS_LISTS = INIT_FLAG.POSIX_ACL | INIT_FLAG.SETXATTR_EXT | INIT_FLAG.DONT_MASK;
 
-/** The kernel enforces access lists on this mount. */
+/** Access lists are enforced on this mount: by the kernel, or without POSIX_ACL by the file system. */
 export function hasAccessLists({ flags }: Pick<Negotiated, 'flags'>): boolean {
-  return (flags & ACCESS_LISTS) === ACCESS_LISTS;
+  return ((flags | INIT_FLAG.POSIX_ACL) & ACCESS_LISTS) === ACCESS_LISTS;
 }
 
 const REMOTE_LOCKS = INIT_FLAG.POSIX_LOCKS | INIT_FLAG.FLOCK_LOCKS;
@@ -88,8 +90,10 @@ export function negotiate(request: InitRequest, options: InitOptions): Negotiate
       `the kernel has FUSE ${request.major}.${request.minor}, but ${FUSE_MAJOR}.${FUSE_MINOR_MIN} or newer is needed`,
     );
   }
-  const wanted =
-    WANTED | (hasAccessLists(request) ? ACCESS_LISTS : 0) | (options.remoteLocks === true ? REMOTE_LOCKS : 0);
+  const offersLists = (request.flags & ACCESS_LISTS) === ACCESS_LISTS;
+  // POSIX_ACL implies default_permissions.
+  const lists = options.ownPermissions === true ? ACCESS_LISTS & ~INIT_FLAG.POSIX_ACL : ACCESS_LISTS;
+  const wanted = WANTED | (offersLists ? lists : 0) | (options.remoteLocks === true ? REMOTE_LOCKS : 0);
   const flags = request.flags & wanted;
   const hasMaxPages = (flags & INIT_FLAG.MAX_PAGES) !== 0;
   const maxPages = hasMaxPages ? Math.ceil(options.maxWriteBytes / PAGE_BYTES) : MAX_PAGES_DEFAULT;

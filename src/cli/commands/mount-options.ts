@@ -3,6 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import type { FuseblkChoice } from '../../../mount/front-end.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { NAME_BYTES_MAX } from '../../base/limits.ts';
+import type { Squash } from '../../client/vfs/squash/identity.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
 import { usageError } from '../../text/cli-error.ts';
 import { duration } from '../../text/duration.ts';
@@ -16,6 +17,7 @@ import {
   parseLogFormat,
   parseLogLevel,
   parseNamed,
+  parseUserId,
   space,
 } from '../../text/values.ts';
 
@@ -50,6 +52,11 @@ export interface ParsedOptions {
   logLevel: LogLevel;
   logFormat: LogFormat;
   metricsListen: string | undefined;
+  /** The options of exports(5), as far as they were given. See squashOf(). */
+  rootSquash?: boolean;
+  allSquash?: boolean;
+  anonUid?: number;
+  anonGid?: number;
 }
 
 const DAY_SECONDS = 86_400;
@@ -101,6 +108,10 @@ const SWITCHES: ReadonlyMap<string, Partial<ParsedOptions>> = new Map<string, Pa
   ['sharecache', { shareCache: true }],
   ['nosharecache', { shareCache: false }],
   ['nosnapdir', { snapshotDirectory: undefined }],
+  ['root_squash', { rootSquash: true }],
+  ['no_root_squash', { rootSquash: false }],
+  ['all_squash', { allSquash: true }],
+  ['no_all_squash', { allSquash: false }],
   ['ro', { readOnly: true }],
   ['rw', { readOnly: false }],
   ['suid', { noSuid: false }],
@@ -137,6 +148,8 @@ const VALUES: ReadonlyMap<string, (text: string) => Partial<ParsedOptions>> = ne
   ['durable', (text) => ({ durable: oneOf(['fsync', 'always'])(text) })],
   ['handoff', (text) => ({ handoff: oneOf(['on', 'off'])(text) })],
   ['fuseblk', (text) => ({ fuseblk: oneOf(['on', 'off', 'auto'])(text) })],
+  ['anonuid', (text) => ({ anonUid: parseUserId(text) })],
+  ['anongid', (text) => ({ anonGid: parseUserId(text) })],
   ['at', (text) => ({ at: text })],
   ['snapdir', (text) => ({ snapshotDirectory: parseEntryName(text) })],
   ['key', (text) => ({ key: path.resolve(parseLocalPath(text)) })],
@@ -185,6 +198,30 @@ export function parseMountOptions(text: string): ParsedOptions {
   if (given.at === undefined) return { ...DEFAULTS, ...given };
   // Such a mount has only the old rights, so other users need the operator's word.
   return { ...DEFAULTS, allowOther: false, ...given, ...OF_A_SNAPSHOT };
+}
+
+/** The user and the group `nobody`, as in exports(5). */
+const ANONYMOUS_ID = 65_534;
+
+/** Undefined if no user is squashed. Throws a usage error for options that would protect nothing. */
+export function squashOf({
+  rootSquash,
+  allSquash,
+  anonUid,
+  anonGid,
+  noDev,
+}: ParsedOptions): Squash | undefined {
+  const anonymous = { uid: anonUid ?? ANONYMOUS_ID, gid: anonGid ?? ANONYMOUS_ID };
+  if (allSquash === true && !noDev) {
+    throw usageError('with all_squash, dev would open the devices of the tree to all users', 'add nodev');
+  }
+  if (allSquash === true) return { users: 'all', ...anonymous };
+  if (rootSquash === true) return { users: 'root', ...anonymous };
+  // NFS squashes root by default, so a copied line may rely on that.
+  if (rootSquash === undefined && (anonUid ?? anonGid) !== undefined) {
+    throw usageError('anonuid and anongid have no effect alone', 'add root_squash or all_squash');
+  }
+  return undefined;
 }
 
 /** mount(8) passes `rw` unless it is told otherwise, so that is no error. */

@@ -1,7 +1,6 @@
 import { openSync } from 'node:fs';
 import path from 'node:path';
-import { checkMountPoint, findMount, isRingfs, unmountDead } from '../../../mount/mount-point.ts';
-import { setMountFlags } from '../../../mount/shared-mount.ts';
+import { checkMountPoint, unmountDead } from '../../../mount/mount-point.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { administratorName, useKeys } from '../../daemon/keys.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
@@ -20,7 +19,8 @@ import type { ChosenCluster } from '../chosen-cluster.ts';
 import { detach } from '../detach.ts';
 import { defaultMountLog } from '../mount-log.ts';
 import { mountRequest } from '../mount-source.ts';
-import { type ParsedOptions, parseMountOptions } from './mount-options.ts';
+import { type ParsedOptions, parseMountOptions, squashOf } from './mount-options.ts';
+import { driverIfRepeated, remount } from './mounted-already.ts';
 
 /** Reason of the end of a process whose mount point is served by another one. */
 const SHARED = 'shared';
@@ -40,6 +40,7 @@ export async function runMount(
 ): Promise<void> {
   const { source, addresses, directory, key } = await mountRequest(words, flags);
   const options = parseMountOptions(flags.options ?? '');
+  const squash = squashOf(options);
   options.metricsListen = flags.metricsListen ?? options.metricsListen;
   options.key ??= key ?? process.env[KEY_VARIABLE] ?? ownClusterAt(addresses)?.keyFile;
   const mountPoint = path.resolve(directory);
@@ -50,7 +51,6 @@ export async function runMount(
   if (await unmountDead(mountPoint)) {
     process.stderr.write(`ringfs: mounting again: the process that served ${mountPoint} is gone\n`);
   }
-  await checkMountPoint(mountPoint);
   const print = ({ driver, limits, sharedWith }: Record<string, unknown>, log: string | undefined): void => {
     const how =
       sharedWith === undefined
@@ -62,9 +62,15 @@ export async function runMount(
         : `ready: ${mountPoint} is mounted, ${how}`;
     process.stdout.write(`${line}\n`);
   };
+  const driver = flags.foreground === true ? undefined : await driverIfRepeated(source, mountPoint, options);
+  if (driver !== undefined) {
+    print({ driver }, undefined);
+    return;
+  }
+  await checkMountPoint(mountPoint);
   if (flags.foreground === true) {
     const printReady = (ready: Record<string, unknown>): void => print(ready, options.log);
-    const wanted = { addresses, mountPoint, source, ...options };
+    const wanted = { addresses, mountPoint, source, squash, ...options };
     await runForeground(wanted, options, printReady, stopSignal());
   } else {
     const args = [
@@ -80,18 +86,6 @@ export async function runMount(
     const ready = await detach(args, log);
     print(ready, log);
   }
-}
-
-/**
- * Implements `mount -o remount`: changes the flags that the kernel has for the mount point. Throws
- * CliError, MountError.
- */
-async function remount(mountPoint: string, options: ParsedOptions): Promise<void> {
-  const mounted = await findMount(mountPoint);
-  if (mounted === undefined || !isRingfs(mounted)) {
-    throw new CliError(`${mountPoint} is not a mounted RingFS`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
-  }
-  await setMountFlags(mountPoint, options);
 }
 
 function openLog(file: string): number {

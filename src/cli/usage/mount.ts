@@ -33,6 +33,10 @@ Mount options:
                        mounted already. cp and mv from one to the other do not notice
                        when source and target are one file, and can destroy it; see
                        docs/start/mounting.md
+  root_squash, all_squash
+                       root, or every user, has the rights of the anonymous user, who also
+                       owns the new files, as in NFS (default: no_root_squash,no_all_squash)
+  anonuid=N, anongid=N the anonymous user and group (default: 65534)
   at=WHEN              mount a snapshot, or a time such as -2h or 2026-01-31T17:00 (UTC),
                        read-only; other users get in only with allow_other, and then by
                        the old rights
@@ -52,14 +56,18 @@ Mount options:
                        suid and dev for mount(8) and fstab(5), which pass on neither of them
   Other options of fstab(5), such as noatime, are accepted and have no effect.
 
-Example:
-  ringfs mount 10.0.0.1:7400,10.0.0.2:7400 /mnt/ring -o cache=1G`;
+Examples:
+  ringfs mount 10.0.0.1:7400,10.0.0.2:7400 /mnt/ring -o cache=1G
+  ringfs mount 10.0.0.1:7400:/home /home -o root_squash`;
 
 export function addMount(root: Command): void {
   ofCluster(root.command('mount').addOption(servers()))
     .usage('[options] [addresses] <dir>')
     .description('mount a RingFS on a directory, in the background; unmount it with: ringfs umount DIR')
-    .argument('[addresses]', 'meta servers, as host:port[,host:port...][:/] (default: as for --servers)')
+    .argument(
+      '[addresses]',
+      'meta servers, as host:port[,host:port...][:/directory] (default: as for --servers)',
+    )
     .argument('[dir]', 'mount point; must exist and be empty')
     .addOption(mountOptions('comma-separated mount options, see below'))
     .addOption(new Option('-n', 'accepted because mount(8) passes it on').hideHelp())

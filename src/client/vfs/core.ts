@@ -73,7 +73,7 @@ export class VfsCore {
     this.options = options;
     this.inodes = new InodeTable(options);
     this.tenures = new Tenures({ ...components, handles: this.handles, inodes: this.inodes });
-    this.kernel = new KernelCache(() => this.timers.nowMs(), components.meta.root);
+    this.kernel = new KernelCache(() => this.timers.nowMs(), this.root);
     this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory);
     this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
@@ -84,6 +84,11 @@ export class VfsCore {
       if (changes) this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
       else this.kernel.changedAll(isUnchanged, this.inodes.openInos());
     });
+  }
+
+  /** The directory that the kernel knows as ROOT_INO. Undefined: the root of the cluster. */
+  get root(): Ino | undefined {
+    return this.options.root ?? this.meta.root;
   }
 
   /**

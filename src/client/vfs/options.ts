@@ -1,3 +1,4 @@
+import type { Ino } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, EXTENTS_PER_WINDOW_MAX, INLINE_BYTES_MAX } from '../../base/limits.ts';
 import {
   VFS_CLOSE_TIMEOUT_MS,
@@ -13,6 +14,8 @@ import {
 
 /** Tuning of a mount. Tests set small sizes, so that every boundary is reached. */
 export interface VfsOptions {
+  /** The directory that ROOT_INO stands for. Default: the root of the metadata service. */
+  readonly root?: Ino | undefined;
   /** Owner of all new files. This only saves programs an error: the leader refuses others. */
   readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
   /** Largest block. Also the width of the windows that compaction rewrites. */

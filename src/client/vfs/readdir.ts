@@ -33,6 +33,8 @@ interface Listed {
 
 export interface DirectorySource {
   readonly meta: MetaService;
+  /** This directory is its own parent. */
+  readonly root?: Ino | undefined;
   /** Increases whenever this mount learns of a change. */
   readonly changeCount: () => number;
   /** The attributes of an entry as this mount shows them. */
@@ -112,7 +114,7 @@ export class DirectoryStream {
   }
 
   async #parentIno(signal: AbortSignal | undefined): Promise<Ino> {
-    if (this.#ino === this.#source.meta.root) return this.#ino;
+    if (this.#ino === this.#source.root) return this.#ino;
     this.#parent ??= (await this.#source.meta.getattr(this.#ino, signal)).parent as Ino;
     return this.#parent;
   }

@@ -104,9 +104,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     if (!encrypted) components.meta.packInto(components.blocks);
   }
 
-  /** The kernel calls every root directory 1, also that of a client whose key has a path. */
+  /** The kernel calls every root directory 1, also a subdirectory or the path of a key. */
   #real(ino: Ino): Ino {
-    return ino === ROOT_INO ? (this.#core.meta.root ?? ino) : ino;
+    return ino === ROOT_INO ? (this.#core.root ?? ino) : ino;
   }
 
   /** Runs an operation. Throws EIO once the VFS is closing. Handles can still be released then. */
@@ -381,7 +381,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'opendir', ino, async ({ core, signal }, ino) => {
       if (!isDirectory(await core.meta.getattr(ino, signal))) throw new FsError('ENOTDIR');
       const view = (attr: Attr): Attr => core.viewNow(attr);
-      const source = { meta: core.meta, changeCount: () => core.changeCount, view };
+      const source = { meta: core.meta, root: core.root, changeCount: () => core.changeCount, view };
       core.handles.checkRoom();
       const positions = core.positions.open(ino);
       return core.handles.addDirectory({

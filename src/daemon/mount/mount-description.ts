@@ -1,6 +1,8 @@
 import path from 'node:path';
 import type { MountDescription } from '../../../mount/inspection.ts';
 import { VERSION } from '../../base/version.ts';
+import { pathOfSteps } from '../../client/files/subdirectory.ts';
+import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 
 /** What a mount tells of itself, to commands of its owner. */
@@ -17,7 +19,15 @@ export function problemOf({ meta }: TreeClient): string | undefined {
 export function describer(
   client: TreeClient,
   driver: string,
-  { key, log }: { readonly key?: string | undefined; readonly log?: string | undefined },
+  {
+    key,
+    log,
+    squash,
+  }: {
+    readonly squash?: Squash | undefined;
+    readonly key?: string | undefined;
+    readonly log?: string | undefined;
+  },
 ): () => MountDescription {
   const { meta, blocks, files: vfs } = client;
   const files = { keyFile: key && path.resolve(key), logFile: log && path.resolve(log) };
@@ -27,6 +37,8 @@ export function describer(
     driver,
     addresses: meta.servers.addresses,
     clusterId: client.clusterId,
+    directory: pathOfSteps(client.steps),
+    squash: squashText(squash),
     ...files,
     problem: problemOf(client),
     counters: { vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats(), memory: process.memoryUsage() },

@@ -3,11 +3,14 @@ import { honoursPrivileges } from '../../../mount/mount-point.ts';
 import { PastFiles } from '../../client/vfs/past/past-files.ts';
 import { SLOTS } from '../../client/vfs/past/past-numbers.ts';
 import { withPast } from '../../client/vfs/past/with-past.ts';
+import type { Squash } from '../../client/vfs/squash/identity.ts';
+import { withSquash } from '../../client/vfs/squash/with-squash.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
+import { callerStatus } from '../../io/os/thread-status.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import type { Timers } from '../../ports/clock.ts';
-import type { FileSystem } from '../../ports/file-system.ts';
+import type { FileSystem, WholeFileSystem } from '../../ports/file-system.ts';
 import type { Logger } from '../../ports/logger.ts';
 
 /**
@@ -19,7 +22,7 @@ export function fileSystemOf(
   { snapshotDirectory, noSuid, noDev }: MountFlags & { readonly snapshotDirectory?: string | undefined },
   components: { readonly timers: Timers; readonly logger: Logger },
   device: () => string | undefined,
-): FileSystem {
+): WholeFileSystem {
   if (snapshotDirectory === undefined) return files;
   // A remount, or a second mount of this file system, can have other flags.
   const hidesPrivileges = (): boolean => {
@@ -37,3 +40,7 @@ export function fileSystemOf(
   );
   return withPast(files, past, new TextEncoder().encode(snapshotDirectory));
 }
+
+/** A caller that /proc hides has no supplementary groups. */
+export const squashing = (files: WholeFileSystem, squash: Squash | undefined): FileSystem =>
+  squash === undefined ? files : withSquash(files, squash, (thread) => callerStatus(thread)?.groups ?? []);

@@ -9,17 +9,19 @@ import { findMount, type MountEntry, MountError } from '../../../mount/mount-poi
 import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedCache, ServedFileSystem, ServedRecord } from '../../../mount/serving-process.ts';
 import {
-  mountPointOfCluster,
   oneAtATime,
+  overlappingMountPoint,
   type SharedMount,
   shareMount,
   unmountShared,
   untilSharedEnds,
 } from '../../../mount/shared-mount.ts';
+import { splitSource } from '../../../mount/source.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { deferred } from '../../base/async.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { MetaClientComponents } from '../../client/meta/options.ts';
+import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
 import { CLIENT_NAME_BYTES_MAX } from '../../core/rules/limits.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
@@ -35,7 +37,7 @@ import { DataKeeper } from './data-keeper.ts';
 import { endDeadSessions, recordingSessions } from './dead-sessions.ts';
 import { describer, problemOf } from './mount-description.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
-import { fileSystemOf } from './mount-file-system.ts';
+import { fileSystemOf, squashing } from './mount-file-system.ts';
 import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
@@ -64,7 +66,7 @@ export interface MountOptions extends MountFlags {
   readonly locks: 'cluster' | 'local';
   /** Share one file system with other mounts of the cluster on this machine. */
   readonly shareCache: boolean;
-  /** Shown as the device by mount(8) and df(1). */
+  /** Names the directory of the tree. Shown as the device by mount(8) and df(1). */
   readonly source: string;
   /** Reach the leader through other servers while there is no direct connection. */
   readonly followers: 'on' | 'off';
@@ -77,6 +79,7 @@ export interface MountOptions extends MountFlags {
   readonly at?: string | undefined;
   /** The name of the hidden directory with the snapshots. Undefined: there is none. */
   readonly snapshotDirectory?: string | undefined;
+  readonly squash?: Squash | undefined;
 }
 
 export interface RunningMount extends MetricsSource {
@@ -109,9 +112,7 @@ export async function startMount(
   const chosen = await chooseDriver(options.driver);
   const { driver } = chosen;
   const isRoot = ownUid() === 0;
-  if ((driver === 'fuse-native' || !isRoot) && options.fuseblk === 'on') {
-    throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
-  }
+  checkDriver(driver, options);
   // Nothing is mounted if the cluster is unreachable.
   const client = await connect(
     options,
@@ -119,8 +120,7 @@ export async function startMount(
     { timers, logger, onSession: recordingSessions(logger) },
     signal,
   );
-  const { clusterId } = client;
-  const { allowOther, durable, locks, mountPoint, shareCache } = options;
+  const { mountPoint, shareCache } = options;
   const own = (shared?: ServedFileSystem, separateFrom?: string): Promise<RunningMount> =>
     serveMount(
       client,
@@ -149,11 +149,11 @@ export async function startMount(
     // Another mount may have the rights of another client.
     const mayShare = shareCache && client.rights === undefined;
     if (driver === 'fuse-native' || !mayShare) return await own();
-    const served = { clusterId, allowOther, locks, durable };
-    if (!isRoot) return await own(served, await mountPointOfCluster(clusterId));
+    const served = servedFileSystem(client, options);
+    if (!isRoot) return await own(served, await overlappingMountPoint(served));
     return await oneAtATime(async () => {
       const shared = await shareMount(served, mountPoint, options);
-      if (shared === undefined) return await own(served);
+      if (shared === undefined) return await own(served, await overlappingMountPoint(served));
       const { directory, sharedWith } = shared;
       logger.info({ directory, sharedWith }, 'mounted; the file system is shared with another mount');
       await client.close();
@@ -163,6 +163,28 @@ export async function startMount(
     await client.close();
     throw error;
   }
+}
+
+/** Throws MountError if the driver cannot keep the promise of an option. */
+function checkDriver(driver: Driver, { fuseblk, squash }: MountOptions): void {
+  if ((driver === 'fuse-native' || ownUid() !== 0) && fuseblk === 'on') {
+    throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
+  }
+  if (driver === 'fuse-native' && squash !== undefined) {
+    throw new MountError('failed', `${squash.users}_squash needs the driver devfuse`);
+  }
+}
+
+function servedFileSystem({ clusterId, steps }: TreeClient, options: MountOptions): ServedFileSystem {
+  const { allowOther, locks, durable, squash } = options;
+  return {
+    clusterId,
+    allowOther,
+    locks,
+    durable,
+    ...(steps.length > 0 && { steps }),
+    ...(squash && { squash: squashText(squash) }),
+  };
 }
 
 const clientNameOf = (mountPoint: string): string =>
@@ -186,7 +208,14 @@ async function serveMount(
     driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }, () => mounted?.device) : vfs;
   const cpu = options.handoff === 'on' ? new CpuYielder() : undefined;
   const hasLeader = (): boolean => problemOf(client) === undefined;
-  const components = { fileSystem, logger, timers, profiler, cpu, hasLeader };
+  const components = {
+    fileSystem: squashing(fileSystem, options.squash),
+    logger,
+    timers,
+    profiler,
+    cpu,
+    hasLeader,
+  };
   const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
   await frontEnd.start();
   mounted = await findMount(frontEnd.directory);
@@ -292,6 +321,7 @@ async function connect(
     followers: followers === 'on',
     worksAhead: durable === 'fsync' && mount.at === undefined,
     at: mount.at,
+    directory: splitSource(mount.source).directory,
   };
   return await TreeClient.connect(components, options, signal);
 }

@@ -2,7 +2,9 @@ import assert from 'node:assert/strict';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { parseMountOptions } from '../../../src/cli/commands/mount-options.ts';
+import { splitSource } from '../../../mount/source.ts';
+import { parseMountOptions, squashOf } from '../../../src/cli/commands/mount-options.ts';
+import { mountRequest } from '../../../src/cli/mount-source.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 
 const DEFAULTS = {
@@ -123,4 +125,40 @@ describe('mount options', () => {
   ] as const) {
     it(`refuse ${text}`, () => assert.throws(() => parseMountOptions(text), cliError(pattern, 2)));
   }
+});
+
+describe('squash options', () => {
+  const squash = (text: string) => squashOf(parseMountOptions(text));
+
+  it('combine as in exports(5)', () => {
+    assert.deepEqual(squash('root_squash'), { users: 'root', uid: 65_534, gid: 65_534 });
+    assert.deepEqual(squash('all_squash,no_root_squash,anonuid=0,anongid=7'), {
+      users: 'all',
+      uid: 0,
+      gid: 7,
+    });
+    assert.equal(squash('root_squash,all_squash,no_all_squash')?.users, 'root');
+    assert.equal(squash('root_squash,anonuid=7,no_root_squash'), undefined);
+  });
+
+  it('are refused if they are invalid, or would protect nothing', () => {
+    assert.throws(() => squash('anonuid=7'), /no effect alone/);
+    assert.throws(() => squash('all_squash,dev'), /devices/);
+    for (const id of ['-1', 'nobody', '4294967295'])
+      assert.throws(() => squash(`all_squash,anongid=${id}`), /anongid/);
+  });
+});
+
+describe('the source of a mount', () => {
+  it('has a directory of any characters after the last server', async () => {
+    const source = 'a:1,[::1]:2:/x y,b:3:/z';
+    assert.deepEqual((await mountRequest([source, 'mnt'], {})).addresses, ['a:1', '[::1]:2']);
+    assert.equal(splitSource(source).directory, '/x y,b:3:/z');
+  });
+
+  it('is refused without its colon, with .., or without a mount point', async () => {
+    for (const source of ['a:1/x', 'a:1:/x/../y'])
+      await assert.rejects(mountRequest([source, 'mnt'], {}), /invalid source/);
+    await assert.rejects(mountRequest(['a:1:/x', undefined], {}), /missing required argument/);
+  });
 });

@@ -12,7 +12,7 @@ import { restore } from '../../../src/client/vfs/restore/restore.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { ACL_ACCESS_NAME, ACL_DEFAULT_NAME, formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import type { Attr, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { FileSystem, OpContext } from '../../../src/ports/file-system.ts';
+import type { FileSystem, OpContext, WholeFileSystem } from '../../../src/ports/file-system.ts';
 import type { MetaService } from '../../../src/ports/meta-service.ts';
 import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
@@ -236,7 +236,7 @@ it('the layer of the past passes every argument on to the present', () => {
   const layer = withPast(present, {} as PastFiles, bytes('.snapshots'));
   for (const [name, method] of Object.entries(layer)) {
     // The condition of unlink is only for the gateway.
-    const length = Vfs.prototype[name as keyof FileSystem].length - (name === 'unlink' ? 1 : 0);
+    const length = Vfs.prototype[name as keyof WholeFileSystem].length - (name === 'unlink' ? 1 : 0);
     // Each argument must do as a number, a name and an entry.
     const all = Array.from({ length }, (_, at) => Object.assign(Uint8Array.of(at), { name: bytes('x') }));
     (method as (...each: unknown[]) => unknown)(...all);

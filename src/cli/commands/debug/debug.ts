@@ -111,7 +111,7 @@ async function addMachine(bundle: Bundle, chosen: ChosenCluster): Promise<void> 
   const data = dataOf(chosen);
   const local = data === undefined ? undefined : ifReadable(() => readCluster(data));
   const belongs = (text: string): boolean =>
-    local?.servers.some(({ address }) => text.split(/[,=]|:\/$/).includes(address)) ?? true;
+    local?.servers.some(({ address }) => text.split(/[,=]|:\//).includes(address)) ?? true;
   const ofUp = new Set(data === undefined ? [] : processesOfUp(data).map(({ pid }) => pid));
   const mountOfUp = data && ifReadable(() => readRun(data))?.mount;
   const mayLook = (uid = 0): boolean => [0, uid].includes(process.geteuid?.() ?? 0);

@@ -2,12 +2,14 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { type ErrnoName, FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { FileSystem, KernelControl, OpContext } from '../../../ports/file-system.ts';
+import type {
+  FileSystem,
+  KernelControl,
+  OpContext,
+  WholeFileSystem as Whole,
+} from '../../../ports/file-system.ts';
 import { type PastFiles, readOnly } from './past-files.ts';
 import { isPast } from './past-numbers.ts';
-
-/** An optional method must be passed on too. */
-type Whole = Required<FileSystem>;
 
 const refuse = (): Promise<never> => Promise.reject(readOnly());
 const done = (): Promise<undefined> => Promise.resolve(undefined);

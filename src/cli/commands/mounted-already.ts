@@ -1,0 +1,61 @@
+import path from 'node:path';
+import { findMount, isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
+import { setMountFlags } from '../../../mount/shared-mount.ts';
+import { splitSource } from '../../../mount/source.ts';
+import { squashText } from '../../client/vfs/squash/identity.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { describeMount, directoryOf } from '../local-mounts.ts';
+import { type ParsedOptions, squashOf } from './mount-options.ts';
+
+/** What `ringfs mount` does with a directory that is mounted. */
+
+/**
+ * Implements `mount -o remount`: changes the flags that the kernel has for the mount point. Throws
+ * CliError, MountError.
+ */
+export async function remount(mountPoint: string, options: ParsedOptions): Promise<void> {
+  const mounted = await findMount(mountPoint);
+  if (mounted === undefined || !isRingfs(mounted)) {
+    throw new CliError(`${mountPoint} is not a mounted RingFS`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
+  }
+  const has = (await describeMount(mounted))?.squash ?? squashText(undefined);
+  const namesSquash = (options.rootSquash ?? options.allSquash) !== undefined;
+  if (namesSquash ? has !== squashText(squashOf(options)) : has.startsWith('all_') && !options.noDev) {
+    throw new CliError(
+      `${mountPoint} is mounted with ${has}`,
+      'to change that, unmount it and mount it again',
+    );
+  }
+  await setMountFlags(mountPoint, options);
+}
+
+/**
+ * `mount -a` recognises a line of fstab(5) by its source. The mount table can have another source
+ * for a subdirectory, as for a bind mount. So mount(8) asks again for what is mounted already.
+ * Returns the driver of the mount in that case.
+ */
+export async function driverIfRepeated(
+  source: string,
+  mountPoint: string,
+  options: ParsedOptions,
+): Promise<string | undefined> {
+  const { servers, directory } = splitSource(source);
+  if (directory === '/' || options.at !== undefined) return undefined;
+  const mounted = await resolveMount(mountPoint);
+  if (mounted === undefined || !isRingfs(mounted) || mounted.source === source) return undefined;
+  const told = await describeMount(mounted);
+  if (told === undefined) return undefined;
+  const known = [...told.addresses, ...splitSource(mounted.source).servers.split(',')];
+  const isSame =
+    servers.split(',').some((address) => known.includes(address)) &&
+    directoryOf(mounted, told) === path.resolve(directory) &&
+    told.keyFile === (options.key && path.resolve(options.key)) &&
+    (told.squash ?? squashText(undefined)) === squashText(squashOf(options)) &&
+    hasFlags(mounted, options);
+  return isSame ? told.driver : undefined;
+}
+
+const hasFlags = ({ flags }: MountEntry, { readOnly, noSuid, noDev, noExec }: ParsedOptions): boolean =>
+  Object.entries({ ro: readOnly, nosuid: noSuid, nodev: noDev, noexec: noExec }).every(
+    ([flag, isWanted]) => flags.includes(flag) === isWanted,
+  );

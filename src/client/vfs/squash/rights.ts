@@ -1,0 +1,190 @@
+import { assert } from '../../../base/assert.ts';
+import { toBinary } from '../../../base/bytes.ts';
+import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import {
+  fileType,
+  isDirectory,
+  isRegular,
+  O_ACCMODE,
+  O_NOATIME,
+  O_RDONLY,
+  O_TRUNC,
+  O_WRONLY,
+  RENAME_EXCHANGE,
+  S_IFBLK,
+  S_IFCHR,
+  S_ISGID,
+  S_ISVTX,
+  S_IXGRP,
+  withoutSuidSgid,
+} from '../../../base/posix.ts';
+import { ACL_ACCESS_NAME, aclKindOf, parseAcl } from '../../../core/namespace/posix-acl.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Entry, FileSystem, OpContext, SetAttrRequest } from '../../../ports/file-system.ts';
+import type { Identity } from './identity.ts';
+import type { KnownDirectories } from './known-directories.ts';
+import { permits, R_OK, W_OK, X_OK } from './permission.ts';
+
+/** The kernel adds this flag to the open of execve(2). */
+const FMODE_EXEC = 0o40;
+
+export const isTrustedXattr = (name: Uint8Array): boolean => toBinary(name).startsWith('trusted.');
+
+/**
+ * The checks that Linux makes for a user without capabilities, for one request. A method with the
+ * name of an operation throws FsError if the user may not run it.
+ */
+export class Rights {
+  readonly #files: FileSystem;
+  readonly #directories: KnownDirectories;
+  readonly #ctx: OpContext;
+  readonly #user: Identity;
+
+  constructor(files: FileSystem, directories: KnownDirectories, ctx: OpContext, user: Identity) {
+    assert(user.uid !== 0 && user.uid === ctx.caller.uid, 'the request runs as the unprivileged user');
+    this.#files = files;
+    this.#directories = directories;
+    this.#ctx = ctx;
+    this.#user = user;
+  }
+
+  /** `wanted` has the bits of access(2). With 0, the inode only has to be within reach. */
+  async access(ino: Ino, wanted: number): Promise<Attr> {
+    for (const above of this.#directories.uncheckedAbove(ino)) {
+      await this.#require(await this.#files.getattr(this.#ctx, above), X_OK);
+    }
+    const attr = await this.#files.getattr(this.#ctx, ino);
+    await this.#require(attr, wanted);
+    return attr;
+  }
+
+  async open(ino: Ino, flags: number): Promise<Attr> {
+    const mode = flags & O_ACCMODE;
+    const reads = mode === O_WRONLY ? 0 : R_OK;
+    const writes = mode === O_RDONLY && (flags & O_TRUNC) === 0 ? 0 : W_OK;
+    const attr = await this.access(ino, (flags & FMODE_EXEC) === 0 ? reads | writes : X_OK);
+    if ((flags & O_NOATIME) !== 0) this.#requireOwner(attr);
+    return attr;
+  }
+
+  /** Returns the mode that a new file may have. */
+  async make(parent: Ino, mode: number, rdev = 0): Promise<number> {
+    const directory = await this.access(parent, W_OK | X_OK);
+    // The character device 0:0 is a whiteout, which needs no privilege.
+    if (fileType({ mode }) === S_IFBLK || (fileType({ mode }) === S_IFCHR && rdev !== 0)) {
+      throw new FsError('EPERM', 'only root makes devices');
+    }
+    const inheritsGroup = (directory.mode & S_ISGID) !== 0;
+    return inheritsGroup && (mode & S_IXGRP) !== 0 ? this.#modeInGroup(mode, directory.gid) : mode;
+  }
+
+  /** As with fs.protected_hardlinks (proc_sys_fs(5)). */
+  async link(ino: Ino, parent: Ino): Promise<void> {
+    const attr = await this.access(ino, 0);
+    const isPlain = isRegular(attr) && withoutSuidSgid(attr.mode) === attr.mode;
+    if (!isPlain || !(await this.#permits(attr, R_OK | W_OK))) this.#requireOwner(attr);
+    await this.access(parent, W_OK | X_OK);
+  }
+
+  /** Returns the inode of the name, if there is one. */
+  async remove({ parent, name }: Entry): Promise<Attr | undefined> {
+    const directory = await this.access(parent, W_OK | X_OK);
+    const attr = await this.#files.lookup(this.#ctx, parent, name).catch(unless('ENOENT'));
+    if (attr === undefined) return undefined;
+    this.#files.forget(attr.ino as Ino, 1);
+    if ((directory.mode & S_ISVTX) !== 0 && directory.uid !== this.#user.uid) this.#requireOwner(attr);
+    return attr;
+  }
+
+  async rename(from: Entry, to: Entry, flags: number): Promise<void> {
+    const [source, target] = [await this.remove(from), await this.remove(to)];
+    if (from.parent === to.parent) return;
+    // A directory with a new parent gets a new `..` entry.
+    for (const moved of (flags & RENAME_EXCHANGE) === 0 ? [source] : [source, target]) {
+      if (moved !== undefined && isDirectory(moved)) await this.#require(moved, W_OK);
+    }
+  }
+
+  /** Returns the change that the user gets. `isOpen`: the call is ftruncate(2). */
+  async setattr(ino: Ino, request: SetAttrRequest, isOpen: boolean): Promise<SetAttrRequest> {
+    const { mode, size, atime, mtime } = request;
+    const attr = await this.access(ino, size === undefined || isOpen ? 0 : W_OK);
+    this.#chown(attr, request);
+    if (size === undefined && atime === 'now' && mtime === 'now') await this.#requireWriter(attr);
+    else if (size === undefined && (atime ?? mtime) !== undefined) this.#requireOwner(attr);
+    const allowed = size === undefined ? request : { ...request, clearSuidSgid: true };
+    if (mode === undefined) return allowed;
+    // Older kernels clear the bits before a write, with a chmod in the name of the writer.
+    const cleared = withoutSuidSgid(attr.mode);
+    const onlyClears = cleared !== attr.mode && (cleared & 0o7777) === (mode & 0o7777);
+    if (!onlyClears || !(await this.#permits(attr, W_OK))) this.#requireOwner(attr);
+    return { ...allowed, mode: this.#modeInGroup(mode, request.gid ?? attr.gid) };
+  }
+
+  /** The kernel reads access lists and capabilities for its own checks, so those are free. */
+  async getxattr(ino: Ino, name: Uint8Array): Promise<void> {
+    if (isTrustedXattr(name)) throw new FsError('ENODATA');
+    if (!/^(system|security)\./.test(toBinary(name))) await this.access(ino, R_OK);
+  }
+
+  /** See xattr(7). Returns whether the change clears the set-group-ID bit. */
+  async setxattr(ino: Ino, name: Uint8Array): Promise<boolean> {
+    const attr = await this.access(ino, 0);
+    if (aclKindOf(name) !== undefined) {
+      this.#requireOwner(attr);
+      return aclKindOf(name) === 'access' && !this.#user.isInGroup(attr.gid);
+    }
+    if (/^(trusted|security)\./.test(toBinary(name))) throw new FsError('EPERM', 'only root changes it');
+    if (isDirectory(attr) && (attr.mode & S_ISVTX) !== 0) this.#requireOwner(attr);
+    await this.#require(attr, W_OK);
+    return false;
+  }
+
+  async removexattr(ino: Ino, name: Uint8Array): Promise<void> {
+    // The kernel removes the capabilities of a file in the name of its writer.
+    if (toBinary(name) === 'security.capability') await this.#requireWriter(await this.access(ino, 0));
+    else await this.setxattr(ino, name);
+  }
+
+  #chown(attr: Attr, { uid, gid }: SetAttrRequest): void {
+    if (uid === undefined && gid === undefined) return;
+    this.#requireOwner(attr);
+    const isOwnGroup = gid === undefined || gid === attr.gid || this.#user.isInGroup(gid);
+    if ((uid ?? attr.uid) !== attr.uid || !isOwnGroup)
+      throw new FsError('EPERM', 'only root gives files away');
+  }
+
+  #modeInGroup(mode: number, gid: number): number {
+    return (mode & S_ISGID) === 0 || this.#user.isInGroup(gid) ? mode : mode & ~S_ISGID;
+  }
+
+  #requireOwner({ uid }: Attr): void {
+    if (uid !== this.#user.uid) throw new FsError('EPERM', 'the caller is not the owner');
+  }
+
+  async #requireWriter(attr: Attr): Promise<void> {
+    if (attr.uid !== this.#user.uid) await this.#require(attr, W_OK);
+  }
+
+  async #require(attr: Attr, wanted: number): Promise<void> {
+    if (wanted !== 0 && !(await this.#permits(attr, wanted))) throw new FsError('EACCES');
+  }
+
+  async #permits(attr: Attr, wanted: number): Promise<boolean> {
+    if (!attr.hasAccessAcl || attr.uid === this.#user.uid)
+      return permits(this.#user, attr, undefined, wanted);
+    const list = await this.#files
+      .getxattr(this.#ctx, attr.ino as Ino, ACL_ACCESS_NAME)
+      .catch(unless('ENODATA'));
+    return permits(this.#user, attr, list && parseAcl(list), wanted);
+  }
+}
+
+/** For `catch`: these errors become undefined, and all others are thrown again. */
+export const unless =
+  (...codes: readonly FsError['code'][]) =>
+  (error: unknown): undefined => {
+    if (error instanceof FsError && codes.includes(error.code)) return undefined;
+    throw error;
+  };

@@ -1,0 +1,117 @@
+/** What users of NFS expect: mounts of subdirectories, squashed users, and uids without a name. */
+import assert from 'node:assert/strict';
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
+import { after, before, describe, it } from 'node:test';
+import { RIGHTS_SCRIPT } from '../support/mount/rights-script.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { UserMachine } from '../support/processes/user-machine.ts';
+
+const as = (uid: number, gid = uid): string => `setpriv --reuid=${uid} --regid=${gid} --clear-groups`;
+const ANONYMOUS = 'anonuid=700,anongid=800';
+
+describe('mounts of a subdirectory', () => {
+  let machine: UserMachine;
+  let server: string;
+  const root = (script: string): Promise<string> => machine.run('root', script);
+  const refused = (command: string): Promise<string> => root(`! ${command} 2>&1`);
+
+  before(async () => {
+    machine = await UserMachine.start();
+    const port = await freePorts(1);
+    server = `127.0.0.1:${port}`;
+    const { home } = machine;
+    const line = (directory: string, name: string, options: string): string =>
+      `${server}:${directory} ${home}/${name} ringfs ${options},log=${home}/log 0 0\n`;
+    const lines = [
+      line('/a\\040b,c', 'bound', 'defaults'),
+      line('/link', 'root', `root_squash,${ANONYMOUS}`),
+      line('/top/all/', 'all', `all_squash,${ANONYMOUS}`),
+    ];
+    writeFileSync(path.join(home, 'fstab'), lines.join(''));
+    writeFileSync(path.join(home, 'rights.py'), RIGHTS_SCRIPT);
+    await root(`chmod 755 .; mkdir mnt bound root all spare .system/upper .system/work
+      mount -t overlay none -o lowerdir=/usr/sbin,upperdir=.system/upper,workdir=.system/work /usr/sbin
+      ln -sf $CLONE/mount.ringfs /usr/sbin/mount.ringfs
+      ringfs up --nodes 1 --mount mnt --base-port ${port} --detach
+      mkdir -m 777 'mnt/a b,c' mnt/top mnt/top/plain mnt/top/root mnt/top/all; ln -s /top/root mnt/link
+      for each in plain root all; do python3 rights.py make mnt/top/$each; done
+      mount -T fstab -a`);
+  });
+  after(async () => {
+    try {
+      await root('umount -i -c -l bound root all || true; ringfs down');
+    } finally {
+      await machine.remove();
+    }
+  });
+
+  it('are made once by mount -a, and share the file system of a mount above them', async () => {
+    assert.equal(await root('mount -T fstab -a; grep -cE " $PWD/(bound|root|all) " /proc/mounts'), '3\n');
+    await root('echo precious >bound/f');
+    assert.match(await refused("mv 'mnt/a b,c/f' bound/f"), /same file/);
+    assert.match(await root('cat log'), /not the same file system as/);
+  });
+
+  it('are refused for a file, and cannot get squash options by a remount', async () => {
+    assert.match(
+      await refused(`ringfs mount '${server}:/a b,c/f' spare -f`),
+      /c\/f in the cluster: .*not a dir/,
+    );
+    assert.match(await refused(`ringfs mount ${server} bound -o remount,root_squash`), /with no_root_squash/);
+  });
+
+  it('give squashed callers the rights that the kernel gives the anonymous user', async () => {
+    const outcomes = async (caller: string, directory: string): Promise<string[]> =>
+      (await root(`${caller} python3 rights.py try ${directory}`)).split('\n');
+    const [expected, ofRoot, ofAll] = await Promise.all([
+      outcomes(as(700, 800), 'mnt/top/plain'),
+      outcomes(as(0), 'root'),
+      outcomes(as(5), 'all'),
+    ]);
+    assert.ok(expected.includes('read closed EACCES 0:0 100770'));
+    const protectsLinks = readFileSync('/proc/sys/fs/protected_hardlinks', 'utf8') === '1\n';
+    const without = (calls: RegExp, lines: string[]): string[] =>
+      lines.filter((line) => !calls.test(line) && (protectsLinks || !line.startsWith('link')));
+    // The kernel judges these calls by the real user, before the mount sees them.
+    assert.deepEqual(without(/^access/, ofRoot), without(/^access/, expected));
+    const stricter = /^(setfacl own|device \S+ E|create group )/;
+    assert.deepEqual(without(stricter, ofAll), without(stricter, expected));
+  });
+
+  it('keep root out of what the kernel has cached for a user, and leave mounts there alone', async () => {
+    await root(`${as(9)} sh -c 'mkdir -p root/home/d/m; echo secret | tee root/home/f >root/home/d/f'
+      mount -t tmpfs none root/home/d/m; ${as(9)} chmod 700 root/home`);
+    for (const use of ['stat root/home/f', 'cat root/home/d/f', 'ls root/home/d']) {
+      await root(`${as(9)} grep -r secret root/home`);
+      assert.match(await refused(use), /Permission denied/);
+    }
+    await root('umount -c "$PWD/root/home/d/m"');
+  });
+
+  it('squash group 0 of other users', async () => {
+    assert.match(await refused(`${as(9, 0)} cat root/closed/f`), /Permission denied/);
+    assert.equal(await root(`${as(9, 0)} touch root/new; stat -c %u:%g root/new`), '9:800\n');
+  });
+
+  it('lead commands to their directory, and guard its past against root', async () => {
+    await root('echo old | tee mnt/top/root/kept >mnt/top/root/hidden; ringfs snapshot create root s');
+    assert.equal(await root('chmod 600 mnt/top/root/hidden; sync mnt; cat root/.snapshots/s/kept'), 'old\n');
+    assert.match(await refused('cat root/.snapshots/s/hidden'), /Permission denied/);
+    assert.match(await refused('ls mnt/.snapshots/s'), /No such file/);
+  });
+
+  it('follow a rename, and take nothing after a removal', async () => {
+    await root('mv mnt/top/all mnt/top/moved; mkdir mnt/top/all; touch all/later; rm mnt/top/moved/later');
+    assert.match(await refused('ringfs snapshot create all wrong'), /is not \/top\/all of the cluster/);
+    await root('rm -r mnt/top/moved');
+    assert.match(await refused('touch all/lost'), /No such file|Stale file/);
+    await root('ringfs umount all');
+  });
+
+  it('have commands that work for a uid without a name or a home', async () => {
+    const script = `install -o 54321 -m 600 .ringfs/keys/cluster.key own.key
+      ${as(54321)} env -u HOME ringfs cat '/a b,c/f' --servers ${server} --key own.key`;
+    assert.equal(await root(script), 'precious\n');
+  });
+});
