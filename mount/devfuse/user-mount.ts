@@ -9,6 +9,8 @@ import { INHERITED_FD, runMountProgram } from './mount-program.ts';
  * device to the socket that _FUSE_COMMFD names. It has no part in the requests that follow.
  */
 
+export const NAMELESS_ADVICE = 'add this uid to /etc/passwd, or let root mount';
+
 export interface UserMount {
   /** The open device. */
   readonly fd: number;
@@ -56,6 +58,9 @@ export async function mountAsUser(directory: string, options: KernelMountOptions
     if (!(error instanceof MountError)) throw error;
     if (allowOther && error.message.includes('user_allow_other')) {
       return await mountAsUser(directory, { ...options, allowOther: false });
+    }
+    if (error.message.endsWith('could not determine username')) {
+      throw new MountError('not-root', `${error.message}; ${NAMELESS_ADVICE}`);
     }
     if (!error.message.endsWith('Operation not permitted')) throw error;
     const advice = 'it must be setuid root, without no_new_privs, and a container needs --cap-add SYS_ADMIN';

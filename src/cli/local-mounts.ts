@@ -33,6 +33,9 @@ export async function describeMount(mount: MountEntry): Promise<MountDescription
   }
 }
 
-/** The directory of the tree that a mount point shows. Not every source names it. */
+/**
+ * The directory of the tree that a mount point shows. Not every source names it. The kernel marks
+ * the root of a bind mount as deleted after any failed lookup of its name.
+ */
 export const directoryOf = ({ source, root }: MountEntry, told: MountDescription | undefined): string =>
-  path.resolve(told?.directory ?? splitSource(source).directory, `.${root}`);
+  path.resolve(told?.directory ?? splitSource(source).directory, `.${root.replace(/\/\/deleted$/, '')}`);

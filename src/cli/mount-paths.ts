@@ -35,6 +35,9 @@ async function nearestAbove(absolute: string): Promise<{ readonly named: string;
   }
 }
 
-/** Undefined if the mount does not answer. */
-export const inodeOfAnchor = async ({ anchor }: MountPath): Promise<number | undefined> =>
-  (await stat(anchor.local).catch(() => undefined))?.ino;
+/** Undefined if the mount does not answer. 0 if its directory was removed. */
+export const inodeOfAnchor = ({ anchor }: MountPath): Promise<number | undefined> =>
+  stat(anchor.local).then(
+    ({ ino }) => ino,
+    ({ code }: NodeJS.ErrnoException) => (code === 'ESTALE' ? 0 : undefined),
+  );

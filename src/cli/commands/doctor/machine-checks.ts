@@ -1,6 +1,7 @@
 import { mkdtemp, open, rm, statfs } from 'node:fs/promises';
 import path from 'node:path';
 import semver from 'semver';
+import { NAMELESS_ADVICE } from '../../../../mount/devfuse/user-mount.ts';
 import { MountError } from '../../../../mount/mount-point.ts';
 import { type Finding, failure, ok, warning } from '../../../admin/health/finding.ts';
 import { MIB } from '../../../base/limits.ts';
@@ -9,6 +10,7 @@ import type { LocalServer } from '../../../daemon/local-cluster/run-state.ts';
 import { chooseDriver } from '../../../daemon/mount/mount-driver.ts';
 import { FUSE_NATIVE_LOSES } from '../../../daemon/mount/mount-limits.ts';
 import { splitAddress } from '../../../io/http/split-address.ts';
+import { ownUserName } from '../../../io/os/own-account.ts';
 import { formatBytes } from '../../../text/output.ts';
 import { reasonOf } from '../files/session.ts';
 
@@ -30,6 +32,9 @@ export function nodeFinding(version: string, engines: string): Finding {
 export async function fuseFinding(): Promise<Finding> {
   try {
     const { driver, fallback } = await chooseDriver('auto');
+    if (process.getuid?.() !== 0 && ownUserName() === undefined) {
+      return warning('cannot mount: fusermount3 refuses a uid without a name', NAMELESS_ADVICE);
+    }
     if (driver === 'devfuse') return ok('this machine can mount');
     if (fallback === undefined) return ok('this user can mount, through libfuse 2');
     const [cause, advice = ''] = fallback.split('; ');
