@@ -56,7 +56,8 @@ ENV PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin NODE_ENV=p
 # because the health check reads the variable.
 ENV RINGFS_METRICS_LISTEN=0.0.0.0:7480
 # A server needs only its volume. A mount must run as root, see docker/README.md.
-USER ringfs
+# This is the user ringfs. Kubernetes accepts only a number for runAsNonRoot.
+USER 7400:7400
 WORKDIR /data
 VOLUME /data
 EXPOSE 7400 7480 8080

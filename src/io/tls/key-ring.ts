@@ -170,7 +170,9 @@ export function readKeyFile(file: string): string {
   try {
     const { mode } = statSync(file);
     if ((mode & OTHERS) !== 0) {
-      throw new KeyError(`every user of this machine has access to ${file}: run chmod 600 ${file}`);
+      throw new KeyError(
+        `every user of this machine has access to ${file}: run chmod 600 ${file}, or for a Secret of Kubernetes set defaultMode: 0440 and an fsGroup`,
+      );
     }
     return keyTextOf(readFileSync(file));
   } catch (error) {
