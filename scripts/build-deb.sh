@@ -28,9 +28,10 @@ sh scripts/rocksdb-binary.sh "$lib"
 rm -f "$lib/package-lock.json" "$lib/.npmrc"
 
 ln -s ../lib/ringfs/ringfs "$stage/usr/bin/ringfs"
-ln -s ../lib/ringfs/mount.ringfs "$stage/usr/sbin/mount.ringfs"
-# umount(8) looks for the first name in mounts of RingFS, and for the second in bind mounts of them.
-for type in ringfs fuse.ringfs; do ln -s ../lib/ringfs/umount.ringfs "$stage/usr/sbin/umount.$type"; done
+# fstab(5) has the first type. For a remount or a bind mount, the type of the mount table counts.
+for type in ringfs fuse.ringfs fuseblk.ringfs; do
+  for helper in mount umount; do ln -s "../lib/ringfs/$helper.ringfs" "$stage/usr/sbin/$helper.$type"; done
+done
 cp packaging/systemd/* "$stage/lib/systemd/system"
 cp packaging/etc/* "$stage/usr/share/doc/ringfs/examples"
 cp LICENSE "$stage/usr/share/doc/ringfs/copyright"
