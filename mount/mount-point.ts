@@ -1,6 +1,16 @@
 import { execFile } from 'node:child_process';
 import { existsSync, readFileSync } from 'node:fs';
-import { access, constants, readdir, readFile, realpath, stat, statfs, writeFile } from 'node:fs/promises';
+import {
+  access,
+  constants,
+  open,
+  readdir,
+  readFile,
+  realpath,
+  stat,
+  statfs,
+  writeFile,
+} from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { findFusermount } from './fusermount.ts';
 import { isServerStuck, recordFolder } from './serving-process.ts';
@@ -82,7 +92,8 @@ export function parseMountInfo(text: string): MountEntry[] {
   return entries;
 }
 
-async function readMounts(): Promise<MountEntry[]> {
+/** The mounts of this namespace, in mount order. */
+export async function readMounts(): Promise<MountEntry[]> {
   try {
     return parseMountInfo(await readFile('/proc/self/mountinfo', 'utf8'));
   } catch {
@@ -105,6 +116,11 @@ export function mountOf(mounts: readonly MountEntry[], path: string): MountEntry
 /** The topmost mount at this absolute path. Does not access the path itself. */
 export async function findMount(path: string): Promise<MountEntry | undefined> {
   return (await readMounts()).findLast((entry) => entry.mountPoint === path);
+}
+
+/** Number of mounts that lie on each other at this absolute path. */
+export async function layersAt(path: string): Promise<number> {
+  return (await readMounts()).filter((entry) => entry.mountPoint === path).length;
 }
 
 /** Like `findMount`, also if the path has symbolic links. */
@@ -180,7 +196,8 @@ export async function isDead(path: string, mounted: MountEntry): Promise<boolean
     await statfs(path);
     return false;
   } catch (error) {
-    return codeOf(error) === 'ENOTCONN';
+    // A call that was under way when the process died gets ECONNABORTED.
+    return codeOf(error) === 'ENOTCONN' || codeOf(error) === 'ECONNABORTED';
   }
 }
 
@@ -307,8 +324,20 @@ async function abortConnection({ device }: MountEntry): Promise<void> {
   await writeFile(control, '1', { flag: constants.O_WRONLY }).catch(() => {});
 }
 
+/** open(2) with this flag sends no request to the mount. */
+const O_PATH = 0o1000_0000;
+
+/** Fails all requests of a mount, and leaves it in place as a dead one. */
+export async function abortMount(mounted: MountEntry): Promise<void> {
+  if (ownUid() !== 0) return await abortConnection(mounted);
+  // umount -f aborts first, and then finds the mount in use.
+  const inUse = await open(mounted.mountPoint, O_PATH);
+  await runCommand('umount', ['-i', '-c', '-f', mounted.mountPoint]);
+  await inUse.close();
+}
+
 /** Throws MountError unless this user may unmount it. */
-function checkMayUnmount({ mountPoint, ownerUid = 0 }: MountEntry): void {
+export function checkMayUnmount({ mountPoint, ownerUid = 0 }: MountEntry): void {
   if (ownUid() === 0 || ownUid() === ownerUid) return;
   const owner = ownerUid === 0 ? 'root' : `user ${ownerUid}`;
   throw new MountError('not-root', `${mountPoint} was mounted by ${owner}; unmount it as that user`);
@@ -331,7 +360,19 @@ export async function umountPath(path: string, options: UmountOptions = {}): Pro
     force ||= isRingfs(mounted) && (await isStuck(mounted));
     if (force && ownUid() !== 0) await abortConnection(mounted);
   }
-  const { failed, output } = await runCommand(...umountCommand(target, { ...options, force }));
+  const layers = await layersAt(target);
+  await runUmount(target, { ...options, force });
+  // A dead mount that could only be covered goes with its successor.
+  if (layers > 1) await unmountDead(target);
+}
+
+/** Detaches one mount, and keeps those beneath it. Throws MountError. */
+export function detachTopmost(mountPoint: string): Promise<void> {
+  return runUmount(mountPoint, { lazy: true });
+}
+
+async function runUmount(path: string, options: UmountOptions): Promise<void> {
+  const { failed, output } = await runCommand(...umountCommand(path, options));
   if (!failed) return;
   if (/busy/i.test(output)) {
     throw new MountError(
@@ -343,22 +384,19 @@ export async function umountPath(path: string, options: UmountOptions = {}): Pro
   throw new MountError('failed', `unmounting ${path} failed: ${output}`);
 }
 
+/** The RingFS at `path`, if its process is gone. */
+export async function findDeadMount(path: string): Promise<MountEntry | undefined> {
+  const mounted = await resolveMount(path);
+  if (mounted === undefined || !isRingfs(mounted)) return undefined;
+  return (await isDead(mounted.mountPoint, mounted)) ? mounted : undefined;
+}
+
 /**
- * Unmounts a RingFS at `path` whose process is gone, so that the directory can be mounted on again.
- * Processes with open files there keep getting ENOTCONN. Returns false if there was none. Throws
- * MountError `failed`.
+ * Unmounts a RingFS at `path` whose process is gone, for a directory that is no longer wanted.
+ * Returns false if there was none. Throws MountError `failed`.
  */
 export async function unmountDead(path: string): Promise<boolean> {
-  const unresolved = await resolveMountPath(path);
-  // `path` may lead to the mount through a symbolic link. realpath(3) comes second, because it
-  // fails or hangs on a mount whose process is dead.
-  const candidates = [() => unresolved, async () => await realpath(unresolved).catch(() => unresolved)];
-  for (const candidateOf of candidates) {
-    const candidate = await candidateOf();
-    const mounted = await findMount(candidate);
-    if (mounted === undefined || !isRingfs(mounted) || !(await isDead(candidate, mounted))) continue;
-    await umountPath(candidate, { lazy: true });
-    return true;
-  }
-  return false;
+  const dead = await findDeadMount(path);
+  if (dead !== undefined) await umountPath(dead.mountPoint, { lazy: true });
+  return dead !== undefined;
 }

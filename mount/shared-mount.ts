@@ -1,21 +1,11 @@
-import { spawn } from 'node:child_process';
-import { mkdir } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { join } from 'node:path';
 import { pathOfSteps } from '../src/client/files/subdirectory.ts';
 import type { Timers } from '../src/ports/clock.ts';
 import type { FuseblkChoice, MountFlags } from './front-end.ts';
-import {
-  checkMountPoint,
-  findMount,
-  MountError,
-  mountPointsOf,
-  runCommand,
-  umountHelperOptions,
-  umountPath,
-} from './mount-point.ts';
+import { mountOn } from './guard/mount-on.ts';
+import { setMountFlags } from './mount-flags.ts';
+import { findMount, MountError, mountPointsOf, runCommand, umountPath } from './mount-point.ts';
 import { isServed, recordFolder, type ServedFileSystem, servedMounts } from './serving-process.ts';
-import { programEnvironment } from './system-programs.ts';
-import { ownUid, rootFolder } from './user-folder.ts';
 
 /**
  * A second mount of a cluster on the same machine is a bind mount of the first. Two separate file
@@ -24,7 +14,6 @@ import { ownUid, rootFolder } from './user-folder.ts';
  */
 
 const CHECK_INTERVAL_MS = 1_000;
-const lockFile = (): string => `${rootFolder()}/mount.lock`;
 
 /** A mount point whose file system another process serves. */
 export interface SharedMount {
@@ -33,27 +22,6 @@ export interface SharedMount {
   readonly device: string;
   /** An older mount point of the same file system. */
   readonly sharedWith: string;
-}
-
-/** Sets the flags that each mount point of a file system has for itself. Throws MountError. */
-export async function setMountFlags(directory: string, flags: MountFlags): Promise<void> {
-  if (ownUid() !== 0) {
-    throw new MountError(
-      'not-root',
-      `only root can change a mount; unmount ${directory}, and mount it again`,
-    );
-  }
-  const options = [
-    flags.readOnly === true ? 'ro' : 'rw',
-    flags.noSuid === true ? 'nosuid' : 'suid',
-    flags.noDev === true ? 'nodev' : 'dev',
-    flags.noExec === true ? 'noexec' : 'exec',
-    ...umountHelperOptions(),
-  ];
-  // With a source argument, mount(8) takes no further options from fstab(5).
-  const args = ['-i', '-o', `remount,bind,${options.join(',')}`, 'ringfs', directory];
-  const { failed, output } = await runCommand('mount', args);
-  if (failed) throw new MountError('failed', `mount(8) refused to change ${directory}: ${output}`);
 }
 
 /** The options that apply to all mount points of a file system. */
@@ -95,20 +63,36 @@ export async function shareMount(
         `this cluster is mounted on ${sharedWith} with ${has}${lacksFuseblk ? ',fuseblk=off' : ''}; use the same options, or read about nosharecache in docs/start/mounting.md`,
       );
     }
-    const directory = await checkMountPoint(path);
-    const { failed, output } = await runCommand('mount', ['-i', '--bind', join(sharedWith, part), directory]);
-    // A squashed root may lack the right to reach the part.
-    if (failed && part !== '/') continue;
-    if (failed) throw new MountError('failed', `mount(8) refused ${directory}: ${output}`);
-    const bound = await findMount(directory);
-    if (bound?.device === device && bound.root === part) {
-      await setMountFlags(directory, flags);
+    try {
+      const directory = await mountOn(path, flags, (at) =>
+        bind({ directory: at, device, sharedWith }, part, flags),
+      );
       return { directory, device, sharedWith };
+    } catch (error) {
+      if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;
     }
-    // The older mount point was unmounted meanwhile, or another mount covers the part.
-    await umountPath(directory);
   }
   return undefined;
+}
+
+/** Throws MountError, with `not-mounted` if the older mount point does not give access to `part`. */
+async function bind(
+  { directory, device, sharedWith }: SharedMount,
+  part: string,
+  flags: MountFlags,
+): Promise<void> {
+  const { failed, output } = await runCommand('mount', ['-i', '--bind', join(sharedWith, part), directory]);
+  if (failed) {
+    // A squashed root may lack the right to reach the part.
+    throw new MountError(part === '/' ? 'failed' : 'not-mounted', `mount(8) refused ${directory}: ${output}`);
+  }
+  const bound = await findMount(directory);
+  if (bound?.device !== device || bound.root !== part) {
+    // The older mount point was unmounted meanwhile, or another mount covers the part.
+    await umountPath(directory, { lazy: true });
+    throw new MountError('not-mounted', `${sharedWith} does not show ${part}`);
+  }
+  await setMountFlags(directory, flags);
 }
 
 /**
@@ -124,7 +108,10 @@ export async function overlappingMountPoint(own: ServedFileSystem): Promise<stri
 }
 
 /** Resolves once the mount point is gone, or the process that serves it. */
-export async function untilSharedEnds({ directory, device }: SharedMount, timers: Timers): Promise<void> {
+export async function untilSharedEnds(
+  { directory, device }: Pick<SharedMount, 'directory' | 'device'>,
+  timers: Timers,
+): Promise<void> {
   while ((await findMount(directory))?.device === device && (await isServed(device))) {
     await timers.sleep(CHECK_INTERVAL_MS);
   }
@@ -139,30 +126,14 @@ export async function servesOnlyOthers(pid: number, directory: string): Promise<
   return mountPoints.length > 0 && !mountPoints.includes(directory);
 }
 
-/** Detaches the mount point. Open files keep working, because another process serves them. */
-export async function unmountShared({ directory, device }: SharedMount): Promise<void> {
-  if ((await findMount(directory))?.device === device) await umountPath(directory, { lazy: true });
-}
-
 /**
- * Runs `work` under a lock of this machine, so that two simultaneous mounts find each other.
- * flock(1) holds the lock until its input closes, which also happens when this process dies. If
- * /run is not writable, there is no lock, but there are no records of mounts to share either.
+ * Detaches the mount point. Open files keep working, because another process serves them. If that
+ * process has died, the mount stays and covers the bare directory. Throws MountError then.
  */
-export async function oneAtATime<T>(work: () => Promise<T>, file = lockFile()): Promise<T> {
-  await mkdir(dirname(file), { recursive: true }).catch(() => {});
-  const holder = spawn('flock', [file, 'sh', '-c', 'echo locked; exec cat'], {
-    stdio: ['pipe', 'pipe', 'ignore'],
-    env: programEnvironment(),
-  });
-  await new Promise<void>((resolve) => {
-    holder.stdout.once('data', () => resolve());
-    holder.once('error', () => resolve());
-    holder.once('close', () => resolve());
-  });
-  try {
-    return await work();
-  } finally {
-    holder.stdin.end();
+export async function unmountShared({ directory, device }: SharedMount): Promise<void> {
+  if ((await findMount(directory))?.device !== device) return;
+  if (!(await isServed(device))) {
+    throw new MountError('dead-mount', `the process that served ${directory} is gone`);
   }
+  await umountPath(directory, { lazy: true });
 }

@@ -68,6 +68,7 @@ await build({
   entryPoints: {
     main: 'src/cli/launcher.ts',
     'health-check': 'src/cli/health-check.ts',
+    'exchange-names': 'mount/guard/exchange-names.ts',
     'lua-worker': 'src/io/lua/lua-worker.ts',
     'hash-worker': 'src/io/os/hash-worker.ts',
     'watchdog-worker': 'src/io/os/scheduling/watchdog-worker.ts',

@@ -6,9 +6,11 @@ import type { CpuSharing } from '../../src/ports/cpu-sharing.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags, StopOptions } from '../front-end.ts';
+import { mountOn } from '../guard/mount-on.ts';
+import { setMountFlags } from '../mount-flags.ts';
 import {
+  abortMount,
   checkFuseDevice,
-  checkMountPoint,
   findMount,
   isDead,
   isDeviceMounted,
@@ -19,7 +21,6 @@ import {
 } from '../mount-point.ts';
 import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
-import { setMountFlags } from '../shared-mount.ts';
 import { ownUid } from '../user-folder.ts';
 import { AppendedPages } from './appended-pages.ts';
 import { Channel } from './channel.ts';
@@ -118,7 +119,12 @@ export class DevfuseFrontEnd implements FrontEnd {
     assert(endianness() === 'LE', 'the FUSE codec is for little-endian machines');
     const { directory: requested } = this.#options;
     await checkFuseDevice();
-    const directory = await checkMountPoint(requested);
+    const { logger } = this.#components;
+    this.#directory = await mountOn(requested, this.#options, (at) => this.#startAt(at), logger);
+    logger.info({ directory: this.#directory }, 'mounted');
+  }
+
+  async #startAt(directory: string): Promise<void> {
     const isRoot = ownUid() === 0;
     const device = await this.#attach(directory, isRoot);
     this.#directory = directory;
@@ -137,7 +143,6 @@ export class DevfuseFrontEnd implements FrontEnd {
     if (isRoot && !(await raiseReadahead(directory, MAX_READAHEAD_BYTES))) {
       this.#components.logger.warn({ directory }, 'read-ahead stays at the default: sysfs is not writable');
     }
-    this.#components.logger.info({ directory }, 'mounted');
   }
 
   async #attach(directory: string, isRoot: boolean): Promise<KernelDevice> {
@@ -251,20 +256,24 @@ export class DevfuseFrontEnd implements FrontEnd {
   }
 
   /**
-   * Unmounts by force after a failure of the channel. Programs get errors then, instead of waiting.
+   * Ends the connection after a failure of the channel. Programs get errors then, instead of waiting.
    * Never rejects.
    */
   async #abandon(): Promise<void> {
     const { directory } = this;
-    await umountPath(directory, { force: true }).catch((error: unknown) => {
-      this.#components.logger.error({ err: error, directory }, 'unmounting failed');
+    const mounted = await findMount(directory);
+    if (mounted === undefined || mounted.device !== this.#deviceNumber) return;
+    await abortMount(mounted).catch((error: unknown) => {
+      this.#components.logger.error({ err: error, directory }, 'aborting the connection failed');
     });
   }
 
   async stop(options: StopOptions = {}): Promise<void> {
     assert(this.#directory !== undefined, 'the front end was started');
     try {
-      if (await this.#isMountedAt(this.#directory)) await umountPath(this.#directory, options);
+      // The dead mount of an aborted connection stays, and covers the bare directory.
+      const stays = this.#ended && options.force !== true;
+      if (!stays && (await this.#isMountedAt(this.#directory))) await umountPath(this.#directory, options);
     } catch (error) {
       // Another program has unmounted the directory, which is the goal.
       if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;

@@ -4,9 +4,11 @@ import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, MountFlags, StopOptions } from '../front-end.ts';
-import { checkMountPoint, findMount, MountError, umountHelperOptions, umountPath } from '../mount-point.ts';
+import { mountOn } from '../guard/mount-on.ts';
+import { setMountFlags } from '../mount-flags.ts';
+import { findMount, MountError, umountHelperOptions, umountPath } from '../mount-point.ts';
 import type { Profiler } from '../profile/profiler.ts';
-import { setMountFlags } from '../shared-mount.ts';
+import { forgetServing, recordServing } from '../serving-process.ts';
 import { correctedFuse } from './binding.ts';
 import { nativeCallbacks } from './callbacks.ts';
 import { loadFuseNative } from './load-fuse-native.ts';
@@ -49,6 +51,8 @@ export class FuseNativeFrontEnd implements FrontEnd {
   readonly unmounted: Promise<void>;
   #resolveUnmounted: () => void = () => {};
   #directory: string | undefined;
+  /** Device number of the mount, as `major:minor`. Only Linux shows it. */
+  #device: string | undefined;
   #finished = false;
   #releaseNative: () => Promise<void> = async () => {};
 
@@ -70,7 +74,18 @@ export class FuseNativeFrontEnd implements FrontEnd {
 
   async start(): Promise<void> {
     assert(this.#directory === undefined, 'a front end is started once');
-    const directory = await checkMountPoint(this.#options.directory);
+    const { logger } = this.#components;
+    this.#directory = await mountOn(
+      this.#options.directory,
+      this.#options,
+      (at) => this.#startAt(at),
+      logger,
+    );
+    void this.#watch();
+    logger.info({ directory: this.#directory }, 'mounted');
+  }
+
+  async #startAt(directory: string): Promise<void> {
     const Base = await loadFuseNative();
     const operations = new PathOperations(this.#components, {
       caller: { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0, pid: process.pid },
@@ -99,14 +114,14 @@ export class FuseNativeFrontEnd implements FrontEnd {
         }
       });
     });
-    this.#directory = directory;
+    this.#device = (await findMount(directory))?.device;
+    // The mount works without the record, as on a read-only root file system.
+    if (this.#device !== undefined) await recordServing(this.#device).catch(() => {});
     this.#releaseNative = () => new Promise((resolve) => fuse.unmount(() => resolve()));
     // The package cannot invalidate caches of the kernel, see LIMITS.md.
     this.#components.fileSystem.onInvalidate(() => {});
-    void this.#watch();
     // libfuse mounts without mount(8), which records the helper.
     if (isRoot && hasHelper) await setMountFlags(directory, this.#options);
-    this.#components.logger.info({ directory }, 'mounted');
   }
 
   #errnoOf(thrown: unknown): number {
@@ -123,13 +138,14 @@ export class FuseNativeFrontEnd implements FrontEnd {
   }
 
   async hasEnded(): Promise<boolean> {
-    if (process.platform === 'linux' && (await findMount(this.directory)) === undefined) await this.#finish();
+    if ((await findMount(this.directory))?.device !== this.#device) await this.#finish();
     return this.#finished;
   }
 
   async #finish(): Promise<void> {
     if (this.#finished) return;
     this.#finished = true;
+    if (this.#device !== undefined) await forgetServing(this.#device);
     await this.#releaseNative();
     this.#components.logger.info({ directory: this.#directory }, 'unmounted');
     this.#resolveUnmounted();
@@ -139,7 +155,7 @@ export class FuseNativeFrontEnd implements FrontEnd {
     assert(this.#directory !== undefined, 'the front end was started');
     try {
       // After an unmount by another program, the directory may already show a later mount.
-      if (!this.#finished) await umountPath(this.#directory, options);
+      if (!(await this.hasEnded())) await umountPath(this.#directory, options);
     } catch (error) {
       // Another program has unmounted the directory, which is the goal.
       if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;

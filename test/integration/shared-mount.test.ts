@@ -7,7 +7,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync }
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { findMount } from '../../mount/mount-point.ts';
+import { findDeadMount, findMount } from '../../mount/mount-point.ts';
 import { servedMounts } from '../../mount/serving-process.ts';
 import { type Finished, isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
 
@@ -129,8 +129,11 @@ umount ${root}/c
   it('fail when their process dies, and can be mounted again', async () => {
     mounted('a');
     process.kill(await serverOf(at('a')), 'SIGKILL');
+    await until('the process is gone', () => findDeadMount(at('a')));
     await until('the mount of `up` is back', () => {
       try {
+        // A file in the bare directory would keep the mount away.
+        writeFileSync(cluster.path('meanwhile'), '');
         return readFileSync(cluster.path('h'), 'utf8');
       } catch {
         return undefined;

@@ -8,6 +8,7 @@ import { mkdir, mkdtemp, open, readdir, readFile, rmdir, stat, unlink, writeFile
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { checkMountable } from '../../mount/guard/mount-on.ts';
 import { checkMountPoint, findMount, MountError, umountPath, unmountDead } from '../../mount/mount-point.ts';
 import { hasDied, processState } from '../../src/io/os/process-state.ts';
 import { type MountedProcess, mountMemoryFs, reasonNotToMount } from '../support/mount/mounted-memory-fs.ts';
@@ -219,7 +220,17 @@ describe('unmounting devfuse lazily', { skip }, () => {
 });
 
 describe('a devfuse mount whose process is killed during a notice to the kernel', { skip }, () => {
-  it('is unmounted, and the process can end', async () => {
+  const ends: Record<string, (directory: string) => Promise<void>> = {
+    'is unmounted': umountPath,
+    async 'stays as a dead one for the next mount'(directory) {
+      assert.equal(await checkMountable(directory), true);
+      await assert.rejects(writeFile(join(directory, 'new'), ''), { code: 'ENOTCONN' });
+      await umountPath(directory, { lazy: true });
+    },
+  };
+  for (const [name, end] of Object.entries(ends)) it(`${name}, and the process can end`, () => killAnd(end));
+
+  async function killAnd(end: (directory: string) => Promise<void>): Promise<void> {
     const mounted = await mountMemoryFs('devfuse');
     const path = join(mounted.directory, 'f');
     await writeFile(path, Buffer.alloc(12_345));
@@ -236,12 +247,12 @@ describe('a devfuse mount whose process is killed during a notice to the kernel'
     await until(inKernel);
     mounted.child.kill('SIGKILL');
     await until(async () => hasDied(processState(pid) ?? assert.fail('the process ended too early')));
-    await umountPath(mounted.directory);
+    await end(mounted.directory);
     assert.equal(await mounted.exited, null);
     assert.notEqual((await waiting).code, 0);
     assert.equal(await checkMountPoint(mounted.directory), mounted.directory);
     await rmdir(mounted.directory);
-  });
+  }
 });
 
 describe('a devfuse mount whose notice waits for a page that is being read', { skip }, () => {

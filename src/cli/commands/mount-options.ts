@@ -37,6 +37,8 @@ export interface ParsedOptions {
   shareCache: boolean;
   /** Change the options of a mounted directory. */
   remount: boolean;
+  /** SIGTERM and SIGHUP leave a placeholder on the directory, because a new mount will follow. */
+  hold: boolean;
   locks: 'cluster' | 'local';
   followers: 'on' | 'off';
   durable: 'always' | 'fsync';
@@ -131,6 +133,7 @@ const SWITCHES: ReadonlyMap<string, Partial<ParsedOptions>> = new Map<string, Pa
   ['owner', { noSuid: true, noDev: true }],
   ['group', { noSuid: true, noDev: true }],
   ['remount', { remount: true }],
+  ['hold', { hold: true }],
   ['sloppy', {}],
 ]);
 
@@ -172,6 +175,7 @@ const DEFAULTS: ParsedOptions = {
   noExec: false,
   shareCache: true,
   remount: false,
+  hold: false,
   locks: 'cluster',
   followers: 'on',
   durable: 'fsync',

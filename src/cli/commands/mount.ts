@@ -1,6 +1,8 @@
 import { openSync } from 'node:fs';
 import path from 'node:path';
-import { checkMountPoint, unmountDead } from '../../../mount/mount-point.ts';
+import { checkMountable } from '../../../mount/guard/mount-on.ts';
+import { seal } from '../../../mount/guard/seal.ts';
+import { findDeadMount } from '../../../mount/mount-point.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { administratorName, useKeys } from '../../daemon/keys.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
@@ -8,6 +10,8 @@ import { listenForMetrics } from '../../daemon/metrics-listener.ts';
 import { driverText } from '../../daemon/mount/mount-limits.ts';
 import { notStored } from '../../daemon/mount/mount-link.ts';
 import { type MountOptions, type RunningMount, startMount } from '../../daemon/mount/mount-process.ts';
+import { runService } from '../../daemon/mount/mount-units.ts';
+import { ownMountUnit, ownService } from '../../daemon/mount/systemd.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
@@ -48,9 +52,7 @@ export async function runMount(
     await remount(mountPoint, options);
     return;
   }
-  if (await unmountDead(mountPoint)) {
-    process.stderr.write(`ringfs: mounting again: the process that served ${mountPoint} is gone\n`);
-  }
+  const unit = flags.foreground === true ? undefined : ownService();
   const print = ({ driver, limits, sharedWith }: Record<string, unknown>, log: string | undefined): void => {
     const how =
       sharedWith === undefined
@@ -62,12 +64,13 @@ export async function runMount(
         : `ready: ${mountPoint} is mounted, ${how}`;
     process.stdout.write(`${line}\n`);
   };
-  const driver = flags.foreground === true ? undefined : await driverIfRepeated(source, mountPoint, options);
+  const stays = flags.foreground === true || unit !== undefined;
+  const driver = stays ? undefined : await driverIfRepeated(source, mountPoint, options);
   if (driver !== undefined) {
     print({ driver }, undefined);
     return;
   }
-  await checkMountPoint(mountPoint);
+  if (unit === undefined) await prepareMountPoint(mountPoint);
   if (flags.foreground === true) {
     const printReady = (ready: Record<string, unknown>): void => print(ready, options.log);
     const wanted = { addresses, mountPoint, source, squash, ...options };
@@ -80,11 +83,22 @@ export async function runMount(
       '--foreground',
       ...(key === undefined ? [] : ['--key', path.resolve(key)]),
       ...(flags.options === undefined ? [] : ['-o', flags.options]),
+      ...(unit === undefined ? [] : ['-o', 'hold']),
       ...(options.metricsListen === undefined ? [] : ['--metrics-listen', options.metricsListen]),
     ];
     const log = options.log ?? defaultMountLog(mountPoint);
-    const ready = await detach(args, log);
-    print(ready, log);
+    const mount = async (): Promise<void> => print(await detach(args, log), log);
+    await (unit === undefined ? mount() : runService({ unit, mountPoint, args, mount, stopSignal }));
+  }
+}
+
+/** Throws MountError. */
+async function prepareMountPoint(mountPoint: string): Promise<void> {
+  if (await checkMountable(mountPoint)) {
+    process.stderr.write(`ringfs: mounting again: the process that served ${mountPoint} is gone\n`);
+  } else if (ownMountUnit() !== undefined) {
+    // With `nofail`, programs start although the servers are out of reach.
+    await seal(mountPoint);
   }
 }
 
@@ -100,7 +114,7 @@ function openLog(file: string): number {
 }
 
 async function runForeground(
-  options: MountOptions,
+  options: MountOptions & Pick<ParsedOptions, 'hold'>,
   log: Pick<ParsedOptions, 'log' | 'logLevel' | 'logFormat' | 'metricsListen'>,
   print: (ready: Record<string, unknown>) => void,
   stopSignal: Promise<string>,
@@ -139,8 +153,12 @@ async function runForeground(
     const reason = await Promise.race(ends);
     if (reason === SHARED) return;
     logger.info({ reason }, 'stopping');
-    const report = await mounted.stop(() => reportToParent({ released: true }));
+    const holds = options.hold && (reason === 'SIGTERM' || reason === 'SIGHUP');
+    const report = await mounted.stop(() => reportToParent({ released: true }), holds);
     if (report.state !== 'stored') throw notStored(report, options.mountPoint);
+    if (reason === 'unmounted' && (await findDeadMount(options.mountPoint)) !== undefined) {
+      throw new CliError(`${options.mountPoint} is no longer served`, 'mount it again, or unmount it');
+    }
   } finally {
     metrics?.close();
   }

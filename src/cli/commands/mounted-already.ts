@@ -1,6 +1,6 @@
 import path from 'node:path';
+import { setMountFlags } from '../../../mount/mount-flags.ts';
 import { findMount, isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
-import { setMountFlags } from '../../../mount/shared-mount.ts';
 import { splitSource } from '../../../mount/source.ts';
 import { squashText } from '../../client/vfs/squash/identity.ts';
 import { CliError } from '../../text/cli-error.ts';

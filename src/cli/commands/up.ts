@@ -3,7 +3,8 @@ import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreReport } from '../../../mount/control-socket.ts';
-import { checkMountPoint, unmountDead } from '../../../mount/mount-point.ts';
+import { checkMountable, holdMountPoint } from '../../../mount/guard/mount-on.ts';
+import { abortMount, findDeadMount, resolveMount, unmountDead } from '../../../mount/mount-point.ts';
 import { ClusterClient } from '../../admin/cluster-client.ts';
 import { administratorName, keyFileInUse, useKeys } from '../../daemon/keys.ts';
 import { isPortFree } from '../../daemon/local-cluster/processes.ts';
@@ -141,13 +142,15 @@ class LocalCluster {
     const first = await untilStored({ ask: link.ask, timers: new SystemTimers(), logger: this.#logger });
     this.#stopping = true;
     await Promise.all([
-      this.#mount.stop('SIGTERM', MOUNT_STOP_TIMEOUT_MS),
+      // SIGTERM would leave a placeholder.
+      this.#mount.stop('SIGINT', MOUNT_STOP_TIMEOUT_MS),
       this.#gateway?.stop('SIGTERM', GATEWAY_STOP_TIMEOUT_MS),
     ]);
     const report = first.state === 'stored' ? await link.ask('store') : first;
     link.close();
-    // The start may have failed because another cluster was mounted there first.
-    await (this.#hasMounted ? unmountStale : unmountDead)(this.#options.mount);
+    // The start may have failed because another cluster was mounted there first. A dead mount
+    // stays for the next attempt.
+    if (this.#hasMounted) await unmountStale(this.#options.mount);
     await Promise.all(this.#servers.map((server) => server.stop('SIGTERM', SERVER_STOP_TIMEOUT_MS)));
     removeRun(this.#options.data);
     this.#logger.info({ data: this.#options.data }, 'stopped');
@@ -248,7 +251,7 @@ function serverSpec(options: UpOptions, server: LocalServer, metrics: string | u
 
 function mountSpec(options: UpOptions): ChildSpec {
   const { cluster, data, mount, driver, logLevel, mountOptions } = options;
-  const settings = [`driver=${driver}`, `log_level=${logLevel}`, 'log_format=json'];
+  const settings = [`driver=${driver}`, `log_level=${logLevel}`, 'log_format=json', 'hold'];
   if (mountOptions !== undefined) settings.push(mountOptions);
   const flags = flagsOf({
     options: settings.join(','),
@@ -259,8 +262,14 @@ function mountSpec(options: UpOptions): ChildSpec {
     args: ['mount', addressesOf(options), mount, '--foreground', ...flags],
     logFile: path.join(data, 'logs', 'mount.log'),
     readyTimeoutMs: MOUNT_READY_TIMEOUT_MS,
-    beforeRestart: () => unmountStale(mount),
-    release: () => unmountStale(mount),
+    // A shared mount outlives its child. A directory that was unmounted by hand stays as it is.
+    async beforeRestart() {
+      if ((await resolveMount(mount)) !== undefined) await holdMountPoint(mount);
+    },
+    async release() {
+      const dead = await findDeadMount(mount);
+      if (dead !== undefined) await abortMount(dead);
+    },
   };
 }
 
@@ -300,11 +309,12 @@ async function checkBeforeStart(options: UpOptions): Promise<void> {
       );
     }
     // Another cluster may be mounted there by now.
-    await unmountDead(run.mount);
+    const [before, now] = await Promise.all([resolveMount(run.mount), resolveMount(mount)]);
+    if (before?.mountPoint !== now?.mountPoint) await unmountDead(run.mount);
   }
-  await unmountDead(mount);
-  if (options.mountIsDefault) mkdirSync(mount, { recursive: true });
-  await checkMountPoint(mount);
+  if (options.mountIsDefault && (await resolveMount(mount)) === undefined)
+    mkdirSync(mount, { recursive: true });
+  await checkMountable(mount);
   await chooseDriver(options.driver);
   for (const { id, address } of cluster.servers) await checkPort(address, `server ${id}`, '--base-port');
   if (options.http !== undefined) await checkPort(options.http, 'the gateway', '--http-port');

@@ -37,6 +37,8 @@ Mount options:
                        root, or every user, has the rights of the anonymous user, who also
                        owns the new files, as in NFS (default: no_root_squash,no_all_squash)
   anonuid=N, anongid=N the anonymous user and group (default: 65534)
+  hold                 after SIGTERM or SIGHUP, calls in the directory fail until the next
+                       mount or unmount; for a mount that a supervisor restarts
   at=WHEN              mount a snapshot, or a time such as -2h or 2026-01-31T17:00 (UTC),
                        read-only; other users get in only with allow_other, and then by
                        the old rights

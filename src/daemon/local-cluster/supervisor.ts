@@ -122,12 +122,12 @@ export class SupervisedChild {
       if (died && seen) {
         this.#components.logger.warn(
           { child: this.spec.name },
-          'a process was killed and cannot end; unmounting its mount',
+          'a process was killed and cannot end; aborting its mount',
         );
         release().catch((error: unknown) => {
           this.#components.logger.error(
             { child: this.spec.name, err: error },
-            'the mount of a killed process could not be unmounted',
+            'the mount of a killed process could not be aborted',
           );
         });
       }

@@ -50,6 +50,41 @@ async function fsyncRoot({ mountPoint, device }: MountEntry): Promise<StoreRepor
   return failed && problem !== undefined ? { state: 'pending', reason: problem } : STORED;
 }
 
+export interface UnmountPlan {
+  /** Unmount first, and then wait for the data. */
+  readonly lazy: boolean;
+  /** The file system has no other mount point, so its process ends. */
+  readonly isLast: boolean;
+  readonly unmount: () => Promise<void>;
+}
+
+/** Succeeds only if all data of the mount is stored. Throws CliError, MountError. */
+export async function storeAndUnmount(
+  link: MountLink,
+  directory: string,
+  { lazy, isLast, unmount }: UnmountPlan,
+): Promise<void> {
+  const before = lazy ? undefined : await link.ask(isLast ? 'leave' : 'store');
+  if (before?.state === 'pending' && before.leaves !== true) {
+    throw new CliError(
+      `${directory} stays mounted, because its data cannot be stored: ${before.reason}`,
+      `check the cluster with ringfs status and try again, or give up unsent writes with: ringfs umount --force ${directory}`,
+    );
+  }
+  await unmount();
+  // Programs may have written since the first request.
+  const after = await link.ask('store');
+  if (after.state === 'pending') {
+    const giveUp =
+      after.pid === undefined ? '' : `; to end it and keep only closed files: kill -INT ${after.pid}`;
+    throw new CliError(
+      `${directory} is unmounted, but its data is not stored yet: ${after.reason}`,
+      `its process goes on trying, so do not turn off this machine${giveUp}`,
+    );
+  }
+  if (after.state !== 'stored') throw notStored(after, directory);
+}
+
 export function notStored(report: Exclude<StoreReport, { state: 'stored' }>, directory: string): CliError {
   const { state, reason, file } = report;
   const what = state === 'kept' ? 'is in the cluster yet' : 'was stored';

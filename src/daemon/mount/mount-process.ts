@@ -4,12 +4,13 @@ import { ControlServer, type Conversation, type StoreReport } from '../../../mou
 import { type DevfuseComponents, DevfuseFrontEnd } from '../../../mount/devfuse/front-end.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
+import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
 import { inspection } from '../../../mount/inspection.ts';
+import { oneAtATime } from '../../../mount/machine-lock.ts';
 import { findMount, type MountEntry, MountError } from '../../../mount/mount-point.ts';
 import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedCache, ServedFileSystem, ServedRecord } from '../../../mount/serving-process.ts';
 import {
-  oneAtATime,
   overlappingMountPoint,
   type SharedMount,
   shareMount,
@@ -92,9 +93,9 @@ export interface RunningMount extends MetricsSource {
   readonly unmounted: Promise<void>;
   /**
    * See stopMount(). It calls `servesOthers` if the process must stay for other mounts of the file
-   * system.
+   * system. With `holds`, a placeholder stays on the directory.
    */
-  stop(servesOthers?: () => void): Promise<StoreReport>;
+  stop(servesOthers?: () => void, holds?: boolean): Promise<StoreReport>;
 }
 
 /**
@@ -270,14 +271,23 @@ async function stopping(
   const close = (): Promise<void> => client.close();
   return {
     unmounted: Promise.race([frontEnd.unmounted, keeper.givenUp]),
-    async stop(servesOthers) {
-      const parts = { frontEnd, store, keeper, close, timers, logger };
+    async stop(servesOthers, holds = false) {
+      const hold = (): Promise<void> => holdOwn(frontEnd.directory, mounted?.device, logger);
+      const parts = { frontEnd, store, keeper, close, timers, logger, ...(holds && { hold }) };
       const report = await stopMount({ ...parts, ...(servesOthers && { servesOthers }) });
       stopped.resolve();
       await control.close(report);
       return report;
     },
   };
+}
+
+/** Leaves a placeholder, unless the directory no longer shows this device. Never rejects. */
+async function holdOwn(directory: string, device: string | undefined, logger: Logger): Promise<void> {
+  if (device === undefined || (await findMount(directory))?.device !== device) return;
+  await holdMountPoint(directory, logger).catch((error: unknown) => {
+    logger.error({ err: error, directory }, 'no placeholder can be left: the directory becomes a local one');
+  });
 }
 
 /** A mount that another process serves. The metrics are there, too. */
@@ -287,7 +297,7 @@ function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger)
     limits: [],
     sharedWith: shared.sharedWith,
     unmounted: untilSharedEnds(shared, timers),
-    async stop() {
+    async stop(_servesOthers, holds = false) {
       const link = await linkToMount(shared.directory);
       // The data belongs to the other process, so this one can only stop waiting for it.
       const ask: MountLink['ask'] = async (request) =>
@@ -296,6 +306,7 @@ function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger)
           : { state: 'pending', reason: 'the wait was interrupted' };
       const report = await untilStored({ ask, timers, logger });
       link.close();
+      if (holds) await holdOwn(shared.directory, shared.device, logger);
       await unmountShared(shared);
       return report;
     },

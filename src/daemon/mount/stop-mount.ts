@@ -22,6 +22,8 @@ export interface StopMountComponents {
   readonly close: () => Promise<void>;
   /** Called if this process stays for other mount points of the file system. */
   readonly servesOthers?: () => void;
+  /** Called before the unmount, to put a placeholder in the place of the mount. Never rejects. */
+  readonly hold?: () => Promise<void>;
   readonly timers: Pick<Timers, 'after'>;
   readonly logger: Logger;
 }
@@ -34,6 +36,7 @@ export interface StopMountComponents {
 export async function stopMount(components: StopMountComponents): Promise<StoreReport> {
   const { frontEnd, store, keeper, close } = components;
   let report = await store(() => keeper.leave());
+  await components.hold?.();
   if (!keeper.isGivenUp) {
     await Promise.race([unmount(components), keeper.givenUp]);
     // Programs may have written meanwhile.

@@ -9,6 +9,7 @@ import { createInterface } from 'node:readline';
 import { DevfuseFrontEnd } from '../../../mount/devfuse/front-end.ts';
 import type { FrontEnd, FuseblkChoice } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
+import { ownUid } from '../../../mount/user-folder.ts';
 import type { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
@@ -118,6 +119,7 @@ async function carryOut(command: MountCommand): Promise<string> {
   }
 }
 
+await fileSystem.setattr(CTX, ROOT_INO, { uid: ownUid() });
 await frontEnd.start();
 process.stdout.write('ready\n');
 const lines = createInterface({ input: process.stdin });

@@ -20,6 +20,7 @@ const DEFAULTS = {
   noExec: false,
   shareCache: true,
   remount: false,
+  hold: false,
   locks: 'cluster',
   followers: 'on',
   durable: 'fsync',
@@ -47,7 +48,7 @@ describe('mount options', () => {
 
   it('are all read', () => {
     const text =
-      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,handoff=off,remount,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,handoff=off,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
       driver: 'devfuse',
       cacheBytes: 1 << 30,
@@ -61,6 +62,7 @@ describe('mount options', () => {
       noExec: true,
       shareCache: false,
       remount: true,
+      hold: true,
       locks: 'local',
       followers: 'off',
       durable: 'always',

@@ -197,7 +197,7 @@ describe('a supervised child', () => {
     assert.equal(released.seen.length, 0, 'it may just have ended');
     await timers.advance(2_000);
     assert.equal(released.seen.length, 1);
-    assert.ok(logger.has('a process was killed and cannot end; unmounting its mount'));
+    assert.ok(logger.has('a process was killed and cannot end; aborting its mount'));
     await child.stop('SIGTERM', 60_000);
     await timers.advance(10_000);
     assert.equal(released.seen.length, 1, 'a stopped child is not watched');
