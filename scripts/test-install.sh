@@ -52,8 +52,7 @@ for way; do
     pack) try "$work/$(cd clone && npm pack --silent --pack-destination "$work")" ;;
     deb)
       echo '== the Debian package'
-      sh clone/scripts/build-deb.sh
-      unshare --mount --net --pid --fork --kill-child --mount-proc sh "$repo/scripts/follow-installing.sh" "$work"
+      sh clone/scripts/test-systemd.sh
       ;;
     *) echo "unknown way: $way" >&2 && exit 2 ;;
   esac
