@@ -65,7 +65,7 @@ const WANTED2 = INIT_FLAG2.DIRECT_IO_ALLOW_MMAP | INIT_FLAG2.HAS_SYNCFS;
  */
 const ACCESS_LISTS = INIT_FLAG.POSIX_ACL | INIT_FLAG.SETXATTR_EXT | INIT_FLAG.DONT_MASK;
 
-/** Access lists are enforced on this mount: by the kernel, or without POSIX_ACL by the file system. */
+/** Access lists are enforced: by the kernel, or without POSIX_ACL by the file system. */
 export function hasAccessLists({ flags }: Pick<Negotiated, 'flags'>): boolean {
   return ((flags | INIT_FLAG.POSIX_ACL) & ACCESS_LISTS) === ACCESS_LISTS;
 }

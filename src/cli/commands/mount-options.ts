@@ -207,7 +207,7 @@ export function parseMountOptions(text: string): ParsedOptions {
 /** The user and the group `nobody`, as in exports(5). */
 const ANONYMOUS_ID = 65_534;
 
-/** Undefined if no user is squashed. Throws a usage error for options that would protect nothing. */
+/** Undefined if no user is squashed. Throws a usage error for options that protect nothing. */
 export function squashOf({
   rootSquash,
   allSquash,

@@ -146,8 +146,9 @@ describe('squash options', () => {
   it('are refused if they are invalid, or would protect nothing', () => {
     assert.throws(() => squash('anonuid=7'), /no effect alone/);
     assert.throws(() => squash('all_squash,dev'), /devices/);
-    for (const id of ['-1', 'nobody', '4294967295'])
+    for (const id of ['-1', 'nobody', '4294967295']) {
       assert.throws(() => squash(`all_squash,anongid=${id}`), /anongid/);
+    }
   });
 });
 
@@ -159,8 +160,9 @@ describe('the source of a mount', () => {
   });
 
   it('is refused without its colon, with .., or without a mount point', async () => {
-    for (const source of ['a:1/x', 'a:1:/x/../y'])
+    for (const source of ['a:1/x', 'a:1:/x/../y']) {
       await assert.rejects(mountRequest([source, 'mnt'], {}), /invalid source/);
+    }
     await assert.rejects(mountRequest(['a:1:/x', undefined], {}), /missing required argument/);
   });
 });

@@ -21,8 +21,9 @@ export type GroupsOf = (thread: number) => readonly number[];
 
 /** Undefined if the mapping leaves the caller as it is. */
 export function squashed(squash: Squash, caller: Caller, groupsOf: GroupsOf): Identity | undefined {
-  if (squash.users === 'all')
+  if (squash.users === 'all') {
     return { uid: squash.uid, gid: squash.gid, isInGroup: (gid) => gid === squash.gid };
+  }
   if (caller.uid !== 0 && caller.gid !== 0) return undefined;
   const mapGroup = (group: number): number => (group === 0 ? squash.gid : group);
   const gid = mapGroup(caller.gid);

@@ -151,8 +151,9 @@ export class Rights {
     if (uid === undefined && gid === undefined) return;
     this.#requireOwner(attr);
     const isOwnGroup = gid === undefined || gid === attr.gid || this.#user.isInGroup(gid);
-    if ((uid ?? attr.uid) !== attr.uid || !isOwnGroup)
+    if ((uid ?? attr.uid) !== attr.uid || !isOwnGroup) {
       throw new FsError('EPERM', 'only root gives files away');
+    }
   }
 
   #modeInGroup(mode: number, gid: number): number {
@@ -172,8 +173,9 @@ export class Rights {
   }
 
   async #permits(attr: Attr, wanted: number): Promise<boolean> {
-    if (!attr.hasAccessAcl || attr.uid === this.#user.uid)
+    if (!attr.hasAccessAcl || attr.uid === this.#user.uid) {
       return permits(this.#user, attr, undefined, wanted);
+    }
     const list = await this.#files
       .getxattr(this.#ctx, attr.ino as Ino, ACL_ACCESS_NAME)
       .catch(unless('ENODATA'));
