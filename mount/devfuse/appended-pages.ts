@@ -11,7 +11,7 @@ const FILES_MAX = 16_384;
 const NOTICES_MAX = 2;
 /** A write holds a buffer of the channel, which the READ of a locked page may need. */
 const DIRECT_WAIT_MS_MAX = 30_000;
-/** A write through the page cache locks a page that has no content. The notice then waits in vain. */
+/** A write through the page cache locks a page without content. The notice then waits in vain. */
 const CACHED_WAIT_MS_MAX = 20;
 
 /**
@@ -24,7 +24,7 @@ export type WriteRoute = 'cached' | 'direct' | 'unnoticed';
  * Drops the kernel's last page of a file before an append is answered.
  *
  * The answer moves the end of the file, and readers then see more of that page. It has zeros there,
- * or bytes that the appends of other mounts may still move. Only appends after a read need a notice.
+ * or bytes that the appends of other mounts may still move. Only an unread page is left alone.
  */
 export class AppendedPages {
   readonly #channel: Pick<Channel, 'notify'>;

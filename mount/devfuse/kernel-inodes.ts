@@ -12,7 +12,7 @@ import { encodeInvalEntry, encodePrune } from './protocol/notices.ts';
 const AWAITED_PAGES_FUSE_MINOR_MIN = 44;
 /** Linux 6.18 has FUSE_NOTIFY_PRUNE. */
 const PRUNE_FUSE_MINOR_MIN = 45;
-/** The leader waits for an eviction. After this time the inodes count as used, and it asks again. */
+/** The leader waits for an eviction. After this time the inodes count as used. */
 const EVICTION_WAIT_MS_MAX = 200;
 
 interface KernelInodesComponents {

@@ -122,7 +122,7 @@ export class InodeState {
     return this.dirty ? sizeWithLayers(this.layers(), this.attr.size) : this.attr.size;
   }
 
-  /** Where the first uncommitted append is shown. Its commit may move it. Infinity: there is none. */
+  /** Where the first uncommitted append is shown. Its commit may move it. Infinity: none. */
   appendsFrom(): number {
     if (!this.dirty) return Number.POSITIVE_INFINITY;
     const layers = this.layers();

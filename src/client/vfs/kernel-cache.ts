@@ -70,8 +70,8 @@ export class KernelCache {
   }
 
   /**
-   * Whether a program may reach the inode without a name. A reference counts only if `evict` can end
-   * it, because the kernel also references all that it caches.
+   * Whether a program may reach the inode without a name. A reference counts only if `evict` can
+   * end it, because the kernel also references all that it caches.
    */
   holds(ino: Ino): boolean {
     return this.#lookups.has(ino) && this.control?.canEvict(ino) === true;
