@@ -1,4 +1,5 @@
 import { realpath, stat } from 'node:fs/promises';
+import { constants } from 'node:os';
 import path from 'node:path';
 import type { MountEntry } from '../../mount/mount-point.ts';
 import { describeMount, directoryOf, ringfsMountOf } from './local-mounts.ts';
@@ -39,5 +40,6 @@ async function nearestAbove(absolute: string): Promise<{ readonly named: string;
 export const inodeOfAnchor = ({ anchor }: MountPath): Promise<number | undefined> =>
   stat(anchor.local).then(
     ({ ino }) => ino,
-    ({ code }: NodeJS.ErrnoException) => (code === 'ESTALE' ? 0 : undefined),
+    // libuv has no name for this error.
+    ({ errno }: NodeJS.ErrnoException) => (errno === -constants.errno.ESTALE ? 0 : undefined),
   );
