@@ -25,7 +25,7 @@ export const VFS_DIRTY_BYTES_MAX = 128 * MIB;
 export const VFS_DIRTY_RUNS_MAX = 16_384;
 /** Ranges of one mount that are not committed yet. Each takes at least 4 KiB of memory. */
 export const VFS_MOUNT_RUNS_MAX = 32_768;
-/** Interval of the background write-back. Unflushed data is sent after this time at the latest. */
+/** Interval of the background write-back. Only the last block of a stream waits longer. */
 export const VFS_WRITE_BACK_DELAY_MS = 500;
 /**
  * A file that grows by this much within one such interval is being streamed. The timer then does
