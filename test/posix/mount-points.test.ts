@@ -53,11 +53,11 @@ describe('a mount point', () => {
     await run('root', script, 'chmod 755 ..; mkdir p/locked; mount -t tmpfs none p/locked; unshare -Urm');
   });
 
-  it('of a user who cannot write to its parent is mounted again', async () => {
-    await run(
-      'user',
-      'chmod 555 p; start devfuse; crash; start devfuse; write; finish; chmod 755 p; rmdir p/m',
-    );
+  it('of a user who cannot write to its parent gets the files of the gap', async () => {
+    const script = `chmod 555 p; start devfuse; crash
+      until echo early >p/m/file; do :; done >/dev/null 2>&1 & writer=$!
+      start devfuse; wait $writer; ls p/m; fusermount3 -uz p/m`;
+    assert.equal(await run('user', script), 'file\n');
   });
 
   it('takes no file while it is sealed, and loses the seal to the next mount', async () => {
