@@ -75,7 +75,9 @@ export async function shareMount(
   return undefined;
 }
 
-/** Throws MountError, with `not-mounted` if the older mount point does not give access to `part`. */
+/**
+ * Throws MountError, with `not-mounted` if the older mount point does not give access to `part`.
+ */
 async function bind(
   { directory, device, sharedWith }: SharedMount,
   part: string,

@@ -256,8 +256,8 @@ export class DevfuseFrontEnd implements FrontEnd {
   }
 
   /**
-   * Ends the connection after a failure of the channel. Programs get errors then, instead of waiting.
-   * Never rejects.
+   * Ends the connection after a failure of the channel. Programs get errors then, instead of
+   * waiting. Never rejects.
    */
   async #abandon(): Promise<void> {
     const { directory } = this;

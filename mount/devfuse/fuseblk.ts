@@ -4,8 +4,8 @@ import { ownUid } from '../user-folder.ts';
 
 /**
  * Decides whether a mount gets the type fuseblk by default. For that type, the kernel waits for the
- * answers to RELEASE and DESTROY, and no signal ends the wait. The mount hangs if the waiting thread
- * is one of its own process:
+ * answers to RELEASE and DESTROY, and no signal ends the wait. The mount hangs if the waiting
+ * thread is one of its own process:
  *
  * - The last process of a mount namespace sends DESTROY while it exits. In a container, that can be
  *   the mount process.

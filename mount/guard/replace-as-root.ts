@@ -15,7 +15,9 @@ import {
 } from '../mount-point.ts';
 import { type Attach, bareDirectory, runMount, withStage } from './stage.ts';
 
-/** Serialises the changes of propagation. They concern all mounts, so this is not in `rootFolder`. */
+/**
+ * Serialises the changes of propagation. They concern all mounts, so this is not in `rootFolder`.
+ */
 const LOCK_FILE = '/run/ringfs/replace.lock';
 
 /** Puts a new mount in the place of `old`. Never uncovers the bare directory. Throws MountError. */

@@ -6,7 +6,8 @@ import type { Attach } from './stage.ts';
 
 /**
  * Puts a new mount in the place of the one on `mountPoint`. fusermount3(1) cannot mount over a dead
- * mount. So it mounts on a sibling, and the two directories exchange their names. Throws MountError.
+ * mount. So it mounts on a sibling, and the two directories exchange their names. Throws
+ * MountError.
  */
 export async function replaceAsUser(mountPoint: string, attach: Attach, logger?: Logger): Promise<void> {
   const sibling = await mkdtemp(join(dirname(mountPoint), '.ringfs-stage-')).catch(() => undefined);

@@ -5,7 +5,8 @@ import { bareDirectory, withStage } from './stage.ts';
 
 /**
  * A sealed directory has the immutable flag, so that even root cannot write there. A seal guards a
- * bare directory where no placeholder can: across a reboot, and while systemd restarts a mount unit.
+ * bare directory where no placeholder can: across a reboot, and while systemd restarts a mount
+ * unit.
  */
 
 /** This modification time tells a seal from a flag that the operator has set: 2001-09-09. */

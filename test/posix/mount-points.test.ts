@@ -4,8 +4,8 @@ import { after, before, describe, it } from 'node:test';
 import { UserMachine } from '../support/processes/user-machine.ts';
 
 /**
- * `start DRIVER` mounts on p/m, and `crash` kills that mount. `write` starts a program that tries to
- * make files there without a pause. `finish` ends it, and unmounts once, without a helper.
+ * `start DRIVER` mounts on p/m, and `crash` kills that mount. `write` starts a program that tries
+ * to make files there without a pause. `finish` ends it, and unmounts once, without a helper.
  */
 const FUNCTIONS = `
 mkfifo input; exec 7<>input

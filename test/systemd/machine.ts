@@ -13,7 +13,9 @@ const PATH = '/usr/sbin:/usr/bin:/sbin:/bin';
 /** Arguments of sh(1) that run the following command in a cgroup. */
 const inCgroup = (cgroup: string): string[] => ['-ec', 'echo $$ >"$0/cgroup.procs"; exec "$@"', cgroup];
 
-/** A Debian system with systemd as process 1, in namespaces of its own. Its files outlast a reboot. */
+/**
+ * A Debian system with systemd as process 1, in namespaces of its own. Its files outlast a reboot.
+ */
 export class SystemdMachine {
   readonly #system: string;
   readonly #folder = mkdtempSync('/var/tmp/ringfs-systemd-');

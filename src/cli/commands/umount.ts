@@ -57,14 +57,15 @@ async function unmountRingfs(
   try {
     // umount -f would end the other mount points too. Their process keeps the data.
     if (force) await (isLast ? giveUpAndUnmount(link, directory) : umountPath(directory, { lazy: true }));
-    else if (service !== undefined && mounted !== undefined)
+    else if (service !== undefined && mounted !== undefined) {
       await stopService(service, mounted, link, isLast);
-    else
+    } else {
       await storeAndUnmount(link, directory, {
         lazy,
         isLast,
         unmount: () => umountPath(directory, { lazy }),
       });
+    }
   } finally {
     link.close();
   }

@@ -312,8 +312,9 @@ async function checkBeforeStart(options: UpOptions): Promise<void> {
     const [before, now] = await Promise.all([resolveMount(run.mount), resolveMount(mount)]);
     if (before?.mountPoint !== now?.mountPoint) await unmountDead(run.mount);
   }
-  if (options.mountIsDefault && (await resolveMount(mount)) === undefined)
+  if (options.mountIsDefault && (await resolveMount(mount)) === undefined) {
     mkdirSync(mount, { recursive: true });
+  }
   await checkMountable(mount);
   await chooseDriver(options.driver);
   for (const { id, address } of cluster.servers) await checkPort(address, `server ${id}`, '--base-port');
