@@ -5,7 +5,7 @@ import type { Entry } from '../../src/ports/file-system.ts';
 /** Bounds the memory. The kernel keeps names for as long as the machine has room. */
 const DENTRIES_MAX = 500_000;
 
-const keyOf = ({ parent, name }: Entry): string => `${parent}/${toBinary(name)}`;
+export const keyOf = ({ parent, name }: Entry): string => `${parent}/${toBinary(name)}`;
 
 function entryOf(key: string): Entry {
   const slash = key.indexOf('/');
@@ -26,6 +26,10 @@ export class DentryTable {
   /** False if a name of the inode did not fit. */
   knows(ino: number): boolean {
     return this.#keys.has(ino);
+  }
+
+  get(entry: Entry): number | undefined {
+    return this.#inos.get(keyOf(entry));
   }
 
   /** The name leads to `ino` now, or to no inode of this table. */

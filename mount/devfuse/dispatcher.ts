@@ -3,14 +3,13 @@ import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { Profiler } from '../profile/profiler.ts';
+import type { ReplyUpdate } from './attributes/updates.ts';
 import type { Channel, ReplyOutcome } from './channel.ts';
 import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
 import type { Handoff } from './handoff.ts';
 import { type InterruptPolicy, immediateInterrupts, type PendingRequest } from './interrupts.ts';
-import { dropAttributes } from './invalidation-queue.ts';
-import type { KernelNames } from './kernel-names.ts';
-import { MovedDirectories } from './moved-directories.ts';
+import { type KernelCaches, startKernelCaches } from './kernel-caches.ts';
 import { type Validities, validityOf } from './protocol/attributes.ts';
 import { INIT_FLAG, INIT_FLAG2, OPCODE, opcodeName } from './protocol/constants.ts';
 import { decodeBatchForget, decodeForget } from './protocol/entries.ts';
@@ -25,11 +24,20 @@ import {
 } from './protocol/init.ts';
 import { mayWait } from './protocol/locks.ts';
 import { encodeStore } from './protocol/notices.ts';
-import { MalformedRequest, type RequestReader } from './protocol/wire.ts';
-import { ProvisionalAttributes } from './provisional-attributes.ts';
+import { bytesOf, MalformedRequest, type RequestReader } from './protocol/wire.ts';
 import { RequestProfile } from './request-profile.ts';
 
-type OpenRequest = PendingRequest & { readonly header: RequestHeader };
+type OpenRequest = PendingRequest & { readonly header: RequestHeader; readonly update: ReplyUpdate };
+
+/** The kernel may queue these requests, and let their thread go on. */
+const IN_BACKGROUND: ReadonlySet<number> = new Set([OPCODE.READ, OPCODE.RELEASE, OPCODE.RELEASEDIR]);
+/** The requests of a path walk. */
+const OF_WALKS: ReadonlySet<number> = new Set([
+  OPCODE.LOOKUP,
+  OPCODE.GETATTR,
+  OPCODE.GETXATTR,
+  OPCODE.READLINK,
+]);
 
 export interface DispatcherOptions {
   readonly init: InitOptions;
@@ -41,10 +49,7 @@ export interface DispatcherComponents {
   readonly channel: Pick<Channel, 'reply'>;
   readonly fileSystem: FileSystem;
   readonly logger: Logger;
-  readonly names: KernelNames;
-  readonly caches: Pick<HandlerContext, 'pages' | 'inodes'>;
-  /** Default: no stand-ins are given. */
-  readonly moved?: MovedDirectories;
+  readonly caches: KernelCaches;
   /** Default: an interrupted request ends at once. */
   readonly interrupts?: InterruptPolicy;
   readonly profiler?: Profiler | undefined;
@@ -57,20 +62,12 @@ function newController(): AbortController {
   return controller;
 }
 
-function bytesOf(pieces: readonly Uint8Array[]): number {
-  let bytes = 0;
-  for (const piece of pieces) bytes += piece.length;
-  return bytes;
-}
-
 /** Passes every request to its handler and sends the reply. No request makes it throw. */
 export class Dispatcher {
   readonly #channel: Pick<Channel, 'reply'>;
   readonly #fileSystem: FileSystem;
   readonly #logger: Logger;
-  readonly #names: KernelNames;
-  readonly #moved: MovedDirectories;
-  readonly #caches: DispatcherComponents['caches'];
+  readonly #caches: KernelCaches;
   readonly #interrupts: InterruptPolicy;
   readonly #options: DispatcherOptions;
   readonly #validities: Validities;
@@ -90,8 +87,6 @@ export class Dispatcher {
     this.#channel = components.channel;
     this.#fileSystem = components.fileSystem;
     this.#logger = components.logger;
-    this.#names = components.names;
-    this.#moved = components.moved ?? new MovedDirectories();
     this.#interrupts = components.interrupts ?? immediateInterrupts;
     this.#profile =
       components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
@@ -162,14 +157,11 @@ export class Dispatcher {
       const request = decodeInit(body);
       const negotiated = negotiate(request, this.#options.init);
       if (negotiated !== undefined) {
-        this.#caches.inodes.start(request.minor);
+        startKernelCaches(this.#caches, request.minor);
         this.#context = {
           ...this.#caches,
           fileSystem: this.#fileSystem,
           validities: this.#validities,
-          names: this.#names,
-          moved: this.#moved,
-          provisional: new ProvisionalAttributes((ino) => dropAttributes(this.#channel, ino)),
           clearsSuidSgid: (negotiated.flags & INIT_FLAG.HANDLE_KILLPRIV_V2) !== 0,
           accessLists: hasAccessLists(negotiated),
           hasCoherentDirectIo: (negotiated.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,
@@ -190,12 +182,10 @@ export class Dispatcher {
 
   #forget(header: RequestHeader, body: RequestReader): void {
     try {
-      if (header.opcode === OPCODE.FORGET) {
-        this.#fileSystem.forget(this.#moved.forgotten(header.nodeId), decodeForget(body));
-        return;
-      }
-      for (const { nodeId, count } of decodeBatchForget(body)) {
-        this.#fileSystem.forget(this.#moved.forgotten(nodeId), count);
+      const isSingle = header.opcode === OPCODE.FORGET;
+      const all = isSingle ? [{ nodeId: header.nodeId, count: decodeForget(body) }] : decodeBatchForget(body);
+      for (const { nodeId, count } of all) {
+        this.#fileSystem.forget(this.#caches.moved.forgotten(nodeId, count), count);
       }
     } catch (error) {
       this.#logger.error({ err: error, ino: header.nodeId }, 'forgetting inodes failed');
@@ -220,15 +210,18 @@ export class Dispatcher {
 
   #answer(header: RequestHeader, body: RequestReader, done: () => void): void {
     const controller = this.#controllers.pop() ?? newController();
+    const isAwaited = !IN_BACKGROUND.has(header.opcode);
+    const update = this.#caches.updates.begin(header.pid, isAwaited);
+    if (isAwaited) this.#caches.moved.asked(header.pid, header.nodeId, OF_WALKS.has(header.opcode));
     this.#profile?.begin(header);
     try {
       const waitsForLock = header.opcode === OPCODE.SETLKW && mayWait(body);
-      const answer = this.#handle(header, body, controller.signal);
+      const answer = this.#handle(header, body, controller.signal, update);
       if (answer instanceof Promise) {
         // A lock waiter must not count towards the channel's limit: the unlock that ends its wait
         // has to be read. Its handler has decoded the request.
         if (waitsForLock) done();
-        const request = { header, pid: header.pid, controller, untilSignal: waitsForLock };
+        const request = { header, update, pid: header.pid, controller, untilSignal: waitsForLock };
         void this.#answerLater(request, answer, waitsForLock ? () => {} : done);
         return;
       }
@@ -236,6 +229,7 @@ export class Dispatcher {
     } catch (error) {
       this.#deliver(header, this.#errnoOf(error, header));
     }
+    update.sent();
     this.#controllers.push(controller);
     done();
   }
@@ -251,21 +245,27 @@ export class Dispatcher {
     } catch (error) {
       this.#deliver(header, this.#errnoOf(error, header));
     } finally {
+      request.update.sent();
       this.#pending.delete(unique);
       done();
       while (this.#pending.size === 0 && this.#idleWaiters.length > 0) this.#idleWaiters.pop()?.();
     }
   }
 
-  #handle(header: RequestHeader, body: RequestReader, signal: AbortSignal): Answer | Promise<Answer> {
+  #handle(
+    header: RequestHeader,
+    body: RequestReader,
+    signal: AbortSignal,
+    update: ReplyUpdate,
+  ): Answer | Promise<Answer> {
     const handler = HANDLERS.get(header.opcode);
     // Frequent: the kernel passes on each isatty(3) as an IOCTL.
     if (handler === undefined) return 'ENOSYS';
     const context = this.#context;
     if (context === undefined) throw new MalformedRequest('request before INIT');
-    const { uid, gid, pid } = header;
+    const { uid, gid, pid, nodeId } = header;
     const ctx = { caller: { uid, gid, pid }, signal };
-    return handler({ ino: this.#moved.inoOf(header.nodeId), ctx, body }, context);
+    return handler({ ino: context.moved.inoOf(nodeId), nodeId, ctx, body, update }, context);
   }
 
   #deliver(header: RequestHeader, reply: Answer): void {

@@ -16,34 +16,27 @@ import {
   isDeviceMounted,
   MountError,
   mountPointsOf,
-  runCommand,
   umountPath,
 } from '../mount-point.ts';
 import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
 import { ownUid } from '../user-folder.ts';
-import { AppendedPages } from './appended-pages.ts';
 import { Channel } from './channel.ts';
 import { KernelDevice } from './device.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Handoff } from './handoff.ts';
 import { GracefulInterrupts } from './interrupts.ts';
-import { dropAttributes, InvalidationQueue } from './invalidation-queue.ts';
-import { KernelInodes } from './kernel-inodes.ts';
+import type { InvalidationQueue } from './invalidation-queue.ts';
+import { kernelCaches } from './kernel-caches.ts';
 import { mountKernel, raiseReadahead } from './kernel-mount.ts';
-import { KernelNames } from './kernel-names.ts';
 import {
   CONGESTION_THRESHOLD,
   CONNECTION_END_MS_MAX,
-  FIRST_STAT_MS_MAX,
   MAX_BACKGROUND,
   MAX_READAHEAD_BYTES,
   MAX_WRITE_BYTES,
-  NAMES_FUSE_MINOR_MIN,
   READERS_DEFAULT,
 } from './limits.ts';
-import { lookupPurpose } from './lookup-purpose.ts';
-import { MovedDirectories } from './moved-directories.ts';
 import { REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
 import { mountAsUser } from './user-mount.ts';
 
@@ -129,7 +122,7 @@ export class DevfuseFrontEnd implements FrontEnd {
     const device = await this.#attach(directory, isRoot);
     this.#directory = directory;
     await this.#record(directory);
-    const { dispatcher, invalidations } = this.#serve(device);
+    const dispatcher = this.#serve(device);
     try {
       await dispatcher.initialized;
       if (isRoot && this.#options.readOnly === true) await setMountFlags(directory, this.#options);
@@ -137,9 +130,6 @@ export class DevfuseFrontEnd implements FrontEnd {
       await umountPath(directory, { force: true });
       throw new MountError('failed', (error as Error).message, { cause: error });
     }
-    // The kernel begins with mode 0 for the root, and drops attributes that a notice has overtaken.
-    // The first program of an ordinary user would then get EACCES.
-    await invalidations.holdDuring(() => runCommand('stat', [directory], { timeoutMs: FIRST_STAT_MS_MAX }));
     if (isRoot && !(await raiseReadahead(directory, MAX_READAHEAD_BYTES))) {
       this.#components.logger.warn({ directory }, 'read-ahead stays at the default: sysfs is not writable');
     }
@@ -182,7 +172,7 @@ export class DevfuseFrontEnd implements FrontEnd {
   }
 
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
-  #serve(device: KernelDevice): { dispatcher: Dispatcher; invalidations: InvalidationQueue } {
+  #serve(device: KernelDevice): Dispatcher {
     const { fileSystem, logger, timers, profiler, cpu } = this.#components;
     const interrupts = new GracefulInterrupts(this.#components);
     const channel = new Channel(
@@ -192,16 +182,10 @@ export class DevfuseFrontEnd implements FrontEnd {
         requestBytesMax: MAX_WRITE_BYTES + REQUEST_OVERHEAD_BYTES,
       },
     );
-    const names = new KernelNames(timers);
-    const moved = new MovedDirectories();
     const handoff = cpu && new Handoff({ clock: timers, cpu, logger });
-    const caches = {
-      pages: new AppendedPages({ channel, timers }),
-      inodes: new KernelInodes({ channel, timers }),
-    };
-    fileSystem.useKernel?.(caches.inodes);
+    const caches = kernelCaches({ channel, fileSystem, timers });
     const dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts, names, caches, moved, profiler, handoff },
+      { channel, fileSystem, logger, interrupts, caches, profiler, handoff },
       {
         init: {
           maxWriteBytes: MAX_WRITE_BYTES,
@@ -214,26 +198,8 @@ export class DevfuseFrontEnd implements FrontEnd {
         attrTimeoutMs: this.#options.attrTimeoutMs ?? 1000,
       },
     );
-    const invalidations = new InvalidationQueue({ channel });
-    fileSystem.onInvalidate(
-      (list, reset) => {
-        for (const { ino } of list) names.recalled(ino);
-        invalidations.dropAhead(list);
-        invalidations.push(list);
-        if (reset === undefined) return;
-        names.recalledAll(reset.isUnchanged);
-        invalidations.sweep(reset.inos);
-      },
-      () => invalidations.idle(),
-    );
-    void Promise.allSettled([dispatcher.initialized]).then(([init]) => {
-      if (init.status === 'rejected' || init.value.minor < NAMES_FUSE_MINOR_MIN) return;
-      // In older kernels, /proc would wait for a thread that looks a name up for execve(2).
-      moved.start((thread) => lookupPurpose(thread, timers));
-      names.start((ino) => dropAttributes(channel, ino));
-    });
-    void this.#run(device, channel, dispatcher, invalidations);
-    return { dispatcher, invalidations };
+    void this.#run(device, channel, dispatcher, caches.notices);
+    return dispatcher;
   }
 
   async #run(

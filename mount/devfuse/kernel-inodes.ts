@@ -53,6 +53,11 @@ export class KernelInodes implements KernelControl {
     this.#dentries.set(entry, needsName ? attr.ino : undefined);
   }
 
+  /** The inode that the kernel has under a name. It may be unknown, unless it is a directory. */
+  inoAt(entry: Entry): Ino | undefined {
+    return this.#dentries.get(entry) as Ino | undefined;
+  }
+
   renamed(from: Entry, to: Entry, exchanges: boolean): void {
     this.#dentries.rename(from, to, exchanges);
   }

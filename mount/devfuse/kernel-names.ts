@@ -16,7 +16,7 @@ import {
 } from './limits.ts';
 import { NameRefusals } from './name-refusals.ts';
 
-/** Makes the kernel drop the attributes of an inode, at once. False: it does not have the inode. */
+/** Makes the kernel drop the attributes of an inode, at once. False: it may still get old ones. */
 export type DropAttributes = (ino: number) => boolean;
 
 /** Whether a lookup that begins now has the result that was given. Never rejects. */
@@ -100,7 +100,7 @@ export class KernelNames {
     if (parents.length === 0) return;
     this.#given.recall(ino);
     if (this.#drop?.(ino) !== false) return;
-    // The kernel has not taken the reply with the old attributes yet, and no notice can stop it.
+    // Only a LOOKUP can wait for the updates that are on their way. See KernelAttributes.
     for (const parent of parents) {
       this.#given.unlist(parent);
       this.#close(parent);

@@ -34,13 +34,8 @@ export const WRITE_BUFFERS_IDLE_MAX = 16;
  * request.
  */
 export const COPIED_REQUEST_BYTES_MAX = 8 * KIB;
-/**
- * Inodes waiting for an invalidation. Above this limit, invalidations of attributes alone are
- * dropped, because attributes expire on their own.
- */
-export const INVALIDATIONS_PENDING_MAX = 65_536;
-/** One of so many invalidations goes through the thread pool, so that requests come in between. */
-export const INVALIDATIONS_PER_PAUSE = 128;
+/** A sweep pauses after this many notices, so that requests come in between. */
+export const INVALIDATIONS_PER_PAUSE = 1024;
 /**
  * Pieces up to which a reply is written as it is. writev(2) takes 1,024; a reply with more is
  * joined first.
@@ -80,7 +75,5 @@ export const NAME_DIRECTORIES_MAX = 4096;
  */
 export const NAMES_FUSE_MINOR_MIN = 32;
 
-/** A new mount waits this long for the attributes of its root. Then it is ready without them. */
-export const FIRST_STAT_MS_MAX = 2_000;
 /** A connection that outlives its last mount for this long is kept by open files. */
 export const CONNECTION_END_MS_MAX = 2_000;

@@ -1,85 +1,152 @@
 import type { Ino } from '../../src/base/ids.ts';
 import { LruMap } from '../../src/base/lru-map.ts';
-import type { LookupPurpose } from './lookup-purpose.ts';
+import { SetMap } from '../../src/base/set-map.ts';
 
 /** Directories whose place in the kernel is remembered. */
 const PLACES_MAX = 131_072;
-/** A rename comes right after the lookups of its names, but other threads may ask in between. */
-const RECENT_MAX = 32;
+/** Threads whose last lookup of a moved directory is remembered. */
+const THREADS_MAX = 1024;
+/** Ancestors that are searched for a loop. The remembered places may have one themselves. */
+const DEPTH_MAX = 4096;
 /** The highest numbers are those of no inode, of the present or of the past. */
-const STAND_INS_MAX = 2 ** 24;
-const STAND_IN_FIRST = 2 ** 53 - STAND_INS_MAX;
+const ALIASES_MAX = 2 ** 24;
+const ALIAS_FIRST = 2 ** 53 - ALIASES_MAX;
 
+/** A directory, below the node id of its parent. */
 export interface Place {
   readonly ino: Ino;
-  readonly parent: Ino;
+  readonly parent: number;
 }
 
-type FindPurpose = (thread: number) => Promise<LookupPurpose | undefined>;
+/** A reply that asks the kernel to move a dentry. */
+interface Attempt {
+  readonly node: number;
+  readonly parent: number;
+  /** The system call has begun anew. It will not do so a second time. */
+  hasFailed: boolean;
+}
 
 /**
- * Lets a program rename a directory that another mount has moved to another parent.
+ * Chooses the node ids of directories that another mount has moved to another parent.
  *
  * The kernel has one dentry for a directory, and moves it when a LOOKUP finds it elsewhere. That
- * needs the rename lock of the mount. A rename between two directories holds this lock during its
- * last lookups, and would fail with ESTALE. So it gets a stand-in: a new node id for the same
- * directory. See docs/internals/kernel-names.md.
+ * fails with ESTALE while any rename holds the rename lock, and the system call begins anew, once.
+ * A thread that repeats the LOOKUP without having used the directory has met this failure. It gets
+ * an alias: a new node id for the same directory. See docs/internals/kernel-names.md.
  */
 export class MovedDirectories {
-  /** The parent of each directory in the kernel. Null: it is in doubt. */
-  readonly #parents = new LruMap<Ino, Ino | null>(PLACES_MAX);
+  /** The parent of each directory in the kernel, by node ids. Null: it is in doubt. */
+  readonly #parents = new LruMap<number, number | null>(PLACES_MAX);
   /** By node id, until the kernel forgets it. */
-  readonly #standIns = new Map<number, Ino>();
-  readonly #recent: Ino[] = [];
-  #told = 0;
+  readonly #aliases = new Map<number, { readonly ino: Ino; lookups: number }>();
+  readonly #aliasesOf = new SetMap<number, number>();
+  /** By thread. */
+  readonly #attempts = new LruMap<number, Attempt>(THREADS_MAX);
+  readonly #onAlias: (ino: Ino) => void;
   #given = 0;
-  #purposeOf: FindPurpose | undefined;
 
-  /** No stand-ins are given before this call. */
-  start(purposeOf: FindPurpose): void {
-    this.#purposeOf = purposeOf;
+  /** `onAlias` must drop what the kernel keeps of the directory. */
+  constructor(onAlias: (ino: Ino) => void) {
+    this.#onAlias = onAlias;
   }
 
-  /** A reply tells the kernel of a directory. True: the kernel may have it at another place. */
-  told({ ino, parent }: Place): boolean {
-    this.#recent[this.#told++ % RECENT_MAX] = ino;
-    const known = this.#parents.get(ino);
-    if (known === parent) return false;
-    this.#parents.set(ino, known === undefined ? parent : null);
-    return known !== undefined;
+  /**
+   * Whether the kernel must keep neither attributes nor names of the directory. A change through
+   * one node id would not reach the others.
+   */
+  hasAlias(ino: number): boolean {
+    return this.#aliases.size > 0 && this.#aliasesOf.has(ino);
   }
 
-  /** A program here has moved a directory. If its place was in doubt, a stand-in may have moved. */
-  renamed({ ino, parent }: Place): void {
-    if (this.#parents.peek(ino) !== null) this.#parents.set(ino, parent);
+  /** Whether a reply can name the directory by its inode number, and moves no dentry. */
+  isInPlace({ ino, parent }: Place): boolean {
+    if (!this.#parents.has(ino)) this.#parents.set(ino, parent);
+    return this.#parents.get(ino) === parent && !this.hasAlias(ino);
   }
 
-  /** A program here moves an entry out of `parent`, and it is not known which inode that is. */
-  leaving(parent: Ino): void {
-    for (const ino of this.#recent) if (this.#parents.peek(ino) === parent) this.#parents.set(ino, null);
+  /** The node id for a LOOKUP of a directory that is not in place. The reply has no validity. */
+  nodeFor(place: Place, thread: number): number {
+    const node = this.#nodeAt(place) ?? this.#move(place, thread);
+    const alias = this.#aliases.get(node);
+    if (alias !== undefined) alias.lookups++;
+    return node;
   }
 
-  /** For the reply to a LOOKUP, after `told`. Undefined: the own node id will do. Never rejects. */
-  async standInFor({ ino, parent }: Place, thread: number): Promise<number | undefined> {
-    const purpose = await this.#purposeOf?.(thread);
-    // A walk does not end the doubt, because another thread may hold the rename lock.
-    if (purpose === 'check' || purpose === undefined) this.#parents.set(ino, parent);
-    if (purpose !== 'rename') return undefined;
-    const nodeId = STAND_IN_FIRST + (this.#given++ % STAND_INS_MAX);
-    // The kernel tries again after ESTALE, and gets the next number.
-    if (this.#standIns.has(nodeId)) return undefined;
-    this.#standIns.set(nodeId, ino);
-    return nodeId;
+  /** A request has arrived. `isOfWalk`: path walks send this kind. */
+  asked(thread: number, node: number, isOfWalk: boolean): void {
+    const attempt = this.#attempts.size === 0 ? undefined : this.#attempts.peek(thread);
+    if (attempt === undefined) return;
+    const hasMoved = !attempt.hasFailed && node === attempt.node;
+    // Another thread may have got an alias at this place.
+    const isFree = hasMoved && this.#nodeAt({ ino: this.inoOf(node), parent: attempt.parent }) === undefined;
+    if (isFree) this.#parents.set(node, attempt.parent);
+    if (hasMoved || !isOfWalk) this.#attempts.delete(thread);
   }
 
-  inoOf(nodeId: number): Ino {
-    return (nodeId < STAND_IN_FIRST ? undefined : this.#standIns.get(nodeId)) ?? (nodeId as Ino);
+  /** A program here has moved an inode to the node `to`. Only a directory has a place. */
+  renamed(from: Place, to: number): void {
+    if (to === from.parent) return;
+    const node = this.#nodeAt(from);
+    const displaced = this.#nodeAt({ ino: from.ino, parent: to });
+    if (displaced !== undefined) this.#parents.set(displaced, null);
+    if (node !== undefined) this.#parents.set(node, to);
   }
 
-  /** The inode whose references a FORGET drops. A stand-in has only one. */
-  forgotten(nodeId: number): Ino {
-    const ino = this.inoOf(nodeId);
-    if (ino !== nodeId) this.#standIns.delete(nodeId);
-    return ino;
+  inoOf(node: number): Ino {
+    return (node < ALIAS_FIRST ? undefined : this.#aliases.get(node)?.ino) ?? (node as Ino);
+  }
+
+  /** The inode whose references a FORGET drops. */
+  forgotten(node: number, lookups: number): Ino {
+    const alias = node < ALIAS_FIRST ? undefined : this.#aliases.get(node);
+    if (alias === undefined) return node as Ino;
+    alias.lookups -= lookups;
+    if (alias.lookups <= 0) {
+      this.#aliases.delete(node);
+      this.#aliasesOf.remove(alias.ino, node);
+      this.#parents.delete(node);
+    }
+    return alias.ino;
+  }
+
+  /** Oldest first. */
+  #nodesOf(ino: Ino): number[] {
+    return [ino, ...(this.#aliasesOf.get(ino) ?? [])];
+  }
+
+  #nodeAt({ ino, parent }: Place): number | undefined {
+    return this.#nodesOf(ino).findLast((node) => this.#parents.get(node) === parent);
+  }
+
+  #move(place: Place, thread: number): number {
+    const { ino, parent } = place;
+    const node = this.#nodesOf(ino).at(-1)!;
+    const attempt = this.#attempts.peek(thread);
+    if (attempt?.node === node && attempt.parent === parent) attempt.hasFailed = true;
+    if (attempt?.hasFailed === true || this.#contains(node, parent)) return this.#addAlias(place);
+    this.#parents.set(node, null);
+    this.#attempts.set(thread, { node, parent, hasFailed: false });
+    return node;
+  }
+
+  /** The kernel gives ELOOP, and does not try again, for a move of a dentry below itself. */
+  #contains(ancestor: number, node: number): boolean {
+    let at: number | null | undefined = node;
+    for (let depth = 0; depth < DEPTH_MAX && typeof at === 'number'; depth++) {
+      if (at === ancestor) return true;
+      at = this.#parents.peek(at);
+    }
+    return false;
+  }
+
+  #addAlias({ ino, parent }: Place): number {
+    let node: number;
+    do node = ALIAS_FIRST + (this.#given++ % ALIASES_MAX);
+    while (this.#aliases.has(node));
+    this.#aliases.set(node, { ino, lookups: 0 });
+    this.#aliasesOf.add(ino, node);
+    this.#parents.set(node, parent);
+    this.#onAlias(ino);
+    return node;
   }
 }

@@ -232,9 +232,10 @@ export interface MetaService {
   onChange(listener: ChangeListener): void;
   /**
    * Whether `onChange` will tell the next change of this inode by another client. That begins with
-   * an answer about the inode, and ends with the next call of the listener for it.
+   * an answer about the inode, and ends with the next call of the listener for it. With
+   * `version`, no later version may be known.
    */
-  watches(ino: Ino): boolean;
+  watches(ino: Ino, version?: number): boolean;
   /**
    * The probe returns which of the given unlinked inodes are still open here. The cluster keeps
    * their content.

@@ -27,7 +27,7 @@ import {
 } from './cross-mount-programs.ts';
 import { EXTREME_VALUES } from './extreme-values.ts';
 import { FOLLOWED_LOG, HELD_WITHOUT_NAME, PUBLISHED_MAPS } from './finished-work.ts';
-import { MOVED_DIRECTORIES } from './moved-directories.ts';
+import { MOVED_BESIDE_RENAMES, MOVED_DIRECTORIES } from './moved-directories.ts';
 import { type Capability, pattern, python, sameBytes } from './posix-case.ts';
 import { withPrelude } from './python-case.ts';
 import { RANDOM_CALLS } from './random-calls.ts';
@@ -329,8 +329,12 @@ export function crossMountCases(
     {
       name: 'a directory that one mount has moved can be moved at once on another',
       needs: ['rename-flags'],
-      root: true,
       run: (dirs) => pythonOn(dirs, MOVED_DIRECTORIES, String(300 * scale)),
+    },
+    {
+      name: 'a moved directory can be read while another program renames',
+      needs: ['rename-flags'],
+      run: (dirs) => pythonOn(dirs, MOVED_BESIDE_RENAMES, String(80 * scale)),
     },
     {
       name: 'a file that was filled through a map is whole when it is announced',

@@ -13,9 +13,12 @@ import { orLong } from '../support/long.ts';
 import { ringfs, until } from '../support/processes/test-cluster.ts';
 import { appendFromAll, contend, crossMountCases } from './cross-mount-cases.ts';
 import { MountedThrice } from './cross-mounts.ts';
-import { FUSE_NATIVE_LACKS, pattern, shell } from './posix-case.ts';
+import { MOVED_BELOW_OVERLAY } from './moved-directories.ts';
+import { execute, FUSE_NATIVE_LACKS, pattern, python, shell } from './posix-case.ts';
 import { reasonToSkip } from './posix-suite.ts';
+import { withPrelude } from './python-case.ts';
 
+const CACHED_ATTRIBUTES = join(import.meta.dirname, '../../../test/posix/programs/cached-attributes.py');
 const SCALE = orLong(0.5, 1);
 
 describe('several mounts: one local directory three times', () => {
@@ -38,6 +41,25 @@ describe('three mounts of a cluster', () => {
   crossMountCases(SCALE, { wholeReads: true }).forEach(({ name, run }, index) => {
     it(name, () => mounted.inDirectory(`case-${index}`, run));
   });
+
+  it('no call acts on an old size or mode', () =>
+    mounted.inDirectory('attributes', async (dirs) => {
+      const { code, stdout, stderr } = await execute('python3', [
+        CACHED_ATTRIBUTES,
+        ...dirs,
+        String(orLong(6, 60)),
+      ]);
+      assert.equal(code, 0, stdout + stderr);
+    }));
+
+  it(
+    'an overlay renames a directory that another mount has moved',
+    { skip: process.getuid?.() !== 0 && 'needs root' },
+    () =>
+      mounted.inDirectory('overlay', async (dirs) => {
+        await python(withPrelude(MOVED_BELOW_OVERLAY), '/', dirs);
+      }),
+  );
 
   /**
    * Kills the leader as soon as `begun` returns true. The work must succeed, and the cluster must

@@ -44,6 +44,22 @@ describe('devfuse and the kernel', { skip }, () => {
     assert.match(stderr, /No such file/);
   });
 
+  it('keeps what is mounted on a name whose lookup times out', async () => {
+    const path = join(mounted.directory, 'covered');
+    await writeFile(path, 'below');
+    await execute('mount', ['--bind', '/dev/null', path]);
+    try {
+      await mounted.ask({ command: 'outage', lasts: true });
+      assert.match((await execute('stat', [path])).stderr, /Interrupted|Cannot allocate/);
+      await assert.rejects(stat(`${path}-not`), { code: 'ETIMEDOUT' });
+      await mounted.ask({ command: 'outage', lasts: false });
+      assert.equal(await readFile(path, 'utf8'), '');
+    } finally {
+      await execute('umount', [path]);
+    }
+    await unlink(path);
+  });
+
   it('drops cached pages and attributes of a file that another client changed', async () => {
     const path = join(mounted.directory, 'shared');
     await writeFile(path, 'what was there before');

@@ -2,6 +2,7 @@ import { raceAbort } from '../../../src/base/async.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
+import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
   decodeGetattr,
   decodeSetattr,
@@ -9,12 +10,13 @@ import {
   encodeStatfs,
   encodeStatx,
 } from '../protocol/attributes.ts';
+import { changedRights } from './changed-rights.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { isUmountCommand } from './sync.ts';
 import { attrValidities, changing, NOT_KEPT, passageOf } from './validities.ts';
 
 /** The attributes of a directory are the gate to its names: see KernelNames. */
-function attributes(
+function answer(
   request: Request,
   context: HandlerContext,
   encode: typeof encodeAttr,
@@ -22,24 +24,37 @@ function attributes(
   const { ctx, ino, body } = request;
   const handle = decodeGetattr(body);
   const passage = passageOf(ino, ctx, context);
-  const known = passage === undefined ? context.fileSystem.tryGetattr?.(ino) : undefined;
-  if (known !== undefined) return { message: encode(known, attrValidities(ino, context)) };
+  const { attributes, fileSystem } = context;
+  // Only read(2) and lseek(2) send a handle. Without a lock, they may see an append a moment later.
+  const mayBeOvertaken = handle !== undefined && !attributes.isLockedSince(ino);
+  const pagesOf = (attr: Attr): Promise<unknown> | undefined => attributes.beforeGrowth(attr, mayBeOvertaken);
+  const known = passage === undefined ? fileSystem.tryGetattr?.(ino) : undefined;
+  if (known !== undefined && pagesOf(known) === undefined) {
+    return { message: encode(known, attrValidities(ino, known, request, context)) };
+  }
+  if (!mayBeOvertaken) attributes.revalidationOf(ino)?.addRequest(request.update);
   return (async () => {
     if (passage !== undefined) await raceAbort(passage, ctx.signal, () => new FsError('EINTR'));
-    const attr = await context.fileSystem.getattr(ctx, ino, handle);
-    return { message: encode(attr, attrValidities(ino, context)) };
+    let attr = await fileSystem.getattr(ctx, ino, handle);
+    const pages = pagesOf(attr);
+    if (pages !== undefined) attr = await pages.then(() => fileSystem.getattr(ctx, ino, handle));
+    return { message: encode(attr, attrValidities(ino, attr, request, context)) };
   })();
 }
 
-export const getattr: Handler = (request, context) => attributes(request, context, encodeAttr);
+export const getattr: Handler = (request, context) => answer(request, context, encodeAttr);
 
 /** struct fuse_statx_in begins like that of GETATTR. The reply always has all fields. */
-export const statx: Handler = (request, context) => attributes(request, context, encodeStatx);
+export const statx: Handler = (request, context) => answer(request, context, encodeStatx);
 
-export const setattr: Handler = async ({ ctx, ino, body }, context) => {
+export const setattr: Handler = async (asked, context) => {
+  const { ctx, ino, body } = asked;
   const { fileSystem, clearsSuidSgid } = context;
   const { handle, request } = decodeSetattr(body);
   if (request.size !== undefined && request.size > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
+  const rights = changedRights(asked, context);
+  if (rights !== undefined) await rights.setattr(ino, request, handle !== undefined);
+  context.attributes.changes(ino, asked.update, 0);
   const changesOwner = request.uid !== undefined || request.gid !== undefined;
   // chown(2) clears the setuid and setgid bits, except on a directory. With HANDLE_KILLPRIV_V2 this
   // is our task, and the request does not mention it.
@@ -50,8 +65,9 @@ export const setattr: Handler = async ({ ctx, ino, body }, context) => {
     !isDirectory(await fileSystem.getattr(ctx, ino, handle));
   const wanted = clears ? { ...request, clearSuidSgid: true } : request;
   const attr = await changing([ino], ctx, context, () => fileSystem.setattr(ctx, ino, wanted, handle));
+  const validities = attrValidities(ino, attr, asked, context);
   // Some kernels keep this reply even if a notice has overtaken it. That would open the gate.
-  return { message: encodeAttr(attr, isDirectory(attr) ? NOT_KEPT : attrValidities(ino, context)) };
+  return { message: encodeAttr(attr, isDirectory(attr) ? NOT_KEPT : validities) };
 };
 
 export const statfs: Handler = async ({ ctx, ino }, { fileSystem }) => {

@@ -10,10 +10,10 @@ import {
   S_ISVTX,
 } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { Caller, Entry, OpContext, OpenResult } from '../../../src/ports/file-system.ts';
+import type { Caller, Entry, OpenResult } from '../../../src/ports/file-system.ts';
 import { CREATE_ATTEMPTS_MAX } from '../../limits.ts';
 import { type CreateMessage, decodeCreate, decodeTmpfile, encodeCreate } from '../protocol/files.ts';
-import { abandon, openFlags } from './files.ts';
+import { abandon, addWriter, openFlags } from './files.ts';
 import { type Handler, type HandlerContext, type Reply, type Request, withUmask } from './handler.ts';
 import { clearSuidSgid } from './suid-sgid.ts';
 import { attrValidities, entryValidities } from './validities.ts';
@@ -39,20 +39,22 @@ export const create: Handler = async (request, context) => {
   for (let attempt = 1; ; attempt++) {
     try {
       const created = await context.fileSystem.create(withUmask(ctx, umask), ino, name, mode, flags);
-      return createdReply(ctx, context, created, flags, { parent: ino, name });
+      return await createdReply(request, context, created, flags, { parent: ino, name });
     } catch (error) {
       if (!hasCode(error, 'EEXIST') || (flags & O_EXCL) !== 0) throw error;
       const opened = await openExisting(request, context, message);
-      if (opened !== undefined) return createdReply(ctx, context, opened, flags, { parent: ino, name });
+      if (opened !== undefined)
+        return await createdReply(request, context, opened, flags, { parent: ino, name });
       if (attempt === CREATE_ATTEMPTS_MAX) throw new FsError('ESTALE', undefined, { cause: error });
     }
   }
 };
 
-export const tmpfile: Handler = async ({ ctx, ino, body }, context) => {
+export const tmpfile: Handler = async (request, context) => {
+  const { ctx, ino, body } = request;
   const { flags, mode, umask } = decodeTmpfile(body);
   const made = await context.fileSystem.tmpfile(withUmask(ctx, umask), ino, mode, flags);
-  return createdReply(ctx, context, made, flags);
+  return await createdReply(request, context, made, flags);
 };
 
 /** Undefined if the file is gone again, or if the kernel has to check the caller's permissions. */
@@ -118,18 +120,23 @@ function hasCode(error: unknown, code: ErrnoName): boolean {
   return error instanceof FsError && error.code === code;
 }
 
-function createdReply(
-  ctx: OpContext,
+async function createdReply(
+  request: Request,
   context: HandlerContext,
   created: Opened,
   flags: number,
   entry?: Entry,
-): Reply {
+): Promise<Reply> {
   const ino = created.attr.ino as Ino;
+  const stored = addWriter(ino, created, flags, context);
+  if (stored !== undefined) await stored;
+  context.attributes.changes(ino, request.update, 0);
   return {
     message: encodeCreate(
       created.attr,
-      entry ? entryValidities(entry, created.attr, ctx, context) : attrValidities(ino, context),
+      entry
+        ? entryValidities(entry, created.attr, request, context)
+        : attrValidities(ino, created.attr, request, context),
       created.handle,
       openFlags(created, flags, context),
     ),

@@ -32,20 +32,33 @@ async function list(request: Request, context: HandlerContext, plus: boolean): P
   const sizeBytes = Math.min(size, READDIR_REPLY_BYTES_MAX);
   const limit = Math.min(READDIR_ENTRIES_MAX, entriesPerReply(sizeBytes, plus));
   if (limit === 0) throw new MalformedRequest(`${size} bytes hold no directory entry`);
-  const entries = await fileSystem.readdir(ctx, ino, handle, cookie, limit, plus);
+  const listed = await fileSystem.readdir(ctx, ino, handle, cookie, limit, plus);
+  const entries = plus ? listed.map((entry) => offered(entry, request, context)) : listed;
 
-  const validities = plus ? listingValidities(ino, entries.length, ctx, context) : undefined;
+  const validities = plus ? listingValidities(ino, entries.length, request, context) : undefined;
   const packer = new DirectoryPacker(sizeBytes, validities);
   let packed = 0;
   while (packed < entries.length && packer.add(entries[packed]!)) packed++;
-  for (const { attr } of plus ? entries.slice(0, packed) : []) {
-    if (attr !== undefined && isDirectory(attr)) context.moved.told({ ino: attr.ino as Ino, parent: ino });
-  }
   // The file system has counted a reference for each entry with attributes. The kernel only gets
   // the entries that fit.
   if (plus) forget(entries.slice(packed), context);
   const undelivered = (): void => forget(entries.slice(0, packed), context);
   return { message: packer.finish(), ...(plus && { undelivered }) };
+}
+
+/**
+ * Leaves a moved directory to its LOOKUP. So it does with attributes without a lease, if they could
+ * replace newer ones in the kernel.
+ */
+function offered(entry: DirectoryEntry, { nodeId }: Request, context: HandlerContext): DirectoryEntry {
+  const { attributes, fileSystem, moved } = context;
+  const { attr, name, ino, type, cookie } = entry;
+  if (attr === undefined) return entry;
+  const mayBeOld = attributes.revalidationOf(attr.ino) !== undefined && !fileSystem.isWatched(attr);
+  if (!mayBeOld && (!isDirectory(attr) || moved.isInPlace({ ino: attr.ino as Ino, parent: nodeId })))
+    return entry;
+  forget([entry], context);
+  return { name, ino, type, cookie };
 }
 
 function forget(entries: readonly DirectoryEntry[], { fileSystem }: HandlerContext): void {

@@ -2,7 +2,15 @@ import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { Pins } from '../../../src/base/pins.ts';
-import { O_ACCMODE, O_APPEND, O_CREAT, O_EXCL, O_RDONLY, O_WRONLY } from '../../../src/base/posix.ts';
+import {
+  O_ACCMODE,
+  O_APPEND,
+  O_CREAT,
+  O_EXCL,
+  O_RDONLY,
+  O_TRUNC,
+  O_WRONLY,
+} from '../../../src/base/posix.ts';
 import type { FileHandle, OpenResult } from '../../../src/ports/file-system.ts';
 import type { WriteRoute } from '../appended-pages.ts';
 import { MAX_WRITE_BYTES } from '../limits.ts';
@@ -16,10 +24,12 @@ import {
   decodeWrite,
   encodeOpen,
   encodeWrite,
+  type WriteMessage,
 } from '../protocol/files.ts';
 import { encodeEmpty } from '../protocol/plain.ts';
-import { MalformedRequest } from '../protocol/wire.ts';
-import type { Handler, HandlerContext, Reply } from './handler.ts';
+import { bytesOf, MalformedRequest } from '../protocol/wire.ts';
+import { changedRights } from './changed-rights.ts';
+import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { clearCapability, clearSuidSgid, lacksCapability } from './suid-sgid.ts';
 
 /**
@@ -49,9 +59,24 @@ export function openFlags(opened: OpenResult, flags: number, context: HandlerCon
   );
 }
 
+/** The open may be answered when the result has resolved. See GrownFiles. */
+export function addWriter(
+  ino: Ino,
+  { handle }: OpenResult,
+  flags: number,
+  { grown }: HandlerContext,
+): Promise<void> | undefined {
+  return (flags & O_ACCMODE) === O_RDONLY ? undefined : grown.addWriter(ino, handle);
+}
+
 /** Releases a handle that never reached its opener. */
-export function abandon({ fileSystem, directHandles }: HandlerContext, ino: Ino, opened: OpenResult): void {
+export function abandon(
+  { fileSystem, directHandles, grown }: HandlerContext,
+  ino: Ino,
+  opened: OpenResult,
+): void {
   directHandles.delete(opened.handle);
+  grown.released(ino, opened.handle);
   fileSystem.release(ino, opened.handle).catch(() => {
     // The file system has logged the error, and no caller waits for it.
   });
@@ -60,7 +85,16 @@ export function abandon({ fileSystem, directHandles }: HandlerContext, ino: Ino,
 export const open: Handler = async (request, context) => {
   const { ctx, ino, body } = request;
   const { flags, killSuidSgid } = decodeOpen(body);
-  const opened = await context.fileSystem.open(ctx, ino, flags & ~(O_CREAT | O_EXCL));
+  const rights = changedRights(request, context);
+  if (rights !== undefined) await rights.open(ino, flags);
+  const revalidation = context.attributes.revalidationOf(ino);
+  // Writes may have overtaken each reply with the size. A direct read does not end at the old one.
+  const lacksSize = revalidation?.state === 'changing' && revalidation.isContended;
+  if ((flags & O_TRUNC) !== 0) context.attributes.changes(ino, request.update);
+  const plain = await context.fileSystem.open(ctx, ino, flags & ~(O_CREAT | O_EXCL));
+  const opened = lacksSize ? { ...plain, directIo: true } : plain;
+  const stored = addWriter(ino, opened, flags, context);
+  if (stored !== undefined) await stored;
   try {
     if (killSuidSgid) await clearSuidSgid(request, context, opened.handle);
   } catch (error) {
@@ -68,8 +102,12 @@ export const open: Handler = async (request, context) => {
     throw error;
   }
   // This saves the READ, and the GETATTR for the access time that would follow it.
-  const content = opened.directIo ? undefined : context.fileSystem.firstPages?.(opened.handle);
-  if (content !== undefined) context.pages.reading(ino, FILE_SIZE_BYTES_MAX);
+  const takesPages = !opened.directIo && context.attributes.revalidationOf(ino) === undefined;
+  const content = takesPages ? context.fileSystem.firstPages?.(opened.handle) : undefined;
+  if (content !== undefined) {
+    context.pages.reading(ino, FILE_SIZE_BYTES_MAX);
+    context.attributes.filled(ino);
+  }
   const result = content === undefined ? opened : { ...opened, keepCache: context.storePages(ino, content) };
   return {
     message: encodeOpen(opened.handle, openFlags(result, flags, context)),
@@ -77,7 +115,7 @@ export const open: Handler = async (request, context) => {
   };
 };
 
-export const read: Handler = async ({ ctx, ino, body }, { fileSystem, directHandles, pages }) => {
+export const read: Handler = async ({ ctx, ino, body }, { attributes, fileSystem, directHandles, pages }) => {
   const { handle, offset, size } = decodeRead(body);
   // A correct kernel never reads more than max_write. A hostile read of a hole would fill the
   // memory with zeros.
@@ -85,7 +123,12 @@ export const read: Handler = async ({ ctx, ino, body }, { fileSystem, directHand
   if (offset >= FILE_SIZE_BYTES_MAX) return { message: encodeEmpty() };
   if (!directHandles.has(handle)) pages.reading(ino, offset + size);
   const pins = new Pins();
-  return { message: encodeEmpty(), data: await fileSystem.read(ctx, ino, handle, offset, size, pins), pins };
+  attributes.filled(ino);
+  const data = await fileSystem.read(ctx, ino, handle, offset, size, pins);
+  const bytes = bytesOf(data);
+  if (bytes < size) attributes.endsAt(ino, offset + bytes);
+  attributes.leased(ino, () => fileSystem.tryGetattr?.(ino));
+  return { message: encodeEmpty(), data, pins };
 };
 
 function routeOf(handle: FileHandle, { directHandles, hasCoherentDirectIo }: HandlerContext): WriteRoute {
@@ -94,14 +137,26 @@ function routeOf(handle: FileHandle, { directHandles, hasCoherentDirectIo }: Han
 }
 
 export const write: Handler = (request, context) => {
-  const { ctx, ino, body } = request;
-  const { fileSystem, pages, provisional } = context;
-  const { handle, offset, data, openFlags, killSuidSgid, fromPageCache } = decodeWrite(body);
+  const message = decodeWrite(request.body);
+  // A write through the page cache would wait in vain: the kernel may discard all replies meanwhile.
+  const mayWait = !message.fromPageCache && context.directHandles.has(message.handle);
+  const walks = mayWait
+    ? context.attributes.revalidationOf(request.ino)?.beforeWrite(request.update)
+    : undefined;
+  return walks?.then(() => writeNow(request, context, message)) ?? writeNow(request, context, message);
+};
+
+function writeNow(request: Request, context: HandlerContext, message: WriteMessage): Reply | Promise<Reply> {
+  const { ctx, ino } = request;
+  const { attributes, fileSystem, pages, provisional } = context;
+  const { handle, offset, data, openFlags, killSuidSgid, fromPageCache } = message;
   if (offset + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   provisional.written(ino, handle);
   const append = (openFlags & O_APPEND) !== 0;
   const options = { fromPageCache, append, unlessSuidSgid: killSuidSgid, pid: ctx.caller.pid };
   const route = fromPageCache ? 'cached' : routeOf(handle, context);
+  if (route === 'cached') attributes.filled(ino);
+  if (!fromPageCache) attributes.changes(ino, request.update, offset + data.length);
   const mayHaveCapability = route !== 'cached' && !lacksCapability(request, context);
   // fcntl(2) has cleared O_APPEND.
   const overwritesPages = route === 'unnoticed' && !append;
@@ -125,7 +180,7 @@ export const write: Handler = (request, context) => {
     if (overwritesPages) await pages.drop(ino, offset, data.length);
     return await answer(await fileSystem.write(ctx, ino, handle, offset, data, options));
   })();
-};
+}
 
 export const flush: Handler = async ({ ctx, ino, body }, { fileSystem, provisional }) => {
   const { handle, lockOwner } = decodeFlush(body);
@@ -141,9 +196,10 @@ export const fsync: Handler = async ({ ctx, ino, body }, { fileSystem, provision
   return { message: encodeEmpty() };
 };
 
-export const release: Handler = async ({ ino, body }, { fileSystem, directHandles, provisional }) => {
+export const release: Handler = async ({ ino, body }, { fileSystem, directHandles, grown, provisional }) => {
   const handle = decodeHandle(body);
   directHandles.delete(handle);
+  grown.released(ino, handle);
   await fileSystem.release(ino, handle);
   provisional.flushed(ino, handle);
   return { message: encodeEmpty() };

@@ -2,17 +2,17 @@ import type { ErrnoName } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { Pins } from '../../../src/base/pins.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
-import type { AppendedPages } from '../appended-pages.ts';
-import type { KernelInodes } from '../kernel-inodes.ts';
-import type { KernelNames } from '../kernel-names.ts';
-import type { MovedDirectories } from '../moved-directories.ts';
+import type { ReplyUpdate } from '../attributes/updates.ts';
+import type { KernelCaches } from '../kernel-caches.ts';
 import type { Validities } from '../protocol/attributes.ts';
 import type { RequestReader } from '../protocol/wire.ts';
-import type { ProvisionalAttributes } from '../provisional-attributes.ts';
 
 /** One request to a handler. */
 export interface Request {
   readonly ino: Ino;
+  /** The kernel's name for `ino`. It differs for the alias of a moved directory. */
+  readonly nodeId: number;
+  readonly update: ReplyUpdate;
   /** `ctx.signal` is aborted if the caller is interrupted. After the reply, it serves others. */
   readonly ctx: OpContext;
   /** The fields after the header. Valid until the handler's promise settles. */
@@ -35,13 +35,10 @@ export interface Reply {
 /** A reply, or an error that is too frequent for an exception. */
 export type Answer = Reply | ErrnoName;
 
-export interface HandlerContext {
+export interface HandlerContext extends KernelCaches {
   readonly fileSystem: FileSystem;
   /** For attributes, and for names that the kernel must ask for each time. */
   readonly validities: Validities;
-  readonly names: KernelNames;
-  readonly moved: MovedDirectories;
-  readonly provisional: ProvisionalAttributes;
   /** HANDLE_KILLPRIV_V2 is on: this process has to clear setuid and setgid bits. */
   readonly clearsSuidSgid: boolean;
   /** The kernel enforces access lists, and this process applies the umask. */
@@ -50,8 +47,6 @@ export interface HandlerContext {
   readonly hasCoherentDirectIo: boolean;
   /** Open files that bypass the page cache. */
   readonly directHandles: Set<FileHandle>;
-  readonly pages: AppendedPages;
-  readonly inodes: KernelInodes;
   /** Fills the kernel's pages of a file at once. It waits for their locks. False: it has failed. */
   readonly storePages: (ino: Ino, content: readonly Uint8Array[]) => boolean;
 }

@@ -11,9 +11,10 @@ export const getlk: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
 
 const set =
   (wait: boolean): Handler =>
-  async ({ ctx, ino, body }, { fileSystem }) => {
+  async ({ ctx, ino, body }, { fileSystem, grown }) => {
     const { handle, request } = decodeLock(body);
     await fileSystem.setlk(ctx, ino, handle, request, wait);
+    if (request.type !== 'unlock') await grown.locked(ctx, ino, handle);
     return { message: encodeEmpty() };
   };
 

@@ -1,6 +1,4 @@
-import type { Ino } from '../../../src/base/ids.ts';
-import { isDirectory, RENAME_EXCHANGE } from '../../../src/base/posix.ts';
-import type { Place } from '../moved-directories.ts';
+import { RENAME_EXCHANGE } from '../../../src/base/posix.ts';
 import { decodeName, decodeRename, decodeRename2, type RenameMessage } from '../protocol/entries.ts';
 import { encodeBytes, encodeEmpty } from '../protocol/plain.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
@@ -23,35 +21,21 @@ export const rmdir: Handler = async ({ ctx, ino, body }, context) => {
 };
 
 async function renameAs(request: Request, context: HandlerContext, message: RenameMessage): Promise<Reply> {
-  const { ctx, ino } = request;
+  const { ctx, ino, nodeId } = request;
   const { name, newParent, newName, flags } = message;
-  const target = newParent as Ino;
-  const run = (): Promise<void> => context.fileSystem.rename(ctx, ino, name, target, newName, flags);
-  const places = placesAfter(ino, message, context);
-  await changing([ino, target], ctx, context, () => context.names.moving(ino, target, run));
-  for (const place of places) context.moved.renamed(place);
+  const { fileSystem, inodes, lookups, moved, names } = context;
+  const target = moved.inoOf(newParent);
+  const run = (): Promise<void> => fileSystem.rename(ctx, ino, name, target, newName, flags);
+  await changing([ino, target], ctx, context, () => names.moving(ino, target, run));
+  const from = { parent: ino, name };
+  const to = { parent: target, name: newName };
   const exchanges = (flags & RENAME_EXCHANGE) !== 0;
-  context.inodes.renamed({ parent: ino, name }, { parent: target, name: newName }, exchanges);
+  const [forth, back] = [inodes.inoAt(from), exchanges ? inodes.inoAt(to) : undefined];
+  if (forth !== undefined) moved.renamed({ ino: forth, parent: nodeId }, newParent);
+  if (back !== undefined) moved.renamed({ ino: back, parent: newParent }, nodeId);
+  inodes.renamed(from, to, exchanges);
+  lookups.told(to);
   return { message: encodeEmpty() };
-}
-
-/** Of the directories that get another parent. The kernel has just looked their names up. */
-function placesAfter(
-  parent: Ino,
-  { name, newParent, newName, flags }: RenameMessage,
-  { fileSystem, moved }: HandlerContext,
-): Place[] {
-  if (newParent === parent) return [];
-  const moving = (from: Ino, each: Uint8Array, to: Ino): Place[] => {
-    const attr = fileSystem.tryLookup(from, each);
-    if (attr === undefined) moved.leaving(from);
-    if (!attr) return [];
-    fileSystem.forget(attr.ino as Ino, 1);
-    return isDirectory(attr) ? [{ ino: attr.ino as Ino, parent: to }] : [];
-  };
-  const target = newParent as Ino;
-  const back = (flags & RENAME_EXCHANGE) === 0 ? [] : moving(target, newName, parent);
-  return [...moving(parent, name, target), ...back];
 }
 
 export const rename: Handler = (request, context) => renameAs(request, context, decodeRename(request.body));

@@ -25,9 +25,10 @@ export const lseek: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
   return { message: encodeLseek(await fileSystem.seek(ctx, ino, handle, offset, whence)) };
 };
 
-export const fallocate: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
+export const fallocate: Handler = async ({ ctx, ino, body, update }, { attributes, fileSystem }) => {
   const { handle, mode, offset, length } = decodeFallocate(body);
   if (offset + length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
+  attributes.changes(ino, update);
   await fileSystem.fallocate(ctx, ino, handle, mode, offset, length);
   return { message: encodeEmpty() };
 };
@@ -44,6 +45,7 @@ async function copy(
   if (offset >= FILE_SIZE_BYTES_MAX) return 0;
   const from = { ino, handle, offset };
   const to = { ino: targetNodeId as Ino, handle: targetHandle, offset: targetOffset };
+  context.attributes.changes(to.ino, request.update);
   return context.fileSystem.copyFileRange(ctx, from, to, Math.min(length, FILE_SIZE_BYTES_MAX));
 }
 

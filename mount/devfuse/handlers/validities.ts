@@ -4,35 +4,46 @@ import type { Ino } from '../../../src/base/ids.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Entry, OpContext } from '../../../src/ports/file-system.ts';
 import { type Validities, validityOf } from '../protocol/attributes.ts';
-import type { HandlerContext } from './handler.ts';
+import type { HandlerContext, Request } from './handler.ts';
 
 /** How long the kernel may keep a reply. It must be sent in this turn of the event loop. */
 
 export const NOT_KEPT: Validities = { entry: validityOf(0), attr: validityOf(0) };
 
-/** For attributes to which no name has led. */
-export function attrValidities(ino: number, { names, provisional, validities }: HandlerContext): Validities {
+type Asker = Pick<Request, 'ctx' | 'update'>;
+
+/** Records that the reply has `attr`. Returns whether the kernel may keep it. */
+function tell(ino: number, attr: Attr, { update }: Asker, context: HandlerContext): boolean {
+  const { attributes, fileSystem, moved, names, provisional } = context;
   provisional.told(ino);
-  return names.keepsAttributes(ino) ? validities : NOT_KEPT;
+  const isCurrent = attributes.told(ino, attr, update, fileSystem.isWatched(attr));
+  return isCurrent && names.keepsAttributes(ino) && !moved.hasAlias(ino);
+}
+
+/** For attributes to which no name has led. `ino` differs from `attr.ino` for the root. */
+export function attrValidities(ino: number, attr: Attr, asker: Asker, context: HandlerContext): Validities {
+  return tell(ino, attr, asker, context) ? context.validities : NOT_KEPT;
 }
 
 /** For a name and its attributes. `attr` is null if the name is absent. */
 export function entryValidities(
   { parent, name }: Entry,
   attr: Attr | null,
-  ctx: OpContext,
+  asker: Asker,
   context: HandlerContext,
 ): Validities {
-  return listingValidities(parent, 1, ctx, context)(name, attr);
+  return listingValidities(parent, 1, asker, context)(name, attr);
 }
 
 /** For the names of a part of a listing, which has `entries` entries. */
 export function listingValidities(
   parent: Ino,
   entries: number,
-  { caller }: OpContext,
-  { fileSystem, validities, names, provisional, inodes }: HandlerContext,
+  asker: Asker,
+  context: HandlerContext,
 ): (name: Uint8Array, attr: Attr | null) => Validities {
+  const { fileSystem, validities, names, inodes, lookups, moved } = context;
+  const { caller } = asker.ctx;
   let isOwn: boolean | undefined;
   const validityMs = names.validityMs(caller.pid, entries);
   const kept = { entry: validityOf(validityMs), attr: validities.attr };
@@ -40,8 +51,9 @@ export function listingValidities(
     inodes.told({ parent, name }, attr);
     // This counts as a use of a turn. A worker that polls an empty queue must not keep it.
     isOwn ??= fileSystem.mayKeepNames(parent);
-    if (attr !== null && !names.keepsAttributes(attr.ino)) return NOT_KEPT;
-    if (attr !== null) provisional.told(attr.ino);
+    if (attr !== null) lookups.told({ parent, name });
+    if (attr !== null && !tell(attr.ino, attr, asker, context)) return NOT_KEPT;
+    if (moved.hasAlias(parent)) return validities;
     // An absent name is mostly about to be made, here or by another mount.
     if (attr === null && !isOwn) return validities;
     if (!names.offers(caller.pid, parent, isOwn) || !fileSystem.isLeased({ parent, name }, attr)) {

@@ -41,9 +41,9 @@ export function encodePrune(inos: readonly number[]): Buffer {
   return out.bytes;
 }
 
-/** struct fuse_notify_store_out, for `dataBytes` that follow, from offset 0 on. */
-export function encodeStore(ino: number, dataBytes: number): Buffer {
-  return notice(NOTIFY_STORE, 24, dataBytes).u64(ino).u64(0).u32(dataBytes).u32(0).bytes;
+/** struct fuse_notify_store_out, for `dataBytes` that follow. */
+export function encodeStore(ino: number, dataBytes: number, offset = 0): Buffer {
+  return notice(NOTIFY_STORE, 24, dataBytes).u64(ino).u64(offset).u32(dataBytes).u32(0).bytes;
 }
 
 /** Whether a message to the kernel, which begins with these bytes, answers no request. */

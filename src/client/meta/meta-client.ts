@@ -293,8 +293,9 @@ export class MetaClient extends MetaReads implements MetaService {
     this.#state.listeners.onLocks(listener);
   }
 
-  watches(ino: Ino): boolean {
-    return this.#state.lease.held && this.#state.cache.has(ino);
+  watches(ino: Ino, version = Number.POSITIVE_INFINITY): boolean {
+    const known = this.#state.lease.held ? this.#state.cache.newestAttr(ino) : undefined;
+    return known !== undefined && known.version <= version;
   }
 
   /** Whether a change of the inode was answered, and the cluster does not have it yet. */

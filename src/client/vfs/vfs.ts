@@ -478,6 +478,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return attr === null ? leased === null : leased?.ino === attr.ino && leased.version === attr.version;
   }
 
+  isWatched({ ino, version }: Attr): boolean {
+    return this.#core.meta.watches(ino as Ino, version);
+  }
+
   onInvalidate(listener: InvalidationListener, invalidated?: () => Promise<void>): void {
     this.#core.kernel.onInvalidate(listener, invalidated);
   }

@@ -1,3 +1,4 @@
+import { callerGroups } from '../../../mount/caller-groups.ts';
 import type { MountFlags } from '../../../mount/front-end.ts';
 import { honoursPrivileges } from '../../../mount/mount-point.ts';
 import { PastFiles } from '../../client/vfs/past/past-files.ts';
@@ -7,7 +8,6 @@ import type { Squash } from '../../client/vfs/squash/identity.ts';
 import { withSquash } from '../../client/vfs/squash/with-squash.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
-import { callerStatus } from '../../io/os/thread-status.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { FileSystem, WholeFileSystem } from '../../ports/file-system.ts';
@@ -41,6 +41,5 @@ export function fileSystemOf(
   return withPast(files, past, new TextEncoder().encode(snapshotDirectory));
 }
 
-/** A caller that /proc hides has no supplementary groups. */
 export const squashing = (files: WholeFileSystem, squash: Squash | undefined): FileSystem =>
-  squash === undefined ? files : withSquash(files, squash, (thread) => callerStatus(thread)?.groups ?? []);
+  squash === undefined ? files : withSquash(files, squash, callerGroups);

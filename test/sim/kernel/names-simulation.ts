@@ -15,6 +15,7 @@ import { type Random, seededRandom } from '../../../src/base/random.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../../src/ports/file-system.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
+import { kernelCaches } from '../../support/mount/kernel-caches.ts';
 import { bytes, text } from '../../support/namespace/namespace-ops.ts';
 import { type AttrReply, ModelKernel, type ModelMount } from './model-kernel.ts';
 
@@ -53,11 +54,21 @@ export class NamesSimulation implements ModelMount {
       isExclusive: () => false,
       isLeased: () => !this.#isRenaming,
       lookup: (_ctx: OpContext, parent: Ino, name: Uint8Array) => this.#askLeader(parent, text(name)),
+      isWatched: () => true,
       forget: () => undefined,
     };
     const validities = { entry: validityOf(0), attr: validityOf(1000) };
     const provisional = new ProvisionalAttributes((ino) => this.kernel.dropAttributes(ino));
-    this.#context = { names, fileSystem, provisional, validities } as unknown as HandlerContext;
+    // The gate must hold by itself. AttributesSimulation has the order of notices and replies.
+    const attributes = { told: () => true };
+    this.#context = {
+      ...kernelCaches(),
+      attributes,
+      names,
+      fileSystem,
+      provisional,
+      validities,
+    } as unknown as HandlerContext;
   }
 
   async run(): Promise<void> {
@@ -68,7 +79,11 @@ export class NamesSimulation implements ModelMount {
 
   async getattr(thread: number, ino: number): Promise<AttrReply> {
     await passageOf(ino as Ino, callerOf(thread), this.#context);
-    return { ino, version: this.#versions.get(ino) ?? 0, validities: attrValidities(ino, this.#context) };
+    return {
+      ino,
+      version: this.#versions.get(ino) ?? 0,
+      validities: attrValidities(ino, { ino } as Attr, this.#askerOf(thread), this.#context),
+    };
   }
 
   lookup(thread: number, directory: number, name: string): AttrReply {
@@ -77,7 +92,7 @@ export class NamesSimulation implements ModelMount {
     const validities = entryValidities(
       entry,
       ino === 0 ? null : ({ ino } as Attr),
-      callerOf(thread),
+      this.#askerOf(thread),
       this.#context,
     );
     return { ino, version: this.#versions.get(ino) ?? 0, validities };
@@ -85,7 +100,7 @@ export class NamesSimulation implements ModelMount {
 
   list(thread: number, directory: number): AttrReply {
     const ino = this.#fileIn(directory);
-    const validitiesOf = listingValidities(directory as Ino, 100, callerOf(thread), this.#context);
+    const validitiesOf = listingValidities(directory as Ino, 100, this.#askerOf(thread), this.#context);
     const validities = ino === 0 ? this.#context.validities : validitiesOf(bytes('x'), { ino } as Attr);
     return { ino, version: this.#versions.get(ino) ?? 0, validities };
   }
@@ -105,6 +120,10 @@ export class NamesSimulation implements ModelMount {
     return changing([from as Ino, to as Ino], callerOf(thread), context, () =>
       context.names.moving(from, to, run),
     );
+  }
+
+  #askerOf(thread: number) {
+    return { ctx: callerOf(thread), update: this.#context.updates.begin(thread, true) };
   }
 
   get #isOver(): boolean {

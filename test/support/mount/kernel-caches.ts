@@ -1,13 +1,19 @@
-import { AppendedPages } from '../../../mount/devfuse/appended-pages.ts';
-import type { DispatcherComponents } from '../../../mount/devfuse/dispatcher.ts';
-import { KernelInodes } from '../../../mount/devfuse/kernel-inodes.ts';
+import type { Channel } from '../../../mount/devfuse/channel.ts';
+import { kernelCaches as cachesOf, type KernelCaches } from '../../../mount/devfuse/kernel-caches.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
+import { MemoryFileSystem } from './memory-file-system.ts';
 
-/** The caches of a dispatcher. `notify` stands for the kernel, and gets their notices. */
+/** The caches of a dispatcher, without other mounts. `notify` and `reply` get their notices. */
 export function kernelCaches(
   notify: (notice: Buffer) => Promise<void> = () => Promise.resolve(),
-): DispatcherComponents['caches'] {
-  const channel = { notify: (notice: Uint8Array) => notify(Buffer.from(notice)) };
-  const components = { channel, timers: new SystemTimers() };
-  return { pages: new AppendedPages(components), inodes: new KernelInodes(components) };
+  reply: Channel['reply'] = () => 'delivered',
+): KernelCaches {
+  const channel = { notify: (notice: Uint8Array) => notify(Buffer.from(notice)), reply, ended: false };
+  const timers = new SystemTimers();
+  return cachesOf({
+    channel,
+    timers,
+    fileSystem: new MemoryFileSystem({ clock: timers }),
+    progress: () => undefined,
+  });
 }

@@ -454,6 +454,10 @@ export class MemoryFileSystem implements FileSystem {
     return false;
   }
 
+  isWatched(): boolean {
+    return true;
+  }
+
   onInvalidate(listener: InvalidationListener): void {
     this.#onInvalidate = listener;
   }

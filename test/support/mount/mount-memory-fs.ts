@@ -10,7 +10,7 @@ import { DevfuseFrontEnd } from '../../../mount/devfuse/front-end.ts';
 import type { FrontEnd, FuseblkChoice } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
-import type { FsError } from '../../../src/base/errno.ts';
+import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import type { FileHandle, OpContext } from '../../../src/ports/file-system.ts';
@@ -28,6 +28,8 @@ const UNREADABLE_BYTES = 12_345;
 const CTX = { caller: { uid: 0, gid: 0, pid: 0 } };
 
 class StallingFileSystem extends MemoryFileSystem {
+  /** The error of all lookups. */
+  failure: FsError | undefined;
   #wasAsked = false;
 
   /** Another client changes the root while the kernel first asks for its attributes. */
@@ -42,6 +44,7 @@ class StallingFileSystem extends MemoryFileSystem {
   }
 
   override async lookup(ctx: OpContext, parent: Ino, name: Uint8Array) {
+    if (this.failure !== undefined) throw this.failure;
     if (!STALLED.equals(name)) return super.lookup(ctx, parent, name);
     process.stdout.write('stalled\n');
     return new Promise<never>((_resolve, reject) => {
@@ -104,6 +107,9 @@ async function carryOut(command: MountCommand): Promise<string> {
       return 'done';
     case 'chmod':
       await chmod(command.name, command.mode, command.resets);
+      return 'done';
+    case 'outage':
+      fileSystem.failure = command.lasts ? new FsError('ETIMEDOUT') : undefined;
       return 'done';
     case 'stop':
       return frontEnd.stop(command.options).then(

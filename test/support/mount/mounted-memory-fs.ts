@@ -11,6 +11,7 @@ export type FrontEndKind = 'devfuse' | 'fuse-native';
 
 /** Commands for the mount process. */
 export type MountCommand =
+  | { readonly command: 'outage'; readonly lasts: boolean }
   | { readonly command: 'overwrite'; readonly name: string; readonly content: string }
   | { readonly command: 'invalidate'; readonly name: string }
   | { readonly command: 'chmod'; readonly name: string; readonly mode: number; readonly resets: boolean }

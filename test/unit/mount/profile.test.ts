@@ -5,7 +5,6 @@ import { join } from 'node:path';
 import { describe, it } from 'node:test';
 import { ControlServer } from '../../../mount/control-socket.ts';
 import { Dispatcher } from '../../../mount/devfuse/dispatcher.ts';
-import { KernelNames } from '../../../mount/devfuse/kernel-names.ts';
 import { OPCODE } from '../../../mount/devfuse/protocol/constants.ts';
 import { profiled } from '../../../mount/fuse-native/profiled.ts';
 import { InspectionEnded, inspection, MountInspector } from '../../../mount/inspection.ts';
@@ -49,9 +48,9 @@ function mounted(profiler: Profiler) {
   const statfs = fileSystem.statfs.bind(fileSystem);
   fileSystem.statfs = () => slow.promise.then(statfs);
   const init = { maxWriteBytes: 1 << 20, maxReadaheadBytes: 0, maxBackground: 8, congestionThreshold: 8 };
-  const [logger, names] = [new RecordingLogger(), new KernelNames(new HandTimers())];
+  const logger = new RecordingLogger();
   const dispatcher = new Dispatcher(
-    { channel: { reply: () => 'delivered' }, fileSystem, logger, names, caches: kernelCaches(), profiler },
+    { channel: { reply: () => 'delivered' }, fileSystem, logger, caches: kernelCaches(), profiler },
     { init: { ...init, remoteLocks: false }, attrTimeoutMs: 0 },
   );
   let unique = 0;

@@ -30,6 +30,7 @@ export const withPast = (present: FileSystem, past: PastFiles, listName: Uint8Ar
   syncfs: (ctx) => present.syncfs(ctx),
   statfs: (ctx, ino) => present.statfs(ctx, ino !== undefined && isPast(ino) ? undefined : ino),
   onInvalidate: (listener, told) => present.onInvalidate(listener, told),
+  isWatched: (attr) => isPast(attr.ino as Ino) || present.isWatched(attr),
   close: () => present.close(),
 });
 

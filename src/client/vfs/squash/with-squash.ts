@@ -214,6 +214,7 @@ function unchecked({
     lacksXattr: files.lacksXattr.bind(files),
     mayKeepNames: files.mayKeepNames.bind(files),
     isExclusive: files.isExclusive.bind(files),
+    isWatched: files.isWatched.bind(files),
     onInvalidate: files.onInvalidate.bind(files),
     useKernel: files.useKernel.bind(files),
     close: files.close.bind(files),

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { BufferPool } from '../../../../mount/devfuse/buffer-pool.ts';
 import { Channel } from '../../../../mount/devfuse/channel.ts';
 import type { Device } from '../../../../mount/devfuse/device.ts';
-import { dropAttributes, InvalidationQueue } from '../../../../mount/devfuse/invalidation-queue.ts';
+import { InvalidationQueue } from '../../../../mount/devfuse/invalidation-queue.ts';
 import {
   INVALIDATIONS_PER_PAUSE,
   REQUESTS_IN_FLIGHT_MAX,
@@ -131,7 +131,10 @@ describe('Channel', () => {
       { readers: 1, requestBytesMax: 65_536 },
     );
     await channel.notify(encodeInvalInode({ ino: ROOT_INO, data: true }));
-    assert.equal(dropAttributes(channel, ROOT_INO), false);
+    assert.equal(
+      new InvalidationQueue({ channel, timers: { sleep: async () => {} } }).dropAttributes(ROOT_INO),
+      false,
+    );
     assert.deepEqual(log, []);
   });
 
@@ -207,100 +210,57 @@ describe('BufferPool', () => {
 });
 
 describe('InvalidationQueue', () => {
-  it('sends one after another, and merges those of one inode', async () => {
-    const sent: [number, boolean][] = [];
-    let release = (): void => {};
+  const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
+  const queueWith = (notify: (ino: number) => Promise<void>) => {
     const channel = {
       ended: false,
       reply: () => assert.fail('a notice about pages must not block the event loop'),
-      notify: (notice: Uint8Array): Promise<void> => {
-        const bytes = Buffer.from(notice);
-        sent.push([Number(bytes.readBigUInt64LE(16)), bytes.readBigInt64LE(24) === 0n]);
-        return new Promise((resolve) => {
-          release = resolve;
-        });
-      },
+      notify: (notice: Uint8Array) => notify(Number(Buffer.from(notice).readBigUInt64LE(16))),
     };
-    const queue = new InvalidationQueue({ channel });
-    const of = (ino: number, data: boolean) => ({ ino: ino as Ino, data });
-    queue.push([of(1, true), of(2, true)]);
-    await new Promise((resolve) => setImmediate(resolve));
-    queue.push([of(2, false), of(3, false), of(3, true), of(1, true)]);
+    return new InvalidationQueue({ channel, timers: { sleep: turn } });
+  };
+
+  it('sends one after another, and merges those of one inode', async () => {
+    const sent: number[] = [];
+    let release = (): void => {};
+    const queue = queueWith((ino) => {
+      sent.push(ino);
+      return new Promise((resolve) => {
+        release = resolve;
+      });
+    });
+    const all = [1, 2, 2, 3, 3, 1].map((ino) => queue.dropPages(ino));
     for (let i = 0; i < 4; i++) {
       assert.equal(sent.length, i + 1);
       release();
-      await new Promise((resolve) => setImmediate(resolve));
+      await turn();
     }
-    await queue.idle();
-    assert.deepEqual(sent, [
-      [1, true],
-      [2, true],
-      [3, true],
-      [1, true],
-    ]);
+    await Promise.all(all);
+    assert.deepEqual(sent, [1, 2, 3, 1]);
   });
 
-  it('writes those about attributes itself, and pauses in a long list', async () => {
-    let written = 0;
-    const pauses: number[] = [];
-    const channel = {
-      ended: false,
-      reply: () => {
-        written++;
-        return 'delivered' as const;
-      },
-      notify: async () => void pauses.push(++written),
-    };
-    const queue = new InvalidationQueue({ channel });
-    for (const length of [1, 2 * INVALIDATIONS_PER_PAUSE]) {
-      queue.push(Array.from({ length }, (_, at) => ({ ino: (at + 1) as Ino, data: false })));
-      await queue.idle();
-    }
-    assert.deepEqual(pauses, [INVALIDATIONS_PER_PAUSE, 2 * INVALIDATIONS_PER_PAUSE]);
-    assert.equal(written, 2 * INVALIDATIONS_PER_PAUSE + 1);
-  });
-
-  it('sweeps beside other invalidations, and a second sweep replaces the first', async () => {
+  it('pauses a sweep for other work, and a second sweep replaces the first', async () => {
     const sent: number[] = [];
-    const note = (notice: Uint8Array) => sent.push(Number(Buffer.from(notice).readBigUInt64LE(16)));
-    const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
-    const channel = {
-      ended: false,
-      reply: ([notice]: readonly Uint8Array[]) => {
-        note(notice!);
-        return 'delivered' as const;
-      },
-      notify: async (notice: Uint8Array) => {
-        note(notice);
-        await turn();
-      },
-    };
-    const queue = new InvalidationQueue({ channel });
+    const note = (ino: number): void => void sent.push(ino);
+    const queue = queueWith(async (ino) => note(ino));
     const all = Array.from({ length: 3 * INVALIDATIONS_PER_PAUSE }, (_, at) => (at + 2) as Ino);
-    queue.sweep(all.values());
+    queue.sweep(all.values(), note);
     await turn();
-    queue.sweep(all.values());
-    queue.push([{ ino: ROOT_INO, data: true }]);
+    queue.sweep(all.values(), note);
+    void queue.dropPages(ROOT_INO);
     await queue.idle();
     assert.deepEqual(sent, [...all.slice(0, INVALIDATIONS_PER_PAUSE), ROOT_INO, ...all]);
   });
 
   it('does not let a waiter wait for later invalidations', async () => {
     let sent = 0;
-    const channel = {
-      ended: false,
-      reply: () => assert.fail('a notice about pages must not block the event loop'),
-      notify: async (): Promise<void> => {
-        await new Promise((resolve) => setImmediate(resolve));
-        // Another mount keeps changing a file that is open here.
-        if (++sent < 100) queue.push([{ ino: ROOT_INO, data: true }]);
-      },
-    };
-    const queue = new InvalidationQueue({ channel });
-    queue.push([1, 2, 3].map((ino) => ({ ino: ino as Ino, data: true })));
+    const queue = queueWith(async () => {
+      await turn();
+      // Another mount keeps changing a file that is open here.
+      if (++sent < 100) void queue.dropPages(ROOT_INO);
+    });
+    for (const ino of [1, 2, 3]) void queue.dropPages(ino);
     await queue.idle();
     assert.equal(sent, 3);
-    channel.ended = true;
-    await queue.idle();
   });
 });

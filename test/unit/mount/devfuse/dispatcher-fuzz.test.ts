@@ -7,12 +7,10 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import type { ReplyOutcome } from '../../../../mount/devfuse/channel.ts';
 import { Dispatcher } from '../../../../mount/devfuse/dispatcher.ts';
-import { KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
 import { IN_HEADER_BYTES, OPCODE } from '../../../../mount/devfuse/protocol/constants.ts';
 import { ERRNO } from '../../../../src/base/errno.ts';
 import { type Random, seededRandom } from '../../../../src/base/random.ts';
 import { TABLE } from '../../../../src/core/namespace/keys.ts';
-import { SteppedTimers } from '../../../support/clock/stepped-timers.ts';
 import {
   cstrings,
   type DecodedReply,
@@ -76,9 +74,8 @@ class Harness {
       maxBackground: 64,
       congestionThreshold: 48,
     };
-    const names = new KernelNames(new SteppedTimers());
     this.dispatcher = new Dispatcher(
-      { channel, fileSystem: this.mount.vfs, caches: kernelCaches(), logger, names },
+      { channel, fileSystem: this.mount.vfs, caches: kernelCaches(), logger },
       { init, attrTimeoutMs: 1000 },
     );
   }

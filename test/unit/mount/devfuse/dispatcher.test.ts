@@ -2,10 +2,6 @@ import assert from 'node:assert/strict';
 import { constants } from 'node:fs';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import type { ReplyOutcome } from '../../../../mount/devfuse/channel.ts';
-import { Dispatcher } from '../../../../mount/devfuse/dispatcher.ts';
-import { KernelNames } from '../../../../mount/devfuse/kernel-names.ts';
-import { MovedDirectories } from '../../../../mount/devfuse/moved-directories.ts';
 import { FOPEN, INIT_FLAG2, OPCODE } from '../../../../mount/devfuse/protocol/constants.ts';
 import { portableOpenFlags } from '../../../../mount/devfuse/protocol/files.ts';
 import { deferred } from '../../../../src/base/async.ts';
@@ -14,135 +10,10 @@ import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { O_DIRECT } from '../../../../src/base/posix.ts';
 import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
 import type { OpContext } from '../../../../src/ports/file-system.ts';
-import { SteppedTimers } from '../../../support/clock/stepped-timers.ts';
-import {
-  cstrings,
-  type DecodedReply,
-  decodeReply,
-  fuseRequest,
-  initBody,
-  type RequestFields,
-  u32s,
-  u64s,
-} from '../../../support/mount/fuse-requests.ts';
-import { kernelCaches } from '../../../support/mount/kernel-caches.ts';
+import { CLOCK, CTX, Harness, inoOf } from '../../../support/mount/dispatcher-harness.ts';
+import { cstrings, fuseRequest, initBody, u32s, u64s } from '../../../support/mount/fuse-requests.ts';
 import { MemoryFileSystem } from '../../../support/mount/memory-file-system.ts';
 import { acl } from '../../../support/namespace/acls.ts';
-import { lineLogger } from '../../../support/output/mount-logger.ts';
-
-const CLOCK = { wallTime: () => ({ sec: 1_700_000_000, nsec: 5 }) };
-const CTX = { caller: { uid: 1, gid: 2, pid: 3 } };
-
-class Harness {
-  readonly fileSystem: MemoryFileSystem;
-  readonly log: string[] = [];
-  readonly moved = new MovedDirectories();
-  readonly dispatcher: Dispatcher;
-  outcome: ReplyOutcome = 'delivered';
-  onReply: (reply: DecodedReply) => void = () => {};
-  #unique = 2;
-  readonly #waiting = new Map<number, (reply: DecodedReply) => void>();
-  readonly unexpected: DecodedReply[] = [];
-  onNotice: (notice: Buffer) => Promise<void> = () => Promise.resolve();
-
-  constructor(fileSystem = new MemoryFileSystem({ clock: CLOCK })) {
-    this.fileSystem = fileSystem;
-    const channel = {
-      reply: (pieces: readonly Uint8Array[]): ReplyOutcome => {
-        const reply = decodeReply(Buffer.concat(pieces));
-        this.onReply(reply);
-        const waiting = this.#waiting.get(reply.unique);
-        if (waiting === undefined) this.unexpected.push(reply);
-        else waiting(reply);
-        return this.outcome;
-      },
-    };
-    const logger = lineLogger('trace', (line) => this.log.push(line));
-    const init = {
-      maxWriteBytes: 1 << 20,
-      maxReadaheadBytes: 1 << 20,
-      maxBackground: 64,
-      congestionThreshold: 48,
-    };
-    const names = new KernelNames(new SteppedTimers());
-    this.dispatcher = new Dispatcher(
-      {
-        channel,
-        fileSystem,
-        caches: kernelCaches((notice) => this.onNotice(notice)),
-        logger,
-        names,
-        moved: this.moved,
-      },
-      { init, attrTimeoutMs: 1000 },
-    );
-  }
-
-  /** Sends a request, and resolves with its reply. */
-  call(opcode: number, body?: Uint8Array, fields: RequestFields = {}): Promise<DecodedReply> {
-    const unique = fields.unique ?? this.#unique;
-    this.#unique += 2;
-    return new Promise((resolve) => {
-      this.#waiting.set(unique, resolve);
-      this.dispatcher.receive(fuseRequest(opcode, body, { ...fields, unique }), () => {});
-    });
-  }
-
-  send(bytes: Buffer): boolean {
-    let done = false;
-    this.dispatcher.receive(bytes, () => {
-      done = true;
-    });
-    return done;
-  }
-
-  async initialized(flags = 0xffff_ffff, flags2 = 0): Promise<this> {
-    const reply = await this.call(OPCODE.INIT, initBody(flags, 40, 7, flags2));
-    assert.equal(reply.errno, 0);
-    await this.dispatcher.initialized;
-    return this;
-  }
-}
-
-function inoOf({ errno, body }: DecodedReply): number {
-  assert.equal(errno, 0);
-  return Number(body.readBigUInt64LE(0));
-}
-
-describe('a directory that another mount has moved', () => {
-  const mkdir = async (h: Harness, name: string) =>
-    inoOf(await h.call(OPCODE.MKDIR, Buffer.concat([u32s(0o755, 0), cstrings(name)])));
-
-  it('is noticed if it goes back to where a program here has taken it from, without a cache', async () => {
-    const h = await new Harness().initialized();
-    h.moved.start(async () => 'rename');
-    const [ino, parent] = [await mkdir(h, 'd'), await mkdir(h, 'p')];
-    await h.call(OPCODE.RENAME, Buffer.concat([u64s(parent), cstrings('d', 'd')]));
-    await h.fileSystem.rename(CTX, parent as Ino, Buffer.from('d'), ROOT_INO, Buffer.from('d'), 0);
-    assert.notEqual(inoOf(await h.call(OPCODE.LOOKUP, cstrings('d'))), ino);
-  });
-
-  for (const purpose of ['rename', 'renameCheck', 'check', 'walk', undefined] as const) {
-    it(`has a stand-in only in a rename, and no reference is lost: ${purpose}`, async () => {
-      const h = await new Harness().initialized();
-      let asked = 0;
-      h.moved.start(async () => {
-        asked++;
-        return purpose;
-      });
-      const [ino, parent] = [await mkdir(h, 'd'), await mkdir(h, 'p')];
-      assert.deepEqual([inoOf(await h.call(OPCODE.LOOKUP, cstrings('d'))), asked], [ino, 0]);
-      await h.fileSystem.rename(CTX, ROOT_INO, Buffer.from('d'), parent as Ino, Buffer.from('d'), 0);
-      const references = h.fileSystem.lookupCount();
-      const nodeId = inoOf(await h.call(OPCODE.LOOKUP, cstrings('d'), { nodeId: parent }));
-      assert.equal(nodeId !== ino, purpose === 'rename');
-      const { body } = await h.call(OPCODE.GETATTR, u64s(0, 0), { nodeId });
-      assert.equal(Number(body.readBigUInt64LE(16)), ino);
-      h.send(fuseRequest(OPCODE.FORGET, u64s(1), { nodeId }));
-      assert.deepEqual([h.fileSystem.lookupCount(), h.moved.inoOf(nodeId)], [references, nodeId]);
-    });
-  }
-});
 
 describe('Dispatcher', () => {
   it('writes mapped pages back at their offset, even through a handle with O_APPEND', async () => {

@@ -16,6 +16,7 @@ import {
 import { threadProgress } from '../../../../mount/thread-progress.ts';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
+import { kernelCaches } from '../../../support/mount/kernel-caches.ts';
 import { bytes } from '../../../support/namespace/namespace-ops.ts';
 
 /** Threads by number: their progress, or undefined if they sleep. */
@@ -220,13 +221,16 @@ test('a directory whose names have expired without a wait soon gets names again'
 
 test('only a listing with names counts as a use of its directory', (t) => {
   const mayKeepNames = t.mock.fn(() => false);
-  const context = { ...names({}), fileSystem: { mayKeepNames }, validities: {} } as unknown as HandlerContext;
-  const validitiesOf = listingValidities(
-    DIRECTORY as Ino,
-    2,
-    { caller: { uid: 0, gid: 0, pid: THREAD } },
-    context,
-  );
+  const context = {
+    ...kernelCaches(),
+    fileSystem: { mayKeepNames },
+    validities: {},
+  } as unknown as HandlerContext;
+  const asker = {
+    ctx: { caller: { uid: 0, gid: 0, pid: THREAD } },
+    update: context.updates.begin(THREAD, true),
+  };
+  const validitiesOf = listingValidities(DIRECTORY as Ino, 2, asker, context);
   assert.equal(mayKeepNames.mock.callCount(), 0);
   for (const name of 'xy') validitiesOf(bytes(name), null);
   assert.equal(mayKeepNames.mock.callCount(), 1);

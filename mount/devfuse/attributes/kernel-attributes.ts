@@ -1,0 +1,308 @@
+import { assert } from '../../../src/base/assert.ts';
+import { ROOT_INO } from '../../../src/base/ids.ts';
+import { LruMap } from '../../../src/base/lru-map.ts';
+import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../src/ports/clock.ts';
+import { CachedInode, UNKNOWN } from './cached-inode.ts';
+import { Revalidation } from './revalidation.ts';
+import { type ReplyUpdate, type Update, updateBy } from './updates.ts';
+
+/** Inodes whose values are remembered. It is more than a session has leases. */
+const INODES_MAX = 131_072;
+/** Files with recent updates, for which a new lock waits. An update ends within milliseconds. */
+const BUSY_FILES_MAX = 16_384;
+/** A withheld notice about pages is due after this time. A reader of a map never asks by itself. */
+const PAGES_DELAY_MS = 100;
+
+export interface Notices {
+  /** Takes effect at once. False: the kernel does not have the inode. */
+  dropAttributes(ino: number): boolean;
+  /** Drops the attributes too, at some time before it resolves. Never rejects. */
+  dropPages(ino: number): Promise<unknown>;
+}
+
+/**
+ * Orders notices and replies, so that the kernel does not act on old attributes.
+ *
+ * Linux discards the attributes of a reply if the inode got any other update since the request was
+ * made (`attr_version` in fs/fuse/inode.c). It does not ask again, and goes on with its older size
+ * and mode. So a notice is sent only while the kernel has the current values. A reply with other
+ * values has no validity, and therefore needs no notice. docs/internals/kernel-attributes.md has
+ * the rules.
+ */
+export class KernelAttributes {
+  readonly #timers: Timers;
+  readonly #notices: Notices;
+  readonly #inodes = new LruMap<number, CachedInode>(INODES_MAX);
+  readonly #busy = new LruMap<number, CachedInode>(BUSY_FILES_MAX);
+  #resets = 0;
+  #locks = 0;
+
+  constructor(components: { readonly timers: Timers; readonly notices: Notices }) {
+    this.#timers = components.timers;
+    this.#notices = components.notices;
+    // The kernel begins with mode 0 for the root.
+    const root = new CachedInode(ROOT_INO, 0);
+    root.revalidation = new Revalidation(this.#timers, this.#locks);
+    this.#inodes.set(ROOT_INO, root);
+  }
+
+  /** The lease on the inode ends. Must be called before the recall is confirmed. */
+  recalled(ino: number, dropsPages: boolean): void {
+    const inode = this.#inodes.peek(ino);
+    if (inode === undefined) {
+      this.#notices.dropAttributes(ino);
+      if (dropsPages) void this.#notices.dropPages(ino);
+      return;
+    }
+    inode.resets = this.#resets;
+    const wasCurrent = inode.revalidation === undefined;
+    const revalidation = this.#invalidate(inode);
+    if (dropsPages && inode.hasPages) {
+      if (wasCurrent) this.#dropPages(inode, revalidation);
+      else this.#withholdPages(inode, revalidation);
+    }
+  }
+
+  /** All leases have ended. `sweep` must follow for each inode. */
+  reset(): void {
+    this.#resets++;
+  }
+
+  sweep(ino: number): void {
+    if (this.#inodes.peek(ino)?.resets !== this.#resets) this.recalled(ino, false);
+  }
+
+  /**
+   * Makes the kernel ask for the attributes. False: an update may overtake that GETATTR, so the
+   * kernel must not reach the inode without a LOOKUP.
+   */
+  expire(ino: number): boolean {
+    return this.revalidationOf(ino)?.isIdle ?? this.#notices.dropAttributes(ino);
+  }
+
+  /** A reply with `attr` is sent in this turn of the event loop. True: it may have a validity. */
+  told(ino: number, attr: Attr, reply: ReplyUpdate, isLeased: boolean): boolean {
+    const inode = this.#find(ino) ?? this.#add(ino, attr);
+    // The kernel discards no reply to a change.
+    const isSafe = isLeased && (inode.lastChange === reply || inode.hasRightsOf(attr));
+    if (!isSafe) this.#invalidate(inode);
+    else this.#confirm(inode, attr);
+    const { revalidation } = inode;
+    if (revalidation === undefined) {
+      inode.take(attr);
+      inode.lastKept = reply;
+      return true;
+    }
+    this.#expect(inode, revalidation, attr);
+    if (revalidation.state === 'dropped') this.#catchUp(inode, revalidation);
+    revalidation.addReply(reply, this.#locks);
+    this.#busy.set(ino, inode);
+    return false;
+  }
+
+  /** The kernel fills pages of the file. */
+  filled(ino: number): void {
+    const inode = this.#inodes.peek(ino);
+    if (inode !== undefined) inode.hasPages = true;
+  }
+
+  /** A read may have brought a lease. Then `attrOf` gives the attributes. */
+  leased(ino: number, attrOf: () => Attr | undefined): void {
+    const inode = this.#find(ino);
+    if (inode?.revalidation?.state !== 'dropped') return;
+    const attr = attrOf();
+    if (attr === undefined || !inode.hasValuesOf(attr)) return;
+    this.#catchUp(inode, inode.revalidation);
+    this.#confirm(inode, attr);
+  }
+
+  /** A read has met the end of the file. The kernel may shorten its size. */
+  endsAt(ino: number, size: number): void {
+    const inode = this.#inodes.peek(ino);
+    if (inode?.revalidation !== undefined && size < inode.size) inode.size = UNKNOWN;
+  }
+
+  /**
+   * A program here changes the inode. The kernel will update it, and lengthen it to `end`. Without
+   * `end`, it may get any size.
+   */
+  changes(ino: number, change: ReplyUpdate, end?: number): void {
+    const inode = this.#find(ino);
+    if (inode === undefined) return;
+    inode.lastChange = change;
+    inode.size = end === undefined || inode.size === UNKNOWN ? UNKNOWN : Math.max(inode.size, end);
+    if (inode.revalidation === undefined) return;
+    inode.revalidation.addRival(change, change.thread);
+    inode.revalidation.isContended = true;
+  }
+
+  /**
+   * Resolves when a LOOKUP that has found `attr` may be answered. No older update can overtake the
+   * GETATTR that follows it. Undefined: at once.
+   */
+  beforeLookup(attr: Attr, request: ReplyUpdate): Promise<unknown> | undefined {
+    const inode = this.#find(attr.ino);
+    const revalidation = inode?.revalidation;
+    if (inode === undefined || revalidation === undefined) return undefined;
+    this.#expect(inode, revalidation, attr);
+    if (revalidation.state === 'dropped') return undefined;
+    if (!this.isLockedSince(attr.ino)) this.#releasePages(inode, revalidation);
+    return revalidation.admit(request);
+  }
+
+  /** Whether a lock was granted since the kernel last had the current values for certain. */
+  isLockedSince(ino: number): boolean {
+    return (this.revalidationOf(ino)?.locks ?? this.#locks) !== this.#locks;
+  }
+
+  /**
+   * Resolves when a GETATTR may be answered. The kernel raises the size before it drops the pages,
+   * so a second reader could see zeros behind the old end. Undefined: at once.
+   */
+  beforeGrowth(attr: Attr, mayBeOvertaken: boolean): Promise<unknown> | undefined {
+    const inode = this.#find(attr.ino);
+    const revalidation = inode?.revalidation;
+    if (inode === undefined || revalidation === undefined || !this.mayBeShorter(attr)) return undefined;
+    if (mayBeOvertaken && !this.isLockedSince(attr.ino)) this.#releasePages(inode, revalidation);
+    const notice = mayBeOvertaken ? revalidation.pagesNotice : revalidation.sentPages;
+    return notice?.isDone === false ? revalidation.drained([notice]) : undefined;
+  }
+
+  /**
+   * Resolves when all withheld notices about pages are sent, and older updates have ended. A lock
+   * may protect any file.
+   */
+  async beforeLock(): Promise<void> {
+    this.#locks++;
+    const waits: (Promise<unknown> | undefined)[] = [];
+    for (const ino of this.#busy.keys()) {
+      const inode = this.#busy.peek(ino)!;
+      const { revalidation } = inode;
+      if (revalidation === undefined || revalidation.isIdle) this.#busy.delete(ino);
+      else {
+        this.#releasePages(inode, revalidation);
+        waits.push(revalidation.drained(revalidation.updates), revalidation.pagesNotice?.done());
+      }
+    }
+    await Promise.all(waits);
+  }
+
+  /** Undefined: the kernel has the current values, or is not known to have the inode. */
+  revalidationOf(ino: number): Revalidation | undefined {
+    return this.#find(ino)?.revalidation;
+  }
+
+  /** Whether the kernel's size of the file may be less than that of `attr`. */
+  mayBeShorter({ ino, size, dataVersion }: Attr): boolean {
+    const inode = this.#find(ino);
+    if (inode?.revalidation === undefined || inode.revalidation.storedVersion === dataVersion) return false;
+    return size > 0 && (inode.revalidation.state === 'changing' || inode.size < size);
+  }
+
+  /** `send` raises the kernel's size to that of `attr`, by notices. It must not reject. */
+  async lengthen(attr: Attr, send: () => Promise<unknown>): Promise<void> {
+    const inode = this.#find(attr.ino);
+    const revalidation = inode?.revalidation;
+    if (inode === undefined || revalidation === undefined) return;
+    // `attr` may be older than the last reply.
+    inode.size = UNKNOWN;
+    await this.#betweenWalks(inode, revalidation, send).done();
+    revalidation.storedVersion = attr.dataVersion;
+  }
+
+  #add(ino: number, attr: Attr): CachedInode {
+    const inode = new CachedInode(ino, this.#resets, attr);
+    this.#inodes.set(ino, inode);
+    return inode;
+  }
+
+  #find(ino: number): CachedInode | undefined {
+    const inode = this.#inodes.get(ino);
+    if (inode !== undefined && inode.resets !== this.#resets) this.recalled(ino, false);
+    inode?.revalidation?.settle();
+    return inode;
+  }
+
+  #invalidate(inode: CachedInode): Revalidation {
+    if (inode.revalidation !== undefined) {
+      inode.revalidation.owesNotice = true;
+      return inode.revalidation;
+    }
+    const { ino, lastKept, lastChange } = inode;
+    inode.revalidation = new Revalidation(this.#timers, this.#locks);
+    // A notice stops neither the reply to a change, nor a reply that makes the kernel's inode.
+    const unstopped = this.#notices.dropAttributes(ino) ? lastChange : lastKept;
+    if (unstopped?.probe() === false) {
+      inode.revalidation.addRival(updateBy(unstopped.done().then(() => this.#notices.dropAttributes(ino))));
+      this.#busy.set(ino, inode);
+    }
+    return inode.revalidation;
+  }
+
+  #expect(inode: CachedInode, revalidation: Revalidation, attr: Attr): void {
+    if (inode.hasValuesOf(attr)) return;
+    revalidation.changesRights ||= !inode.hasRightsOf(attr);
+    revalidation.change();
+    inode.take(attr);
+  }
+
+  /** Ends the revalidation if the kernel has the values of `attr`, which is leased. */
+  #confirm(inode: CachedInode, attr: Attr): void {
+    const { revalidation } = inode;
+    if (revalidation?.state !== 'dropped' || revalidation.owesNotice || !inode.hasValuesOf(attr)) return;
+    assert(revalidation.pagesTimer === undefined, 'withheld pages are part of an owed notice');
+    if (revalidation.rivals.length > 0) return;
+    inode.revalidation = undefined;
+  }
+
+  /** Sends the withheld notices. The kernel has the current values, so they can do no harm. */
+  #catchUp(inode: CachedInode, revalidation: Revalidation): void {
+    assert(revalidation.state === 'dropped', 'a notice overtakes no reply with other values');
+    if (revalidation.owesNotice) this.#notices.dropAttributes(inode.ino);
+    revalidation.owesNotice = false;
+    if (revalidation.pagesTimer !== undefined) this.#dropPages(inode, revalidation);
+  }
+
+  #withholdPages(inode: CachedInode, revalidation: Revalidation): void {
+    revalidation.pagesTimer ??= this.#timers.after(PAGES_DELAY_MS, () =>
+      this.#releasePages(inode, revalidation),
+    );
+    this.#busy.set(inode.ino, inode);
+  }
+
+  #sendPages(inode: CachedInode, revalidation: Revalidation): Update {
+    revalidation.sentPages = updateBy(this.#notices.dropPages(inode.ino));
+    return revalidation.sentPages;
+  }
+
+  #forgetPages(inode: CachedInode, revalidation: Revalidation): void {
+    revalidation.pagesTimer?.cancel();
+    revalidation.pagesTimer = undefined;
+    inode.hasPages = false;
+  }
+
+  #dropPages(inode: CachedInode, revalidation: Revalidation): void {
+    this.#forgetPages(inode, revalidation);
+    revalidation.pagesNotice = this.#sendPages(inode, revalidation);
+    revalidation.addRival(revalidation.pagesNotice);
+    this.#busy.set(inode.ino, inode);
+  }
+
+  /** A withheld notice about pages is due. */
+  #releasePages(inode: CachedInode, revalidation: Revalidation): void {
+    if (revalidation.pagesTimer === undefined) return;
+    this.#forgetPages(inode, revalidation);
+    revalidation.pagesNotice = this.#betweenWalks(inode, revalidation, () =>
+      this.#sendPages(inode, revalidation).done(),
+    );
+  }
+
+  /** Runs `send` after the path walks that are under way. New walks wait for it in their LOOKUP. */
+  #betweenWalks(inode: CachedInode, revalidation: Revalidation, send: () => Promise<unknown>): Update {
+    const sent = updateBy(revalidation.walksPassed().then(send));
+    revalidation.addRival(sent);
+    this.#busy.set(inode.ino, inode);
+    return sent;
+  }
+}

@@ -1,0 +1,82 @@
+import type { Timers } from '../../src/ports/clock.ts';
+import type { FileSystem } from '../../src/ports/file-system.ts';
+import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
+import { AppendedPages } from './appended-pages.ts';
+import { GrownFiles } from './attributes/grown-files.ts';
+import { KernelAttributes } from './attributes/kernel-attributes.ts';
+import { ReplyUpdates } from './attributes/updates.ts';
+import type { Channel } from './channel.ts';
+import { FailedLookups } from './failed-lookups.ts';
+import { InvalidationQueue } from './invalidation-queue.ts';
+import { KernelInodes } from './kernel-inodes.ts';
+import { KernelNames } from './kernel-names.ts';
+import { NAMES_FUSE_MINOR_MIN } from './limits.ts';
+import { MovedDirectories } from './moved-directories.ts';
+import { ProvisionalAttributes } from './provisional-attributes.ts';
+
+/** What the mount knows about the caches of the kernel, and the notices that keep them right. */
+export interface KernelCaches {
+  readonly attributes: KernelAttributes;
+  readonly updates: ReplyUpdates;
+  readonly provisional: ProvisionalAttributes;
+  readonly grown: GrownFiles;
+  readonly names: KernelNames;
+  readonly moved: MovedDirectories;
+  readonly lookups: FailedLookups;
+  readonly pages: AppendedPages;
+  readonly inodes: KernelInodes;
+  readonly notices: InvalidationQueue;
+}
+
+interface KernelCachesComponents {
+  readonly channel: Pick<Channel, 'notify' | 'reply' | 'ended'>;
+  readonly fileSystem: FileSystem;
+  readonly timers: Timers;
+  readonly progress?: ThreadProgress;
+}
+
+/** Makes the caches, and lets them follow the changes of other mounts. */
+export function kernelCaches(components: KernelCachesComponents): KernelCaches {
+  const { channel, fileSystem, timers, progress = threadProgress } = components;
+  const notices = new InvalidationQueue({ channel, timers });
+  const attributes = new KernelAttributes({ timers, notices });
+  const names = new KernelNames(timers, progress);
+  const inodes = new KernelInodes({ channel, timers });
+  const recalled = (ino: number, dropsPages: boolean): void => {
+    attributes.recalled(ino, dropsPages);
+    names.recalled(ino);
+  };
+  fileSystem.useKernel?.(inodes);
+  fileSystem.onInvalidate(
+    (list, reset) => {
+      if (reset !== undefined) attributes.reset();
+      for (const { ino, data } of list) recalled(ino, data);
+      if (reset === undefined) return;
+      names.recalledAll(reset.isUnchanged);
+      notices.sweep(reset.inos, (ino) => attributes.sweep(ino));
+    },
+    () => attributes.beforeLock().then(() => notices.idle()),
+  );
+  return {
+    attributes,
+    updates: new ReplyUpdates({ timers, progress }),
+    provisional: new ProvisionalAttributes((ino) => attributes.expire(ino)),
+    grown: new GrownFiles({ attributes, channel, fileSystem, notices }),
+    names,
+    moved: new MovedDirectories((ino) => recalled(ino, false)),
+    lookups: new FailedLookups(),
+    pages: new AppendedPages({ channel, timers }),
+    inodes,
+    notices,
+  };
+}
+
+/** `kernelMinor` is the version of FUSE that the kernel has offered. */
+export function startKernelCaches(caches: KernelCaches, kernelMinor: number): void {
+  const { attributes, grown, inodes, lookups, names } = caches;
+  inodes.start(kernelMinor);
+  lookups.start(kernelMinor);
+  // A write can overtake a GETATTR at any time.
+  if (kernelMinor >= NAMES_FUSE_MINOR_MIN)
+    names.start((ino) => attributes.expire(ino) && !grown.hasWriter(ino));
+}
