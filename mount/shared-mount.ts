@@ -1,20 +1,11 @@
-import { spawn } from 'node:child_process';
-import { mkdir } from 'node:fs/promises';
-import { dirname } from 'node:path';
+import { join } from 'node:path';
+import { pathOfSteps } from '../src/client/files/subdirectory.ts';
 import type { Timers } from '../src/ports/clock.ts';
 import type { FuseblkChoice, MountFlags } from './front-end.ts';
-import {
-  checkMountPoint,
-  findMount,
-  MountError,
-  mountPointsOf,
-  runCommand,
-  umountHelperOptions,
-  umountPath,
-} from './mount-point.ts';
+import { mountOn } from './guard/mount-on.ts';
+import { setMountFlags } from './mount-flags.ts';
+import { findMount, MountError, mountPointsOf, runCommand, umountPath } from './mount-point.ts';
 import { isServed, recordFolder, type ServedFileSystem, servedMounts } from './serving-process.ts';
-import { programEnvironment } from './system-programs.ts';
-import { ownUid } from './user-folder.ts';
 
 /**
  * A second mount of a cluster on the same machine is a bind mount of the first. Two separate file
@@ -23,7 +14,6 @@ import { ownUid } from './user-folder.ts';
  */
 
 const CHECK_INTERVAL_MS = 1_000;
-const LOCK_FILE = '/run/ringfs/mount.lock';
 
 /** A mount point whose file system another process serves. */
 export interface SharedMount {
@@ -34,34 +24,24 @@ export interface SharedMount {
   readonly sharedWith: string;
 }
 
-/** Sets the flags that each mount point of a file system has for itself. Throws MountError. */
-export async function setMountFlags(directory: string, flags: MountFlags): Promise<void> {
-  if (ownUid() !== 0) {
-    throw new MountError(
-      'not-root',
-      `only root can change a mount; unmount ${directory}, and mount it again`,
-    );
-  }
-  const options = [
-    flags.readOnly === true ? 'ro' : 'rw',
-    flags.noSuid === true ? 'nosuid' : 'suid',
-    flags.noDev === true ? 'nodev' : 'dev',
-    flags.noExec === true ? 'noexec' : 'exec',
-    ...umountHelperOptions(),
-  ];
-  // With a source argument, mount(8) takes no further options from fstab(5).
-  const args = ['-i', '-o', `remount,bind,${options.join(',')}`, 'ringfs', directory];
-  const { failed, output } = await runCommand('mount', args);
-  if (failed) throw new MountError('failed', `mount(8) refused to change ${directory}: ${output}`);
-}
-
 /** The options that apply to all mount points of a file system. */
 function commonOptions({ allowOther, locks, durable }: ServedFileSystem): string {
   return `${allowOther ? 'allow_other' : 'noallow_other'},locks=${locks},durable=${durable}`;
 }
 
+/** The path of the root of `inner` in the file system `outer`. Undefined if it lies outside. */
+function pathWithin(
+  outer: ServedFileSystem,
+  { clusterId, steps = [] }: ServedFileSystem,
+): string | undefined {
+  if (outer.clusterId !== clusterId) return undefined;
+  const root = outer.steps?.at(-1);
+  const depth = steps.findIndex(({ ino }) => ino === root?.ino) + 1;
+  return root !== undefined && depth === 0 ? undefined : pathOfSteps(steps.slice(depth));
+}
+
 /**
- * If this mount namespace has a mount of the cluster, makes the same file system visible at `path`.
+ * If a mount of this namespace has the wanted directory and squash options, binds it to `path`.
  * Returns undefined if there is none. Throws MountError, also if the other mount has different
  * options that apply to all mount points of a file system.
  */
@@ -71,9 +51,10 @@ export async function shareMount(
   flags: MountFlags & { readonly fuseblk?: FuseblkChoice },
 ): Promise<SharedMount | undefined> {
   for (const { device, shared: served } of await servedMounts()) {
-    if (served?.clusterId !== wanted.clusterId) continue;
-    const [sharedWith] = await mountPointsOf(device);
-    if (sharedWith === undefined) continue;
+    if (served === undefined || served.squash !== wanted.squash) continue;
+    const part = pathWithin(served, wanted);
+    const [sharedWith] = await mountPointsOf(device, { whole: true });
+    if (part === undefined || sharedWith === undefined) continue;
     const has = commonOptions(served);
     const lacksFuseblk = flags.fuseblk === 'on' && (await findMount(sharedWith))?.fsType !== 'fuseblk.ringfs';
     if (has !== commonOptions(wanted) || lacksFuseblk) {
@@ -82,31 +63,57 @@ export async function shareMount(
         `this cluster is mounted on ${sharedWith} with ${has}${lacksFuseblk ? ',fuseblk=off' : ''}; use the same options, or read about nosharecache in docs/start/mounting.md`,
       );
     }
-    const directory = await checkMountPoint(path);
-    const { failed, output } = await runCommand('mount', ['-i', '--bind', sharedWith, directory]);
-    if (failed) throw new MountError('failed', `mount(8) refused ${directory}: ${output}`);
-    if ((await findMount(directory))?.device === device) {
-      await setMountFlags(directory, flags);
+    try {
+      const directory = await mountOn(path, flags, (at) =>
+        bind({ directory: at, device, sharedWith }, part, flags),
+      );
       return { directory, device, sharedWith };
+    } catch (error) {
+      if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;
     }
-    // The older mount point was unmounted meanwhile. The bind mount shows the directory beneath it.
-    await umountPath(directory);
   }
   return undefined;
 }
 
 /**
- * A mount point of the cluster that root or this user has made, if there is one. An ordinary user
- * cannot share it, because a bind mount needs root.
+ * Throws MountError, with `not-mounted` if the older mount point does not give access to `part`.
  */
-export async function mountPointOfCluster(clusterId: string): Promise<string | undefined> {
+async function bind(
+  { directory, device, sharedWith }: SharedMount,
+  part: string,
+  flags: MountFlags,
+): Promise<void> {
+  const { failed, output } = await runCommand('mount', ['-i', '--bind', join(sharedWith, part), directory]);
+  if (failed) {
+    // A squashed root may lack the right to reach the part.
+    throw new MountError(part === '/' ? 'failed' : 'not-mounted', `mount(8) refused ${directory}: ${output}`);
+  }
+  const bound = await findMount(directory);
+  if (bound?.device !== device || bound.root !== part) {
+    // The older mount point was unmounted meanwhile, or another mount covers the part.
+    await umountPath(directory, { lazy: true });
+    throw new MountError('not-mounted', `${sharedWith} does not show ${part}`);
+  }
+  await setMountFlags(directory, flags);
+}
+
+/**
+ * A mount point of root or of this user that shows some of the same files, if there is one.
+ */
+export async function overlappingMountPoint(own: ServedFileSystem): Promise<string | undefined> {
   const mounts = [...(await servedMounts()), ...(await servedMounts(recordFolder(0)))];
-  const same = mounts.filter(({ shared }) => shared?.clusterId === clusterId);
+  const same = mounts.filter(
+    ({ shared }) =>
+      shared !== undefined && (pathWithin(shared, own) ?? pathWithin(own, shared)) !== undefined,
+  );
   return (await Promise.all(same.map(({ device }) => mountPointsOf(device)))).flat()[0];
 }
 
 /** Resolves once the mount point is gone, or the process that serves it. */
-export async function untilSharedEnds({ directory, device }: SharedMount, timers: Timers): Promise<void> {
+export async function untilSharedEnds(
+  { directory, device }: Pick<SharedMount, 'directory' | 'device'>,
+  timers: Timers,
+): Promise<void> {
   while ((await findMount(directory))?.device === device && (await isServed(device))) {
     await timers.sleep(CHECK_INTERVAL_MS);
   }
@@ -121,30 +128,14 @@ export async function servesOnlyOthers(pid: number, directory: string): Promise<
   return mountPoints.length > 0 && !mountPoints.includes(directory);
 }
 
-/** Detaches the mount point. Open files keep working, because another process serves them. */
-export async function unmountShared({ directory, device }: SharedMount): Promise<void> {
-  if ((await findMount(directory))?.device === device) await umountPath(directory, { lazy: true });
-}
-
 /**
- * Runs `work` under a lock of this machine, so that two simultaneous mounts find each other.
- * flock(1) holds the lock until its input closes, which also happens when this process dies. If
- * /run is not writable, there is no lock, but there are no records of mounts to share either.
+ * Detaches the mount point. Open files keep working, because another process serves them. If that
+ * process has died, the mount stays and covers the bare directory. Throws MountError then.
  */
-export async function oneAtATime<T>(work: () => Promise<T>, file = LOCK_FILE): Promise<T> {
-  await mkdir(dirname(file), { recursive: true }).catch(() => {});
-  const holder = spawn('flock', [file, 'sh', '-c', 'echo locked; exec cat'], {
-    stdio: ['pipe', 'pipe', 'ignore'],
-    env: programEnvironment(),
-  });
-  await new Promise<void>((resolve) => {
-    holder.stdout.once('data', () => resolve());
-    holder.once('error', () => resolve());
-    holder.once('close', () => resolve());
-  });
-  try {
-    return await work();
-  } finally {
-    holder.stdin.end();
+export async function unmountShared({ directory, device }: SharedMount): Promise<void> {
+  if ((await findMount(directory))?.device !== device) return;
+  if (!(await isServed(device))) {
+    throw new MountError('dead-mount', `the process that served ${directory} is gone`);
   }
+  await umountPath(directory, { lazy: true });
 }

@@ -6,41 +6,37 @@ import type { CpuSharing } from '../../src/ports/cpu-sharing.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags, StopOptions } from '../front-end.ts';
+import { mountOn } from '../guard/mount-on.ts';
+import { setMountFlags } from '../mount-flags.ts';
 import {
+  abortMount,
   checkFuseDevice,
-  checkMountPoint,
   findMount,
   isDead,
   isDeviceMounted,
   MountError,
   mountPointsOf,
-  runCommand,
   umountPath,
 } from '../mount-point.ts';
 import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
-import { setMountFlags } from '../shared-mount.ts';
 import { ownUid } from '../user-folder.ts';
 import { Channel } from './channel.ts';
 import { KernelDevice } from './device.ts';
 import { Dispatcher } from './dispatcher.ts';
 import { Handoff } from './handoff.ts';
 import { GracefulInterrupts } from './interrupts.ts';
-import { dropAttributes, InvalidationQueue } from './invalidation-queue.ts';
+import type { InvalidationQueue } from './invalidation-queue.ts';
+import { kernelCaches } from './kernel-caches.ts';
 import { mountKernel, raiseReadahead } from './kernel-mount.ts';
-import { KernelNames } from './kernel-names.ts';
 import {
   CONGESTION_THRESHOLD,
   CONNECTION_END_MS_MAX,
-  FIRST_STAT_MS_MAX,
   MAX_BACKGROUND,
   MAX_READAHEAD_BYTES,
   MAX_WRITE_BYTES,
-  NAMES_FUSE_MINOR_MIN,
   READERS_DEFAULT,
 } from './limits.ts';
-import { lookupPurpose } from './lookup-purpose.ts';
-import { MovedDirectories } from './moved-directories.ts';
 import { REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
 import { mountAsUser } from './user-mount.ts';
 
@@ -51,6 +47,8 @@ export interface DevfuseComponents {
   readonly profiler?: Profiler;
   /** Default: there is no `Handoff`. */
   readonly cpu?: CpuSharing | undefined;
+  /** See InterruptComponents. */
+  readonly hasLeader?: () => boolean;
 }
 
 export interface DevfuseOptions extends MountFlags {
@@ -114,12 +112,17 @@ export class DevfuseFrontEnd implements FrontEnd {
     assert(endianness() === 'LE', 'the FUSE codec is for little-endian machines');
     const { directory: requested } = this.#options;
     await checkFuseDevice();
-    const directory = await checkMountPoint(requested);
+    const { logger } = this.#components;
+    this.#directory = await mountOn(requested, this.#options, (at) => this.#startAt(at), logger);
+    logger.info({ directory: this.#directory }, 'mounted');
+  }
+
+  async #startAt(directory: string): Promise<void> {
     const isRoot = ownUid() === 0;
     const device = await this.#attach(directory, isRoot);
     this.#directory = directory;
     await this.#record(directory);
-    const { dispatcher, invalidations } = this.#serve(device);
+    const dispatcher = this.#serve(device);
     try {
       await dispatcher.initialized;
       if (isRoot && this.#options.readOnly === true) await setMountFlags(directory, this.#options);
@@ -127,18 +130,15 @@ export class DevfuseFrontEnd implements FrontEnd {
       await umountPath(directory, { force: true });
       throw new MountError('failed', (error as Error).message, { cause: error });
     }
-    // The kernel begins with mode 0 for the root, and drops attributes that a notice has overtaken.
-    // The first program of an ordinary user would then get EACCES.
-    await invalidations.holdDuring(() => runCommand('stat', [directory], { timeoutMs: FIRST_STAT_MS_MAX }));
     if (isRoot && !(await raiseReadahead(directory, MAX_READAHEAD_BYTES))) {
       this.#components.logger.warn({ directory }, 'read-ahead stays at the default: sysfs is not writable');
     }
-    this.#components.logger.info({ directory }, 'mounted');
   }
 
   async #attach(directory: string, isRoot: boolean): Promise<KernelDevice> {
     const { fsName = 'ringfs', allowOther = isRoot } = this.#options;
-    const options = { ...this.#options, fsName, allowOther, maxReadBytes: MAX_WRITE_BYTES };
+    const ownPermissions = this.#components.fileSystem.access !== undefined;
+    const options = { ...this.#options, fsName, allowOther, ownPermissions, maxReadBytes: MAX_WRITE_BYTES };
     if (!isRoot) {
       const mounted = await mountAsUser(directory, options);
       this.#allowOther = mounted.allowOther;
@@ -172,9 +172,9 @@ export class DevfuseFrontEnd implements FrontEnd {
   }
 
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
-  #serve(device: KernelDevice): { dispatcher: Dispatcher; invalidations: InvalidationQueue } {
+  #serve(device: KernelDevice): Dispatcher {
     const { fileSystem, logger, timers, profiler, cpu } = this.#components;
-    const interrupts = new GracefulInterrupts({ timers });
+    const interrupts = new GracefulInterrupts(this.#components);
     const channel = new Channel(
       { device, logger },
       {
@@ -182,11 +182,10 @@ export class DevfuseFrontEnd implements FrontEnd {
         requestBytesMax: MAX_WRITE_BYTES + REQUEST_OVERHEAD_BYTES,
       },
     );
-    const names = new KernelNames(timers);
-    const moved = new MovedDirectories();
     const handoff = cpu && new Handoff({ clock: timers, cpu, logger });
+    const caches = kernelCaches({ channel, fileSystem, timers });
     const dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts, names, moved, profiler, handoff },
+      { channel, fileSystem, logger, interrupts, caches, profiler, handoff },
       {
         init: {
           maxWriteBytes: MAX_WRITE_BYTES,
@@ -194,30 +193,13 @@ export class DevfuseFrontEnd implements FrontEnd {
           maxBackground: MAX_BACKGROUND,
           congestionThreshold: CONGESTION_THRESHOLD,
           remoteLocks: this.#options.remoteLocks ?? false,
+          ownPermissions: fileSystem.access !== undefined,
         },
         attrTimeoutMs: this.#options.attrTimeoutMs ?? 1000,
       },
     );
-    const invalidations = new InvalidationQueue({ channel });
-    fileSystem.onInvalidate(
-      (list, reset) => {
-        for (const { ino } of list) names.recalled(ino);
-        invalidations.dropAhead(list);
-        invalidations.push(list);
-        if (reset === undefined) return;
-        names.recalledAll(reset.isUnchanged);
-        invalidations.sweep(reset.inos);
-      },
-      () => invalidations.idle(),
-    );
-    void Promise.allSettled([dispatcher.initialized]).then(([init]) => {
-      if (init.status === 'rejected' || init.value.minor < NAMES_FUSE_MINOR_MIN) return;
-      // In older kernels, /proc would wait for a thread that looks a name up for execve(2).
-      moved.start((thread) => lookupPurpose(thread, timers));
-      names.start((ino) => dropAttributes(channel, ino));
-    });
-    void this.#run(device, channel, dispatcher, invalidations);
-    return { dispatcher, invalidations };
+    void this.#run(device, channel, dispatcher, caches.notices);
+    return dispatcher;
   }
 
   async #run(
@@ -240,20 +222,24 @@ export class DevfuseFrontEnd implements FrontEnd {
   }
 
   /**
-   * Unmounts by force after a failure of the channel. Programs get errors then, instead of waiting.
-   * Never rejects.
+   * Ends the connection after a failure of the channel. Programs get errors then, instead of
+   * waiting. Never rejects.
    */
   async #abandon(): Promise<void> {
     const { directory } = this;
-    await umountPath(directory, { force: true }).catch((error: unknown) => {
-      this.#components.logger.error({ err: error, directory }, 'unmounting failed');
+    const mounted = await findMount(directory);
+    if (mounted === undefined || mounted.device !== this.#deviceNumber) return;
+    await abortMount(mounted).catch((error: unknown) => {
+      this.#components.logger.error({ err: error, directory }, 'aborting the connection failed');
     });
   }
 
   async stop(options: StopOptions = {}): Promise<void> {
     assert(this.#directory !== undefined, 'the front end was started');
     try {
-      if (await this.#isMountedAt(this.#directory)) await umountPath(this.#directory, options);
+      // The dead mount of an aborted connection stays, and covers the bare directory.
+      const stays = this.#ended && options.force !== true;
+      if (!stays && (await this.#isMountedAt(this.#directory))) await umountPath(this.#directory, options);
     } catch (error) {
       // Another program has unmounted the directory, which is the goal.
       if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;

@@ -1,13 +1,14 @@
 import { realpath, stat } from 'node:fs/promises';
+import { constants } from 'node:os';
 import path from 'node:path';
 import type { MountEntry } from '../../mount/mount-point.ts';
-import { ringfsMountOf } from './local-mounts.ts';
+import { describeMount, directoryOf, ringfsMountOf } from './local-mounts.ts';
 
 /** For commands that take a path of the tree, or one that leads into a mount of this machine. */
 
 export interface MountPath {
   readonly mount: MountEntry;
-  /** From the root of the mounted tree. */
+  /** From the root of the tree, also if the mount shows a subdirectory. */
   readonly path: string;
   /** The nearest directory above it that exists, on this machine and in the tree. */
   readonly anchor: { readonly local: string; readonly path: string };
@@ -29,7 +30,8 @@ async function inMount(absolute: string, mounts: string | undefined): Promise<Mo
   const local = path.join(above.real, path.relative(above.named, absolute));
   const mount = ringfsMountOf(local, mounts);
   if (mount === undefined) return undefined;
-  const inTree = (each: string): string => path.join(mount.root, path.relative(mount.mountPoint, each));
+  const top = directoryOf(mount, await describeMount(mount));
+  const inTree = (each: string): string => path.join(top, path.relative(mount.mountPoint, each));
   const anchor = local === mount.mountPoint ? local : above.real;
   return { mount, path: inTree(local), anchor: { local: anchor, path: inTree(anchor) } };
 }
@@ -42,6 +44,10 @@ async function nearestAbove(absolute: string): Promise<{ readonly named: string;
   }
 }
 
-/** Undefined if the mount does not answer. */
-export const inodeOfAnchor = async ({ anchor }: MountPath): Promise<number | undefined> =>
-  (await stat(anchor.local).catch(() => undefined))?.ino;
+/** Undefined if the mount does not answer. 0 if its directory was removed. */
+export const inodeOfAnchor = ({ anchor }: MountPath): Promise<number | undefined> =>
+  stat(anchor.local).then(
+    ({ ino }) => ino,
+    // libuv has no name for this error.
+    ({ errno }: NodeJS.ErrnoException) => (errno === -constants.errno.ESTALE ? 0 : undefined),
+  );

@@ -150,16 +150,40 @@ export interface CacheReset {
 
 export type InvalidationListener = (invalidations: readonly CacheInvalidation[], reset?: CacheReset) => void;
 
+/** What a file system can ask of the kernel, beyond invalidations. No promise here rejects. */
+export interface KernelControl {
+  /** Whether `evict` works for an inode that the kernel references. */
+  canEvict(ino: Ino): boolean;
+  /**
+   * Makes the kernel forget deleted inodes, unless they are in use. A bind mount, an O_PATH
+   * descriptor and a working directory use an inode without opening it.
+   */
+  evict(inos: readonly Ino[]): Promise<void>;
+  /** The kernel has given up its last reference to the inode. */
+  forgotten(ino: Ino): void;
+  /**
+   * Resolves when the next pages have arrived that the kernel has queued for write-back, if there
+   * are any. Undefined: munmap(2) waits for all of them.
+   */
+  queuedPages(): Promise<void> | undefined;
+}
+
 /**
  * POSIX semantics by inode number. Front ends translate their requests to these calls. Every method
  * throws FsError.
  *
  * - Names are single components as bytes, never `.` or `..`.
- * - The kernel checks access permissions before a call arrives (default_permissions).
+ * - The kernel checks access permissions before a call arrives (default_permissions), unless the
+ *   file system has `access`.
  * - An inode is referenced until `forget` if one of these returned its number: `lookup`,
  *   `lookupInode`, `create`, `mknod`, `mkdir`, `symlink`, `link`, or an entry of readdirplus.
  */
 export interface FileSystem {
+  /**
+   * access(2) and chdir(2), with the bits R_OK, W_OK and X_OK. A file system that has this method
+   * checks the permissions of all calls itself.
+   */
+  access?(ctx: OpContext, ino: Ino, wanted: number): Promise<void>;
   lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr>;
   /**
    * `lookup` without waiting. Null: there is no such name. Undefined: call `lookup`. A promise and
@@ -352,14 +376,21 @@ export interface FileSystem {
    * before a change of them by another client is acknowledged.
    */
   isLeased(entry: Entry, attr: Attr | null): boolean;
+  /** Whether `attr` is current, and the listener of `onInvalidate` will learn of its next change. */
+  isWatched(attr: Attr): boolean;
   /**
    * Sets the listener that tells the kernel to drop cached data. There is at most one. `told`
    * resolves once the kernel has done so.
    */
   onInvalidate(listener: InvalidationListener, told?: () => Promise<void>): void;
+  /** Without this call, a deleted inode stays only while it is open or was just looked up. */
+  useKernel?(control: KernelControl): void;
   /** Flushes all written data and closes. */
   close(): Promise<void>;
 }
+
+/** For decorators, which must pass the optional methods on too. */
+export type WholeFileSystem = Required<Omit<FileSystem, 'access'>>;
 
 /** A name in a directory. */
 export interface Entry {

@@ -3,6 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import type { FuseblkChoice } from '../../../mount/front-end.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { NAME_BYTES_MAX } from '../../base/limits.ts';
+import type { Squash } from '../../client/vfs/squash/identity.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
 import { usageError } from '../../text/cli-error.ts';
 import { duration } from '../../text/duration.ts';
@@ -16,6 +17,7 @@ import {
   parseLogFormat,
   parseLogLevel,
   parseNamed,
+  parseUserId,
   space,
 } from '../../text/values.ts';
 
@@ -35,6 +37,8 @@ export interface ParsedOptions {
   shareCache: boolean;
   /** Change the options of a mounted directory. */
   remount: boolean;
+  /** SIGTERM and SIGHUP leave a placeholder on the directory, because a new mount will follow. */
+  hold: boolean;
   locks: 'cluster' | 'local';
   followers: 'on' | 'off';
   durable: 'always' | 'fsync';
@@ -50,6 +54,11 @@ export interface ParsedOptions {
   logLevel: LogLevel;
   logFormat: LogFormat;
   metricsListen: string | undefined;
+  /** The options of exports(5), as far as they were given. See squashOf(). */
+  rootSquash?: boolean;
+  allSquash?: boolean;
+  anonUid?: number;
+  anonGid?: number;
 }
 
 const DAY_SECONDS = 86_400;
@@ -101,6 +110,10 @@ const SWITCHES: ReadonlyMap<string, Partial<ParsedOptions>> = new Map<string, Pa
   ['sharecache', { shareCache: true }],
   ['nosharecache', { shareCache: false }],
   ['nosnapdir', { snapshotDirectory: undefined }],
+  ['root_squash', { rootSquash: true }],
+  ['no_root_squash', { rootSquash: false }],
+  ['all_squash', { allSquash: true }],
+  ['no_all_squash', { allSquash: false }],
   ['ro', { readOnly: true }],
   ['rw', { readOnly: false }],
   ['suid', { noSuid: false }],
@@ -120,6 +133,7 @@ const SWITCHES: ReadonlyMap<string, Partial<ParsedOptions>> = new Map<string, Pa
   ['owner', { noSuid: true, noDev: true }],
   ['group', { noSuid: true, noDev: true }],
   ['remount', { remount: true }],
+  ['hold', { hold: true }],
   ['sloppy', {}],
 ]);
 
@@ -137,6 +151,8 @@ const VALUES: ReadonlyMap<string, (text: string) => Partial<ParsedOptions>> = ne
   ['durable', (text) => ({ durable: oneOf(['fsync', 'always'])(text) })],
   ['handoff', (text) => ({ handoff: oneOf(['on', 'off'])(text) })],
   ['fuseblk', (text) => ({ fuseblk: oneOf(['on', 'off', 'auto'])(text) })],
+  ['anonuid', (text) => ({ anonUid: parseUserId(text) })],
+  ['anongid', (text) => ({ anonGid: parseUserId(text) })],
   ['at', (text) => ({ at: text })],
   ['snapdir', (text) => ({ snapshotDirectory: parseEntryName(text) })],
   ['key', (text) => ({ key: path.resolve(parseLocalPath(text)) })],
@@ -159,6 +175,7 @@ const DEFAULTS: ParsedOptions = {
   noExec: false,
   shareCache: true,
   remount: false,
+  hold: false,
   locks: 'cluster',
   followers: 'on',
   durable: 'fsync',
@@ -185,6 +202,30 @@ export function parseMountOptions(text: string): ParsedOptions {
   if (given.at === undefined) return { ...DEFAULTS, ...given };
   // Such a mount has only the old rights, so other users need the operator's word.
   return { ...DEFAULTS, allowOther: false, ...given, ...OF_A_SNAPSHOT };
+}
+
+/** The user and the group `nobody`, as in exports(5). */
+const ANONYMOUS_ID = 65_534;
+
+/** Undefined if no user is squashed. Throws a usage error for options that protect nothing. */
+export function squashOf({
+  rootSquash,
+  allSquash,
+  anonUid,
+  anonGid,
+  noDev,
+}: ParsedOptions): Squash | undefined {
+  const anonymous = { uid: anonUid ?? ANONYMOUS_ID, gid: anonGid ?? ANONYMOUS_ID };
+  if (allSquash === true && !noDev) {
+    throw usageError('with all_squash, dev would open the devices of the tree to all users', 'add nodev');
+  }
+  if (allSquash === true) return { users: 'all', ...anonymous };
+  if (rootSquash === true) return { users: 'root', ...anonymous };
+  // NFS squashes root by default, so a copied line may rely on that.
+  if (rootSquash === undefined && (anonUid ?? anonGid) !== undefined) {
+    throw usageError('anonuid and anongid have no effect alone', 'add root_squash or all_squash');
+  }
+  return undefined;
 }
 
 /** mount(8) passes `rw` unless it is told otherwise, so that is no error. */

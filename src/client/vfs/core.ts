@@ -75,7 +75,7 @@ export class VfsCore {
     this.options = options;
     this.inodes = new InodeTable(options);
     this.tenures = new Tenures({ ...components, handles: this.handles, inodes: this.inodes });
-    this.kernel = new KernelCache(() => this.timers.nowMs(), components.meta.root);
+    this.kernel = new KernelCache(() => this.timers.nowMs(), this.root);
     this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory);
     this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
@@ -86,6 +86,11 @@ export class VfsCore {
       if (changes) this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
       else this.kernel.changedAll(isUnchanged, this.inodes.openInos());
     });
+  }
+
+  /** The directory that the kernel knows as ROOT_INO. Undefined: the root of the cluster. */
+  get root(): Ino | undefined {
+    return this.options.root ?? this.meta.root;
   }
 
   /**
@@ -104,6 +109,8 @@ export class VfsCore {
 
   /** Waits for the calls that may be opening one of them. */
   async #openAmong(inos: readonly Ino[]): Promise<readonly Ino[]> {
+    const evicting = this.kernel.evict(inos.filter((ino) => !this.inodes.isOpen(ino)));
+    if (evicting !== undefined) await evicting;
     await Promise.allSettled(this.#opening);
     return inos.filter((ino) => this.#isOpen(ino));
   }
@@ -111,6 +118,11 @@ export class VfsCore {
   #isOpen(ino: Ino): boolean {
     const open = this.inodes.isOpen(ino) || this.handles.hasOpenDirectory(ino);
     return open || this.kernel.inUse(ino);
+  }
+
+  /** Whether no program can open the file again, so that its unflushed data is not needed. */
+  isUnreachable(state: InodeState): boolean {
+    return state.unnamed && state.handles === 0 && !this.kernel.holds(state.ino);
   }
 
   /** Commits `ops`, and adopts the attributes of all inodes that the commit has changed. */

@@ -15,6 +15,7 @@ import type {
   FileHandle,
   HeldLock,
   InvalidationListener,
+  KernelControl,
   LockRequest,
   OpContext,
   OpenResult,
@@ -103,9 +104,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     if (!encrypted) components.meta.packInto(components.blocks);
   }
 
-  /** The kernel calls every root directory 1, also that of a client whose key has a path. */
+  /** The kernel calls every root directory 1, also a subdirectory or the path of a key. */
   #real(ino: Ino): Ino {
-    return ino === ROOT_INO ? (this.#core.meta.root ?? ino) : ino;
+    return ino === ROOT_INO ? (this.#core.root ?? ino) : ino;
   }
 
   /** Runs an operation. Throws EIO once the VFS is closing. Handles can still be released then. */
@@ -150,6 +151,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   forget(ino: Ino, count: number): void {
     this.#core.kernel.forget(this.#real(ino), count);
+    const state = this.#core.inodes.get(ino);
+    if (state && this.#core.isUnreachable(state)) this.#writeBack.discard(state);
   }
 
   getattr(ctx: OpContext, ino: Ino, _handle?: FileHandle): Promise<Attr> {
@@ -362,7 +365,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   release(ino: Ino, handle: FileHandle): Promise<void> {
     return this.#stats.measure('release', ino, async () => {
-      const { state, locksLost } = this.#core.handles.removeFile(handle);
+      const file = this.#core.handles.removeFile(handle);
+      const { state, locksLost } = file;
+      this.#writeBack.mapped.released(file);
       if (locksLost) this.#core.tenures.closed();
       const unlocked = this.#locks.releaseHandle(ino, handle);
       // `letGo` drops the data of a deleted file. The next holder of the lock needs it.
@@ -376,7 +381,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'opendir', ino, async ({ core, signal }, ino) => {
       if (!isDirectory(await core.meta.getattr(ino, signal))) throw new FsError('ENOTDIR');
       const view = (attr: Attr): Attr => core.viewNow(attr);
-      const source = { meta: core.meta, changeCount: () => core.changeCount, view };
+      const source = { meta: core.meta, root: core.root, changeCount: () => core.changeCount, view };
       core.handles.checkRoom();
       const positions = core.positions.open(ino);
       return core.handles.addDirectory({
@@ -473,8 +478,16 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return attr === null ? leased === null : leased?.ino === attr.ino && leased.version === attr.version;
   }
 
+  isWatched({ ino, version }: Attr): boolean {
+    return this.#core.meta.watches(ino as Ino, version);
+  }
+
   onInvalidate(listener: InvalidationListener, invalidated?: () => Promise<void>): void {
     this.#core.kernel.onInvalidate(listener, invalidated);
+  }
+
+  useKernel(control: KernelControl): void {
+    this.#core.kernel.control = control;
   }
 
   /** See store-all.ts. Unlike `syncfs`, it leaves losses to the caller. */

@@ -4,22 +4,25 @@ import { ControlServer, type Conversation, type StoreReport } from '../../../mou
 import { type DevfuseComponents, DevfuseFrontEnd } from '../../../mount/devfuse/front-end.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
+import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
 import { inspection } from '../../../mount/inspection.ts';
+import { oneAtATime } from '../../../mount/machine-lock.ts';
 import { findMount, type MountEntry, MountError } from '../../../mount/mount-point.ts';
 import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedCache, ServedFileSystem, ServedRecord } from '../../../mount/serving-process.ts';
 import {
-  mountPointOfCluster,
-  oneAtATime,
+  overlappingMountPoint,
   type SharedMount,
   shareMount,
   unmountShared,
   untilSharedEnds,
 } from '../../../mount/shared-mount.ts';
+import { splitSource } from '../../../mount/source.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { deferred } from '../../base/async.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { MetaClientComponents } from '../../client/meta/options.ts';
+import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
 import { CLIENT_NAME_BYTES_MAX } from '../../core/rules/limits.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
@@ -35,7 +38,7 @@ import { DataKeeper } from './data-keeper.ts';
 import { endDeadSessions, recordingSessions } from './dead-sessions.ts';
 import { describer, problemOf } from './mount-description.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
-import { fileSystemOf } from './mount-file-system.ts';
+import { fileSystemOf, squashing } from './mount-file-system.ts';
 import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
@@ -64,7 +67,7 @@ export interface MountOptions extends MountFlags {
   readonly locks: 'cluster' | 'local';
   /** Share one file system with other mounts of the cluster on this machine. */
   readonly shareCache: boolean;
-  /** Shown as the device by mount(8) and df(1). */
+  /** Names the directory of the tree. Shown as the device by mount(8) and df(1). */
   readonly source: string;
   /** Reach the leader through other servers while there is no direct connection. */
   readonly followers: 'on' | 'off';
@@ -77,6 +80,7 @@ export interface MountOptions extends MountFlags {
   readonly at?: string | undefined;
   /** The name of the hidden directory with the snapshots. Undefined: there is none. */
   readonly snapshotDirectory?: string | undefined;
+  readonly squash?: Squash | undefined;
 }
 
 export interface RunningMount extends MetricsSource {
@@ -89,9 +93,9 @@ export interface RunningMount extends MetricsSource {
   readonly unmounted: Promise<void>;
   /**
    * See stopMount(). It calls `servesOthers` if the process must stay for other mounts of the file
-   * system.
+   * system. With `holds`, a placeholder stays on the directory.
    */
-  stop(servesOthers?: () => void): Promise<StoreReport>;
+  stop(servesOthers?: () => void, holds?: boolean): Promise<StoreReport>;
 }
 
 /**
@@ -109,9 +113,7 @@ export async function startMount(
   const chosen = await chooseDriver(options.driver);
   const { driver } = chosen;
   const isRoot = ownUid() === 0;
-  if ((driver === 'fuse-native' || !isRoot) && options.fuseblk === 'on') {
-    throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
-  }
+  checkDriver(driver, options);
   // Nothing is mounted if the cluster is unreachable.
   const client = await connect(
     options,
@@ -119,8 +121,7 @@ export async function startMount(
     { timers, logger, onSession: recordingSessions(logger) },
     signal,
   );
-  const { clusterId } = client;
-  const { allowOther, durable, locks, mountPoint, shareCache } = options;
+  const { mountPoint, shareCache } = options;
   const own = (shared?: ServedFileSystem, separateFrom?: string): Promise<RunningMount> =>
     serveMount(
       client,
@@ -149,11 +150,11 @@ export async function startMount(
     // Another mount may have the rights of another client.
     const mayShare = shareCache && client.rights === undefined;
     if (driver === 'fuse-native' || !mayShare) return await own();
-    const served = { clusterId, allowOther, locks, durable };
-    if (!isRoot) return await own(served, await mountPointOfCluster(clusterId));
+    const served = servedFileSystem(client, options);
+    if (!isRoot) return await own(served, await overlappingMountPoint(served));
     return await oneAtATime(async () => {
       const shared = await shareMount(served, mountPoint, options);
-      if (shared === undefined) return await own(served);
+      if (shared === undefined) return await own(served, await overlappingMountPoint(served));
       const { directory, sharedWith } = shared;
       logger.info({ directory, sharedWith }, 'mounted; the file system is shared with another mount');
       await client.close();
@@ -163,6 +164,28 @@ export async function startMount(
     await client.close();
     throw error;
   }
+}
+
+/** Throws MountError if the driver cannot keep the promise of an option. */
+function checkDriver(driver: Driver, { fuseblk, squash }: MountOptions): void {
+  if ((driver === 'fuse-native' || ownUid() !== 0) && fuseblk === 'on') {
+    throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
+  }
+  if (driver === 'fuse-native' && squash !== undefined) {
+    throw new MountError('failed', `${squash.users}_squash needs the driver devfuse`);
+  }
+}
+
+function servedFileSystem({ clusterId, steps }: TreeClient, options: MountOptions): ServedFileSystem {
+  const { allowOther, locks, durable, squash } = options;
+  return {
+    clusterId,
+    allowOther,
+    locks,
+    durable,
+    ...(steps.length > 0 && { steps }),
+    ...(squash && { squash: squashText(squash) }),
+  };
 }
 
 const clientNameOf = (mountPoint: string): string =>
@@ -185,7 +208,15 @@ async function serveMount(
   const fileSystem =
     driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }, () => mounted?.device) : vfs;
   const cpu = options.handoff === 'on' ? new CpuYielder() : undefined;
-  const components = { fileSystem, logger, timers, profiler, cpu };
+  const hasLeader = (): boolean => problemOf(client) === undefined;
+  const components = {
+    fileSystem: squashing(fileSystem, options.squash),
+    logger,
+    timers,
+    profiler,
+    cpu,
+    hasLeader,
+  };
   const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
   await frontEnd.start();
   mounted = await findMount(frontEnd.directory);
@@ -240,14 +271,23 @@ async function stopping(
   const close = (): Promise<void> => client.close();
   return {
     unmounted: Promise.race([frontEnd.unmounted, keeper.givenUp]),
-    async stop(servesOthers) {
-      const parts = { frontEnd, store, keeper, close, timers, logger };
+    async stop(servesOthers, holds = false) {
+      const hold = (): Promise<void> => holdOwn(frontEnd.directory, mounted?.device, logger);
+      const parts = { frontEnd, store, keeper, close, timers, logger, ...(holds && { hold }) };
       const report = await stopMount({ ...parts, ...(servesOthers && { servesOthers }) });
       stopped.resolve();
       await control.close(report);
       return report;
     },
   };
+}
+
+/** Leaves a placeholder, unless the directory no longer shows this device. Never rejects. */
+async function holdOwn(directory: string, device: string | undefined, logger: Logger): Promise<void> {
+  if (device === undefined || (await findMount(directory))?.device !== device) return;
+  await holdMountPoint(directory, logger).catch((error: unknown) => {
+    logger.error({ err: error, directory }, 'no placeholder can be left: the directory becomes a local one');
+  });
 }
 
 /** A mount that another process serves. The metrics are there, too. */
@@ -257,7 +297,7 @@ function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger)
     limits: [],
     sharedWith: shared.sharedWith,
     unmounted: untilSharedEnds(shared, timers),
-    async stop() {
+    async stop(_servesOthers, holds = false) {
       const link = await linkToMount(shared.directory);
       // The data belongs to the other process, so this one can only stop waiting for it.
       const ask: MountLink['ask'] = async (request) =>
@@ -266,6 +306,7 @@ function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger)
           : { state: 'pending', reason: 'the wait was interrupted' };
       const report = await untilStored({ ask, timers, logger });
       link.close();
+      if (holds) await holdOwn(shared.directory, shared.device, logger);
       await unmountShared(shared);
       return report;
     },
@@ -291,6 +332,7 @@ async function connect(
     followers: followers === 'on',
     worksAhead: durable === 'fsync' && mount.at === undefined,
     at: mount.at,
+    directory: splitSource(mount.source).directory,
   };
   return await TreeClient.connect(components, options, signal);
 }

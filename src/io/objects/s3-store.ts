@@ -18,6 +18,7 @@ import {
   ObjectStoreError,
   type PutOptions,
 } from '../../ports/object-store.ts';
+import { NO_HOME, ownHome } from '../os/own-account.ts';
 import { SystemTimers } from '../os/system-timers.ts';
 import { S3Connection } from './s3-connection.ts';
 import {
@@ -221,6 +222,8 @@ export class S3Store implements ObjectStore {
   async #connect(): Promise<S3Connection> {
     // Otherwise the SDK warns of the age of Node.js 20.
     process.env['AWS_SDK_JS_NODE_VERSION_SUPPORT_WARNING_DISABLED'] ??= 'true';
+    // The SDK looks for ~/.aws, and throws for a uid that has no home.
+    if (ownHome() === undefined) process.env['HOME'] = NO_HOME;
     const sdk = await import('./aws-sdk.ts');
     this.#connection ??= new S3Connection(sdk, this.#bucket, this.#silenceMs);
     return this.#connection;

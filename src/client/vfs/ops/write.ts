@@ -14,12 +14,23 @@ import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
  * Pages that the kernel writes back are taken after such a failure, because the kernel would drop
  * them. The error stays for the next call of a program.
  */
-export async function write(
+export function write(
   ctx: VfsContext,
   file: OpenFile,
   offset: number,
   data: Uint8Array,
   options: WriteOptions = {},
+): Promise<number> {
+  const copying = reserveAndCopy(ctx, file, offset, data, options);
+  return options.fromPageCache === true ? ctx.writeBack.mapped.receive(file, copying) : copying;
+}
+
+async function reserveAndCopy(
+  ctx: VfsContext,
+  file: OpenFile,
+  offset: number,
+  data: Uint8Array,
+  options: WriteOptions,
 ): Promise<number> {
   const { state } = file;
   if (data.length === 0) return 0;
@@ -54,7 +65,7 @@ async function overdraw(
 ): Promise<void> {
   const { state, uid } = file;
   if (error.code === 'EDQUOT') {
-    const fate = file.wasClosed === true && core.overdrafts.tryTake(uid, length) ? 'accepted' : 'lost';
+    const fate = file.wasClosed && core.overdrafts.tryTake(uid, length) ? 'accepted' : 'lost';
     if (file.overQuota !== fate) {
       core.logger.warn({ ino: state.ino, uid }, `pages of a memory map exceed a quota, and are ${fate}`);
     }
@@ -65,7 +76,7 @@ async function overdraw(
   throw error;
 }
 
-/** See FileSystem.tryWrite. It leaves every error to `write`. */
+/** See FileSystem.tryWrite. It leaves every error, and the pages of maps, to `write`. */
 export function tryWrite(
   ctx: WriteContext,
   file: OpenFile,
@@ -73,6 +84,7 @@ export function tryWrite(
   data: Uint8Array,
   options: TryWriteOptions,
 ): boolean {
+  if (options.fromPageCache === true) return false;
   const { state } = file;
   const append = isAppend(file, options);
   const isValid = data.length > 0 && Number.isSafeInteger(offset) && offset >= 0;

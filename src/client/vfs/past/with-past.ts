@@ -2,13 +2,15 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { type ErrnoName, FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { FileSystem, OpContext } from '../../../ports/file-system.ts';
+import type {
+  FileSystem,
+  KernelControl,
+  OpContext,
+  WholeFileSystem as Whole,
+} from '../../../ports/file-system.ts';
 import { type PastFiles, readOnly } from './past-files.ts';
 import { isPast } from './past-numbers.ts';
 import { RealLists } from './real-lists.ts';
-
-/** An optional method must be passed on too. */
-type Whole = Required<FileSystem>;
 
 const refuse = (): Promise<never> => Promise.reject(readOnly());
 const done = (): Promise<undefined> => Promise.resolve(undefined);
@@ -24,6 +26,7 @@ export function withPast(present: FileSystem, past: PastFiles, listName: Uint8Ar
   const lists = new RealLists(present, past, listName);
   return {
     ...names(present, past, lists, listName),
+    ...references(present, past),
     ...reads(present, past),
     ...listings(present, past, lists),
     ...changes(present, lists),
@@ -31,11 +34,12 @@ export function withPast(present: FileSystem, past: PastFiles, listName: Uint8Ar
     syncfs: (ctx) => present.syncfs(ctx),
     statfs: (ctx, ino) => present.statfs(ctx, ino !== undefined && isPast(ino) ? undefined : ino),
     onInvalidate: (listener, told) => present.onInvalidate(listener, told),
+    isWatched: (attr) => isPast(attr.ino as Ino) || present.isWatched(attr),
     close: () => present.close(),
   };
 }
 
-type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'forget' | 'mayKeepNames' | 'isExclusive' | 'isLeased';
+type Names = 'lookup' | 'tryLookup' | 'lookupInode' | 'mayKeepNames' | 'isExclusive' | 'isLeased';
 
 function names(
   present: FileSystem,
@@ -63,11 +67,25 @@ function names(
     // The numbers of the past last only while the kernel has them.
     lookupInode: (ctx, ino) =>
       isPast(ino) ? Promise.reject(new FsError('ESTALE')) : present.lookupInode(ctx, ino),
-    forget: (ino, count) => (isPast(ino) ? past : present).forget(ino, count),
     isExclusive: (ino) => !isPast(ino) && present.isExclusive(ino),
     mayKeepNames: (directory) => !isPast(directory) && present.mayKeepNames(directory),
     // Each lookup in the past checks the rights of its caller.
     isLeased: (entry, attr) => !isPast(entry.parent) && !isList(entry.name) && present.isLeased(entry, attr),
+  };
+}
+
+function references(present: FileSystem, past: PastFiles): Pick<Whole, 'forget' | 'useKernel'> {
+  let kernel: KernelControl | undefined;
+  return {
+    forget(ino, count) {
+      (isPast(ino) ? past : present).forget(ino, count);
+      // The past is never evicted, so it does not matter whether references are left.
+      if (isPast(ino)) kernel?.forgotten(ino);
+    },
+    useKernel(control) {
+      kernel = control;
+      present.useKernel?.(control);
+    },
   };
 }
 
