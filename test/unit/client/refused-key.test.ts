@@ -18,7 +18,7 @@ const UNLINK: Op = { body: { $case: 'unlink', value: { parent: ROOT_INO, name: b
 /** A cluster at which every connection shows the key that bob has at that moment. */
 class BobsCluster extends MetaCluster {
   #keys = 0;
-  #key: Principal | undefined;
+  #key: Principal = { role: 'client', name: 'bob', keyId: 'f'.repeat(32) };
 
   constructor() {
     super({ relays: false });
@@ -46,6 +46,16 @@ async function clusterWithBob(): Promise<BobsCluster> {
   await cluster.addBob();
   return cluster;
 }
+
+describe('the key of a client of another cluster', () => {
+  it('is not called revoked by a standby that never had a client', async () => {
+    const cluster = new BobsCluster();
+    await cluster.timers.advance(5_000);
+    const client = cluster.client('bob');
+    await assert.rejects(cluster.timers.resolve(client.statfs(), AT_ONCE_MS), /bob is unknown.*client add/);
+    await cluster.timers.resolve(client.close());
+  });
+});
 
 describe('a revoked key', () => {
   it('fails the first operation at once, also if the client knows only a follower', async () => {
