@@ -36,8 +36,8 @@ export function leadsAnother(a: Leader, b: Leader): boolean {
 }
 
 /**
- * Of two leaders of one cluster, the deposed one has the lower term. A copy of the cluster has terms
- * of its own, so the server that was named first decides which cluster is meant.
+ * Of two leaders of one cluster, the deposed one has the lower term. A copy of the cluster has
+ * terms of its own, so the server that was named first decides which cluster is meant.
  */
 export function leaderAmong(statuses: readonly ServerStatus[]): ServerStatus | undefined {
   const all = statuses.filter((status) => status.raft?.role === 'leader');

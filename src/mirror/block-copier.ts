@@ -41,7 +41,9 @@ export class BlockCopier {
     this.#c = components;
   }
 
-  /** Resolves when a commit may name these extents, with one whose block is lost if there is any. */
+  /**
+   * Resolves when a commit may name these extents, with one whose block is lost if there is any.
+   */
   async prepare(extents: readonly Extent[]): Promise<Extent | undefined> {
     const { to, bandwidth, signal } = this.#c;
     const blocks = byBlock(extents);

@@ -22,9 +22,9 @@ export interface DamageComponents {
 }
 
 /**
- * Lets a delta pass over blocks that the source has lost. The file of the standby names such a block
- * too, so it gives EIO there and never wrong bytes. The standby notes the file first. So no later
- * delta takes it for whole.
+ * Lets a delta pass over blocks that the source has lost. The file of the standby names such a
+ * block too, so it gives EIO there and never wrong bytes. The standby notes the file first. So no
+ * later delta takes it for whole.
  */
 export class Damage {
   /** Of the inodes that the delta has met. */
@@ -50,7 +50,9 @@ export class Damage {
     this.#found.add(file.ino);
   }
 
-  /** Reads the blocks of a file on the standby, or only one of them, and sends those that it lacks. */
+  /**
+   * Reads the blocks of a file on the standby, or only one of them, and sends those that it lacks.
+   */
   async check(file: Attr, only?: Uint8Array): Promise<void> {
     for await (const { extents } of chunksOf({ tree: this.#c.source, attr: file }, this.#c.signal)) {
       const chosen = extents.filter(

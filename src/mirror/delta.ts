@@ -160,8 +160,9 @@ export class Delta {
     const { paths } = this.#io.damage;
     const path = paths.get(directory) ?? EMPTY_BYTES;
     for await (const { after, pairs } of pairedPages(this.#io, ino)) {
-      for (const { name, wanted } of pairs)
+      for (const { name, wanted } of pairs) {
         if (wanted !== undefined) paths.set(wanted, pathBelow(path, name));
+      }
       const kept = pairs.filter(({ wanted, found }) => wanted?.ino === found?.ino);
       const others = pairs.filter(({ wanted, found }) => wanted?.ino !== found?.ino);
       const compareKept = async (): Promise<void> => {

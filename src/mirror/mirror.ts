@@ -83,7 +83,9 @@ export class Mirror {
     });
   }
 
-  /** Whether `rejoin` or `switch` has anything to do. Changes nothing, and throws their refusals. */
+  /**
+   * Whether `rejoin` or `switch` has anything to do. Changes nothing, and throws their refusals.
+   */
   async plan(step: 'rejoin' | 'switch'): Promise<boolean> {
     const [source, target] = await this.#sides();
     if (step === 'switch' && isStandby(source) && hasFollowed(source, target)) return false;

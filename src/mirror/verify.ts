@@ -80,8 +80,9 @@ class Comparison {
 
   async #inode(path: Uint8Array, wanted: Attr, found: Attr): Promise<void> {
     const hasChanged = (await this.#baseline.before(wanted))?.version !== wanted.version;
-    if (this.#readsBlocks && isRegular(found) && !(await this.#isReadable(found)))
+    if (this.#readsBlocks && isRegular(found) && !(await this.#isReadable(found))) {
       return this.#note(path, 'unreadable');
+    }
     this.#note(path, hasChanged ? 'changed' : await this.#problem(wanted, found));
     if (isDirectory(wanted)) this.#directories.add(() => this.#entries(path, wanted.ino, hasChanged));
   }

@@ -102,8 +102,8 @@ function leaderRisks(leaders: readonly Answer[]): readonly Finding[] {
 }
 
 /**
- * Repair counts only blocks that still have a copy. So the totals must tell of blocks that have none.
- * The servers answer at different moments, so a shortfall counts only if it shows again.
+ * Repair counts only blocks that still have a copy. So the totals must tell of blocks that have
+ * none. The servers answer at different moments, so a shortfall counts only if it shows again.
  */
 async function contentRisks(answers: readonly Answer[], lead: Answer): Promise<readonly Finding[]> {
   if (lead.registry === undefined || answers.some(({ report }) => report.health === 'down')) return [];
@@ -113,7 +113,8 @@ async function contentRisks(answers: readonly Answer[], lead: Answer): Promise<r
   const held = (nodes: readonly Answer[]): number =>
     sumOf(nodes.map(({ copyBytes }) => copyBytes ?? Number.POSITIVE_INFINITY));
   if (outsideTiers(lead) <= held(answers)) return [];
-  // The leader is asked before and after the nodes. So neither writes nor conversions look like a loss.
+  // The leader is asked before and after the nodes. So neither writes nor conversions look like a
+  // loss.
   const heldNow = held(await Promise.all(answers.map(({ report }) => ask(report))));
   const missing = Math.min(outsideTiers(lead), outsideTiers(await ask(lead.report))) - heldNow;
   if (missing <= 0) return [];

@@ -192,7 +192,8 @@ function hintOf({ repair, result }: FsckReport): string {
   const { degraded, unavailable, lost } = result.sums;
   if (!repair && degraded > 0) return 'copy good blocks from other nodes with: ringfs fsck --repair';
   if (unavailable > 0) return 'some nodes did not answer: find them with ringfs status, and start them';
-  if (lost > 0)
+  if (lost > 0) {
     return 'no node has a good copy of the lost blocks: restore these files from a backup. If the metadata is from before a tier was added, add that tier again with the same bucket';
+  }
   return 'some nodes could not copy blocks: see ringfs status, and the logs of the servers';
 }

@@ -86,10 +86,11 @@ async function reportPlan(file: string, data: string, flags: LoadFlags): Promise
     const { clusterId, meta } = await readDumpHeader(parts);
     const [rows, dumpIndex] = [await copyRows(parts, { write: async () => undefined }), meta?.index ?? 0];
     if (flags.json === true) printJson({ dryRun: true, data, clusterId, dumpIndex, rows });
-    else
+    else {
       process.stdout.write(
         `would load cluster ${printable(clusterId)} as of index ${dumpIndex} into ${data}; the dump has ${numbered(rows, 'row')}\n`,
       );
+    }
   } finally {
     await parts.return?.();
   }

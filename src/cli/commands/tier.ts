@@ -32,8 +32,9 @@ async function withTiers(
   try {
     const line = await work(client);
     const tiers = await client.reports();
-    if (flags.json === true)
+    if (flags.json === true) {
       return printJson({ tiers, ...(flags.dryRun === true && { dryRun: true, plan: line }) });
+    }
     const lines = [...(tiers.length > 0 ? [tableOf(tiers)] : []), ...(line === undefined ? [] : [line])];
     process.stdout.write(`${lines.join('\n') || 'there are no tiers'}\n`);
   } finally {
@@ -84,8 +85,9 @@ function warnOfProbe({ warnings, absent }: NodeAnswers): void {
 
 export async function runSet(name: string, flags: TierFlags): Promise<void> {
   const moves = (flags.endpoint ?? flags.region ?? flags.profile) !== undefined;
-  if (!moves && flags.after === undefined)
+  if (!moves && flags.after === undefined) {
     throw usageError('name --after, --endpoint, --region or --profile');
+  }
   await withTiers(flags, async (client) => {
     const tier = await client.named(name);
     const bucket = moves ? await triedAddress(client, tier, flags) : tier.bucket;
@@ -213,8 +215,9 @@ export function runRemove(name: string, flags: TierFlags): Promise<void> {
           : `take them out first: ringfs tier drain ${name}`,
       );
     }
-    if (flags.dryRun === true)
+    if (flags.dryRun === true) {
       return `would remove the tier ${name}${givesUp ? `, and give up ${amountOf(tier)}` : ''}`;
+    }
     await client.change({
       $case: 'set',
       value: { ...tier, mode: givesUp ? TierMode.ABANDONED : TierMode.DRAINING },

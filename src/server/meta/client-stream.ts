@@ -350,8 +350,9 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     this.#lead();
     await server.replica.readBarrier();
     await server.clients.refresh();
-    if (this.#rights === undefined)
+    if (this.#rights === undefined) {
       throw new RevokedError('EACCES', withoutRights(principal, server.clients.table.list));
+    }
   }
 
   /**

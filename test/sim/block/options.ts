@@ -102,7 +102,9 @@ export const DEFAULTS = {
   secondClusters: 0.3,
   /** Share of the listings of a bucket that lack objects, or end early. */
   shortListings: 0.2,
-  /** Share of the converted blocks whose object the bucket acknowledges, and then loses or damages. */
+  /**
+   * Share of the converted blocks whose object the bucket acknowledges, and then loses or damages.
+   */
   spoiledPuts: 0.05,
 };
 

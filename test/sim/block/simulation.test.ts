@@ -29,7 +29,16 @@ describe('the simulated block nodes', () => {
     for (let seed = 1; seed <= SEEDS; seed++) addCounts(total, await run(seed));
     t.diagnostic(JSON.stringify(total));
     // A simulation without faults proves nothing.
-    const rare = ['putsFailed', 'getsExcused', 'takenBack', 'tiers', 'tierDrains', 'formChanges', 'restores', 'secondClusters'];
+    const rare = [
+      'putsFailed',
+      'getsExcused',
+      'takenBack',
+      'tiers',
+      'tierDrains',
+      'formChanges',
+      'restores',
+      'secondClusters',
+    ];
     for (const [name, count] of Object.entries(total)) {
       if (!rare.includes(name)) assert.ok(count >= 1, `${name}: ${count}`);
     }

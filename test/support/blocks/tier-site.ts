@@ -42,7 +42,10 @@ export function wholeBlock({ id, data }: TestBlock): Extent {
   return { offset: 0, length, blockId, blockOffset: 0, blockLength: length, inline: EMPTY_BYTES };
 }
 
-/** Block nodes with tiers and their leader, in virtual time. The first node gets all requests but puts. */
+/**
+ * Block nodes with tiers and their leader, in virtual time. The first node gets all requests but
+ * puts.
+ */
 export class TierSite {
   readonly machine: NamespaceMachine;
   readonly ring: BlockCluster;

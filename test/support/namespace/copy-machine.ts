@@ -3,7 +3,9 @@ import type { NamespaceMachine } from './namespace-machine.ts';
 
 const ALL = { gte: Uint8Array.of(0), lt: Uint8Array.of(0xff) };
 
-/** Gives `to` the rows of `from`: as a loaded dump with this epoch, or as a disk image without one. */
+/**
+ * Gives `to` the rows of `from`: as a loaded dump with this epoch, or as a disk image without one.
+ */
 export function copyMachine(from: NamespaceMachine, to: NamespaceMachine, epoch = ''): void {
   to.store.writeSync([
     ...to.store.scanSync(ALL).map(([key]) => ({ type: 'del', key }) as const),

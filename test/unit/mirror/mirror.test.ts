@@ -400,7 +400,8 @@ describe('a source from an older disk', () => {
         const [note] = (await p.one.row()).standbys;
         await p.file('later', 10);
         await p.round();
-        // The source gets the notes of the image back. Its log is past the standby's moment already.
+        // The source gets the notes of the image back. Its log is past the standby's moment
+        // already.
         const change =
           note === undefined
             ? ({ $case: 'forgetStandby', value: 'two' } as const)
@@ -495,8 +496,9 @@ describe('a block that the standby has lost', () => {
           ['unreadable'],
         );
         assert.equal((await verify(p.source, p.target, undefined, false)).different, 0);
-        if (by !== 'a full delta')
+        if (by !== 'a full delta') {
           await p.commit(op.copyRange(ino, 0, await p.commit(op.mkfile(ROOT_INO, 'g')), 0, 50_000));
+        }
         assert.equal((await p.round(by === 'a full delta')).blocks, 1);
         await p.expectEqual();
       }),

@@ -29,12 +29,13 @@ const mirrorCommand = (from: string, to: string): string => `ringfs mirror --ser
 export const runSwitch = (flags: PairFlags & Force): Promise<void> =>
   untilStopped((signal) =>
     withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
-      if (flags.dryRun === true)
+      if (flags.dryRun === true) {
         return reportPlan(
           flags,
           await mirror.plan('switch'),
           `${to} would take the writes, and ${from} would be its standby`,
         );
+      }
       await mirror.switch(flags.force === true);
       report(flags, { source: to, standby: from }, [
         `${to} takes the writes, and ${from} is its standby; keep it in step with: ${mirrorCommand(to, from)}`,
@@ -45,12 +46,13 @@ export const runSwitch = (flags: PairFlags & Force): Promise<void> =>
 export const runRejoin = (flags: PairFlags & Force): Promise<void> =>
   untilStopped((signal) =>
     withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
-      if (flags.dryRun === true)
+      if (flags.dryRun === true) {
         return reportPlan(
           flags,
           await mirror.plan('rejoin'),
           `a snapshot would keep the tree of ${to}, and the next delta would replace it with that of ${from}`,
         );
+      }
       const snapshot = await mirror.rejoin(flags.force === true);
       report(flags, { source: from, standby: to, snapshot: snapshot ?? null }, [
         ...(snapshot === undefined ? [] : [`the snapshot ${snapshot} of ${to} keeps the tree that it had`]),

@@ -25,7 +25,9 @@ import { isUnfinished, MIRROR_KEY, mirrorOf, SHOWN_SNAPSHOT, takesWrites, UNFINI
 
 /** The standbys that a source remembers. */
 export const STANDBYS_MAX = 8;
-/** A source with more has lost its disks rather than some files. The standby should not follow it. */
+/**
+ * A source with more has lost its disks rather than some files. The standby should not follow it.
+ */
 const DAMAGED_FILES_MAX = 256;
 
 interface Step {

@@ -8,8 +8,9 @@ import type { TierParts } from './parts.ts';
 import type { Round, TaskPlan } from './task.ts';
 
 /**
- * Finds rows without an object, in this node's share of each bucket. Rows and listings have the same
- * order, so one pass compares them. A listing may lack objects, so only a request for one decides.
+ * Finds rows without an object, in this node's share of each bucket. Rows and listings have the
+ * same order, so one pass compares them. A listing may lack objects, so only a request for one
+ * decides.
  */
 export class Audit implements TaskPlan {
   readonly name = 'the audit of a bucket';
@@ -53,13 +54,15 @@ export class Audit implements TaskPlan {
         if (form?.tier !== tier) continue;
         const id = toHex(blockId) as BlockId;
         const name = formName(id, form);
-        while (listed !== undefined && listed < name)
+        while (listed !== undefined && listed < name) {
           listed = (await names.next()).value as string | undefined;
+        }
         if (listed !== name) unlisted.push([id, form]);
       }
       await round.each(unlisted, async ([id, form]) => {
-        if ((await forms.look(id, form)) === FormState.UNAVAILABLE)
+        if ((await forms.look(id, form)) === FormState.UNAVAILABLE) {
           throw new ObjectStoreError(`the form of ${id} cannot be seen`);
+        }
       });
       if (forms.suspects.size >= LOST_FORMS_MAX) return;
     }

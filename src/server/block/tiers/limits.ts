@@ -33,7 +33,9 @@ export const CONVERT_PAUSE_MS_PER_COPY = 0.5;
  */
 export const CACHE_PART_DEFAULT = 1 / 10;
 export const CACHE_ROOM_PART = 1 / 20;
-/** The owner of a bucket renews its claim at this interval. An older disk image is then no owner. */
+/**
+ * The owner of a bucket renews its claim at this interval. An older disk image is then no owner.
+ */
 export const CLAIM_INTERVAL_MS = 60_000;
 /** Lost forms that a node remembers. More do not change what the operator has to do. */
 export const LOST_FORMS_MAX = 4_096;

@@ -11,7 +11,10 @@ import { bucketError } from './bucket-marker.ts';
 import { FORMS_IN_FLIGHT_MAX, MOVE_SAMPLES_MAX } from './limits.ts';
 import type { TierParts } from './parts.ts';
 
-/** What `ringfs tier` and `ringfs fsck` ask of a node. All throw ObjectStoreError, BlockRequestError. */
+/**
+ * What `ringfs tier` and `ringfs fsck` ask of a node. All throw ObjectStoreError,
+ * BlockRequestError.
+ */
 
 /** Tries the bucket of a new tier, or the new address of a bucket. Returns warnings. */
 export async function probeBucket(

@@ -94,8 +94,9 @@ export class Sweep implements TaskPlan {
       const isSpare = await this.#secure(place, page[at]!, forms[at]!.form, index);
       if (isSpare && verdicts[at] === Verdict.SPARE) garbage.push(page[at]!);
     });
-    if (garbage.length > 0 && (await place.delete(garbage.map(({ name }) => name))))
+    if (garbage.length > 0 && (await place.delete(garbage.map(({ name }) => name)))) {
       counts.deleted += garbage.length;
+    }
   }
 
   /** Makes sure that the block does not depend on this object. Returns false if it still may. */

@@ -41,7 +41,9 @@ export class SecondCluster {
     );
   }
 
-  /** The buckets begin as those of RingFS 0.2.0, whose markers cannot tell a clone from the owner. */
+  /**
+   * The buckets begin as those of RingFS 0.2.0, whose markers cannot tell a clone from the owner.
+   */
   #haveOwners(): boolean {
     return [...this.#c.tiers.buckets.values()].every(({ content }) =>
       toBinary(content.objects.get('ringfs-tier.json')!).includes('owner'),
@@ -62,8 +64,9 @@ export class SecondCluster {
     const node = this.#nodeOf(metadata, isClone);
     node.start();
     const active = activeTier(metadata.tiers());
-    if (drains && active !== undefined)
+    if (drains && active !== undefined) {
       void metadata.manageTiers({ $case: 'set', value: { ...active, mode: TierMode.DRAINING } });
+    }
     this.#watch(node, processes.get('meta')!);
   }
 
@@ -112,8 +115,9 @@ export class SecondCluster {
   #watch(node: SimNode, leader: SimProcess): void {
     const { world } = this.#c;
     const ring = node.server!.ringNodes();
-    if (ring.length > 1)
+    if (ring.length > 1) {
       world.fail(new Violation('copy', `the second cluster is in a ring of ${ring.join()}`));
+    }
     if (!world.healing) return void world.queue.after(WATCH_MS, () => this.#watch(node, leader));
     node.kill();
     leader.alive = false;

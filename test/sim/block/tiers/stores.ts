@@ -11,8 +11,8 @@ const LATE_MS_MAX = 40_000;
 const LISTED_MS_MAX = 10_000;
 
 /**
- * A bucket that throttles, is away, lies in listings, spoils objects, and applies requests long after
- * their timeout.
+ * A bucket that throttles, is away, lies in listings, spoils objects, and applies requests long
+ * after their timeout.
  */
 export class SimBucket {
   readonly content = new MemoryObjectStore();
