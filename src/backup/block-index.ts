@@ -6,6 +6,7 @@ import { BackupIndex, type Bundle } from '../gen/ringfs/v1/backup.ts';
 import { type ObjectStore, ObjectStoreError } from '../ports/object-store.ts';
 import { BUNDLES_IN_FLIGHT_MAX, INDEX_BLOCKS_MAX } from './limits.ts';
 import { putNamed, readNamed } from './named-objects.ts';
+import { readObject } from './read-object.ts';
 
 export const INDEXES = 'index';
 const BUNDLE_NAME = /^data\/[0-9a-f]{2}\/[0-9a-f]{30}$/;
@@ -89,7 +90,7 @@ export class BlockIndex {
     const names = (await listBundles(this.#store)).filter((name) => !this.#fullyListed.has(name));
     await forEachLimited(names, BUNDLES_IN_FLIGHT_MAX, async (name) => {
       signal?.throwIfAborted();
-      const bytes = await this.#store.get(name);
+      const bytes = await readObject(this.#store, name);
       if (bytes === undefined) return;
       const forms = [...formsIn(bytes)].filter(({ id }) => this.#locationIn(name, id) === undefined);
       for (const { id } of forms) added.add(id);

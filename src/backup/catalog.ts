@@ -1,4 +1,5 @@
 import type { ObjectStore } from '../ports/object-store.ts';
+import { readObject } from './read-object.ts';
 
 const CATALOG = 'catalog';
 
@@ -19,7 +20,7 @@ export class Catalog {
   }
 
   async read(): Promise<Set<string>> {
-    const lines = new TextDecoder().decode(await this.#store.get(CATALOG)).split('\n');
+    const lines = new TextDecoder().decode(await readObject(this.#store, CATALOG)).split('\n');
     return new Set(lines.filter((line) => HASHED_NAME.test(line)));
   }
 

@@ -33,6 +33,8 @@ export interface CreateComponents extends LockComponents, Pick<TreeSaverComponen
 export interface Created {
   readonly backup: Backup;
   readonly sent: BlockSender['sent'];
+  /** The first of `backup.omittedFiles`. */
+  readonly omittedPaths: string[];
   /** Their pending changes may be missing. */
   readonly silentClients: readonly string[];
 }
@@ -79,7 +81,11 @@ export async function createBackup(
       const base = whole && (await unlessGone(baseOf(c, whole, snapshot)));
       const onProgress = (done: BackupSums): void => c.onProgress(done, sender.sent.bytes);
       const before = base && (await repository.rootOf(whole!));
-      const saved = await saveTree({ ...c, repository, sender, tree, base, onProgress }, directory, before);
+      const { omittedPaths, ...saved } = await saveTree(
+        { ...c, repository, sender, tree, base, onProgress },
+        directory,
+        before,
+      );
       const time = c.sourceTimeMs === undefined ? snapshot.time! : instantOfMs(c.sourceTimeMs);
       const manifest: BackupManifest = {
         ...saved,
@@ -98,7 +104,12 @@ export async function createBackup(
       const id = await putNamed(store, MANIFESTS, BackupManifest.encode(manifest).finish());
       // A prune that begins after this sees the manifest.
       await lock.confirm();
-      return { backup: { ...manifest, id }, sent: sender.sent, silentClients: snapshot.silentClients };
+      return {
+        backup: { ...manifest, id },
+        omittedPaths,
+        sent: sender.sent,
+        silentClients: snapshot.silentClients,
+      };
     };
     return await versions.holding(directory, save, signal).catch(async (error: unknown) => {
       await sender.writeIndex().catch(() => undefined);
@@ -123,7 +134,8 @@ async function wholeBase(
   return lostPages.size === 0 && [...blocks].every((id) => index.has(id)) ? last : undefined;
 }
 
-type Saved = Pick<BackupManifest, 'page' | 'sums' | 'omittedFiles' | 'omittedPaths' | 'unreadableFiles'>;
+type Saved = Pick<BackupManifest, 'page' | 'sums' | 'omittedFiles' | 'unreadableFiles'> &
+  Pick<Created, 'omittedPaths'>;
 
 /**
  * A page is written before the blocks of its files are fetched. So after a walk that finds lost
@@ -143,10 +155,11 @@ async function saveTree(
     before,
   );
   assert(root !== undefined, 'only files are omitted');
-  const page = fromHex(await sender.page({ entries: [root], extents: [], xattrs: [] }));
+  const { omitted, unreadable } = saver;
+  const top = { ...root, omitted: omitted.count === 0 ? undefined : omitted };
+  const page = fromHex(await sender.page({ entries: [top], extents: [], xattrs: [] }));
   await sender.finish();
   if (sender.lost.size > lostBefore) return await saveTree(c, directory, before);
-  const { omitted, unreadable } = saver;
   return {
     page,
     sums: root.sums,

@@ -3,6 +3,7 @@ import type { BlockId } from '../base/ids.ts';
 import { blockOfForm } from '../content/block-form.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
 import { BLOCKS_IN_FLIGHT_MAX, BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
+import { readObject } from './read-object.ts';
 import { idOf, type Repository } from './repository.ts';
 
 export interface CheckOptions {
@@ -27,7 +28,7 @@ export class DamageCheck {
   probe(ids: Iterable<BlockId>): Promise<BlockId[]> {
     const { store, index } = this.#repository;
     return this.#lacking([...ids], BLOCKS_IN_FLIGHT_MAX, async (bundle) => {
-      const end = await store.get(bundle.name, { offset: bundle.size - 1, length: 1 });
+      const end = await readObject(store, bundle.name, { offset: bundle.size - 1, length: 1 });
       // A note of damage is checked again, because the store may have recovered.
       if (end?.length !== 1 || !bundle.blocks.every(({ id }) => index.has(idOf(id))))
         await this.#read(bundle);
@@ -41,7 +42,7 @@ export class DamageCheck {
 
   /** Whether the store gives back a bundle as it was written. */
   async isWhole({ name, blocks }: Bundle): Promise<boolean> {
-    const bytes = await this.#repository.store.get(name);
+    const bytes = await readObject(this.#repository.store, name);
     return blocks.every((block) => hasBlock(bytes, block));
   }
 
@@ -67,8 +68,16 @@ export class DamageCheck {
 
   async #read({ name, blocks }: Bundle): Promise<void> {
     const { store, index } = this.#repository;
-    const bytes = await store.get(name);
-    for (const block of blocks) index.learn(idOf(block.id), name, hasBlock(bytes, block));
+    const bytes = await readObject(store, name);
+    for (const block of blocks) {
+      const range = { offset: block.offset, length: block.size };
+      // A bad sector fails the read of the whole bundle, but harms only its own block.
+      const isGood =
+        bytes?.length === 0
+          ? hasBlock(await readObject(store, name, range), { ...block, offset: 0 })
+          : hasBlock(bytes, block);
+      index.learn(idOf(block.id), name, isGood);
+    }
   }
 }
 

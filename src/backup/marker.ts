@@ -43,11 +43,12 @@ export function checkContentKey({ contentKey }: Marker, ofCluster: string): void
   );
 }
 
-/**
- * Makes an empty store the repository of a cluster. `adopts`: also that of another one. Throws
- * BackupError, ObjectStoreError.
- */
-export async function claim(store: ObjectStore, own: Marker, adopts: boolean): Promise<void> {
+/** Throws what `claim` would, and writes nothing. Returns the present marker. */
+export async function checkClaim(
+  store: ObjectStore,
+  own: Marker,
+  adopts: boolean,
+): Promise<Marker | undefined> {
   const marker = await readMarker(store);
   if (marker === undefined) {
     for await (const name of store.list('')) {
@@ -66,8 +67,17 @@ export async function claim(store: ObjectStore, own: Marker, adopts: boolean): P
       );
     }
     checkContentKey(marker, own.contentKey);
-    if (marker.identity === own.identity) return;
   }
+  return marker;
+}
+
+/**
+ * Makes an empty store the repository of a cluster. `adopts`: also that of another one. Throws
+ * BackupError, ObjectStoreError.
+ */
+export async function claim(store: ObjectStore, own: Marker, adopts: boolean): Promise<void> {
+  const marker = await checkClaim(store, own, adopts);
+  if (marker?.identity === own.identity) return;
   const bytes = new TextEncoder().encode(`${JSON.stringify({ format: FORMAT, ...own })}\n`);
   await store.put(MARKER, bytes, { ifAbsent: marker === undefined });
   if ((await readMarker(store))?.identity !== own.identity) {

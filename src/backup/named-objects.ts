@@ -7,6 +7,7 @@ import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { Catalog, HASHED_NAME } from './catalog.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
+import { readObject } from './read-object.ts';
 
 /** Objects whose name is the hash of their content. All functions throw ObjectStoreError. */
 
@@ -19,7 +20,7 @@ export async function putNamed(store: ObjectStore, folder: string, bytes: Uint8A
   const name = `${folder}/${block.id}`;
   await new Catalog(store).update([name]);
   await store.put(name, formOf(block));
-  const stored = await store.get(name);
+  const stored = await readObject(store, name);
   if (stored === undefined || blockOfForm(block.id, stored) === undefined) {
     throw new BackupError(`the store does not give back ${name}, which was just written`);
   }
@@ -46,7 +47,7 @@ export async function readNamed<T>(
   await forEachLimited(names, BLOCKS_IN_FLIGHT_MAX, async (name) => {
     const id = HASHED_NAME.exec(name)?.[1] as BlockId | undefined;
     if (id === undefined || !name.startsWith(`${folder}/`)) return;
-    const form = await store.get(name);
+    const form = await readObject(store, name);
     const block = form && blockOfForm(id, form);
     if (form !== undefined) named.found.set(id, block && decoded(decode, block.data));
     else if (listed.has(name)) named.vanished.push(id);

@@ -1,4 +1,4 @@
-/** With paths of the longest length, a manifest is still far smaller than the largest block. */
+/** With paths of the longest length, a page is still far smaller than the largest block. */
 const PATHS_LISTED_MAX = 100;
 
 /** The number of some paths, and the first of them as text. */

@@ -13,6 +13,7 @@ import { Lock, type LockComponents } from './lock.ts';
 import { type Backup, objectNames } from './manifests.ts';
 import type { Marker } from './marker.ts';
 import { allBackups, provenBlocks } from './prune-proof.ts';
+import { readObject } from './read-object.ts';
 import { idOf, Repository } from './repository.ts';
 import { type Keeping, Retention } from './retention.ts';
 
@@ -108,7 +109,7 @@ async function repacked(
   const writer = new BundleWriter({ store, random, onStored: async (bundle) => void bundles.push(bundle) });
   for (const bundle of sparse) {
     signal?.throwIfAborted();
-    const bytes = await store.get(bundle.name);
+    const bytes = await readObject(store, bundle.name);
     for (const { id, offset, size } of bundle.blocks) {
       const block = bytes && blockOfForm(idOf(id), bytes.subarray(offset, offset + size));
       if (block === undefined) throw new DamageError(`${bundle.name} is damaged, so nothing was deleted`);

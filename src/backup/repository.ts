@@ -14,6 +14,7 @@ import { BackupError, DamageError } from './backup-error.ts';
 import { BlockIndex } from './block-index.ts';
 import type { Marker } from './marker.ts';
 import { decoded } from './named-objects.ts';
+import { readObject } from './read-object.ts';
 
 /** A page begins with its length, because encryption may fill it with zeros. */
 const LENGTH_BYTES = 4;
@@ -83,7 +84,7 @@ export class Repository {
   async #anyCopy(id: BlockId): Promise<HashedBlock> {
     let problem = `no index has the block ${id}`;
     for (const { bundle, offset, size } of this.index.locationsOf(id)) {
-      const form = await this.store.get(bundle.name, { offset, length: size });
+      const form = await readObject(this.store, bundle.name, { offset, length: size });
       const block = form && blockOfForm(id, form);
       this.index.learn(id, bundle.name, block !== undefined);
       if (block !== undefined) return block;

@@ -1,3 +1,5 @@
+import { EMPTY_BYTES } from '../base/bytes.ts';
+import { BackupManifest } from '../gen/ringfs/v1/backup.ts';
 import { type Backup, isEmpty, orderOf } from './manifests.ts';
 
 export interface Keeping {
@@ -42,6 +44,13 @@ export class Retention {
       else removed.push([backup, later.at(-1)!]);
     }
     return new Map(removed.reverse());
+  }
+
+  /** The backups that would go after one more that is whole and has files. */
+  removedAfter(oldestFirst: readonly Backup[], next: Pick<Backup, 'path' | 'identity'>): Backup[] {
+    const sums = { files: 1, directories: 1, bytes: 0 };
+    const planned = { ...BackupManifest.decode(EMPTY_BYTES), ...next, id: '', orderMs: this.#nowMs, sums };
+    return [...this.removedOf([...oldestFirst, planned]).keys()];
   }
 
   /** `later`: the backups that stay and replace it, newest first. */

@@ -14,6 +14,9 @@ export class ObjectStoreError extends Error {
   override readonly name = 'ObjectStoreError';
 }
 
+/** The disk has failed to read this object. It may still give others. */
+export class UnreadableObjectError extends ObjectStoreError {}
+
 /**
  * Named, immutable objects: a place in a bucket, or a folder. A name is a relative path. All
  * methods throw ObjectStoreError, with a message for people.

@@ -40,6 +40,9 @@ describe('backups of a cluster', () => {
     for (const top of [local('original'), cluster.mount]) {
       await shAsync(`cd ${top}/project/src && echo new > 1.c && touch -d 2020-01-01 1.c`);
     }
+    const names = await store.names('backups');
+    assert.equal((await json('create', ...bucket, '--keep', '1', '--dry-run')).removed.length, 1);
+    assert.deepEqual(await store.names('backups'), names);
     assert.ok((await json('create', ...bucket, '--keep', '1')).sentBytes < 500_000);
     await cluster.remove();
     assert.match(await succeeds('backup', 'verify', ...bucket), /of 1 backup, in .*: no damage/);

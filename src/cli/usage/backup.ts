@@ -4,7 +4,7 @@ import { READABLE_CLASSES } from '../../io/objects/s3-warnings.ts';
 import { duration } from '../../text/duration.ts';
 import { integer } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
-import { guarded } from './guards.ts';
+import { dryRun, guarded } from './guards.ts';
 import { ofBucket } from './tier.ts';
 
 const BACKUP_HELP = `
@@ -49,7 +49,9 @@ export function addBackup(root: Command): void {
         duration(0, DAY),
         RETRY_SECONDS_DEFAULT,
       );
-  writing(add('create'))
+  const create = writing(add('create'));
+  create
+    .on('option:every', (text: string) => create.setOptionValue('everyLacksUnit', /^\d+$/.test(text.trim())))
     .description('save one moment of the tree; it sends only what is new')
     .option('--path <dir>', 'the directory of the tree', '/')
     .option('--every <time>', 'go on running, and make a backup in each such period', duration(1, 365 * DAY))
@@ -58,6 +60,7 @@ export function addBackup(root: Command): void {
     .option('--existing', 'fail if the place has no backups yet, as on a disk that is not mounted')
     .option('--allow-stale', 'also save a standby that is far behind its source')
     .option('--force', 'write below a mount point without its disk, and prune as prune --force does')
+    .addOption(dryRun().conflicts('every'))
     .action(lazily(commands.backupCreate, (module) => module.runCreate));
   addUpkeep(add);
   addReading(add);
@@ -74,7 +77,7 @@ function addUpkeep(add: (name: string) => Command): void {
     .action(lazily(commands.backupUpkeep, (module) => module.runVerify));
   writing(add('repair'))
     .description('rebuild damaged or lost indexes from the bundles')
-    .option('--dry-run', 'only show what would change')
+    .addOption(dryRun())
     .action(lazily(commands.backupUpkeep, (module) => module.runRepair));
   guarded(writing(add('prune')), { durations: ['--keep-within'] })
     .description('delete old backups, and the blocks that only they have')
@@ -84,7 +87,7 @@ function addUpkeep(add: (name: string) => Command): void {
       'the newest stays, and those of this time before it',
       duration(1, 36_500 * DAY),
     )
-    .option('--dry-run', 'only show what would go')
+    .addOption(dryRun())
     .option('--force', 'also where the later backups are empty, incomplete, damaged or of another cluster')
     .action(lazily(commands.backupUpkeep, (module) => module.runPrune));
 }
@@ -102,7 +105,7 @@ function addReading(add: (name: string) => Command): void {
     .option('--backup <name>', 'which one (default: the newest)', parseName)
     .option('--path <path>', 'a file or a directory, by the path that it had (default: all)')
     .option('--to <path>', 'a new path or an empty directory of the tree (default: the path that it had)')
-    .option('--dry-run', 'only show what would be restored, and check the target')
+    .addOption(dryRun())
     .option('--stop-at-damage', 'restore nothing if a file is damaged, instead of all other files')
     .action(lazily(commands.backupRestore, (module) => module.runRestore));
 }

@@ -7,6 +7,7 @@ import {
   type ObjectStore,
   ObjectStoreError,
   type PutOptions,
+  UnreadableObjectError,
 } from '../../ports/object-store.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 
@@ -86,7 +87,10 @@ export class FolderStore implements ObjectStore {
       }
     } catch (error) {
       if (isAbsence(error)) return undefined;
-      throw this.#failure(error);
+      throw this.#failure(
+        error,
+        (error as NodeJS.ErrnoException).code === 'EIO' ? UnreadableObjectError : ObjectStoreError,
+      );
     }
   }
 
@@ -137,7 +141,7 @@ export class FolderStore implements ObjectStore {
     return file;
   }
 
-  #failure(cause: unknown): ObjectStoreError {
-    return new ObjectStoreError(`${this.#root}: ${(cause as Error).message}`, { cause });
+  #failure(cause: unknown, Kind = ObjectStoreError): ObjectStoreError {
+    return new Kind(`${this.#root}: ${(cause as Error).message}`, { cause });
   }
 }

@@ -6,6 +6,7 @@ import { repair } from '../../../src/backup/repair.ts';
 import { idOf, Repository } from '../../../src/backup/repository.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
+import { UnreadableObjectError } from '../../../src/ports/object-store.ts';
 import type { BackupSite } from '../../support/meta/backup-site.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
@@ -64,6 +65,19 @@ describe('damage in a place of backups', () => {
     }
   });
 
+  test('of a sector costs only the file that lies there', async (backups, _, t) => {
+    const { backup } = await backups.create();
+    const get = backups.store.get.bind(backups.store);
+    const failing: typeof get = (name, range) =>
+      name.startsWith('data/') && (range?.length ?? 50_000) >= 50_000
+        ? Promise.reject(new UnreadableObjectError('EIO'))
+        : get(name, range);
+    t.mock.method(backups.store, 'get', failing);
+    const damaged = new Set<string>();
+    await backups.restore(backup, '/copy', undefined, damaged);
+    assert.deepEqual([...damaged, (await backups.verify()).damagedBlocks], ['/copy/a/f', 1]);
+  });
+
   test('of a page costs only its directory, until the next backup', async (backups, site) => {
     const { backup } = await backups.create();
     const repository = await Repository.open(backups.store, backups.components().marker, undefined);
@@ -96,7 +110,15 @@ describe('a backup of a damaged cluster', () => {
     const fetch = () => Promise.reject(new FsError('EIO'));
     const first = await backups.create({ fetch });
     const { backup } = await backups.create({ fetch });
-    assert.deepEqual([backup.omittedPaths, backup.sums!.files], [['/src/a/f'], 1]);
+    const repository = await Repository.open(backups.store, backups.components().marker, undefined);
+    assert.deepEqual(
+      [(await repository.rootOf(backup)).omitted?.paths, backup.sums!.files],
+      [['/src/a/f'], 1],
+    );
+    assert.ok(
+      !op.text(backups.store.objects.get(`backups/${backup.id}`)!).includes('/a/f'),
+      'a manifest is not encrypted',
+    );
     assert.deepEqual(
       (await backups.prune(1)).removed.map(({ id }) => id),
       [first.backup.id],
@@ -118,7 +140,7 @@ describe('a backup of a damaged cluster', () => {
         return await work(snapshot);
       });
     t.mock.method(versions, 'holding', purging);
-    const { backup } = await backups.create();
-    assert.deepEqual([backup.omittedPaths, backup.sums!.files], [['/src/b/g'], 1]);
+    const { backup, omittedPaths } = await backups.create();
+    assert.deepEqual([omittedPaths, backup.sums!.files], [['/src/b/g'], 1]);
   });
 });

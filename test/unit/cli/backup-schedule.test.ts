@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { instantOfMs } from '../../../src/base/instant.ts';
-import { onSchedule } from '../../../src/cli/commands/backup/schedule.ts';
+import { checkBarePeriod, onSchedule } from '../../../src/cli/commands/backup/schedule.ts';
 import { Stopped } from '../../../src/cli/until-signal.ts';
 import { CliError } from '../../../src/text/cli-error.ts';
 
@@ -15,6 +15,13 @@ const steppedTimers = () => ({
   async sleep(ms: number) {
     this.ms += ms;
   },
+});
+
+it('a period without a unit is refused only where it would push out the backups', () => {
+  const daily = [0, 1, 2].map((day) => day * 1_440 * MINUTE_MS);
+  assert.throws(() => checkBarePeriod(24, daily), /has no unit/);
+  checkBarePeriod(86_400, daily);
+  checkBarePeriod(24, []);
 });
 
 it('a schedule waits only one period after a backup from the future, and says so', async (t) => {

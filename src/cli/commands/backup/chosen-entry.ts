@@ -38,7 +38,8 @@ export async function chosenEntry(
     throw new BackupError(`the backup ${shortName(backup.id)} of ${backup.path} does not have ${path}`);
   }
   const below = textOfNames(names).replace(/\/?$/, '/');
-  const paths = backup.omittedPaths.filter((each) => each.startsWith(below));
-  const unrecorded = entry.sums === undefined ? 0 : backup.omittedFiles - backup.omittedPaths.length;
+  const recorded = (await repository.rootOf(backup)).omitted?.paths ?? [];
+  const paths = recorded.filter((each) => each.startsWith(below));
+  const unrecorded = entry.sums === undefined ? 0 : backup.omittedFiles - recorded.length;
   return { repository, backup, entry, names, omitted: { count: paths.length + unrecorded, paths } };
 }

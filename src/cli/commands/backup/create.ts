@@ -1,9 +1,10 @@
 import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.ts';
 import { BackupError } from '../../../backup/backup-error.ts';
-import { type Created, createBackup } from '../../../backup/create.ts';
+import { createBackup } from '../../../backup/create.ts';
 import { readManifests, timeOf } from '../../../backup/manifests.ts';
-import { readMarker } from '../../../backup/marker.ts';
+import { checkClaim, readMarker } from '../../../backup/marker.ts';
 import { type Pruned, prune } from '../../../backup/prune.ts';
+import { Retention } from '../../../backup/retention.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
@@ -16,8 +17,8 @@ import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { atPath, withFiles } from '../files/session.ts';
 import { sumsText } from '../history/restore.ts';
-import { jsonOf, OMITTED, omittedOf, pathsText, prunedLines, report, textOf } from './report.ts';
-import { onSchedule } from './schedule.ts';
+import { jsonOf, OMITTED, pathsText, prunedLines, report, textOf } from './report.ts';
+import { checkBarePeriod, onSchedule } from './schedule.ts';
 import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
 import { unmountedDiskOf } from './unmounted-disk.ts';
 
@@ -26,6 +27,8 @@ interface CreateFlags extends BackupFlags {
   readonly adopt?: boolean;
   /** Seconds. */
   readonly every?: number;
+  readonly everyLacksUnit?: boolean;
+  readonly dryRun?: boolean;
   readonly keep?: number;
   readonly existing?: boolean;
   readonly allowStale?: boolean;
@@ -38,14 +41,15 @@ export async function runCreate(typed: string, flags: CreateFlags): Promise<void
     withFiles(flags, ({ client }) =>
       withPlace(typed, flags, async (place) => {
         await checkPlace(place, typed, { ...flags, existing: hasBackups || flags.existing === true });
-        await createAndPrune(place, client, { ...flags, path }, onMade);
+        await (flags.dryRun === true ? showPlan : createAndPrune)(place, client, { ...flags, path }, onMade);
       }),
     );
   if (flags.every === undefined) return await once();
   // A restart makes no backup before its time, so it cannot push out the old ones.
   const { backups } = await withPlace(typed, flags, ({ store }) => readManifests(store));
-  const last = backups.findLast((each) => each.path === path);
-  await onSchedule(new SystemTimers(), flags.every * 1000, last && timeOf(last), once);
+  const timesMs = backups.filter((each) => each.path === path).map(timeOf);
+  if (flags.everyLacksUnit === true && flags.keep !== undefined) checkBarePeriod(flags.every, timesMs);
+  await onSchedule(new SystemTimers(), flags.every * 1000, timesMs.at(-1), once);
 }
 
 /** A disk that is not mounted looks like an empty place. Throws BackupError. */
@@ -96,19 +100,34 @@ async function sourceTimeOf({ meta, rights }: TreeClient, allowStale = false): P
   return state.row?.source?.timeMs || undefined;
 }
 
+async function showPlan(place: Place, client: TreeClient, flags: CreateFlags): Promise<void> {
+  const { path, keep = Number.POSITIVE_INFINITY, force } = flags;
+  const [{ cluster }, , adopts] = await prepare(place, client, flags);
+  await checkClaim(place.store, cluster, adopts);
+  const { backups } = await readManifests(place.store);
+  const retention = new Retention({ newest: keep, onlyPath: path, force }, Date.now());
+  const removed = retention.removedAfter(backups, { path, identity: cluster.identity });
+  report(flags, { path, removed: removed.map(jsonOf), dryRun: true }, [
+    ...removed.map((backup) => `  ${textOf(backup)}`),
+    `would make a backup of ${path}, and delete ${numbered(removed.length, 'backup')}`,
+  ]);
+}
+
 async function createAndPrune(
   place: Place,
   client: TreeClient,
   flags: CreateFlags,
   onMade: (() => void) | undefined,
 ): Promise<void> {
-  const { backup, sent, silentClients } = await create(place, client, flags);
+  const { backup, omittedPaths, sent, silentClients } = await createBackup(
+    ...(await prepare(place, client, flags)),
+  );
   onMade?.();
   place.bar.end();
   const made = `made the backup ${textOf(backup)}: ${sumsText(jsonOf(backup))}; sent ${formatBytes(sent.bytes)}`;
   if (flags.json !== true) report(flags, undefined, [made]);
   if (silentClients.length > 0) warn(printable(`it may lack unsent changes of: ${silentClients.join(', ')}`));
-  if (backup.omittedFiles > 0) warn(pathsText(OMITTED, omittedOf(backup)));
+  if (backup.omittedFiles > 0) warn(pathsText(OMITTED, { count: backup.omittedFiles, paths: omittedPaths }));
   let pruned: Pruned | undefined;
   try {
     if (flags.keep !== undefined) {
@@ -118,8 +137,7 @@ async function createAndPrune(
   } finally {
     // The backup is reported even if its prune fails.
     const json = { ...jsonOf(backup), sentBlocks: sent.blocks, sentBytes: sent.bytes, silentClients };
-    if (flags.json === true)
-      printJson({ ...json, omittedPaths: backup.omittedPaths, removed: pruned?.removed.map(jsonOf) ?? [] });
+    if (flags.json === true) printJson({ ...json, omittedPaths, removed: pruned?.removed.map(jsonOf) ?? [] });
     else if (pruned !== undefined) report(flags, undefined, prunedLines(pruned));
   }
   // A schedule goes on, to protect the other files.
@@ -130,11 +148,11 @@ async function createAndPrune(
   );
 }
 
-async function create(
+async function prepare(
   place: Place,
   client: TreeClient,
   { path, adopt, allowStale }: CreateFlags,
-): Promise<Created> {
+): Promise<Parameters<typeof createBackup>> {
   const { meta, blocks } = client;
   const attr = await atPath(
     path,
@@ -148,7 +166,7 @@ async function create(
   const { contentKey = '' } = await meta.topology();
   const { identity = '', epoch = '' } = meta.stamp ?? {};
   if (identity === '') throw new CliError('a backup needs cluster level 2', 'run: ringfs cluster upgrade');
-  return await createBackup(
+  return [
     {
       ...place,
       snapshots: meta.snapshots,
@@ -161,5 +179,5 @@ async function create(
     },
     { ino: meta.snapshots.numberOf(attr.ino as Ino), path },
     adopt === true,
-  );
+  ];
 }

@@ -48,11 +48,6 @@ export const pathLines = (title: string, { count, paths }: PathList): string[] =
 
 export const pathsText = (title: string, list: PathList): string => pathLines(title, list).join('\n');
 
-export const omittedOf = ({ omittedFiles, omittedPaths }: Backup): PathList => ({
-  count: omittedFiles,
-  paths: omittedPaths,
-});
-
 export function report(
   { json }: { readonly json?: boolean },
   value: unknown,

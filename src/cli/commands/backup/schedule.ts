@@ -1,6 +1,6 @@
 import { msOfInstant } from '../../../base/instant.ts';
 import type { Timers } from '../../../ports/clock.ts';
-import { CliError } from '../../../text/cli-error.ts';
+import { CliError, usageError } from '../../../text/cli-error.ts';
 import { warn } from '../../../text/terminal-text.ts';
 import { Stopped } from '../../until-signal.ts';
 
@@ -8,6 +8,25 @@ import { Stopped } from '../../until-signal.ts';
 const RETRY_MS = 300_000;
 /** A longer timer would not count the time in which the machine sleeps. */
 const WAIT_STEP_MS = 60_000;
+
+/** A forgotten unit shortens a period by a factor of 60 or more. */
+const SLIP_FACTOR = 30;
+
+/**
+ * Refuses a period without a unit if the backups so far, at `timesMs`, lie much further apart. With
+ * `--keep` it would push them all out. A schedule that has always counted in seconds goes on.
+ */
+export function checkBarePeriod(seconds: number, timesMs: readonly number[]): void {
+  const gapsMs = timesMs
+    .slice(1)
+    .map((ms, at) => ms - timesMs[at]!)
+    .sort((a, b) => a - b);
+  if ((gapsMs[(gapsMs.length - 1) >> 1] ?? 0) < SLIP_FACTOR * seconds * 1000) return;
+  throw usageError(
+    `the time ${seconds} has no unit, and as seconds it would soon push out all backups`,
+    `write ${seconds}h for hours, or ${seconds}s for seconds`,
+  );
+}
 
 /**
  * Calls `once` in each period after `lastMs`, the Unix time of the last backup. `once` calls

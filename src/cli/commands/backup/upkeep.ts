@@ -7,7 +7,7 @@ import { CliError, usageError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, table } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { whenText } from '../history/session.ts';
-import { jsonOf, omittedOf, pathLines, prunedLines, report, textOf } from './report.ts';
+import { jsonOf, pathLines, prunedLines, report, textOf } from './report.ts';
 import { type BackupFlags, markerOf, withPlace } from './session.ts';
 
 /** The commands that need no cluster: list, verify, repair and prune. */
@@ -63,9 +63,12 @@ export const runVerify = (
     const sum = `${fast ? 'looked for' : 'read'} ${numbered(blocks, 'block')} of ${numbered(backups.length, 'backup')}, in ${formatBytes(bytes)}`;
     report(flags, { ok, backups: backups.length, blocks, bytes, damagedBlocks, damagedObjects, affected }, [
       ...damageLines(found),
-      ...backups.flatMap((backup) =>
-        pathLines(`the backup ${textOf(backup)} was made without`, omittedOf(backup)),
-      ),
+      ...backups
+        .filter(({ omittedFiles }) => omittedFiles > 0)
+        .map(
+          (backup) =>
+            `the backup ${textOf(backup)} was made without ${numbered(backup.omittedFiles, 'file')}; see: ringfs backup ls`,
+        ),
       `${sum}${ok ? ': no damage' : ''}`,
     ]);
     refuseDamaged(unreadable);

@@ -38,8 +38,6 @@ export interface BackupManifest {
   omittedFiles: number;
   /** the unreadable ones among them */
   unreadableFiles: number;
-  /** the first of them */
-  omittedPaths: string[];
 }
 
 export interface BackupSums {
@@ -70,7 +68,17 @@ export interface BackupEntry {
     | BackupPage
     | undefined;
   /** of a directory, with itself */
-  sums: BackupSums | undefined;
+  sums:
+    | BackupSums
+    | undefined;
+  /** only for the directory of the backup */
+  omitted?: OmittedPaths | undefined;
+}
+
+/** Paths are in a page, because a manifest is not encrypted. */
+export interface OmittedPaths {
+  /** the first of `omitted_files` */
+  paths: string[];
 }
 
 export interface BackupXattr {
@@ -113,7 +121,6 @@ function createBaseBackupManifest(): BackupManifest {
     orderMs: 0,
     omittedFiles: 0,
     unreadableFiles: 0,
-    omittedPaths: [],
   };
 }
 
@@ -154,9 +161,6 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     }
     if (message.unreadableFiles !== 0) {
       writer.uint32(96).uint64(message.unreadableFiles);
-    }
-    for (const v of message.omittedPaths) {
-      writer.uint32(106).string(v!);
     }
     return writer;
   },
@@ -268,14 +272,6 @@ export const BackupManifest: MessageFns<BackupManifest> = {
             }
 
             message.unreadableFiles = longToNumber(reader.uint64());
-            continue;
-          }
-          case 13: {
-            if (tag !== 106) {
-              break;
-            }
-
-            message.omittedPaths.push(reader.string());
             continue;
           }
         }
@@ -428,7 +424,7 @@ export const BackupPage: MessageFns<BackupPage> = {
 };
 
 function createBaseBackupEntry(): BackupEntry {
-  return { name: BinaryReader.NO_BYTES, attr: undefined, pages: [], last: undefined, sums: undefined };
+  return { name: BinaryReader.NO_BYTES, attr: undefined, pages: [], last: undefined, sums: undefined, omitted: undefined };
 }
 
 export const BackupEntry: MessageFns<BackupEntry> = {
@@ -447,6 +443,9 @@ export const BackupEntry: MessageFns<BackupEntry> = {
     }
     if (message.sums !== undefined) {
       BackupSums.encode(message.sums, writer.uint32(42).fork()).join();
+    }
+    if (message.omitted !== undefined) {
+      OmittedPaths.encode(message.omitted, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -502,6 +501,60 @@ export const BackupEntry: MessageFns<BackupEntry> = {
             }
 
             message.sums = BackupSums.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.omitted = OmittedPaths.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOmittedPaths(): OmittedPaths {
+  return { paths: [] };
+}
+
+export const OmittedPaths: MessageFns<OmittedPaths> = {
+  encode(message: OmittedPaths, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.paths) {
+      writer.uint32(10).string(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OmittedPaths {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOmittedPaths();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.paths.push(reader.string());
             continue;
           }
         }
