@@ -11,7 +11,7 @@ import { readObject } from './read-object.ts';
 export const INDEXES = 'index';
 const BUNDLE_NAME = /^data\/[0-9a-f]{2}\/[0-9a-f]{30}$/;
 
-/** Best first. `noted`: an earlier run could not read the block there. `bad`: this run could not. */
+/** Best first. `noted`: an earlier run has found damage there. `bad`: this run has. */
 const STATES = ['good', 'noted', 'bad'] as const;
 
 export interface Location {

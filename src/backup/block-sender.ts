@@ -1,8 +1,8 @@
-import { FsError } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Random } from '../base/random.ts';
 import { formOf } from '../content/block-form.ts';
 import type { BackupPage, Bundle } from '../gen/ringfs/v1/backup.ts';
+import { BlockLost } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { Clock } from '../ports/clock.ts';
 import { BundleWriter } from './bundle-writer.ts';
@@ -51,7 +51,7 @@ export class BlockSender {
     this.#sent.add(id);
     await this.#fetches.start(async () => {
       const block = await fetch().catch((error: unknown) => {
-        if (!(error instanceof FsError && error.code === 'EIO')) throw error;
+        if (!(error instanceof BlockLost)) throw error;
         return undefined;
       });
       if (block === undefined) this.lost.add(id);

@@ -30,8 +30,9 @@ export class DamageCheck {
     return this.#lacking([...ids], BLOCKS_IN_FLIGHT_MAX, async (bundle) => {
       const end = await readObject(store, bundle.name, { offset: bundle.size - 1, length: 1 });
       // A note of damage is checked again, because the store may have recovered.
-      if (end?.length !== 1 || !bundle.blocks.every(({ id }) => index.has(idOf(id))))
+      if (end?.length !== 1 || !bundle.blocks.every(({ id }) => index.has(idOf(id)))) {
         await this.#read(bundle);
+      }
     });
   }
 

@@ -75,7 +75,7 @@ export class Lock {
     }
   }
 
-  /** Proves that no run which the lock keeps out has begun. Throws BackupError, ObjectStoreError. */
+  /** Proves that no conflicting run has begun. Throws BackupError, ObjectStoreError. */
   async confirm(): Promise<void> {
     this.#check();
     const [own, fence] = await Promise.all([this.#c.store.get(this.#name), this.#readFence()]);

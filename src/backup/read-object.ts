@@ -1,7 +1,7 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { type ByteRange, type ObjectStore, UnreadableObjectError } from '../ports/object-store.ts';
 
-/** `get` for a caller that checks the bytes. A bad sector gives no bytes, and so counts as damage. */
+/** `get` for a caller that checks the bytes. A bad sector gives no bytes, which is damage. */
 export const readObject = (
   store: ObjectStore,
   name: string,

@@ -136,7 +136,7 @@ export class Repository {
     for await (const { entries } of this.pagesOf(directory, onDamage)) yield* entries as Entry[];
   }
 
-  /** Whether the pages of an entry can be read, and the index has a good copy of all its content. */
+  /** Whether the pages of an entry can be read, and each of its blocks has a good location. */
   async hasAllOf(entry: BackupEntry): Promise<boolean> {
     const errors: DamageError[] = [];
     for await (const { extents } of this.pagesOf(entry, (error) => errors.push(error))) {

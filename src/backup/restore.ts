@@ -45,7 +45,7 @@ export async function restore(c: RestoreComponents, entry: Entry, to: Names): Pr
   return await new Restore(c, entry, to, true).run();
 }
 
-/** Throws what `restore` would for this target, and changes nothing. Returns the size of the entry. */
+/** Checks the target as `restore` does, and changes nothing. Returns the size of the entry. */
 export async function planRestore(c: RestoreComponents, entry: Entry, to: Names): Promise<BackupSums> {
   await new Restore(c, entry, to, false).findTarget();
   return entry.sums ?? { files: 1, directories: 0, bytes: entry.attr.size };

@@ -13,7 +13,7 @@ export interface Keeping {
   readonly force?: boolean | undefined;
 }
 
-/** Chooses the backups that a prune deletes. A backup goes only when enough later ones replace it. */
+/** Decides which backups stay. A backup goes only when enough later ones replace it. */
 export class Retention {
   readonly #keeping: Keeping;
   readonly #nowMs: number;

@@ -55,7 +55,7 @@ const sumsOf = ({ sums, attr }: BackupEntry): BackupSums =>
  */
 export class TreeSaver {
   readonly omitted = noPaths();
-  /** The number of omitted names whose files the snapshot has listed, and that could not be read. */
+  /** The number of omitted names whose files were listed, and could not be read. */
   unreadable = 0;
   readonly #c: TreeSaverComponents;
   readonly #source: SourceTree;

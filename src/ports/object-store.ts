@@ -5,7 +5,7 @@ export interface ByteRange {
 }
 
 export interface PutOptions {
-  /** An object of that name stays, if the store knows conditions. A `get` tells which one is there. */
+  /** An object of that name stays, if the store knows conditions. Only a `get` tells. */
   readonly ifAbsent?: boolean;
 }
 

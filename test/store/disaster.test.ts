@@ -42,8 +42,9 @@ describe('an encrypted cluster of three servers, with a tier and backups in a re
     await ringfs('tier', 'add', 'home', 's3://bucket/tier', '--write-through');
     await copyIn();
     await cluster.stop();
-    for (const server of ['s1', 's2', 's3'])
+    for (const server of ['s1', 's2', 's3']) {
       rmSync(path.join(cluster.data, server, 'block'), { recursive: true });
+    }
     await cluster.up();
     await isEqual();
   });

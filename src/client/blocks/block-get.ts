@@ -91,7 +91,10 @@ export class BlockGet {
         const { good, failed } = await this.#askDeadNodes(question, [...owners, ...others], deadline);
         if (good !== undefined) return { content: good, bad: [] };
         if (failed === 0) {
-          this.#c.logger.error({ block: id, nodes: asked, err: cause }, 'no node has a good copy of a block');
+          this.#c.logger.error(
+            { block: id, nodes: asked, reason: String(cause) },
+            'no node has a good copy of a block',
+          );
           throw new BlockLost(id, cause);
         }
       }

@@ -60,7 +60,7 @@ export class S3Connection {
       region: this.#region,
       ...(endpoint !== '' && { endpoint }),
       forcePathStyle: this.#isPathStyle,
-      // The command has chosen the endpoint. All nodes must mean that store, whatever their settings.
+      // All nodes must mean the store that the command has chosen, whatever their own settings say.
       ignoreConfiguredEndpointUrls: true,
       credentials: () => this.#key(),
       defaultsMode: 'standard',
@@ -80,8 +80,8 @@ export class S3Connection {
   }
 
   /**
-   * The order is that of the `aws` command. Unlike the bare chain of the SDK, it never falls back to
-   * the role of the machine from a profile that is misspelt or fails.
+   * The order is that of the `aws` command. Unlike the bare chain of the SDK, it never falls back
+   * to the role of the machine from a profile that is misspelt or fails.
    */
   async #key(): Promise<Key> {
     const {

@@ -8,8 +8,9 @@ const TRIES_MIN = 3;
 const PAUSES = { minMs: 50, maxMs: 10_000 };
 
 /**
- * Repeats whole requests, with their bodies. It waits only for a store that has answered, so a wrong
- * address fails at once. After one request has waited in vain, no other waits until one succeeds.
+ * Repeats whole requests, with their bodies. It waits only for a store that has answered, so a
+ * wrong address fails at once. After one request has waited in vain, no other waits until one
+ * succeeds.
  */
 export class S3Retries {
   readonly #timers: Pick<Timers, 'nowMs' | 'sleep'>;

@@ -27,8 +27,9 @@ function endangers(
   const scope = Filter?.And?.Prefix ?? Filter?.Prefix ?? Prefix ?? '';
   // RingFS gives its objects no tags.
   const needsTag = (Filter?.Tag ?? Filter?.And?.Tags?.[0])?.Key !== undefined;
-  if (Status !== 'Enabled' || needsTag || !(scope.startsWith(prefix) || prefix.startsWith(scope)))
+  if (Status !== 'Enabled' || needsTag || !(scope.startsWith(prefix) || prefix.startsWith(scope))) {
     return false;
+  }
   return (
     (Expiration?.Days ?? Expiration?.Date) !== undefined ||
     Transitions.some(({ StorageClass = '' }) => !READABLE_CLASSES.includes(StorageClass))

@@ -59,8 +59,9 @@ export class FaultyStore implements ObjectStore {
 
   async *list(prefix: string): AsyncIterableIterator<string> {
     await this.#travel();
-    for await (const name of this.#store.list(prefix))
+    for await (const name of this.#store.list(prefix)) {
       if (this.#random.next() >= this.#faults.omits) yield name;
+    }
     await this.#travel();
   }
 

@@ -66,8 +66,9 @@ class BackupRun {
     for (const { backup, tree, round } of (await this.#ledger.whole(true)).slice(-2)) {
       const to = `/copy${this.counts.restores++}`;
       await this.#backups.restore(backup, to, undefined, new Set());
-      if (!isDeepStrictEqual(await this.site.tree(to), tree))
+      if (!isDeepStrictEqual(await this.site.tree(to), tree)) {
         throw new Violation('restore', `round ${round}`);
+      }
     }
     await this.#backups.verify();
     await this.#create({});
@@ -177,8 +178,9 @@ class BackupRun {
     this.#world.trace(`pruned ${removed.length}`);
     this.counts.prunes++;
     this.counts.removed += removed.length;
-    if (withinMs !== undefined && removed.length > 0)
+    if (withinMs !== undefined && removed.length > 0) {
       throw new Violation('young', 'no backup is a month old');
+    }
   }
 
   #clock(errorsMs: readonly number[]): Timers {

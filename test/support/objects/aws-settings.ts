@@ -3,8 +3,9 @@
  * `file` takes the place of both files in ~/.aws.
  */
 export function isolateAwsSettings(file: string): void {
-  for (const name of Object.keys(process.env))
+  for (const name of Object.keys(process.env)) {
     if (/^AWS_|^(https?|no)_proxy$/i.test(name)) delete process.env[name];
+  }
   Object.assign(process.env, {
     AWS_SHARED_CREDENTIALS_FILE: file,
     AWS_CONFIG_FILE: file,

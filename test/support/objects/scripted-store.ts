@@ -14,7 +14,7 @@ export const reply =
   (incoming, outgoing) =>
     void incoming.resume().on('end', () => outgoing.writeHead(status, headers).end(body));
 
-/** An HTTP server on loopback that answers as a test says, in place of S3 and every other service. */
+/** An HTTP server on loopback that answers as a test says, in place of all AWS services. */
 export class ScriptedStore {
   /** One for each request. The last one repeats. */
   answers: RequestListener[] = [reply('')];
@@ -26,7 +26,7 @@ export class ScriptedStore {
   readonly #root = mkdtempSync(path.join(tmpdir(), 'ringfs-scripted-'));
   readonly #clients: S3Store[] = [];
 
-  /** The file `config` has the settings, at first with a key. The SDK makes no retries of its own. */
+  /** The file `config` has the settings, at first with a key. The SDK makes no retries. */
   static it(name: string, body: (store: ScriptedStore, t: TestContext) => Promise<void>): void {
     it(name, async (t) => {
       const store = new ScriptedStore();

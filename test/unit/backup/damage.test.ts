@@ -4,8 +4,8 @@ import { BlockIndex } from '../../../src/backup/block-index.ts';
 import { entryAt } from '../../../src/backup/browse.ts';
 import { repair } from '../../../src/backup/repair.ts';
 import { idOf, Repository } from '../../../src/backup/repository.ts';
-import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
+import { BlockLost } from '../../../src/ports/block-service.ts';
 import { UnreadableObjectError } from '../../../src/ports/object-store.ts';
 import type { BackupSite } from '../../support/meta/backup-site.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
@@ -107,7 +107,7 @@ describe('a backup of a damaged cluster', () => {
   test('names an unreadable file, saves the others, and replaces no whole backup', async (backups, site) => {
     await backups.create();
     await site.commit(op.write(await site.ino('/src/a/f'), [backups.extent(0)]));
-    const fetch = () => Promise.reject(new FsError('EIO'));
+    const fetch = (id: BlockId) => Promise.reject(new BlockLost(id));
     const first = await backups.create({ fetch });
     const { backup } = await backups.create({ fetch });
     const repository = await Repository.open(backups.store, backups.components().marker, undefined);

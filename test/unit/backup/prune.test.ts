@@ -34,8 +34,9 @@ describe('a prune', () => {
   test('spares the backups of a replaced cluster, unless it is forced', async (backups, site) => {
     await backups.create();
     for (const path of ['/src/a', '/src/b']) await site.remove(path);
-    for (const _ of [1, 2, 3])
+    for (const _ of [1, 2, 3]) {
       await backups.create({ cluster: { identity: 'new', contentKey: '', epoch: '' } }, true);
+    }
     const { kept, spared } = await backups.prune(2);
     assert.deepEqual([kept, spared], [3, 1]);
     const manifests = await readManifests(backups.store);

@@ -81,8 +81,9 @@ async function sourceTimeOf({ meta, rights }: TreeClient, allowStale = false): P
     rights !== undefined
       ? undefined
       : await meta.mirror.read().catch((error: unknown) => {
-          if (error instanceof FsError && ['EOPNOTSUPP', 'EACCES', 'EPERM'].includes(error.code))
+          if (error instanceof FsError && ['EOPNOTSUPP', 'EACCES', 'EPERM'].includes(error.code)) {
             return undefined;
+          }
           throw error;
         });
   if (state === undefined) {
