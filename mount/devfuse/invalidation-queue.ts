@@ -1,7 +1,7 @@
 import { type Deferred, deferred } from '../../src/base/async.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import type { Timers } from '../../src/ports/clock.ts';
-import type { Notices } from './attributes/kernel-attributes.ts';
+import type { Notices } from './attributes/page-notices.ts';
 import type { Channel } from './channel.ts';
 import { INVALIDATIONS_PER_PAUSE } from './limits.ts';
 import { encodeInvalInode } from './protocol/notices.ts';

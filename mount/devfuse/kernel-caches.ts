@@ -77,6 +77,7 @@ export function startKernelCaches(caches: KernelCaches, kernelMinor: number): vo
   inodes.start(kernelMinor);
   lookups.start(kernelMinor);
   // A write can overtake a GETATTR at any time.
-  if (kernelMinor >= NAMES_FUSE_MINOR_MIN)
+  if (kernelMinor >= NAMES_FUSE_MINOR_MIN) {
     names.start((ino) => attributes.expire(ino) && !grown.hasWriter(ino));
+  }
 }

@@ -3,7 +3,8 @@ import { SetMap } from '../../../src/base/set-map.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { Channel } from '../channel.ts';
 import { encodeStore } from '../protocol/notices.ts';
-import type { KernelAttributes, Notices } from './kernel-attributes.ts';
+import type { KernelAttributes } from './kernel-attributes.ts';
+import type { Notices } from './page-notices.ts';
 
 interface GrownFilesComponents {
   readonly attributes: KernelAttributes;

@@ -2,24 +2,15 @@ import { assert } from '../../../src/base/assert.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { LruMap } from '../../../src/base/lru-map.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { Timers } from '../../../src/ports/clock.ts';
 import { CachedInode, UNKNOWN } from './cached-inode.ts';
+import type { NoticeComponents } from './page-notices.ts';
 import { Revalidation } from './revalidation.ts';
-import { type ReplyUpdate, type Update, updateBy } from './updates.ts';
+import { type ReplyUpdate, updateBy } from './updates.ts';
 
 /** Inodes whose values are remembered. It is more than a session has leases. */
 const INODES_MAX = 131_072;
 /** Files with recent updates, for which a new lock waits. An update ends within milliseconds. */
 const BUSY_FILES_MAX = 16_384;
-/** A withheld notice about pages is due after this time. A reader of a map never asks by itself. */
-const PAGES_DELAY_MS = 100;
-
-export interface Notices {
-  /** Takes effect at once. False: the kernel does not have the inode. */
-  dropAttributes(ino: number): boolean;
-  /** Drops the attributes too, at some time before it resolves. Never rejects. */
-  dropPages(ino: number): Promise<unknown>;
-}
 
 /**
  * Orders notices and replies, so that the kernel does not act on old attributes.
@@ -31,19 +22,17 @@ export interface Notices {
  * the rules.
  */
 export class KernelAttributes {
-  readonly #timers: Timers;
-  readonly #notices: Notices;
+  readonly #c: NoticeComponents;
   readonly #inodes = new LruMap<number, CachedInode>(INODES_MAX);
   readonly #busy = new LruMap<number, CachedInode>(BUSY_FILES_MAX);
   #resets = 0;
   #locks = 0;
 
-  constructor(components: { readonly timers: Timers; readonly notices: Notices }) {
-    this.#timers = components.timers;
-    this.#notices = components.notices;
+  constructor(components: NoticeComponents) {
+    this.#c = components;
     // The kernel begins with mode 0 for the root.
     const root = new CachedInode(ROOT_INO, 0);
-    root.revalidation = new Revalidation(this.#timers, this.#locks);
+    root.revalidation = new Revalidation(components, root, this.#locks);
     this.#inodes.set(ROOT_INO, root);
   }
 
@@ -51,16 +40,17 @@ export class KernelAttributes {
   recalled(ino: number, dropsPages: boolean): void {
     const inode = this.#inodes.peek(ino);
     if (inode === undefined) {
-      this.#notices.dropAttributes(ino);
-      if (dropsPages) void this.#notices.dropPages(ino);
+      this.#c.notices.dropAttributes(ino);
+      if (dropsPages) void this.#c.notices.dropPages(ino);
       return;
     }
     inode.resets = this.#resets;
     const wasCurrent = inode.revalidation === undefined;
     const revalidation = this.#invalidate(inode);
     if (dropsPages && inode.hasPages) {
-      if (wasCurrent) this.#dropPages(inode, revalidation);
-      else this.#withholdPages(inode, revalidation);
+      if (wasCurrent) revalidation.pages.sendNow();
+      else revalidation.pages.withhold();
+      this.#busy.set(ino, inode);
     }
   }
 
@@ -78,7 +68,7 @@ export class KernelAttributes {
    * kernel must not reach the inode without a LOOKUP.
    */
   expire(ino: number): boolean {
-    return this.revalidationOf(ino)?.isIdle ?? this.#notices.dropAttributes(ino);
+    return this.revalidationOf(ino)?.isIdle ?? this.#c.notices.dropAttributes(ino);
   }
 
   /** A reply with `attr` is sent in this turn of the event loop. True: it may have a validity. */
@@ -147,7 +137,7 @@ export class KernelAttributes {
     if (inode === undefined || revalidation === undefined) return undefined;
     this.#expect(inode, revalidation, attr);
     if (revalidation.state === 'dropped') return undefined;
-    if (!this.isLockedSince(attr.ino)) this.#releasePages(inode, revalidation);
+    if (!this.isLockedSince(attr.ino)) revalidation.pages.release();
     return revalidation.admit(request);
   }
 
@@ -161,11 +151,10 @@ export class KernelAttributes {
    * so a second reader could see zeros behind the old end. Undefined: at once.
    */
   beforeGrowth(attr: Attr, mayBeOvertaken: boolean): Promise<unknown> | undefined {
-    const inode = this.#find(attr.ino);
-    const revalidation = inode?.revalidation;
-    if (inode === undefined || revalidation === undefined || !this.mayBeShorter(attr)) return undefined;
-    if (mayBeOvertaken && !this.isLockedSince(attr.ino)) this.#releasePages(inode, revalidation);
-    const notice = mayBeOvertaken ? revalidation.pagesNotice : revalidation.sentPages;
+    const revalidation = this.revalidationOf(attr.ino);
+    if (revalidation === undefined || !this.mayBeShorter(attr)) return undefined;
+    if (mayBeOvertaken && !this.isLockedSince(attr.ino)) revalidation.pages.release();
+    const notice = mayBeOvertaken ? revalidation.pages.due : revalidation.pages.sent;
     return notice?.isDone === false ? revalidation.drained([notice]) : undefined;
   }
 
@@ -175,14 +164,14 @@ export class KernelAttributes {
    */
   async beforeLock(): Promise<void> {
     this.#locks++;
-    const waits: (Promise<unknown> | undefined)[] = [];
+    const waits: Promise<unknown>[] = [];
     for (const ino of this.#busy.keys()) {
-      const inode = this.#busy.peek(ino)!;
-      const { revalidation } = inode;
+      const { revalidation } = this.#busy.peek(ino)!;
       if (revalidation === undefined || revalidation.isIdle) this.#busy.delete(ino);
       else {
-        this.#releasePages(inode, revalidation);
-        waits.push(revalidation.drained(revalidation.updates), revalidation.pagesNotice?.done());
+        revalidation.pages.release();
+        waits.push(revalidation.drained(revalidation.updates));
+        if (revalidation.pages.due !== undefined) waits.push(revalidation.pages.due.done());
       }
     }
     await Promise.all(waits);
@@ -207,7 +196,8 @@ export class KernelAttributes {
     if (inode === undefined || revalidation === undefined) return;
     // `attr` may be older than the last reply.
     inode.size = UNKNOWN;
-    await this.#betweenWalks(inode, revalidation, send).done();
+    this.#busy.set(attr.ino, inode);
+    await revalidation.betweenWalks(send).done();
     revalidation.storedVersion = attr.dataVersion;
   }
 
@@ -230,11 +220,11 @@ export class KernelAttributes {
       return inode.revalidation;
     }
     const { ino, lastKept, lastChange } = inode;
-    inode.revalidation = new Revalidation(this.#timers, this.#locks);
+    inode.revalidation = new Revalidation(this.#c, inode, this.#locks);
     // A notice stops neither the reply to a change, nor a reply that makes the kernel's inode.
-    const unstopped = this.#notices.dropAttributes(ino) ? lastChange : lastKept;
+    const unstopped = this.#c.notices.dropAttributes(ino) ? lastChange : lastKept;
     if (unstopped?.probe() === false) {
-      inode.revalidation.addRival(updateBy(unstopped.done().then(() => this.#notices.dropAttributes(ino))));
+      inode.revalidation.addRival(updateBy(unstopped.done().then(() => this.#c.notices.dropAttributes(ino))));
       this.#busy.set(ino, inode);
     }
     return inode.revalidation;
@@ -251,7 +241,7 @@ export class KernelAttributes {
   #confirm(inode: CachedInode, attr: Attr): void {
     const { revalidation } = inode;
     if (revalidation?.state !== 'dropped' || revalidation.owesNotice || !inode.hasValuesOf(attr)) return;
-    assert(revalidation.pagesTimer === undefined, 'withheld pages are part of an owed notice');
+    assert(!revalidation.pages.isWithheld, 'withheld pages are part of an owed notice');
     if (revalidation.rivals.length > 0) return;
     inode.revalidation = undefined;
   }
@@ -259,50 +249,8 @@ export class KernelAttributes {
   /** Sends the withheld notices. The kernel has the current values, so they can do no harm. */
   #catchUp(inode: CachedInode, revalidation: Revalidation): void {
     assert(revalidation.state === 'dropped', 'a notice overtakes no reply with other values');
-    if (revalidation.owesNotice) this.#notices.dropAttributes(inode.ino);
+    if (revalidation.owesNotice) this.#c.notices.dropAttributes(inode.ino);
     revalidation.owesNotice = false;
-    if (revalidation.pagesTimer !== undefined) this.#dropPages(inode, revalidation);
-  }
-
-  #withholdPages(inode: CachedInode, revalidation: Revalidation): void {
-    revalidation.pagesTimer ??= this.#timers.after(PAGES_DELAY_MS, () =>
-      this.#releasePages(inode, revalidation),
-    );
-    this.#busy.set(inode.ino, inode);
-  }
-
-  #sendPages(inode: CachedInode, revalidation: Revalidation): Update {
-    revalidation.sentPages = updateBy(this.#notices.dropPages(inode.ino));
-    return revalidation.sentPages;
-  }
-
-  #forgetPages(inode: CachedInode, revalidation: Revalidation): void {
-    revalidation.pagesTimer?.cancel();
-    revalidation.pagesTimer = undefined;
-    inode.hasPages = false;
-  }
-
-  #dropPages(inode: CachedInode, revalidation: Revalidation): void {
-    this.#forgetPages(inode, revalidation);
-    revalidation.pagesNotice = this.#sendPages(inode, revalidation);
-    revalidation.addRival(revalidation.pagesNotice);
-    this.#busy.set(inode.ino, inode);
-  }
-
-  /** A withheld notice about pages is due. */
-  #releasePages(inode: CachedInode, revalidation: Revalidation): void {
-    if (revalidation.pagesTimer === undefined) return;
-    this.#forgetPages(inode, revalidation);
-    revalidation.pagesNotice = this.#betweenWalks(inode, revalidation, () =>
-      this.#sendPages(inode, revalidation).done(),
-    );
-  }
-
-  /** Runs `send` after the path walks that are under way. New walks wait for it in their LOOKUP. */
-  #betweenWalks(inode: CachedInode, revalidation: Revalidation, send: () => Promise<unknown>): Update {
-    const sent = updateBy(revalidation.walksPassed().then(send));
-    revalidation.addRival(sent);
-    this.#busy.set(inode.ino, inode);
-    return sent;
+    if (revalidation.pages.isWithheld) revalidation.pages.sendNow();
   }
 }

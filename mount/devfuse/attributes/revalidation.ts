@@ -1,6 +1,7 @@
 import { settlesWithin } from '../../../src/base/async.ts';
-import type { TimerHandle, Timers } from '../../../src/ports/clock.ts';
-import { allDone, type ReplyUpdate, type Update } from './updates.ts';
+import type { Timers } from '../../../src/ports/clock.ts';
+import { type NoticeComponents, type PagedFile, PageNotices } from './page-notices.ts';
+import { allDone, type ReplyUpdate, type Update, updateBy } from './updates.ts';
 
 /** A path walk asks twice for attributes: by a LOOKUP, and by a GETATTR. */
 const REQUESTS_PER_WALK = 2;
@@ -33,12 +34,7 @@ export class Revalidation {
   state: 'dropped' | 'changing' = 'dropped';
   /** A notice was withheld. The kernel may have an old access list, or apply an old reply. */
   owesNotice = false;
-  /** Set while a notice about pages is withheld. */
-  pagesTimer: TimerHandle | undefined;
-  /** The last notice about pages, from when it is due. */
-  pagesNotice: Update | undefined;
-  /** The last notice about pages that does not wait for requests any more. */
-  sentPages: Update | undefined;
+  readonly pages: PageNotices;
   /** The kernel has certainly applied values from after this number of granted locks. */
   locks: number;
   /** The mode, owner or group is among the changing values. */
@@ -58,16 +54,17 @@ export class Revalidation {
   #replies: readonly Update[] = NONE;
   /** Lookups that have waited for the rivals. */
   #lookups: readonly Update[] = NONE;
-  /** Requests for attributes that `walksPassed` has not waited for. */
+  /** Requests for attributes that `#walksPassed` has not waited for. */
   #requests: readonly Update[] = NONE;
   /** Threads that got a reply after the last rival had ended. Nothing overtakes their next one. */
   #unrivalled: readonly number[] = NONE;
   /** Such a next reply. */
   #proof: { readonly reply: Update; readonly locks: number } | undefined;
 
-  constructor(timers: Timers, locks: number) {
+  constructor(components: NoticeComponents, file: PagedFile, locks: number) {
     this.locks = locks;
-    this.#timers = timers;
+    this.#timers = components.timers;
+    this.pages = new PageNotices(components, file, this);
   }
 
   get rivals(): readonly Update[] {
@@ -81,7 +78,7 @@ export class Revalidation {
   }
 
   get isIdle(): boolean {
-    return this.pagesTimer === undefined && this.updates.length === 0;
+    return !this.pages.isWithheld && this.updates.length === 0;
   }
 
   addRequest(request: Update): void {
@@ -102,8 +99,15 @@ export class Revalidation {
     return settlesWithin(allDone(updates), RIVALS_MS_MAX, this.#timers);
   }
 
+  /** Runs `send` after the path walks that are under way. New walks wait for it in their LOOKUP. */
+  betweenWalks(send: () => Promise<unknown>): Update {
+    const sent = updateBy(this.#walksPassed().then(send));
+    this.addRival(sent);
+    return sent;
+  }
+
   /** Resolves when the path walks that are under way have their attributes. */
-  async walksPassed(): Promise<void> {
+  async #walksPassed(): Promise<void> {
     const earlier = [...this.rivals, ...this.#lookups];
     if (earlier.length > 0) await settlesWithin(allDone(earlier), REQUEST_MS_MAX, this.#timers);
     for (let round = 0; round < REQUESTS_PER_WALK && this.#requests.length > 0; round++) {
@@ -115,12 +119,12 @@ export class Revalidation {
     }
   }
 
-  /** `walksPassed` for a write, which does not wait for calls on open descriptors alone. */
+  /** `#walksPassed` for a write, which does not wait for calls on open descriptors alone. */
   beforeWrite(write: Update): Promise<void> | undefined {
     const waits = this.state === 'changing' && this.#hasWalks;
     this.#hasWalks = false;
     if (!waits) return undefined;
-    const passed = this.walksPassed();
+    const passed = this.#walksPassed();
     this.#rivals = joined(this.#rivals, write);
     this.#heldWrite = write;
     return passed;

@@ -43,8 +43,9 @@ export const create: Handler = async (request, context) => {
     } catch (error) {
       if (!hasCode(error, 'EEXIST') || (flags & O_EXCL) !== 0) throw error;
       const opened = await openExisting(request, context, message);
-      if (opened !== undefined)
+      if (opened !== undefined) {
         return await createdReply(request, context, opened, flags, { parent: ino, name });
+      }
       if (attempt === CREATE_ATTEMPTS_MAX) throw new FsError('ESTALE', undefined, { cause: error });
     }
   }

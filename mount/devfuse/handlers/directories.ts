@@ -55,8 +55,9 @@ function offered(entry: DirectoryEntry, { nodeId }: Request, context: HandlerCon
   const { attr, name, ino, type, cookie } = entry;
   if (attr === undefined) return entry;
   const mayBeOld = attributes.revalidationOf(attr.ino) !== undefined && !fileSystem.isWatched(attr);
-  if (!mayBeOld && (!isDirectory(attr) || moved.isInPlace({ ino: attr.ino as Ino, parent: nodeId })))
+  if (!mayBeOld && (!isDirectory(attr) || moved.isInPlace({ ino: attr.ino as Ino, parent: nodeId }))) {
     return entry;
+  }
   forget([entry], context);
   return { name, ino, type, cookie };
 }

@@ -138,7 +138,7 @@ function routeOf(handle: FileHandle, { directHandles, hasCoherentDirectIo }: Han
 
 export const write: Handler = (request, context) => {
   const message = decodeWrite(request.body);
-  // A write through the page cache would wait in vain: the kernel may discard all replies meanwhile.
+  // A write through the page cache does not wait: the kernel may discard all replies meanwhile.
   const mayWait = !message.fromPageCache && context.directHandles.has(message.handle);
   const walks = mayWait
     ? context.attributes.revalidationOf(request.ino)?.beforeWrite(request.update)

@@ -63,8 +63,9 @@ export class AttributesSimulation {
     if (sometimes()) programs.push(this.#withFile(14, O_RDONLY, () => kernel.readPage(14)));
     if (sometimes()) programs.push(this.#withFile(15, O_RDONLY, () => kernel.refresh(15, FILE)));
     if (sometimes()) programs.push(this.#withFile(16, O_RDONLY, () => kernel.touch(16)));
-    if (this.#hasWriter && sometimes())
+    if (this.#hasWriter && sometimes()) {
       programs.push(this.#withFile(17, O_WRONLY | O_APPEND, () => kernel.write(17)));
+    }
     await this.#timers.resolve(Promise.all(programs));
     await this.#timers.advance(1000);
     this.#check('a later read', await this.#timers.resolve(kernel.readPage(12)), this.#file.size);
@@ -87,8 +88,9 @@ export class AttributesSimulation {
   }
 
   #check(call: string, found: number, least: number): void {
-    if (found < least)
+    if (found < least) {
       this.violations.push(`${this.#timers.nowMs()} ms: ${call} used ${found}, not ${least}`);
+    }
   }
 
   async #withFile(thread: number, flags: number, step: () => Promise<unknown>): Promise<void> {
