@@ -61,7 +61,7 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
     attributes,
     updates: new ReplyUpdates({ timers, progress }),
     provisional: new ProvisionalAttributes((ino) => attributes.expire(ino)),
-    grown: new GrownFiles({ attributes, channel, fileSystem, notices }),
+    grown: new GrownFiles({ attributes, channel, fileSystem, names, notices }),
     names,
     moved: new MovedDirectories((ino) => recalled(ino, false)),
     lookups: new FailedLookups(),

@@ -101,6 +101,18 @@ export class KernelNames {
     this.#given.recall(ino);
     if (this.#drop?.(ino) !== false) return;
     // Only a LOOKUP can wait for the updates that are on their way. See KernelAttributes.
+    this.#closeUnchecked(parents);
+  }
+
+  /** Resolves when the names that lead to the inode have expired. */
+  async withdraw(ino: number): Promise<void> {
+    const parents = this.#given.parentsOf(ino);
+    this.#closeUnchecked(parents);
+    for (const parent of parents) await this.#reopened(parent);
+  }
+
+  /** Closes gates that no check of their names can pass. */
+  #closeUnchecked(parents: readonly number[]): void {
     for (const parent of parents) {
       this.#given.unlist(parent);
       this.#close(parent);

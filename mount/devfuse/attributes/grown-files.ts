@@ -2,6 +2,7 @@ import type { Ino } from '../../../src/base/ids.ts';
 import { SetMap } from '../../../src/base/set-map.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { Channel } from '../channel.ts';
+import type { KernelNames } from '../kernel-names.ts';
 import { encodeStore } from '../protocol/notices.ts';
 import type { KernelAttributes } from './kernel-attributes.ts';
 import type { Notices } from './page-notices.ts';
@@ -10,6 +11,7 @@ interface GrownFilesComponents {
   readonly attributes: KernelAttributes;
   readonly channel: Pick<Channel, 'notify'>;
   readonly fileSystem: Pick<FileSystem, 'getattr' | 'read'>;
+  readonly names: Pick<KernelNames, 'withdraw'>;
   readonly notices: Notices;
 }
 
@@ -56,11 +58,13 @@ export class GrownFiles {
   }
 
   async #store(ctx: OpContext, ino: Ino, handle: FileHandle): Promise<void> {
-    const { attributes, channel, fileSystem, notices } = this.#c;
+    const { attributes, channel, fileSystem, names, notices } = this.#c;
     const attr = await fileSystem.getattr(ctx, ino, handle);
     if (!attributes.mayBeShorter(attr)) return;
     const last = Buffer.concat(await fileSystem.read(ctx, ino, handle, attr.size - 1, 1));
     if (last.length === 0) return;
+    // A path walk without a LOOKUP could not wait for the notices.
+    await names.withdraw(ino);
     await attributes.lengthen(attr, async () => {
       // A page from before has zeros behind the old end.
       await notices.dropPages(ino);
