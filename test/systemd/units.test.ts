@@ -150,11 +150,11 @@ describe('ringfs-mount@', () => {
 describe('a line of fstab', () => {
   const directory = '/mnt/table';
   const kill = `kill -KILL ${mountProcess(directory)}; while stat -f ${directory}; do :; done`;
-  // The writer may keep the mount busy, which fails the restart.
-  const restart = (): Promise<void> => machine.until(`systemctl restart ${directory}`);
+  const restart = (): Promise<string> => run(`systemctl restart ${directory}`);
   before(() => addFstabLine(directory));
 
-  it('restarts under a writer', () => underWriter(directory, restart));
+  it('restarts while a program stands in the mount', () =>
+    underWriter(directory, () => run(`cd ${directory}; systemctl restart ${directory}`)));
 
   it('comes back after a kill by mount(8)', () =>
     underWriter(directory, () => run(`${kill}; mount ${directory}`)));
@@ -176,6 +176,7 @@ describe('a line of fstab', () => {
     const reboot = (): Promise<void> => run(`cp state ${MAIN}/last`).then(() => machine.reboot());
     await underWriter(MAIN, () => underWriter(directory, reboot));
     await run(`cmp state ${directory}/state; cmp state ${MAIN}/last`);
+    assert.doesNotMatch(await run('journalctl -u mnt-table.mount'), /Failed unmounting/);
   });
 
   it('leaves a usual directory when it is stopped', async () => {

@@ -33,10 +33,7 @@ export async function runUmount(dir: string, flags: UmountFlags): Promise<void> 
     throw new CliError(`${dir} is a mount of type ${mounted.fsType}, not a RingFS`, `use: umount ${dir}`);
   }
   if (mounted !== undefined || process.platform !== 'linux') {
-    const directory = mounted?.mountPoint ?? absolute;
-    const unit = ownMountUnit();
-    const unmount = (): Promise<void> => unmountRingfs(directory, mounted, flags);
-    await (unit === undefined ? unmount() : stopMountUnit(unit, directory, unmount));
+    await unmountRingfs(mounted?.mountPoint ?? absolute, mounted, flags);
     // A service also stops after its directory was unmounted by hand.
   } else if (ownService() === undefined && !(await unseal(absolute))) {
     throw new CliError(`${dir} is not mounted`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
@@ -52,13 +49,13 @@ async function unmountRingfs(
   { lazy = false, force = false }: UmountFlags,
 ): Promise<void> {
   const isLast = mounted === undefined || (await otherMountsOf(mounted)).length === 0;
-  const service = ownService();
+  const unit = ownService() ?? ownMountUnit();
   const link = await linkToMount(directory);
   try {
     // umount -f would end the other mount points too. Their process keeps the data.
     if (force) await (isLast ? giveUpAndUnmount(link, directory) : umountPath(directory, { lazy: true }));
-    else if (service !== undefined && mounted !== undefined) {
-      await stopService(service, mounted, link, isLast);
+    else if (unit !== undefined && mounted !== undefined) {
+      await (unit.endsWith('.mount') ? stopMountUnit : stopService)(unit, { mounted, link, lazy, isLast });
     } else {
       await storeAndUnmount(link, directory, {
         lazy,

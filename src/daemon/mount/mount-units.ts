@@ -1,7 +1,7 @@
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { checkMountable, holdMountPoint } from '../../../mount/guard/mount-on.ts';
-import { seal, unseal } from '../../../mount/guard/seal.ts';
+import { seal } from '../../../mount/guard/seal.ts';
 import {
   findMount,
   isDeviceMounted,
@@ -15,9 +15,9 @@ import { rootFolder } from '../../../mount/user-folder.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { signalAll, waitForExit } from '../local-cluster/processes.ts';
-import { type MountLink, storeAndUnmount } from './mount-link.ts';
+import { type MountLink, storeAndUnmount, type UnmountPlan } from './mount-link.ts';
 import { DETACHED_WAIT_MS_MAX, SESSION_END_MS_MAX } from './stop-mount.ts';
-import { isStopping, notifyReady, stopCause } from './systemd.ts';
+import { isStopping, notifyReady, type StopCause, stopCause } from './systemd.ts';
 
 /** The file that says what a service has mounted. */
 const recordOf = (unit: string): string => path.join(rootFolder(), 'units', unit);
@@ -66,51 +66,58 @@ async function mountOrAdopt({ unit, mountPoint, args, mount }: MountService): Pr
   await mount();
 }
 
-/**
- * Stops ringfs-mount@.service, also while programs use the directory. `isLast`: the file system has
- * no other mount point. Throws CliError, MountError.
- */
-export async function stopService(
-  unit: string,
-  mounted: MountEntry,
-  link: MountLink,
-  isLast: boolean,
-): Promise<void> {
-  const { mountPoint: directory, device } = mounted;
+/** The mount of a unit that stops. */
+export interface UnitMount extends Pick<UnmountPlan, 'lazy' | 'isLast'> {
+  readonly mounted: MountEntry;
+  readonly link: MountLink;
+}
+
+/** Stops ringfs-mount@.service, also while the directory is in use. Throws CliError, MountError. */
+export async function stopService(unit: string, mount: UnitMount): Promise<void> {
+  const directory = mount.mounted.mountPoint;
   const cause = await stopCause(unit);
-  const pids = (await servedMounts()).filter((each) => each.device === device).map(({ pid }) => pid);
   if (cause === 'reboot') await seal(directory);
-  const unmount = async (): Promise<void> => {
+  await detachAndEnd(mount, cause, async () => {
     await (cause === 'stop' ? umountPath(directory, { lazy: true }) : holdMountPoint(directory));
     await rm(recordOf(unit), { force: true });
-    if (await isDeviceMounted(device)) return;
-    signalAll(pids, 'SIGTERM');
-    // The next mount need not wait for the programs that keep the detached one.
-    await waitForExit(pids, SESSION_END_MS_MAX + (cause === 'restart' ? 0 : DETACHED_WAIT_MS_MAX));
-  };
-  await storeAndUnmount(link, directory, { lazy: cause !== 'stop', isLast, unmount });
+  });
 }
 
 /**
- * Runs `unmount` for a mount unit. systemd would take a placeholder for a failed unmount, so a seal
+ * Unmounts for a mount unit. systemd would take a placeholder for a failed unmount, so a seal
  * guards the directory until the unit starts again. Throws CliError, MountError.
  */
-export async function stopMountUnit(
-  unit: string,
-  directory: string,
-  unmount: () => Promise<void>,
-): Promise<void> {
+export async function stopMountUnit(unit: string, mount: UnitMount): Promise<void> {
+  const { mounted, link, lazy, isLast } = mount;
+  const directory = mounted.mountPoint;
   const cause = await stopCause(unit);
-  if (cause !== 'stop' && !(await seal(directory)) && cause === 'restart') {
+  if (cause !== 'stop' && (await seal(directory))) {
+    // A mount that is in use would otherwise fail the restart, or outlast its server.
+    return await detachAndEnd(mount, cause, () => umountPath(directory, { lazy: true }));
+  }
+  if (cause === 'restart') {
     throw new CliError(
       `${directory} stays mounted: it cannot be made immutable, so programs could write to the local disk during a restart`,
       `stop these programs, then stop and start ${unit}; to replace a dead mount, run: mount ${directory}`,
     );
   }
-  try {
-    await unmount();
-  } catch (error) {
-    if (cause === 'restart' && (await findMount(directory)) !== undefined) await unseal(directory);
-    throw error;
-  }
+  await storeAndUnmount(link, directory, { lazy, isLast, unmount: () => umountPath(directory, { lazy }) });
+}
+
+/** Runs `detach`, stores the data, and ends the mount process unless it has other mount points. */
+async function detachAndEnd(
+  { mounted, link, isLast }: UnitMount,
+  cause: StopCause,
+  detach: () => Promise<void>,
+): Promise<void> {
+  const { mountPoint, device } = mounted;
+  const pids = (await servedMounts()).filter((each) => each.device === device).map(({ pid }) => pid);
+  const unmount = async (): Promise<void> => {
+    await detach();
+    if (await isDeviceMounted(device)) return;
+    signalAll(pids, 'SIGTERM');
+    // The next mount need not wait for the programs that keep the detached one.
+    await waitForExit(pids, SESSION_END_MS_MAX + (cause === 'restart' ? 0 : DETACHED_WAIT_MS_MAX));
+  };
+  await storeAndUnmount(link, mountPoint, { lazy: cause !== 'stop', isLast, unmount });
 }
