@@ -61,6 +61,26 @@ describe('mounts of a subdirectory', () => {
     assert.match(await refused(`ringfs mount ${server} bound -o remount,root_squash`), /with no_root_squash/);
   });
 
+  it('stay nosuid and nodev in a remount that does not ask for more', async () => {
+    const flagsAfter = (args: string, name: string): Promise<string> =>
+      root(`mount ${args} $PWD/${name}; findmnt -no VFS-OPTIONS $PWD/${name}`);
+    assert.match(await flagsAfter('-T fstab -o remount,allow_suid', 'bound'), /^rw,nodev/);
+    assert.match(await flagsAfter(`-t ringfs -o remount ${server}:/`, 'bound'), /^rw,nosuid,nodev/);
+    for (const name of ['root', 'all']) {
+      assert.match(await flagsAfter('-T fstab -o remount,rw', name), /^rw,nosuid,nodev/);
+    }
+  });
+
+  it('keep relative paths of commands from changing files outside', async () => {
+    await root('echo outside >mnt/twin');
+    const commands = ['rm twin', 'mv twin /b', 'cp /b twin', 'put ../fstab twin', 'mkdir /b twin'];
+    const refusals = await Promise.all(commands.map((each) => refused(`(cd all; ringfs ${each})`)));
+    for (const refusal of refusals) assert.match(refusal, /twin means \/twin, not \/top\/all\/twin/);
+    assert.equal(await root('cat mnt/twin; cd all; ringfs rm /twin 2>&1'), 'outside\n');
+    assert.match(await root('cd bound; ringfs mkdir twin 2>&1'), /warning: twin means \/twin, not \/a b,c/);
+    assert.equal(await root('cd mnt; ringfs rm -r twin 2>&1'), '');
+  });
+
   it('give squashed callers the rights that the kernel gives the anonymous user', async () => {
     const outcomes = async (caller: string, directory: string): Promise<string[]> =>
       (await root(`${caller} python3 rights.py try ${directory}`)).split('\n');

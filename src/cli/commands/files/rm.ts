@@ -1,6 +1,7 @@
 import { asFsError } from '../../../base/errno.ts';
 import { numbered } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
+import { checkRelativePaths } from './relative-paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface RmFlags extends FileFlags {
@@ -9,6 +10,7 @@ export interface RmFlags extends FileFlags {
 }
 
 export async function runRm(paths: readonly string[], flags: RmFlags): Promise<void> {
+  await checkRelativePaths(paths);
   const recursive = flags.recursive === true;
   const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
   await withFiles(flags, async ({ files }) => {
