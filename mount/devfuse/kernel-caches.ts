@@ -61,7 +61,7 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
     attributes,
     updates: new ReplyUpdates({ timers, progress }),
     provisional: new ProvisionalAttributes((ino) => attributes.expire(ino)),
-    grown: new GrownFiles({ attributes, channel, fileSystem, notices }),
+    grown: new GrownFiles({ attributes, channel, fileSystem, names, notices }),
     names,
     moved: new MovedDirectories((ino) => recalled(ino, false)),
     lookups: new FailedLookups(),
@@ -77,6 +77,7 @@ export function startKernelCaches(caches: KernelCaches, kernelMinor: number): vo
   inodes.start(kernelMinor);
   lookups.start(kernelMinor);
   // A write can overtake a GETATTR at any time.
-  if (kernelMinor >= NAMES_FUSE_MINOR_MIN)
+  if (kernelMinor >= NAMES_FUSE_MINOR_MIN) {
     names.start((ino) => attributes.expire(ino) && !grown.hasWriter(ino));
+  }
 }
