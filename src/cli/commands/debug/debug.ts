@@ -19,6 +19,7 @@ import { jsonText, printable } from '../../../text/terminal-text.ts';
 import { type ChosenCluster, chosenCluster } from '../../chosen-cluster.ts';
 import { findServers, namesServers } from '../../find-servers.ts';
 import { ringfsMountOf, ringfsMounts } from '../../local-mounts.ts';
+import { ownKernelFindings } from '../doctor/kernel-checks.ts';
 import { fuseFinding, nodeFinding } from '../doctor/machine-checks.ts';
 import { writeDumpFile } from '../dump-file.ts';
 import { timeText } from '../files/file-format.ts';
@@ -74,7 +75,11 @@ async function collect(flags: DebugFlags): Promise<Bundle> {
 
 async function addCluster(bundle: Bundle, chosen: ChosenCluster): Promise<void> {
   const { version, engines } = readManifest();
-  const findings = [nodeFinding(process.versions.node, engines.node), await fuseFinding()];
+  const findings = [
+    nodeFinding(process.versions.node, engines.node),
+    await fuseFinding(),
+    ...ownKernelFindings(),
+  ];
   bundle.addJson('findings.json', findings);
   await bundle.attempt('the key', () => useAdministratorKeys(chosen.key));
   const leader = await bundle.attempt('the status of the cluster', async () => {

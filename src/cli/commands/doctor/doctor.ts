@@ -11,6 +11,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { printJson } from '../../../text/output.ts';
 import { findServers } from '../../find-servers.ts';
 import { type FileFlags, withFiles } from '../files/session.ts';
+import { ownKernelFindings } from './kernel-checks.ts';
 import { clockFinding, diskFindings, fuseFinding, nodeFinding, portFindings } from './machine-checks.ts';
 
 const timers = new SystemTimers();
@@ -28,7 +29,7 @@ export async function runDoctor(flags: FileFlags): Promise<void> {
       process.stdout.write(`${LABELS[state]}${what}${advice === undefined ? '' : `; ${advice}`}\n`);
     }
   };
-  tell([nodeFinding(process.versions.node, engines.node), await fuseFinding()]);
+  tell([nodeFinding(process.versions.node, engines.node), await fuseFinding(), ...ownKernelFindings()]);
   tell(await diskFindings(existsSync(data) ? data : process.cwd(), () => timers.nowMs()));
   tell(await checkCluster(flags, data, version));
   if (flags.json === true) printJson(findings);
