@@ -121,6 +121,18 @@ describe('mounts of a subdirectory', () => {
     assert.match(await refused('ls mnt/.snapshots/s'), /No such file/);
   });
 
+  it('go on at their path after it was replaced', async () => {
+    await root('mkdir -m 777 mnt/good; echo precious >mnt/good/f');
+    for (const [mount, directory] of [
+      ['all', '/top/all'],
+      ['bound', '/a b,c'],
+    ]) {
+      const script = `ringfs clone /good '${directory}' --replace >/dev/null
+        echo new >${mount}/work; cat ${mount}/f 'mnt${directory}/work'`;
+      assert.equal(await root(script), 'precious\nnew\n');
+    }
+  });
+
   it('follow a rename, and take nothing after a removal', async () => {
     await root('mv mnt/top/all mnt/top/moved; mkdir mnt/top/all; touch all/later; rm mnt/top/moved/later');
     assert.match(await refused('ringfs snapshot create all wrong'), /is not \/top\/all of the cluster/);

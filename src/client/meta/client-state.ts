@@ -278,6 +278,7 @@ export class ClientState {
     this.commits.connected(link);
     this.writeBehind?.connected();
     this.listeners.lock({ type: 'reconnected' });
+    this.listeners.onConnected();
     this.topology(undefined, { withoutNodes: true }).catch((error: unknown) => {
       this.#c.logger.debug({ err: error }, 'fetching the topology failed');
     });

@@ -15,6 +15,8 @@ export class Listeners {
   /** See the methods of MetaService that set these. */
   onLoss: (inos: readonly Ino[], error: FsError) => void = () => undefined;
   onRecovery: () => void = () => undefined;
+  /** A leader has accepted the hello. */
+  onConnected: () => void = () => undefined;
   /** A turn of this client in these directories has begun. */
   onTurn: (directories: readonly number[]) => void = () => undefined;
 

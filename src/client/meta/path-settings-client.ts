@@ -5,15 +5,29 @@ import type {
   PathSettingsRequest,
   QuotaRoom,
 } from '../../gen/ringfs/v1/paths.ts';
-import type { PathSettings } from '../../ports/path-settings.ts';
+import type { KeptDirectories, PathSettings } from '../../ports/path-settings.ts';
 import type { ClientState } from './client-state.ts';
 import { LeaderTooOld } from './connection/request-errors.ts';
 
+/** The answer in place of a leader that does not know the request. */
+const UNKNOWN: PathSettingsReply = { inos: [], settings: [], rooms: [] };
+
 export class PathSettingsClient implements PathSettings {
   readonly #state: ClientState;
+  #mounted: number[] | undefined;
 
   constructor(state: ClientState) {
     this.#state = state;
+    state.listeners.onConnected = () => {
+      // The request fails with its connection, and the next connection repeats it.
+      if (this.#mounted !== undefined) this.setMounted(this.#mounted).catch(() => undefined);
+    };
+  }
+
+  /** Tells this leader and all later ones the subdirectories that mount points show. */
+  async setMounted(inos: number[]): Promise<void> {
+    this.#mounted = inos;
+    await this.#ask({ $case: 'mounted', value: { inos } });
   }
 
   async has(directory: number, signal?: AbortSignal): Promise<boolean> {
@@ -24,8 +38,9 @@ export class PathSettingsClient implements PathSettings {
     return (await this.#ask({ $case: 'room', value: { ino: directory } }, signal)).rooms;
   }
 
-  async plan(present: number, copy: number, signal?: AbortSignal): Promise<ReadonlySet<number>> {
-    return new Set((await this.#ask({ $case: 'plan', value: { present, copy } }, signal)).inos);
+  async plan(present: number, copy: number, signal?: AbortSignal): Promise<KeptDirectories> {
+    const reply = await this.#ask({ $case: 'plan', value: { present, copy } }, signal);
+    return reply === UNKNOWN ? { has: () => true } : new Set(reply.inos);
   }
 
   async handOver(value: HandOver): Promise<readonly HandedSetting[]> {
@@ -38,7 +53,7 @@ export class PathSettingsClient implements PathSettings {
         await this.#state.requests.ask('pathSettings', { question }, this.#state.deadline('settings', signal))
       ).value;
     } catch (error) {
-      if (error instanceof LeaderTooOld) return { inos: [], settings: [], rooms: [] };
+      if (error instanceof LeaderTooOld) return UNKNOWN;
       throw error;
     }
   }

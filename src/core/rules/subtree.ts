@@ -57,7 +57,8 @@ const READ: Table<RequestBody, readonly number[]> = {
       return [question.value.top, question.value.aside ?? question.value.top];
     }
     if (question?.$case === 'plan') return [question.value.present, question.value.copy];
-    return question === undefined ? [] : [question.value.ino];
+    // Mounted directories are checked when they are used.
+    return question === undefined || question.$case === 'mounted' ? [] : [question.value.ino];
   },
   // `inodesOf` has its inodes.
   commit: none,

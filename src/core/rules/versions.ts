@@ -46,12 +46,15 @@ export const holdTree: Rule<HoldTree> = message({
 
 /** Further trees of one undelete count as new directories. */
 export const RESTORED_TREES_MAX = 65_536;
+/** Subdirectories that the leader notes for the mount points of one session. */
+export const MOUNTED_DIRECTORIES_MAX = 1_024;
 
 export const pathSettings: Rule<PathSettingsRequest> = message({
   question: required(
     oneOf<NonNullable<PathSettingsRequest['question']>>({
       find: message({ ino: judgedLater }),
       room: message({ ino: judgedLater }),
+      mounted: message({ inos: listOf(judgedLater, MOUNTED_DIRECTORIES_MAX) }),
       plan: message({ present: judgedLater, copy: judgedLater }),
       handOver: message({
         top: judgedLater,

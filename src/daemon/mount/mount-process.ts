@@ -43,6 +43,7 @@ import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
 import { raisePriority } from './mount-priority.ts';
+import { MountedDirectories } from './mounted-directories.ts';
 import { answerCommand, stopMount } from './stop-mount.ts';
 import { deliverUnsent, localKeeping } from './unsent-changes.ts';
 import { untilStored } from './until-stored.ts';
@@ -218,8 +219,11 @@ async function serveMount(
     hasLeader,
   };
   const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
+  const directories = options.at === undefined ? new MountedDirectories(client) : undefined;
+  await directories?.tell();
   await frontEnd.start();
   mounted = await findMount(frontEnd.directory);
+  if (mounted !== undefined) void directories?.follow(mounted.device, frontEnd.unmounted, components);
   raisePriority(logger);
   const { mountPoint } = options;
   const limits = limitsOfMount(options, { ...outcome, allowOther: frontEnd.allowOther });

@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
+import { MetaRequests } from '../../../src/client/meta/connection/meta-requests.ts';
+import { unknownRequestError } from '../../../src/client/meta/connection/request-errors.ts';
 import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { readClients } from '../../../src/core/namespace/read.ts';
@@ -112,6 +114,27 @@ describe('the settings of a path', () => {
       true,
       LEVEL.tiers,
     ));
+
+  it('hold after a rollback under a leader of RingFS 0.2.0', (t) =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE, '/top/p/d/');
+      await configure(site, '/top/p/sub', 'inner');
+      const [before, old, at] = [await listed(site), await site.tree('/top/p'), await site.later()];
+      await site.remove('/top/p/d');
+      await site.move('/top/p/f', '/top/p/d');
+      const { ask } = MetaRequests.prototype;
+      t.mock.method(
+        MetaRequests.prototype,
+        'ask',
+        function (this: MetaRequests, ...args: Parameters<typeof ask>) {
+          return args[0] === 'pathSettings'
+            ? Promise.reject(unknownRequestError(args[0]))
+            : ask.apply(this, args);
+        },
+      );
+      await rollBack(site, at);
+      assert.deepEqual([await listed(site), await site.tree('/top/p')], [before, old]);
+    }));
 
   it('come back from a snapshot alone, and their rows go with it', () =>
     HistorySite.run(async (site) => {
@@ -259,6 +282,53 @@ describe('a client with a path', () => {
       await assert.rejects(client.settings.handOver({ ...request, aside: client.root }), { code: 'EINVAL' });
       await assert.rejects(client.settings.handOver({ ...request, top: 1 }), { code: 'ESTALE' });
       assert.deepEqual(await listed(site), before);
+    }));
+});
+
+describe('a mounted subdirectory', () => {
+  it('stays in a rollback of it or above it, also under a new leader, until it is unmounted', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      const [sub, old, at] = [
+        await site.ino('/top/p/sub'),
+        await site.tree('/top/p/sub'),
+        await site.later(),
+      ];
+      const mount = await site.cluster.leased('mount');
+      await mount.settings.setMounted([sub]);
+      for (const path of ['/top/p/sub', '/top']) {
+        await site.write('/top/p/sub/g', 'slip');
+        assert.equal((await rollBack(site, at, path)).settings, undefined);
+        assert.deepEqual([await site.ino('/top/p/sub'), await site.tree('/top/p/sub')], [sub, old]);
+        site.cluster.depose();
+        site.cluster.elect(0);
+        await site.later();
+      }
+      assert.ok(await site.admin.settings.has(sub));
+      await mount.close();
+      await rollBack(site, at);
+      assert.notEqual(await site.ino('/top/p/sub'), sub);
+    }));
+
+  it('is named if it cannot stay', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      const at = await site.later();
+      await site.make('/top/p/new/');
+      await site.user.settings.setMounted([await site.ino('/top/p/new'), await site.ino('/top/p/sub')]);
+      assert.deepEqual((await rollBack(site, at)).settings, [
+        { kind: 'mount', path: '/top/p/new', problem: 'the copy lacks this directory' },
+      ]);
+      await removeForGood(site, '/top/p/sub');
+      assert.match((await site.history.undelete('/top/p/sub')).settings![0]!.problem!, /mount it again/);
+    }));
+
+  it('of a client with a path counts only inside that path', () =>
+    HistorySite.run(async (site) => {
+      await site.make(...TREE);
+      const inos = [await site.ino('/top'), await site.ino('/top/p/sub')];
+      await (await site.clientWith('job', '/top/p')).settings.setMounted(inos);
+      assert.deepEqual(await Promise.all(inos.map((ino) => site.admin.settings.has(ino))), [false, true]);
     }));
 });
 

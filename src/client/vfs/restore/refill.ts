@@ -5,6 +5,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { RENAME_NOREPLACE, S_IFDIR } from '../../../base/posix.ts';
 import type { Attr, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
+import type { KeptDirectories } from '../../../ports/path-settings.ts';
 import * as op from '../op.ts';
 import { pairedEntries } from './entries.ts';
 import type { NewInode } from './op-queue.ts';
@@ -19,7 +20,7 @@ const TRIES_MAX = 8;
 export interface RefillComponents {
   readonly present: MetaService;
   /** The directories that stay in their places. */
-  readonly kept: ReadonlySet<number>;
+  readonly kept: KeptDirectories;
   /** Gets each tree of the copy that is moved as a whole. */
   readonly onTree: ((top: NewInode) => void) | undefined;
   /** Of the caller. */
@@ -71,7 +72,7 @@ export class Refill {
     // All names are listed first, because a later page would show the new entries.
     const names: { readonly name: Uint8Array; readonly hasNew: boolean }[] = [];
     for await (const [old, next] of pairedEntries({ tree, ino: kept.ino }, { tree, ino: copy.ino })) {
-      if (old !== undefined && this.#c.kept.has(old.ino) && next?.type === S_IFDIR) {
+      if (old?.type === S_IFDIR && this.#c.kept.has(old.ino) && next?.type === S_IFDIR) {
         await this.#exchangeEntries(old.attr!, next.attr!, sides.aside, old.name);
         continue;
       }

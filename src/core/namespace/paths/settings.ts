@@ -7,13 +7,14 @@ import type { RowSource } from '../types.ts';
 import { listQuotas } from '../usage/read.ts';
 import type { Recorded } from './places.ts';
 
-export type SettingName = 'quota' | 'retention' | 'schedule' | 'client';
+export type SettingName = 'quota' | 'retention' | 'schedule' | 'client' | 'mount';
 
 export const SETTING_NAMES: Readonly<Partial<Record<SettingKind, SettingName>>> = {
   [SettingKind.QUOTA]: 'quota',
   [SettingKind.RETENTION]: 'retention',
   [SettingKind.SCHEDULE]: 'schedule',
   [SettingKind.CLIENT]: 'client',
+  [SettingKind.MOUNT]: 'mount',
 };
 
 /** Something that an administrator has set for a directory. A quota records no path. */

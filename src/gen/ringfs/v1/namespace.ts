@@ -48,6 +48,8 @@ export const SettingKind = {
   RETENTION: 2,
   SCHEDULE: 3,
   CLIENT: 4,
+  /** MOUNT - only in reports: the root of a running mount cannot move */
+  MOUNT: 5,
   UNRECOGNIZED: -1,
 } as const;
 
@@ -59,6 +61,7 @@ export namespace SettingKind {
   export type RETENTION = typeof SettingKind.RETENTION;
   export type SCHEDULE = typeof SettingKind.SCHEDULE;
   export type CLIENT = typeof SettingKind.CLIENT;
+  export type MOUNT = typeof SettingKind.MOUNT;
   export type UNRECOGNIZED = typeof SettingKind.UNRECOGNIZED;
 }
 

@@ -18,6 +18,7 @@ export interface PathSettingsRequest {
     | { $case: "plan"; value: PlanReplacement }
     | { $case: "handOver"; value: HandOver }
     | { $case: "room"; value: FindSettings }
+    | { $case: "mounted"; value: MountedDirectories }
     | undefined;
 }
 
@@ -40,6 +41,11 @@ export interface QuotaRoom {
 /** With `find`, it asks whether a directory has a setting or a snapshot of its own. */
 export interface FindSettings {
   ino: number;
+}
+
+/** The subdirectories that the mount points of this session show. The leader keeps them only in memory. */
+export interface MountedDirectories {
+  inos: number[];
 }
 
 /** Sent before a copy replaces a directory. EDQUOT: the result would exceed a quota. */
@@ -92,6 +98,9 @@ export const PathSettingsRequest: MessageFns<PathSettingsRequest> = {
       case "room":
         FindSettings.encode(message.question.value, writer.uint32(34).fork()).join();
         break;
+      case "mounted":
+        MountedDirectories.encode(message.question.value, writer.uint32(42).fork()).join();
+        break;
     }
     return writer;
   },
@@ -139,6 +148,14 @@ export const PathSettingsRequest: MessageFns<PathSettingsRequest> = {
             }
 
             message.question = { $case: "room", value: FindSettings.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.question = { $case: "mounted", value: MountedDirectories.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -325,6 +342,66 @@ export const FindSettings: MessageFns<FindSettings> = {
 
             message.ino = longToNumber(reader.uint64());
             continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMountedDirectories(): MountedDirectories {
+  return { inos: [] };
+}
+
+export const MountedDirectories: MessageFns<MountedDirectories> = {
+  encode(message: MountedDirectories, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.inos.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.inos) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MountedDirectories {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMountedDirectories();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.inos.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.inos.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

@@ -13,6 +13,7 @@ import { QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
 import { AccessError } from '../access-error.ts';
 import type { SessionContext } from '../context.ts';
 import { handOver } from '../paths/hand-over.ts';
+import { listMounts } from '../paths/mounts.ts';
 import { planReplacement } from '../paths/replacement.ts';
 
 /** Throws AccessError for a client that may only read, and FsError EDQUOT, EINVAL, ESTALE. */
@@ -30,6 +31,9 @@ export async function pathSettings(
       return { ...none, inos: (await hasSettings(ctx, value.ino)) ? [value.ino] : [] };
     case 'room':
       return { ...none, rooms: await roomsOver(ctx, value.ino) };
+    case 'mounted':
+      ctx.session.mounted = value.inos;
+      return none;
     case 'plan':
       return { ...none, inos: await planReplacement(ctx, value) };
     case 'handOver':
@@ -39,12 +43,14 @@ export async function pathSettings(
   }
 }
 
-async function hasSettings({ replica, lead }: SessionContext, ino: number): Promise<boolean> {
+async function hasSettings(ctx: SessionContext, ino: number): Promise<boolean> {
+  const { replica, lead } = ctx;
   if (lead.quotas.table.get({ kind: QuotaKind.DIRECTORY, id: ino }) !== undefined) return true;
   const snapshots = (await lead.past.catalog.read()).snapshots.filter(
     (each) => sessionOf(each) === undefined,
   );
-  return [...snapshots, ...(await listRecordedSettings(replica.state))].some(({ root }) => root === ino);
+  const settings = [...(await listRecordedSettings(replica.state)), ...(await listMounts(ctx))];
+  return [...snapshots, ...settings].some(({ root }) => root === ino);
 }
 
 /** Unlike a list of quotas, it waits for no mount. */

@@ -72,6 +72,8 @@ export interface Session extends NamedSession {
   lendsFiles?: boolean;
   /** It answers no growth ahead without credit. */
   takesCredit?: boolean;
+  /** The subdirectories that its mount points show. */
+  mounted?: readonly number[];
   /** Of the last ping. */
   counts?: ClientCounts;
   hasLost?: true;

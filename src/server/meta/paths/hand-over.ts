@@ -19,6 +19,7 @@ import type { SessionContext } from '../context.ts';
 import { onlyInside } from '../permission.ts';
 import { proposeOrFail } from '../propose.ts';
 import { recallForQuota } from '../usage/recall.ts';
+import { listMounts } from './mounts.ts';
 import { movedAway } from './moved-away.ts';
 
 /** Settings in a reply. With their paths, they fit into one message. */
@@ -50,6 +51,7 @@ export async function handOver(ctx: SessionContext, request: HandOver): Promise<
     const shown = { kind, name: rights === undefined ? name : '', path: pathOfNames(names) };
     try {
       if (along === undefined) throw new FsError('ENOENT', 'the copy lacks this directory');
+      if (kind === SettingKind.MOUNT) throw new FsError('ESTALE', 'unmount it, and mount it again');
       const to = along.at(-1)!;
       const isTrusted = rights === undefined && along.some((ino) => made.has(ino));
       if (kind === SettingKind.CLIENT) await checkKey(ctx, request, setting, isTrusted);
@@ -82,10 +84,12 @@ async function noteMade(ctx: SessionContext, { made }: HandOver): Promise<Readon
 
 /** Each has the path of its heir. The directory that had a path last comes first. */
 async function findDisplaced(
-  { replica: { state }, lead }: SessionContext,
+  ctx: SessionContext,
   { top, aside: replaced, moment }: HandOver,
 ): Promise<Displaced[]> {
-  const settings = await listSettings(state);
+  const { lead } = ctx;
+  const { state } = ctx.replica;
+  const settings = [...(await listSettings(state)), ...(await listMounts(ctx))];
   const attrs = await findAttrs(
     state,
     settings.map(({ root }) => root),

@@ -9,6 +9,7 @@ import type { PlanReplacement } from '../../../gen/ringfs/v1/paths.ts';
 import { type Quota, QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
 import type { SessionContext } from '../context.ts';
 import { amountOf, DIMENSIONS, usedOf } from '../usage/account.ts';
+import { listMounts } from './mounts.ts';
 
 /**
  * The directories that must stay when a copy replaces a tree, because a setting in them or below
@@ -29,7 +30,7 @@ export async function planReplacement(
   const canMove = levelOf(await readCluster(state)) >= LEVEL.safetyNets;
   const places = new Places(state);
   const kept = new Set<number>();
-  for (const { kind, root } of await listSettings(state)) {
+  for (const { kind, root } of [...(await listSettings(state)), ...(await listMounts(ctx))]) {
     const [attr] = await findAttrs(state, [root]);
     if (attr === undefined || attr.nlink === 0 || !(await lead.parents.isInside(attr, present))) continue;
     const [top, own] = [await places.of(present), await places.of(root)];
@@ -41,7 +42,7 @@ export async function planReplacement(
         ? table.get({ kind: QuotaKind.DIRECTORY, id: root })
         : undefined;
     if (account !== undefined) await checkFits(ctx, account.quota, { present: root, copy: heir });
-    if (canMove && kind !== SettingKind.CLIENT) continue;
+    if (canMove && kind !== SettingKind.CLIENT && kind !== SettingKind.MOUNT) continue;
     for (const ino of (await directoriesAlong(state, present, names)) ?? []) kept.add(ino);
   }
   return [...kept];
