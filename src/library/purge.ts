@@ -29,16 +29,18 @@ export interface PurgeInfo {
 export interface PurgeOptions extends CallOptions {
   /** Gets the plan. Unless it answers true, nothing is changed. */
   readonly confirm?: (plan: PurgeInfo) => boolean | Promise<boolean>;
+  /** Looks for neither small copies nor earlier paths, and also takes changes after the plan. */
+  readonly lenient?: boolean | undefined;
 }
 
 /** See RingFs.purge. */
 export async function purge(
   client: SnapshotClient,
   given: string,
-  { confirm = () => true, signal }: PurgeOptions,
+  { confirm = () => true, signal, lenient }: PurgeOptions,
 ): Promise<PurgeInfo> {
   const path = posix.resolve('/', given);
-  const found = await client.planPurge(path, signal).catch(failedAt(path, signal));
+  const found = await client.planPurge(path, signal, lenient).catch(failedAt(path, signal));
   const { files, versions, bytes, snapshots, exists, reach } = found;
   const others = reach !== undefined && reach.otherPaths.length > 0 && { otherPaths: reach.otherPaths };
   const plan = {
@@ -53,7 +55,8 @@ export async function purge(
     remains: keptBy(found),
   };
   if (!(await confirm(plan))) return plan;
-  const result = await client.purge(path, signal, reach?.index).catch(failedAt(path, signal));
+  const planned = lenient === true ? undefined : reach?.index;
+  const result = await client.purge(path, signal, planned).catch(failedAt(path, signal));
   return { ...plan, done: true, remains: [...plan.remains, ...missedBy(result)] };
 }
 

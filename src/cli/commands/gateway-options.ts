@@ -124,7 +124,7 @@ function s3OptionsOf(values: ServerValues): S3Options | undefined {
       'name a file with --s3-keys, add --http-login, or listen on 127.0.0.1',
     );
   }
-  return { listen, root: s3Root ?? '/', keysFile };
+  return { listen, root: s3Root ?? '/', keysFile, ...(values.s3Lenient === true && { lenient: true }) };
 }
 
 /**

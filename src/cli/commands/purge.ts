@@ -12,6 +12,7 @@ import type { FileFlags } from './files/session.ts';
 interface PurgeFlags extends FileFlags {
   readonly wait?: boolean;
   readonly yes?: boolean;
+  readonly lenient?: boolean;
   readonly dryRun?: boolean;
 }
 
@@ -39,7 +40,10 @@ export async function runPurge(path: string, flags: PurgeFlags): Promise<void> {
       say(planLines(plan, flags));
       return !dryRun && (flags.yes === true || (await isConfirmed(flags)));
     };
-    purged = await purge(session.client.meta.snapshots, await preferringTree(session, path), { confirm });
+    purged = await purge(session.client.meta.snapshots, await preferringTree(session, path), {
+      confirm,
+      lenient: flags.lenient,
+    });
   });
   if (purged === undefined || !(purged.done || dryRun)) throw new CliError('nothing was purged');
   if (purged.done) say([`purged ${purged.path}${flags.wait === true ? '; erasing...' : ''}`]);

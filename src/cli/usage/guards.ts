@@ -15,10 +15,15 @@ interface Guarded {
   readonly treePaths?: readonly string[];
   /** Durations beyond which data is deleted. */
   readonly durations?: readonly string[];
+  /** For the help: another check that the command omits with `--lenient`. */
+  readonly waives?: string;
 }
 
 /** Refuses a path that names the root by accident, and a duration without a unit. */
-export function guarded(command: Command, { paths = [], treePaths = [], durations = [] }: Guarded): Command {
+export function guarded(
+  command: Command,
+  { paths = [], treePaths = [], durations = [], waives }: Guarded,
+): Command {
   const flags = new Map<string, string>();
   for (const flag of [...paths, ...treePaths, ...durations].filter((name) => name.startsWith('--'))) {
     command.on(`option:${flag.slice(2)}`, (text: string) => flags.set(flag, text));
@@ -32,7 +37,8 @@ export function guarded(command: Command, { paths = [], treePaths = [], duration
     ...(paths.length + treePaths.length > 0 ? ["'' and . for the root of the tree"] : []),
     ...(durations.length > 0 ? ['a number without a unit for seconds'] : []),
   ];
-  return command.option('--lenient', `take ${taken.join(', and ')}`).hook('preAction', () => {
+  const help = `take ${taken.join(', and ')}${waives === undefined ? '' : `; ${waives}`}`;
+  return command.option('--lenient', help).hook('preAction', () => {
     if (command.getOptionValue('lenient') === true) return undefined;
     for (const text of durations.flatMap(typed)) checkUnit(text.trim());
     const ofTree = treePaths.flatMap(typed).find(impliesRoot);

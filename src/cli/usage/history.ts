@@ -19,6 +19,7 @@ A tree comes back as it was before the last run of removals in it, with the dire
 the directory still exists, it gets what was removed, at any depth. Nothing is replaced. Files that
 were only moved stay away, and so does the log of a database that has changed since.`;
 
+const OVER_QUOTA = 'let the copy exceed the quotas of the replaced tree';
 const REPLACE = 'if the target exists, rename it to NAME.replaced-TIME in the same step';
 const SKIP_MISSING = 'leave out files whose version history has not kept; by default they are an error';
 
@@ -38,6 +39,7 @@ export function addHistory(root: Command): void {
     .action(lazily(commands.diff, (module) => module.runDiff));
   guarded(add('restore <path>', 'bring back a file or a directory as it was', COPY_HELP, WHEN_HELP), {
     paths: ['path', '--to'],
+    waives: OVER_QUOTA,
   })
     .requiredOption('--at <when>', 'a snapshot or a time')
     .option('--to <path>', 'where the copy shall be (default: where the source was)')
@@ -56,6 +58,7 @@ export function addHistory(root: Command): void {
     .action(lazily(commands.restore, (module) => module.runUndelete));
   guarded(add('clone <source> <target>', 'copy a file or a directory as it is at one moment', COPY_HELP), {
     paths: ['source', 'target'],
+    waives: OVER_QUOTA,
   })
     .option('--replace', REPLACE)
     .addOption(dryRun())

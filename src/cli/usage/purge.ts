@@ -19,9 +19,11 @@ Exit status: 0 done, 1 it failed or a part remains, 2 wrong usage.
 Example:
   ringfs rm /project/.env && ringfs purge /project/.env --wait`;
 
+const LENIENT = 'ignore small copies and earlier paths, and also purge changes after the plan';
+
 export function addPurge(root: Command): void {
   askingLeader(
-    takingMountPath(guarded(root.command('purge'), { paths: ['path'] })),
+    takingMountPath(guarded(root.command('purge'), { paths: ['path'], waives: LENIENT })),
     'give up when no server answers for this time',
   )
     .description('forget the whole past of a file or a tree, for a secret that must go')

@@ -14,7 +14,7 @@ import {
   XATTR_NAME_BYTES_MAX,
 } from '../../base/limits.ts';
 import { ChangesUpTo } from '../../gen/ringfs/v1/journal.ts';
-import type { ChangeSnapshots, Hello, MetaRequest, ReadAt } from '../../gen/ringfs/v1/meta.ts';
+import type { ChangeSnapshots, Hello, MetaRequest, PurgePath, ReadAt } from '../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import { type QuotaId, QuotaKind } from '../../gen/ringfs/v1/usage.ts';
 import { FORMER_EPOCHS_MAX } from '../namespace/identity.ts';
@@ -130,6 +130,12 @@ const reads: CaseRules<Read> = {
 /** The state machine checks the characters. */
 const snapshotName = textUpTo(SNAPSHOT_NAME_LENGTH_MAX);
 const path = textUpTo(PATH_LENGTH_MAX);
+const purgePath: Rule<PurgePath> = message({
+  path,
+  request: bytesOf(SNAPSHOT_REQUEST_BYTES),
+  planned: optional(logIndex),
+  lenient: free,
+});
 
 const anyQuotaId: Rule<QuotaId> = message({ kind: between(QuotaKind.DIRECTORY, QuotaKind.GROUP), id: free });
 const ownerQuotaId: Rule<QuotaId> = message({ kind: free, id: upTo(2 ** 32 - 1) });
@@ -194,8 +200,8 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
         }),
         removeSchedule: message({ name: snapshotName }),
         retention: message({ path, keepSeconds: optional(upTo(KEEP_SECONDS_MAX)), force: free }),
-        planPurge: message({ path, request: bytesOf(SNAPSHOT_REQUEST_BYTES), planned: optional(logIndex) }),
-        purge: message({ path, request: bytesOf(SNAPSHOT_REQUEST_BYTES), planned: optional(logIndex) }),
+        planPurge: purgePath,
+        purge: purgePath,
       }),
     ),
   }),

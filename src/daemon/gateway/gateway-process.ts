@@ -46,6 +46,8 @@ export interface S3Options {
   readonly root: string;
   /** Undefined: only clients with tokens have keys. Without a login, everybody may do all. */
   readonly keysFile: string | undefined;
+  /** Unfinished parts need no room in the quotas of their bucket. */
+  readonly lenient?: boolean | undefined;
 }
 
 export type Protocol = 'http' | 's3' | 'redis';
@@ -213,12 +215,12 @@ export class GatewayProcess implements MetricsSource {
     return { ...report, servers };
   }
 
-  async #createS3({ root, keysFile }: S3Options): Promise<HttpServer> {
+  async #createS3({ root, keysFile, lenient }: S3Options): Promise<HttpServer> {
     const [logger, timers] = [this.#logger, this.#timers];
     const inFile = keysFile === undefined ? undefined : await S3KeysFile.open(keysFile, logger);
     const keys = this.#tokens === undefined ? inFile : new S3ClientKeys(this.#tokens, inFile);
     const components = { logger, timers, random: systemRandom, keys };
-    this.#objects = new S3Service(components, this.#gateway.context, root);
+    this.#objects = new S3Service(components, this.#gateway.context, { root, lenient });
     const certificate = this.#options.tls.s3 ? this.#certificate?.current : undefined;
     return new HttpServer({ logger, timers, gate: this.#gateOf('s3') }, this.#objects, certificate);
   }

@@ -268,6 +268,11 @@ export const SERVER_SETTINGS = {
     'gateway: HTTPS for S3, with the certificate of --http-cert (default: no)',
     parseSwitch,
   ),
+  s3Lenient: setting(
+    '--s3-lenient [yes|no]',
+    'gateway: count the parts of an upload for its bucket only when it is completed (default: no)',
+    parseSwitch,
+  ),
   metricsListen: setting(
     '--metrics-listen <host:port>',
     'address of /metrics for Prometheus, and of /healthz (default: none)',
@@ -303,6 +308,7 @@ export const ONLY_GATEWAY = [
   's3Root',
   's3Keys',
   's3Tls',
+  's3Lenient',
   'redisListen',
   'redisPasswordFile',
   'redisTls',

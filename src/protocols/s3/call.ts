@@ -22,6 +22,8 @@ export interface S3Context {
   readonly gateway: GatewayContext;
   /** Path of the directory whose subdirectories are the buckets. */
   readonly root: string;
+  /** Unfinished parts need no room in the quotas of their bucket. */
+  readonly lenient?: boolean | undefined;
   readonly random: Random;
   readonly xmlRequests: Slots;
   readonly md5s: ComputedMd5s;

@@ -41,11 +41,14 @@ export class S3Service implements HttpService {
   /** Directories of the clients that have their own. Uploads are beside their buckets. */
   readonly #roots = new Set<Ino>();
 
-  /** `root` is the folder of the buckets. */
-  constructor(components: S3Components, gateway: GatewayContext, root: string) {
+  constructor(
+    components: S3Components,
+    gateway: GatewayContext,
+    options: Pick<S3Context, 'root' | 'lenient'>,
+  ) {
     this.#components = components;
     const xmlRequests = new Slots(S3_XML_REQUESTS_MAX, 'requests in XML');
-    this.#context = { gateway, root, random: components.random, xmlRequests, md5s: new ComputedMd5s() };
+    this.#context = { ...options, gateway, random: components.random, xmlRequests, md5s: new ComputedMd5s() };
     this.routes = [{ path: '/*', methods: METHODS, handle: (request) => this.#handle(request) }];
   }
 

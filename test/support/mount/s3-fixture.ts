@@ -39,16 +39,19 @@ export class S3Fixture {
   port = 0;
   readonly #clients: S3[] = [];
 
-  private constructor(http: GatewayFixture, keys: S3Keys | undefined) {
+  private constructor(http: GatewayFixture, keys: S3Keys | undefined, lenient: boolean) {
     this.http = http;
     const { logger } = http;
     const timers = new SystemTimers();
-    this.service = new S3Service({ logger, timers, random: systemRandom, keys }, http.gateway.context, '/');
+    this.service = new S3Service({ logger, timers, random: systemRandom, keys }, http.gateway.context, {
+      root: '/',
+      lenient,
+    });
     this.server = new HttpServer({ logger, timers }, this.service);
   }
 
-  static async start({ open = false }: { readonly open?: boolean } = {}): Promise<S3Fixture> {
-    const fixture = new S3Fixture(await GatewayFixture.start(), open ? undefined : KEYS);
+  static async start({ open = false, lenient = false } = {}): Promise<S3Fixture> {
+    const fixture = new S3Fixture(await GatewayFixture.start(), open ? undefined : KEYS, lenient);
     fixture.port = await fixture.server.listen('127.0.0.1:0');
     return fixture;
   }

@@ -366,6 +366,10 @@ describe('a rollback in a quota', () => {
           [(await site.tree('/')).size, await site.text('/top/p/sub/g')],
           [TREE.length + 1, 'small'],
         );
+        const lenient = site.history.restore('/top/p', { at, replace: true, lenient: true });
+        if (limited === '/top') return await assert.rejects(lenient, { code: 'EDQUOT' });
+        assert.deepEqual((await lenient).settings, [{ kind: 'quota', path: limited }]);
+        assert.equal(await site.text('/top/p/sub/g'), 'g'.repeat(600));
       }));
   }
 });

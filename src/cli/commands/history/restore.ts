@@ -15,6 +15,7 @@ import { reportSettings } from './settings-report.ts';
 
 interface CopyFlags extends FileFlags {
   readonly replace?: boolean;
+  readonly lenient?: boolean;
   readonly skipMissing?: boolean;
 }
 
@@ -34,7 +35,7 @@ export async function runRestore(
   typed: string,
   flags: CopyFlags & { readonly at: string; readonly to?: string },
 ): Promise<void> {
-  const { at, replace, skipMissing, dryRun } = flags;
+  const { at, replace, lenient, skipMissing, dryRun } = flags;
   const hints = {
     ...NO_ROOM,
     EEXIST: 'add --replace, which keeps the present one beside it, or name another place with --to',
@@ -45,7 +46,7 @@ export async function runRestore(
   await withHistory(flags, hints, async ({ history, treePath }) => {
     const [path, to] = [await treePath(typed), flags.to === undefined ? undefined : await treePath(flags.to)];
     const done = await copying((options) =>
-      history.restore(path, { ...options, at, to, replace, skipMissing, dryRun }),
+      history.restore(path, { ...options, at, to, replace, lenient, skipMissing, dryRun }),
     );
     reportCopy(
       flags,
@@ -95,7 +96,12 @@ export async function runClone(source: string, target: string, flags: CopyFlags)
   await withHistory(flags, hints, async ({ history, treePath }) => {
     const [from, to] = [await treePath(source), await treePath(target)];
     const done = await copying((options) =>
-      history.clone(from, to, { ...options, replace: flags.replace, dryRun: flags.dryRun }),
+      history.clone(from, to, {
+        ...options,
+        replace: flags.replace,
+        lenient: flags.lenient,
+        dryRun: flags.dryRun,
+      }),
     );
     reportCopy(flags, done, `${didOrWould(flags, 'cloned', 'clone')} to ${done.to}: ${sumsText(done)}`);
     for (const client of done.silentClients ?? []) {

@@ -54,6 +54,8 @@ export interface GapOptions {
 export interface ReplaceOptions {
   /** An existing target gets another name, in the commit in which the copy takes its place. */
   readonly replace?: boolean | undefined;
+  /** The copy may exceed the quotas of the replaced tree. No directory stays in its place then. */
+  readonly lenient?: boolean | undefined;
 }
 
 export interface OmissionOptions {
@@ -266,7 +268,7 @@ export class Restoring {
 
   #components({ meta }: Past, names: Names, rules: Undeleting): RestoreComponents {
     const { present, squash } = this.#c;
-    const { signal, skipMissing, onProgress, dryRun } = this.#options;
+    const { signal, skipMissing, onProgress, dryRun, lenient } = this.#options;
     const path = bytesOfNames(names);
     return {
       past: meta,
@@ -276,6 +278,7 @@ export class Restoring {
       skipMissing,
       onProgress,
       dryRun,
+      lenient,
       path,
       plan: this.#plan,
       onTree: this.#inheritance?.onTree,

@@ -126,8 +126,8 @@ export class SnapshotClient implements SnapshotService {
   }
 
   /** Changes nothing. Throws EBUSY or EISDIR if the path must be deleted first, and ENOENT. */
-  async planPurge(path: string, signal?: AbortSignal): Promise<PurgePlan> {
-    const value = { path, request: this.#random.bytes(SNAPSHOT_REQUEST_BYTES) };
+  async planPurge(path: string, signal?: AbortSignal, lenient?: boolean): Promise<PurgePlan> {
+    const value = { path, lenient, request: this.#random.bytes(SNAPSHOT_REQUEST_BYTES) };
     for (;;) {
       const { plan } = await this.#change({ $case: 'planPurge', value }, signal);
       if (plan !== undefined) return plan;

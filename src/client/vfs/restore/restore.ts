@@ -14,6 +14,8 @@ import { type Ancestor, type BuilderComponents, type RestoreSums, TreeBuilder } 
 export interface RestoreComponents extends Omit<BuilderComponents, 'onCopied'>, SurveyComponents {
   /** Ends after the survey. */
   readonly dryRun?: boolean | undefined;
+  /** The copy may exceed the quotas of the replaced tree. */
+  readonly lenient?: boolean | undefined;
   /** Of the source, for the list of gaps. */
   readonly path?: Uint8Array;
   /** `total` is the number of all files and directories. */
@@ -90,7 +92,7 @@ class PartlyReplaced extends FsError {
 
 /** Puts the present entry aside, and the finished copy in its place. */
 async function replace(
-  { present, squash, signal, onTree }: RestoreComponents,
+  { present, squash, signal, onTree, lenient }: RestoreComponents,
   staging: Staging,
   { parent, name, aside, outside }: RestoreTarget & { readonly aside: Uint8Array },
   owner: StagingName,
@@ -101,9 +103,13 @@ async function replace(
   const old = await present.lookup(parent, name, signal);
   const copy = await present.lookup((await staging.directory()).ino as Ino, name, signal);
   if (old === undefined || copy === undefined) throw new FsError('ENOENT', 'it was removed meanwhile');
+  // A copy beside the old tree has fitted into all quotas above it.
+  const waiveQuota = (error: unknown): undefined => {
+    if (lenient !== true || outside !== undefined || asFsError(error).code !== 'EDQUOT') throw error;
+  };
   const kept =
     isDirectory(old) && isDirectory(copy)
-      ? await present.settings?.plan(old.ino, copy.ino, signal)
+      ? await present.settings?.plan(old.ino, copy.ino, signal).catch(waiveQuota)
       : undefined;
   // The directories above the old entry no longer protect it outside.
   const shelter = outside === undefined ? [] : [makePrivateDirectory(outside, aside, owner)];

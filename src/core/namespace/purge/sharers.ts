@@ -42,13 +42,19 @@ const INLINE_BYTES_MIN = 8;
 export class PurgedContent {
   isEmpty = true;
   readonly #blocks = new BlockPieces();
-  readonly #inlineHashes = new Set<number>();
+  readonly #inlineHashes: Set<number> | undefined;
+
+  constructor({ withInline }: { readonly withInline: boolean }) {
+    this.#inlineHashes = withInline ? new Set() : undefined;
+  }
 
   add(chunk: Uint8Array): void {
     for (const extent of CHUNK.decode(chunk).extents) {
       this.isEmpty = false;
       if (extent.blockId.length > 0) this.#blocks.add(extent);
-      else if (extent.length >= INLINE_BYTES_MIN) this.#inlineHashes.add(rowHash(EMPTY_BYTES, extent.inline));
+      else if (extent.length >= INLINE_BYTES_MIN) {
+        this.#inlineHashes?.add(rowHash(EMPTY_BYTES, extent.inline));
+      }
     }
   }
 
@@ -56,7 +62,7 @@ export class PurgedContent {
     return CHUNK.decode(chunk).extents.some((extent) =>
       extent.blockId.length > 0
         ? this.#blocks.areKeptBy(extent)
-        : this.#inlineHashes.has(rowHash(EMPTY_BYTES, extent.inline)),
+        : this.#inlineHashes?.has(rowHash(EMPTY_BYTES, extent.inline)) === true,
     );
   }
 }

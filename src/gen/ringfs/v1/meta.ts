@@ -1026,7 +1026,11 @@ export interface PurgePath {
   /** random; the same in each of these messages */
   request: Uint8Array;
   /** `index` of the plan; the purge takes nothing that came later */
-  planned?: number | undefined;
+  planned?:
+    | number
+    | undefined;
+  /** the plan looks for neither equal inline content nor `earlier` files */
+  lenient?: boolean | undefined;
 }
 
 /** What a purge would forget. The lists of paths have only the first few. */
@@ -8256,7 +8260,7 @@ export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
 };
 
 function createBasePurgePath(): PurgePath {
-  return { path: "", request: BinaryReader.NO_BYTES, planned: undefined };
+  return { path: "", request: BinaryReader.NO_BYTES, planned: undefined, lenient: undefined };
 }
 
 export const PurgePath: MessageFns<PurgePath> = {
@@ -8269,6 +8273,9 @@ export const PurgePath: MessageFns<PurgePath> = {
     }
     if (message.planned !== undefined) {
       writer.uint32(24).uint64(message.planned);
+    }
+    if (message.lenient !== undefined) {
+      writer.uint32(32).bool(message.lenient);
     }
     return writer;
   },
@@ -8308,6 +8315,14 @@ export const PurgePath: MessageFns<PurgePath> = {
             }
 
             message.planned = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.lenient = reader.bool();
             continue;
           }
         }

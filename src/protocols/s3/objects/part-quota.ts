@@ -14,6 +14,7 @@ import { bucketUploads, type Upload } from './uploads.ts';
  * outside the bucket, so that the finished object needs no room beside them.
  */
 export async function checkPartsFit(call: S3Call, moreBytes: number): Promise<void> {
+  if (call.context.lenient === true) return;
   const { names } = call.path();
   const bucket = await call.bucket();
   const found = (await repeatingRemoved(() => existingPath(call, bucket, names))).map(({ attr }) => attr);

@@ -51,8 +51,8 @@ export class Purge {
   }
 
   /** Changes nothing. Throws FsError EBUSY if the file was neither deleted nor replaced. */
-  plan({ path, request }: PurgePath): Promise<PurgePlan | undefined> {
-    return this.#plans.ask(request, () => this.#plan(path));
+  plan({ path, request, lenient = false }: PurgePath): Promise<PurgePlan | undefined> {
+    return this.#plans.ask(request, () => this.#plan(path, lenient));
   }
 
   /** `onBegin` is called before the first change. */
@@ -60,14 +60,14 @@ export class Purge {
     return this.#runs.ask(request, () => this.#run(path, planned, onBegin));
   }
 
-  async #plan(path: string): Promise<PurgePlan> {
+  async #plan(path: string, lenient: boolean): Promise<PurgePlan> {
     const { state } = this.#c.replica;
     await this.#c.prepareChange();
     const index = this.#c.replica.appliedIndex();
     const { files, present } = await this.#find(path);
     const { snapshots } = await this.#c.catalog.read();
     const plan = { files: 0, versions: 0, bytes: 0, overwritten: false };
-    const [gapped, content] = [new Set<Snapshot>(), new PurgedContent()];
+    const [gapped, content] = [new Set<Snapshot>(), new PurgedContent({ withInline: !lenient })];
     const others = new OtherPaths(state, path, snapshots);
     const living: string[] = [];
     for (const ino of files) {
@@ -101,7 +101,7 @@ export class Purge {
     const reach = {
       index,
       otherPaths: others.paths,
-      earlier: await this.#earlierFiles(path, snapshots, new Set(files), others),
+      earlier: lenient ? [] : await this.#earlierFiles(path, snapshots, new Set(files), others),
     };
     return { ...plan, exists: present !== undefined, snapshots: names, living, sharers, reach };
   }

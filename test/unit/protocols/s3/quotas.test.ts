@@ -9,11 +9,12 @@ const Bucket = 'bucket';
 /** S3 over real metadata servers, whose virtual time moves while a request is under way. */
 async function withBucket(
   test: (s3: ReturnType<S3Fixture['client']>, mount: SceneMount) => Promise<void>,
+  lenient = false,
 ): Promise<void> {
   const scene = new MountScene();
   const { timers } = scene.cluster;
   const mount = await timers.resolve(scene.mount('gateway', { worksAhead: false }));
-  const fixture = await S3Fixture.start();
+  const fixture = await S3Fixture.start({ lenient });
   fixture.http.gateway.serve({ meta: mount.meta, files: mount.vfs });
   const s3 = fixture.client();
   const ended = new AbortController();
@@ -49,6 +50,17 @@ describe('a quota under S3', () => {
       assert.equal((await s3.listObjectsV2({ Bucket })).KeyCount, 0);
       await s3.deleteBucket({ Bucket });
     }));
+
+  it('limits only the finished object on a lenient gateway', () =>
+    withBucket(async (s3, mount) => {
+      await limit(mount, '/bucket', 100);
+      const { Key, UploadId } = await s3.createMultipartUpload({ Bucket, Key: 'big' });
+      const { ETag } = await s3.uploadPart({ Bucket, Key, UploadId, PartNumber: 1, Body: 'x'.repeat(600) });
+      const MultipartUpload = { Parts: [{ PartNumber: 1, ETag }] };
+      await assert.rejects(s3.completeMultipartUpload({ Bucket, Key, UploadId, MultipartUpload }), {
+        name: 'QuotaExceeded',
+      });
+    }, true));
 
   it('limits the parts of all unfinished uploads together', () =>
     withBucket(async (s3, mount) => {

@@ -186,6 +186,20 @@ describe('purge', () => {
       assert.equal((await past.getChunks(again as Ino, 0, 1)).chunks[0]?.extents.length, 2);
     }));
 
+  it('tells of neither a small copy nor a later change if it is lenient', () =>
+    Site.run(async (site) => {
+      const key = await site.file(site.d, 'key', 'a longer secret');
+      await site.file(site.d, 'copy', 'a longer secret');
+      await site.moment();
+      await site.made(op.write(key, [op.inline(0, 'another content')]));
+      await site.moment();
+      const { snapshots } = site.admin;
+      assert.deepEqual((await snapshots.planPurge('/d/key')).sharers, ['/d/copy']);
+      const confirm = (): Promise<boolean> => site.made(op.unlink(site.d, 'key')).then(() => true);
+      assert.deepEqual((await purge(snapshots, '/d/key', { confirm, lenient: true })).remains, []);
+      assert.equal(await site.stores('another content'), false);
+    }));
+
   it('tells which files keep some of the content', () =>
     Site.run(async (site) => {
       const { d, f } = site;
