@@ -257,6 +257,19 @@ describe('snapshots of a real cluster', () => {
     }
   });
 
+  it('let programs make a .snapshots of any type in their own directories, after other entries', () => {
+    sh('mkdir -p late/d/.snapshots late/f late/l; touch late/d/a late/f/a late/l/a late/f/.snapshots', local);
+    sh('ln -s a late/l/.snapshots', local);
+    const copy = cluster.path('late');
+    const entries = 'd d/a d/.snapshots f f/a f/.snapshots l l/a l/.snapshots';
+    sh(
+      `mkdir ${copy} && tar -cC late --no-recursion ${entries} | tar -xC ${copy} && diff -r late ${copy}`,
+      local,
+    );
+    // cp copies in the order of the inode numbers, which rise on a mount.
+    sh(`cp -r ${copy} ${copy}2 && diff -r late ${copy}2 && rm -r ${copy} ${copy}2`, local);
+  });
+
   it('pass fsck, and give their space back', () => {
     const list = () => JSON.parse(ok('snapshot', 'list', '--json'));
     const { blocks, namespace } = JSON.parse(ok('fsck', '--json'));

@@ -7,6 +7,7 @@ import { withPast } from '../../client/vfs/past/with-past.ts';
 import type { Squash } from '../../client/vfs/squash/identity.ts';
 import { withSquash } from '../../client/vfs/squash/with-squash.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
+import { isMakingName } from '../../io/os/system-call.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { workingDirectories } from '../../io/os/working-directories.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
@@ -34,6 +35,7 @@ export function fileSystemOf(
     {
       present: files,
       workingDirectories,
+      isMakingName,
       clock: components.timers,
       snapshots: meta.snapshots,
       serve: (tree) => new Vfs({ ...components, blocks, meta: tree }),

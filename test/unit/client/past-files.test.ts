@@ -46,6 +46,7 @@ class Mount {
         snapshots: this.meta.snapshots,
         serve,
         clock: timers,
+        isMakingName: async () => false,
         workingDirectories: async () => this.entered,
       },
       { firstSlot: 7, hidesPrivileges: () => ++this.flagReads > 0 && this.honoursPrivileges },
@@ -300,10 +301,10 @@ it('the layer of the past passes every argument on to the present', () => {
   const calls: unknown[][] = [];
   const record =
     (name: string | symbol) =>
-    (...all: unknown[]) =>
-      void calls.push([name, ...all]);
+    (...all: unknown[]) => ({ ino: calls.push([name, ...all]) });
   const present = new Proxy({} as FileSystem, { get: (_, name) => record(name) });
-  const layer = withPast(present, {} as PastFiles, bytes('.snapshots'));
+  const past = { makers: { made: () => undefined } } as unknown as PastFiles;
+  const layer = withPast(present, past, bytes('.snapshots'));
   for (const [name, method] of Object.entries(layer)) {
     // The condition of unlink is only for the gateway.
     const length = Vfs.prototype[name as keyof WholeFileSystem].length - (name === 'unlink' ? 1 : 0);

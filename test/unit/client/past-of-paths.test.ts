@@ -27,6 +27,7 @@ async function read(site: HistorySite, path: string): Promise<string> {
       snapshots: site.user.snapshots,
       serve,
       clock: timers,
+      isMakingName: async () => false,
       workingDirectories: () => Promise.resolve([]),
     },
     { firstSlot: 7, hidesPrivileges: () => false },

@@ -22,6 +22,7 @@ import type {
   OpenResult,
 } from '../../../ports/file-system.ts';
 import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
+import { DirectoryMakers } from './directory-makers.ts';
 import { type OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
 import { PastNames } from './past-names.ts';
 import { PAST_BASE, PastNumbers } from './past-numbers.ts';
@@ -32,6 +33,8 @@ export interface PastFilesComponents extends PastPlacesComponents {
   readonly snapshots: SnapshotService;
   /** Makes the file system of a snapshot. */
   readonly serve: (meta: PastService) => FileSystem;
+  /** Whether a thread waits in a system call that makes a new name. */
+  readonly isMakingName: (thread: number) => Promise<boolean>;
 }
 
 export interface PastFilesOptions {
@@ -55,6 +58,7 @@ const OPEN_LISTS_MAX = 1_024;
 
 /** The inodes below all `.snapshots` directories. Every method throws FsError. */
 export class PastFiles {
+  readonly makers: DirectoryMakers;
   readonly #c: PastFilesComponents;
   readonly #options: PastFilesOptions;
   readonly #open: OpenSnapshots;
@@ -68,6 +72,7 @@ export class PastFiles {
   constructor(components: PastFilesComponents, options: PastFilesOptions) {
     this.#c = components;
     this.#options = options;
+    this.makers = new DirectoryMakers(components.isMakingName);
     this.#open = new OpenSnapshots(components.snapshots, components.serve);
     this.#numbers = new PastNumbers(options.firstSlot, (place) => {
       this.#places.delete(place);
@@ -87,7 +92,12 @@ export class PastFiles {
     const attr = await this.#c.present.getattr(ctx, parent);
     const directory = attr.ino as Ino;
     const { snapshots, kept } = await this.#c.snapshots.pastOf(directory, ctx.signal);
-    if (snapshots.length === 0 && (kept === undefined || isUnused(attr))) throw new FsError('ENOENT');
+    if (
+      snapshots.length === 0 &&
+      (kept === undefined || isUnused(attr) || (await this.makers.makesList(ctx.caller, directory)))
+    ) {
+      throw new FsError('ENOENT');
+    }
     const place = this.#places.of(directory);
     return this.#referred(place, this.#listAttr(place, attr));
   }

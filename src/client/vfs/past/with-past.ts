@@ -29,7 +29,7 @@ export function withPast(present: FileSystem, past: PastFiles, listName: Uint8Ar
     ...references(present, past),
     ...reads(present, past),
     ...listings(present, past, lists),
-    ...changes(present, lists),
+    ...changes(present, past, lists),
     ...locks(present),
     syncfs: (ctx) => present.syncfs(ctx),
     statfs: (ctx, ino) => present.statfs(ctx, ino !== undefined && isPast(ino) ? undefined : ino),
@@ -169,7 +169,7 @@ type Changes =
   | 'tmpfile';
 type Writes = 'write' | 'tryWrite' | 'fallocate' | 'copyFileRange' | 'setxattr' | 'removexattr';
 
-function changes(present: FileSystem, lists: RealLists): Pick<Whole, Changes | Writes> {
+function changes(present: FileSystem, past: PastFiles, lists: RealLists): Pick<Whole, Changes | Writes> {
   return {
     setattr: (ctx, ino, request, handle) =>
       isPast(ino)
@@ -177,8 +177,11 @@ function changes(present: FileSystem, lists: RealLists): Pick<Whole, Changes | W
         : present.setattr(ctx, ino, request, handle),
     mknod: (ctx, parent, name, mode, rdev) =>
       lists.making(ctx, parent, (real) => present.mknod(ctx, real, name, mode, rdev)),
-    mkdir: (ctx, parent, name, mode) =>
-      lists.making(ctx, parent, (real) => present.mkdir(ctx, real, name, mode)),
+    async mkdir(ctx, parent, name, mode) {
+      const attr = await lists.making(ctx, parent, (real) => present.mkdir(ctx, real, name, mode));
+      past.makers.made(ctx.caller, attr.ino);
+      return attr;
+    },
     symlink: (ctx, parent, name, target) =>
       lists.making(ctx, parent, (real) => present.symlink(ctx, real, name, target)),
     link: (ctx, ino, parent, name) =>
