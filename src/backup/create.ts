@@ -13,8 +13,8 @@ import { BlockSender } from './block-sender.ts';
 import { Catalog } from './catalog.ts';
 import { DamageCheck } from './damage.ts';
 import { Lock, type LockComponents } from './lock.ts';
-import { type Backup, MANIFESTS, objectNames, orderAfter, readManifests } from './manifests.ts';
-import { claim, type Marker } from './marker.ts';
+import { type Backup, isSameOrigin, MANIFESTS, objectNames, orderAfter, readManifests } from './manifests.ts';
+import { checkEpoch, claim, type Marker } from './marker.ts';
 import { putNamed } from './named-objects.ts';
 import { reachOf } from './reach.ts';
 import { type Entry, Repository } from './repository.ts';
@@ -69,10 +69,9 @@ export async function createBackup(
   await claim(store, marker, adopts);
   return await Lock.holding(c, 'create', async (lock) => {
     const { backups } = await readManifests(store);
+    checkEpoch(backups, c.cluster, adopts);
     const repository = await Repository.open(store, marker, c.key);
-    const last = backups.findLast(
-      (each) => each.identity === marker.identity && each.epoch === epoch && each.root === directory.ino,
-    );
+    const last = backups.findLast((each) => isSameOrigin(each, c.cluster) && each.root === directory.ino);
     const whole = await wholeBase(repository, last, signal);
     const sender = new BlockSender({ ...c, repository, lock });
     const baseMoment = (await unlessGone(snapshots.find('-0s', signal)))?.moment ?? 0;

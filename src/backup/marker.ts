@@ -1,10 +1,14 @@
 import { z } from 'zod';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
+import { HASHED_NAME } from './catalog.ts';
+import { isSameOrigin, MANIFESTS, type Origin } from './manifests.ts';
 import { decoded } from './named-objects.ts';
 
 const MARKER = 'ringfs-backup.json';
 const FORMAT = 1;
+const REPLACE_MARKER =
+  'make a backup in a new place, of any cluster with the same key file, and copy this file from there';
 
 const schema = z.object({
   format: z.number(),
@@ -16,13 +20,19 @@ const schema = z.object({
 
 export type Marker = Omit<z.infer<typeof schema>, 'format'>;
 
-/** Undefined if there is none. Throws BackupError, ObjectStoreError. */
+/** Undefined if the place has neither a marker nor a backup. Throws BackupError, ObjectStoreError. */
 export async function readMarker(store: ObjectStore): Promise<Marker | undefined> {
   const bytes = await store.get(MARKER);
-  if (bytes === undefined) return undefined;
+  if (bytes === undefined) {
+    for await (const name of store.list(`${MANIFESTS}/`)) {
+      if (HASHED_NAME.test(name))
+        throw new BackupError(`it has backups, but ${MARKER} is missing`, REPLACE_MARKER);
+    }
+    return undefined;
+  }
   const marker = decoded((text) => schema.parse(JSON.parse(new TextDecoder().decode(text))), bytes);
   if (marker === undefined) {
-    throw new BackupError(`${MARKER} is damaged`, 'FORMAT.md tells how to write it again');
+    throw new BackupError(`${MARKER} is damaged`, REPLACE_MARKER);
   }
   if (marker.format === FORMAT) return marker;
   throw new BackupError(
@@ -40,6 +50,19 @@ export function checkContentKey({ contentKey }: Marker, ofCluster: string): void
   throw new BackupError(
     `these backups are encrypted, and the cluster ${ofCluster === '' ? 'is not' : 'has another content key'}`,
     'start a new cluster with the key file of the old one',
+  );
+}
+
+/**
+ * The stale backup of a copy would pass for the newest one of its original. So the first backup of
+ * a further epoch must adopt the place. Throws BackupError.
+ */
+export function checkEpoch(backups: readonly Origin[], own: Origin, adopts: boolean): void {
+  const related = backups.filter(({ identity }) => identity === own.identity);
+  if (adopts || related.length === 0 || related.some((each) => isSameOrigin(each, own))) return;
+  throw new BackupError(
+    'a restore or a recovery lies between these backups and this cluster, so it may be a copy',
+    'in a drill, name another place; if this cluster replaces the former one, add --adopt once',
   );
 }
 

@@ -13,6 +13,8 @@ export interface Repaired {
   readonly removedIndexes: readonly string[];
   /** Blocks of backups that no bundle has. */
   readonly lostBlocks: number;
+  /** The ids of damaged manifests, which cannot be rebuilt. */
+  readonly lostBackups: readonly string[];
 }
 
 /**
@@ -22,7 +24,7 @@ export interface Repaired {
 export function repair(c: PruneComponents, dryRun: boolean): Promise<Repaired> {
   const { store, signal } = c;
   const run = async (lock?: Lock): Promise<Repaired> => {
-    const { backups } = await readManifests(store);
+    const { backups, unreadable } = await readManifests(store);
     const repository = await Repository.open(store, c.marker, c.key);
     const { index } = repository;
     const scanned = await index.scan(signal);
@@ -41,7 +43,7 @@ export function repair(c: PruneComponents, dryRun: boolean): Promise<Repaired> {
       // A rebuilt index may have the name of the damaged one.
       await lock.delete(removedIndexes.filter((_, at) => !index.names.has(index.unreadable[at]!)));
     }
-    return { foundBlocks: found.length, removedIndexes, lostBlocks: lost.length };
+    return { foundBlocks: found.length, removedIndexes, lostBlocks: lost.length, lostBackups: unreadable };
   };
   return dryRun ? run() : Lock.holding(c, 'prune', run);
 }

@@ -19,6 +19,14 @@ async function rot({ store }: BackupSite, id: BlockId, at = 20): Promise<void> {
 const blockOfFile = ({ ring }: BackupSite): BlockId => [...ring.keys()][0]!;
 
 describe('damage in a place of backups', () => {
+  test('that a repair cannot mend is named: a manifest, and the marker', async (backups) => {
+    const { backup } = await backups.create();
+    await backups.store.put(`backups/${backup.id}`, new Uint8Array());
+    assert.deepEqual((await repair(backups.components(), false)).lostBackups, [backup.id]);
+    await backups.store.delete(['ringfs-backup.json']);
+    await assert.rejects(backups.create(), /it has backups, but ringfs-backup.json is missing/);
+  });
+
   test('of the only index is named, read past and repaired', async (backups, site) => {
     const { backup } = await backups.create();
     await backups.prune(1);
@@ -43,6 +51,7 @@ describe('damage in a place of backups', () => {
       foundBlocks: 4,
       removedIndexes: [],
       lostBlocks: 1,
+      lostBackups: [],
     });
   });
 

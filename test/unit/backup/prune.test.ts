@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe } from 'node:test';
 import { chosen, readManifests } from '../../../src/backup/manifests.ts';
 import { prune } from '../../../src/backup/prune.ts';
+import type { Keeping } from '../../../src/backup/retention.ts';
 import { msOfInstant } from '../../../src/base/instant.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
 
@@ -42,6 +43,20 @@ describe('a prune', () => {
     const manifests = await readManifests(backups.store);
     assert.throws(() => chosen(manifests, undefined), /is of a new cluster, and has no files/);
     assert.equal((await backups.prune(2, {}, { force: true })).kept, 2);
+  });
+
+  test('lets no copy of a cluster push out the backups of its original', async (backups) => {
+    for (const _ of [1, 2]) await backups.create();
+    const original = await backups.backups();
+    const cluster = { identity: 'one', contentKey: '', epoch: 'loaded' };
+    for (const _ of [1, 2]) await assert.rejects(backups.create({ cluster }), /may be a copy/);
+    const { backup: adopted } = await backups.create({ cluster }, true);
+    await backups.create({ cluster });
+    const removedBy = async (keeping: Partial<Keeping>): Promise<string[]> =>
+      (await backups.prune(1, {}, keeping)).removed.map(({ id }) => id);
+    assert.deepEqual(await removedBy({ onlyOrigin: cluster }), [adopted.id]);
+    assert.deepEqual(await removedBy({}), [original[0]!.id]);
+    assert.deepEqual(await removedBy({ onlyOrigin: cluster, force: true }), [original[1]!.id]);
   });
 
   test('counts a span back from the newest backup, and writes nothing in a dry run', async (backups, site) => {

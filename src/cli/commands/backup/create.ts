@@ -2,7 +2,7 @@ import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.t
 import { BackupError } from '../../../backup/backup-error.ts';
 import { createBackup } from '../../../backup/create.ts';
 import { readManifests, timeOf } from '../../../backup/manifests.ts';
-import { checkClaim, readMarker } from '../../../backup/marker.ts';
+import { checkClaim, checkEpoch, readMarker } from '../../../backup/marker.ts';
 import { type Pruned, prune } from '../../../backup/prune.ts';
 import { Retention } from '../../../backup/retention.ts';
 import { FsError } from '../../../base/errno.ts';
@@ -106,8 +106,9 @@ async function showPlan(place: Place, client: TreeClient, flags: CreateFlags): P
   const [{ cluster }, , adopts] = await prepare(place, client, flags);
   await checkClaim(place.store, cluster, adopts);
   const { backups } = await readManifests(place.store);
-  const retention = new Retention({ newest: keep, onlyPath: path, force }, Date.now());
-  const removed = retention.removedAfter(backups, { path, identity: cluster.identity });
+  checkEpoch(backups, cluster, adopts);
+  const retention = new Retention({ newest: keep, onlyPath: path, onlyOrigin: cluster, force }, Date.now());
+  const removed = retention.removedAfter(backups, { ...cluster, path });
   report(flags, { path, removed: removed.map(jsonOf), dryRun: true }, [
     ...removed.map((backup) => `  ${textOf(backup)}`),
     `would make a backup of ${path}, and delete ${numbered(removed.length, 'backup')}`,
@@ -132,7 +133,7 @@ async function createAndPrune(
   let pruned: Pruned | undefined;
   try {
     if (flags.keep !== undefined) {
-      const keeping = { newest: flags.keep, onlyPath: flags.path, force: flags.force };
+      const keeping = { newest: flags.keep, onlyPath: flags.path, onlyOrigin: backup, force: flags.force };
       pruned = await prune({ ...place, marker: await markerOf(place.store) }, keeping, false);
     }
   } finally {

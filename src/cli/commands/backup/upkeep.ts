@@ -98,7 +98,7 @@ export const runRepair = (typed: string, flags: BackupFlags & { readonly dryRun?
       ...removedIndexes.map((name) => `${dryRun ? 'would replace' : 'replaced'} the damaged ${name}`),
       `${dryRun ? 'would add' : 'added'} ${numbered(foundBlocks, 'block')} to the index`,
     ]);
-    if (lostBlocks === 0) return;
+    if (lostBlocks === 0) return refuseDamaged(repaired.lostBackups);
     throw new CliError(
       `${numbered(lostBlocks, 'block is', 'blocks are')} in no bundle`,
       'ringfs backup verify names the files; the next backup sends again what the cluster still has',
