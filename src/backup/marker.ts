@@ -20,13 +20,13 @@ const schema = z.object({
 
 export type Marker = Omit<z.infer<typeof schema>, 'format'>;
 
-/** Undefined if the place has neither a marker nor a backup. Throws BackupError, ObjectStoreError. */
+/** Undefined if the place has no marker and no backup. Throws BackupError, ObjectStoreError. */
 export async function readMarker(store: ObjectStore): Promise<Marker | undefined> {
   const bytes = await store.get(MARKER);
   if (bytes === undefined) {
     for await (const name of store.list(`${MANIFESTS}/`)) {
-      if (HASHED_NAME.test(name))
-        throw new BackupError(`it has backups, but ${MARKER} is missing`, REPLACE_MARKER);
+      if (!HASHED_NAME.test(name)) continue;
+      throw new BackupError(`it has backups, but ${MARKER} is missing`, REPLACE_MARKER);
     }
     return undefined;
   }

@@ -25,7 +25,7 @@ export class Retention {
     this.#nowMs = nowMs;
   }
 
-  /** Transitive. A backup of a new, copied, emptied or damaged cluster does not replace a good one. */
+  /** Transitive. A backup of a new, copied, emptied or damaged cluster replaces no good one. */
   replaces(later: Backup, earlier: Backup): boolean {
     if (later.path !== earlier.path) return false;
     return (
