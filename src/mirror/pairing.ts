@@ -146,6 +146,9 @@ export async function frozenUnlessFailed<T>(
   }
 }
 
+export const notEmpty = ({ name }: Site): MirrorError =>
+  new MirrorError(`${name} is not empty, so it cannot become a standby`, 'start a new cluster');
+
 export async function followAsNew(source: Side, target: Side): Promise<void> {
   const value = { source: peerOf(source, {}), ownMoment: 0, related: false };
   try {
@@ -154,10 +157,7 @@ export async function followAsNew(source: Side, target: Side): Promise<void> {
     );
   } catch (error) {
     if (!(error instanceof FsError && error.code === 'ENOTEMPTY')) throw error;
-    throw new MirrorError(
-      `${target.site.name} is not empty, so it cannot become a standby`,
-      'start a new cluster',
-    );
+    throw notEmpty(target.site);
   }
 }
 

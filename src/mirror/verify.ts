@@ -40,6 +40,8 @@ export interface Verdict {
   /** At the source since the last delta, so they were not compared. */
   changed: number;
   different: number;
+  /** The different paths that only the standby has. */
+  surplus: number;
   /** The first few. */
   readonly findings: Finding[];
   /** False: the source keeps no history, so its latest changes count as differences. */
@@ -64,7 +66,7 @@ class Comparison {
     this.#sites = sites;
     this.#trees = trees;
     this.#baseline = knowsChanges ? baseline : NOTHING_CHANGED;
-    this.verdict = { equal: 0, changed: 0, different: 0, findings: [], knowsChanges };
+    this.verdict = { equal: 0, changed: 0, different: 0, surplus: 0, findings: [], knowsChanges };
   }
 
   async run(): Promise<Verdict> {
@@ -157,6 +159,7 @@ class Comparison {
   }
 
   #note(path: Uint8Array, outcome: Finding['problem'] | 'equal' | 'changed'): void {
+    if (outcome === 'surplus') this.verdict.surplus++;
     if (outcome === 'equal' || outcome === 'changed') this.verdict[outcome]++;
     else if (this.verdict.different++ < LISTED_MAX) this.verdict.findings.push({ path, problem: outcome });
   }
@@ -178,13 +181,23 @@ export async function verify(
   if (relation !== 'standby' || row.source!.moment === 0 || row.ownMoment !== row.shown) {
     throw new MirrorError(`${target.name} has no moment of ${source.name} yet`, 'see: ringfs mirror status');
   }
+  return await compare(source, target, { since: row.source!.moment, readsBlocks }, signal);
+}
+
+/** Leaves out what the source has changed after the log index `since`, unless that is 0. */
+export async function compare(
+  source: Site,
+  target: Site,
+  { since, readsBlocks }: { readonly since: number; readonly readsBlocks: boolean },
+  signal: AbortSignal | undefined,
+): Promise<Verdict> {
   const holding = <T>(site: Site, work: (snapshot: Snapshot) => Promise<T>): Promise<T> =>
     site.meta.versions.holding({ ino: ROOT_INO, path: '/' }, work, signal);
   // In this order, the moment of the standby is between the baseline and the snapshot of the
   // source.
   return await holding(target, (ofTarget) =>
     holding(source, async (ofSource) => {
-      const baseline = await MomentBaseline.sinceIndex(source, row.source!.moment, ofSource.moment, signal);
+      const baseline = await MomentBaseline.sinceIndex(source, since, ofSource.moment, signal);
       const trees = {
         source: source.meta.snapshots.open(ofSource),
         target: target.meta.snapshots.open(ofTarget),

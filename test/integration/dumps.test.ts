@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { useCommandThread } from '../support/processes/command-thread.ts';
@@ -129,6 +129,8 @@ describe('backup and recovery of the metadata', () => {
       renameSync(path.join(dataOf(id), 'meta'), path.join(cluster.data, `old-${id}`));
       const load = ['meta', 'load', dump, '--data', dataOf(id), '--id', id, '--peers', peers()];
       refused(/is not empty/, ...load);
+      if (id === 's1') assert.match(done(...load, '--beside-blocks', '--dry-run'), /would/);
+      assert.ok(!existsSync(path.join(dataOf(id), 'meta')));
       done(...load, '--beside-blocks');
       assert.equal(check('--data', dataOf(id)).findingCount, 0);
     }

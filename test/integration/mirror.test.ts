@@ -18,6 +18,13 @@ describe('a mirror of two clusters with keys of their own', () => {
   const both = (from = a!, to = b!): string[] => ['--data', from.data, '--to', to.data];
   const round = async (from = a!, to = b!) =>
     JSON.parse(await succeeds('mirror', ...both(from, to), '--once', '--json'));
+  const roles = () => Promise.all([a!, b!].map(async (site) => (await site.leader()).mirror?.role));
+  const dryRun = async (...args: string[]): Promise<string> => {
+    const earlier = await roles();
+    const plan = await succeeds('mirror', ...args, '--dry-run');
+    assert.deepEqual(await roles(), earlier);
+    return plan;
+  };
   const inA = (script: string) => shAsync(`cd ${a!.mount} && set -e; ${script}`);
   const inB = (script: string) => shAsync(`cd ${b!.mount} && set -e; ${script}`);
 
@@ -29,6 +36,8 @@ describe('a mirror of two clusters with keys of their own', () => {
 
   it('begins only with an empty cluster, which then takes no writes', async () => {
     await fails(/is not empty, so it cannot become a standby/, 'mirror', ...both(b, a));
+    await fails(/is not empty/, 'mirror', ...both(b, a), '--dry-run');
+    assert.match(await dryRun(...both()), /would become a standby/);
     await inA(`sqlite3 db 'create table t(x); insert into t values (1)'`);
     assert.ok((await round()).sentBytes > 9e6);
     assert.equal(await rsyncDifferences(a!.mount, b!.mount), '');
@@ -40,6 +49,11 @@ describe('a mirror of two clusters with keys of their own', () => {
 
   it('sends no content for a renamed tree', async () => {
     await inA('mv project renamed && mv shared renamed/empty');
+    const plan = await dryRun(...both(), '--full');
+    for (const line of [/remove \/project\n/, /add \/renamed\n/, /remove 2 of them/]) {
+      assert.match(plan, line);
+    }
+    assert.ok(existsSync(b!.path('project')));
     assert.equal((await round()).sentBytes, 0);
     assert.equal(await rsyncDifferences(a!.mount, b!.mount), '');
     assert.match(await succeeds('mirror', 'verify', ...both()), /^7\d equal, 0 different/);
@@ -71,6 +85,9 @@ describe('a mirror of two clusters with keys of their own', () => {
 
   it('switches without a loss', async () => {
     await inA('for i in $(seq 20); do echo $i > renamed/src/new$i; done');
+    assert.match(await dryRun('promote', '--data', b!.data, '--force'), /would take writes, with the tree/);
+    assert.match(await dryRun('switch', ...both()), /would take the writes/);
+    assert.ok(!existsSync(b!.path('renamed/src/new1')));
     await succeeds('mirror', 'switch', ...both());
     assert.equal(await rsyncDifferences(a!.mount, b!.mount), '');
     await until('the mount takes writes', () =>
@@ -93,6 +110,8 @@ describe('a mirror of two clusters with keys of their own', () => {
     assert.deepEqual([existsSync(a!.path('slow')), existsSync(a!.path('db'))], [false, true]);
     mirror.kill('SIGINT');
     assert.deepEqual(await once(mirror, 'close'), [0, null]);
+    await dryRun('promote', '--data', a!.data, '--force');
+    assert.ok((await a!.leader()).mirror?.inDelta);
     await succeeds('mirror', 'promote', '--data', a!.data, '--force');
     assert.equal(
       await inA(`ls; sqlite3 db 'select x from t'; head -1 renamed/src/1.c`),
@@ -104,7 +123,10 @@ describe('a mirror of two clusters with keys of their own', () => {
     await fails(/was promoted, and takes writes of its own/, 'mirror', ...both(b, a));
     await fails(/both clusters take writes/, 'mirror', 'status', '--data', b!.data);
     await fails(/was the source, and may have changes/, 'mirror', ...both());
+    assert.match(await dryRun('rejoin', ...both()), /a snapshot would keep the tree/);
+    assert.doesNotMatch(await succeeds('snapshot', 'list', '--data', b!.data), /unsent/);
     const { snapshot } = JSON.parse(await succeeds('mirror', 'rejoin', ...both(), '--json'));
+    assert.match(await dryRun(...both()), /remove \/slow\n/);
     await round();
     assert.equal(await rsyncDifferences(a!.mount, b!.mount), '');
     assert.equal(readFileSync(b!.path('.snapshots', snapshot, 'renamed/src/1.c'), 'utf8'), 'later\n');

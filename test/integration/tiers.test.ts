@@ -253,6 +253,7 @@ describe('tiers of a cluster', () => {
   it('go from the bucket to a code, whose fragments are rebuilt when they are lost or damaged', async () => {
     await fails(/cold has 3 blocks/, 'tier', 'remove', 'cold', ...on());
     await succeeds('tier', 'drain', 'cold', ...on());
+    assert.match(await succeeds('tier', 'remove', 'cold', '--dry-run', ...on()), /would/);
     await succeeds('tier', 'remove', 'cold', ...on());
     assert.deepEqual(await store.names('cold'), ['ringfs-tier.json']);
     await succeeds('tier', 'add', 'coded', '--code', '2+1', '--after', '0', ...on());

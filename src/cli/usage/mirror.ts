@@ -45,6 +45,7 @@ export function addMirror(root: Command): void {
     .option('--bandwidth <bytes>', 'limit of the content that is sent in a second', parseBandwidth)
     .option('--once', 'send one delta, and end')
     .option('--full', 'compare all files in the first delta, and send lost blocks again')
+    .option('--dry-run', 'only compare all files, and list what would change on the standby')
     .action(lazily(commands.mirrorRun, (module) => module.runMirror));
   ofOne('status')
     .description('show the role of a cluster and the lag; status 1 if there is a warning')

@@ -7,6 +7,7 @@ import { formatBytes, numbered } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
 import { Stopped } from '../../until-signal.ts';
 import { whenText } from '../history/session.ts';
+import { runPreview } from './preview.ts';
 import {
   contactsOf,
   Interrupted,
@@ -20,6 +21,7 @@ import {
 interface RunFlags extends PairFlags {
   readonly once?: boolean;
   readonly full?: boolean;
+  readonly dryRun?: boolean;
 }
 
 const RETRY_MS = 2_000;
@@ -108,6 +110,7 @@ class MirrorLoop {
 }
 
 export async function runMirror(flags: RunFlags): Promise<void> {
+  if (flags.dryRun === true) return await runPreview(flags, flags.full === true);
   await untilStopped((signal) => new MirrorLoop(flags, signal).run()).catch((error: unknown) => {
     if (!(error instanceof Stopped) || flags.once === true) throw error;
   });
