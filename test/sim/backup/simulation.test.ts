@@ -66,6 +66,10 @@ describe('a place of backups under faults', () => {
     for (const [name, count] of Object.entries(total)) assert.ok(count > 0, name);
   });
 
+  it('is healed after a wrong bit in a block that no backup had at the last verify', async () => {
+    assert.equal((await run(3_114_752_703)).violation, undefined);
+  });
+
   for (const [name, check, plant] of MISTAKES) {
     it(`is checked so that it is noticed if ${name}`, async (t) => {
       plant(t);

@@ -90,7 +90,11 @@ export class BackupSite {
   }
 
   async verify(fast = false) {
-    return await verify(await this.#open(), await this.backups(), { fast, onProgress: () => undefined });
+    return await verify(await this.#open(), await this.backups(), {
+      fast,
+      withUnused: true,
+      onProgress: () => undefined,
+    });
   }
 
   /**

@@ -53,6 +53,7 @@ export const runVerify = (
     const onProgress = (bytes: number, total: number): void => bar.show(bytes, total, formatBytes(total));
     const found = await verify(await Repository.open(store, marker, key), backups, {
       fast,
+      withUnused: flags.backup === undefined,
       signal,
       onProgress,
     });
