@@ -22,12 +22,6 @@ export interface Manifests {
   readonly vanished: readonly string[];
 }
 
-/** A loaded dump has the identity of its original, and another epoch. */
-export type Origin = Pick<BackupManifest, 'identity' | 'epoch'>;
-
-export const isSameOrigin = (a: Origin, b: Origin): boolean =>
-  a.identity === b.identity && a.epoch === b.epoch;
-
 export const shortName = (id: string): string => id.slice(0, NAME_DIGITS);
 
 export const isEmpty = ({ sums }: BackupManifest): boolean => (sums?.files ?? 0) === 0;

@@ -1,8 +1,9 @@
 import { z } from 'zod';
+import { isSameLineage, type Lineage } from '../core/namespace/cluster-copies.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { HASHED_NAME } from './catalog.ts';
-import { isSameOrigin, MANIFESTS, type Origin } from './manifests.ts';
+import { MANIFESTS } from './manifests.ts';
 import { decoded } from './named-objects.ts';
 
 const MARKER = 'ringfs-backup.json';
@@ -57,9 +58,9 @@ export function checkContentKey({ contentKey }: Marker, ofCluster: string): void
  * The stale backup of a copy would pass for the newest one of its original. So the first backup of
  * a further epoch must adopt the place. Throws BackupError.
  */
-export function checkEpoch(backups: readonly Origin[], own: Origin, adopts: boolean): void {
+export function checkEpoch(backups: readonly Lineage[], own: Lineage, adopts: boolean): void {
   const related = backups.filter(({ identity }) => identity === own.identity);
-  if (adopts || related.length === 0 || related.some((each) => isSameOrigin(each, own))) return;
+  if (adopts || related.length === 0 || related.some((each) => isSameLineage(each, own))) return;
   throw new BackupError(
     'a restore or a recovery lies between these backups and this cluster, so it may be a copy',
     'in a drill, name another place; if this cluster replaces the former one, add --adopt once',
