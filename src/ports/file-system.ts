@@ -376,7 +376,7 @@ export interface FileSystem {
    * before a change of them by another client is acknowledged.
    */
   isLeased(entry: Entry, attr: Attr | null): boolean;
-  /** Whether `attr` is current, and the listener of `onInvalidate` will learn of its next change. */
+  /** Whether `attr` is current, and the listener of `onInvalidate` learns of its next change. */
   isWatched(attr: Attr): boolean;
   /**
    * Sets the listener that tells the kernel to drop cached data. There is at most one. `told`
