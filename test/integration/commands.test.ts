@@ -120,6 +120,7 @@ describe('commands for a running cluster', () => {
       'client resume': ['--all'],
       'quota set': ['/', '--files', '1'],
       'tier add': ['--code', '2+1', '--after', '0'],
+      'tier set': ['--after', '0'],
       'quota get': ['/'],
       'quota remove': ['/'],
     };
