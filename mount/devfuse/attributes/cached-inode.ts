@@ -12,7 +12,7 @@ export class CachedInode {
   /** 0 unless it is a regular file. */
   size: number = UNKNOWN;
   #mode: number = UNKNOWN;
-  #uid: number = UNKNOWN;
+  uid: number = UNKNOWN;
   #gid: number = UNKNOWN;
   /** The number of resets of the whole cache that this inode has followed. */
   resets: number;
@@ -33,7 +33,7 @@ export class CachedInode {
   }
 
   hasRightsOf({ mode, uid, gid }: Attr): boolean {
-    return mode === this.#mode && uid === this.#uid && gid === this.#gid;
+    return mode === this.#mode && uid === this.uid && gid === this.#gid;
   }
 
   hasValuesOf(attr: Attr): boolean {
@@ -43,7 +43,7 @@ export class CachedInode {
   take(attr: Attr): void {
     this.size = sizeOf(attr);
     this.#mode = attr.mode;
-    this.#uid = attr.uid;
+    this.uid = attr.uid;
     this.#gid = attr.gid;
   }
 }

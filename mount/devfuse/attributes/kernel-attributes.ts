@@ -75,9 +75,13 @@ export class KernelAttributes {
   told(ino: number, attr: Attr, reply: ReplyUpdate, isLeased: boolean): boolean {
     const inode = this.#find(ino) ?? this.#add(ino, attr);
     // The kernel discards no reply to a change.
-    const isSafe = isLeased && (inode.lastChange === reply || inode.hasRightsOf(attr));
-    if (!isSafe) this.#invalidate(inode);
-    else this.#confirm(inode, attr);
+    const isCertain = inode.lastChange === reply;
+    // A new access list changes the mode without a recall. A notice would overtake this reply.
+    if (!isCertain && !inode.hasRightsOf(attr)) {
+      inode.revalidation ??= new Revalidation(this.#c, inode, this.#locks);
+    }
+    if (isLeased) this.#confirm(inode, attr);
+    else this.#invalidate(inode);
     const { revalidation } = inode;
     if (revalidation === undefined) {
       inode.take(attr);
@@ -86,6 +90,7 @@ export class KernelAttributes {
     }
     this.#expect(inode, revalidation, attr);
     if (revalidation.state === 'dropped') this.#catchUp(inode, revalidation);
+    if (isCertain) revalidation.changesRights = false;
     revalidation.addReply(reply, this.#locks);
     this.#busy.set(ino, inode);
     return false;
@@ -180,6 +185,12 @@ export class KernelAttributes {
   /** Undefined: the kernel has the current values, or is not known to have the inode. */
   revalidationOf(ino: number): Revalidation | undefined {
     return this.#find(ino)?.revalidation;
+  }
+
+  /** Whether the kernel may take `uid` for the owner, after another mount has changed that. */
+  mayBeFormerOwner(ino: number, uid: number): boolean {
+    const inode = this.#find(ino);
+    return inode?.revalidation !== undefined && (inode.revalidation.changesRights || inode.uid === uid);
   }
 
   /** Whether the kernel's size of the file may be less than that of `attr`. */

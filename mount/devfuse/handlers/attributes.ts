@@ -10,7 +10,7 @@ import {
   encodeStatfs,
   encodeStatx,
 } from '../protocol/attributes.ts';
-import { changedRights } from './changed-rights.ts';
+import { recheckChange } from './changed-rights.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { isUmountCommand } from './sync.ts';
 import { attrValidities, changing, NOT_KEPT, passageOf } from './validities.ts';
@@ -52,8 +52,7 @@ export const setattr: Handler = async (asked, context) => {
   const { fileSystem, clearsSuidSgid } = context;
   const { handle, request } = decodeSetattr(body);
   if (request.size !== undefined && request.size > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
-  const rights = changedRights(asked, context);
-  if (rights !== undefined) await rights.setattr(ino, request, handle !== undefined);
+  await recheckChange(asked, context, (rights) => rights.setattr(ino, request, handle !== undefined));
   context.attributes.changes(ino, asked.update, 0);
   const changesOwner = request.uid !== undefined || request.gid !== undefined;
   // chown(2) clears the setuid and setgid bits, except on a directory. With HANDLE_KILLPRIV_V2 this

@@ -3,19 +3,46 @@ import { Rights } from '../../../src/client/vfs/squash/rights.ts';
 import { callerGroups } from '../../caller-groups.ts';
 import type { HandlerContext, Request } from './handler.ts';
 
-/**
- * The rights of the caller, if the kernel may have checked old ones. Writes through the page cache
- * can make it discard each reply with the new mode or owner (FUSE_I_SIZE_UNSTABLE).
- */
-export function changedRights(
-  { ctx, ino }: Request,
-  { attributes, fileSystem }: HandlerContext,
-): Rights | undefined {
+/** The checks that the mount repeats, because the kernel may have used old rights. */
+
+/** Root passes all checks. A file system with `access` makes them itself. */
+const isExempt = ({ ctx }: Request, { fileSystem }: HandlerContext): boolean =>
+  ctx.caller.uid === 0 || fileSystem.access !== undefined;
+
+function rightsOf({ ctx }: Request, { fileSystem }: HandlerContext): Rights {
   const { uid, gid, pid } = ctx.caller;
-  // A file system with `access` checks all rights itself.
-  if (uid === 0 || fileSystem.access !== undefined) return undefined;
-  const revalidation = attributes.revalidationOf(ino);
-  if (revalidation?.changesRights !== true || !revalidation.isContended) return undefined;
   const isInGroup = (group: number): boolean => group === gid || callerGroups(pid).includes(group);
   return new Rights(fileSystem, new KnownDirectories(), ctx, { uid, gid, isInGroup });
+}
+
+/**
+ * Writes through the page cache can make the kernel discard each reply with the new mode or owner
+ * (FUSE_I_SIZE_UNSTABLE). Undefined: the kernel's check holds.
+ */
+export function changedRights(request: Request, context: HandlerContext): Rights | undefined {
+  if (isExempt(request, context)) return undefined;
+  const revalidation = context.attributes.revalidationOf(request.ino);
+  return revalidation?.changesRights === true && revalidation.isContended
+    ? rightsOf(request, context)
+    : undefined;
+}
+
+/**
+ * Runs `check` for a change of attributes, if the kernel's check may be wrong. The kernel never
+ * asks before it compares the owner (inode_owner_or_capable). Undefined: nothing is to be checked.
+ */
+export function recheckChange(
+  request: Request,
+  context: HandlerContext,
+  check: (rights: Rights) => Promise<unknown>,
+): Promise<unknown> | undefined {
+  const { ctx, ino } = request;
+  const changed = changedRights(request, context);
+  if (changed !== undefined) return check(changed);
+  if (isExempt(request, context) || !context.attributes.mayBeFormerOwner(ino, ctx.caller.uid)) {
+    return undefined;
+  }
+  return context.fileSystem
+    .getattr(ctx, ino)
+    .then(({ uid }) => (uid === ctx.caller.uid ? undefined : check(rightsOf(request, context))));
 }

@@ -8,6 +8,7 @@ import {
   encodeXattr,
   joinXattrNames,
 } from '../protocol/xattrs.ts';
+import { recheckChange } from './changed-rights.ts';
 import type { Handler } from './handler.ts';
 import { changing } from './validities.ts';
 
@@ -26,18 +27,22 @@ export const listxattr: Handler = async ({ ctx, ino, body }, { fileSystem, acces
   return { message: encodeXattr(joinXattrNames(names), size) };
 };
 
-export const setxattr: Handler = async ({ ctx, ino, body }, context) => {
+export const setxattr: Handler = async (request, context) => {
+  const { ctx, ino, body } = request;
   const { fileSystem, accessLists } = context;
   const { flags, clearSgid, name, value } = decodeSetxattr(body, accessLists);
   checkSystemXattr(name, accessLists);
+  await recheckChange(request, context, (rights) => rights.setxattr(ino, name));
   await changing([ino], ctx, context, () => fileSystem.setxattr(ctx, ino, name, value, { flags, clearSgid }));
   return { message: encodeEmpty() };
 };
 
-export const removexattr: Handler = async ({ ctx, ino, body }, context) => {
+export const removexattr: Handler = async (request, context) => {
+  const { ctx, ino, body } = request;
   const { fileSystem, accessLists } = context;
   const name = decodeXattrName(body);
   checkSystemXattr(name, accessLists);
+  await recheckChange(request, context, (rights) => rights.removexattr(ino, name));
   await changing([ino], ctx, context, () => fileSystem.removexattr(ctx, ino, name));
   return { message: encodeEmpty() };
 };
