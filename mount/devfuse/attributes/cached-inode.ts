@@ -18,6 +18,8 @@ export class CachedInode {
   resets: number;
   /** Whether the kernel may have filled a page since the last notice about pages. */
   hasPages: boolean;
+  /** When the kernel was last told of rights that another mount has changed. */
+  rightsToldMs: number | undefined;
   /** The last reply that had a validity. */
   lastKept: Update | undefined;
   /** The last write or SETATTR. The lock of the inode keeps these in sequence. */

@@ -11,6 +11,8 @@ import { type ReplyUpdate, updateBy } from './updates.ts';
 const INODES_MAX = 131_072;
 /** Files with recent updates, for which a new lock waits. An update ends within milliseconds. */
 const BUSY_FILES_MAX = 16_384;
+/** A write is taken to arrive within this time after it has begun in the kernel. */
+const UNSEEN_WRITE_MS_MAX = 1_000;
 
 /**
  * Orders notices and replies, so that the kernel does not act on old attributes.
@@ -76,6 +78,7 @@ export class KernelAttributes {
     const inode = this.#find(ino) ?? this.#add(ino, attr);
     // The kernel discards no reply to a change.
     const isCertain = inode.lastChange === reply;
+    const isOwn = isCertain || inode.revalidation === undefined;
     // A new access list changes the mode without a recall. A notice would overtake this reply.
     if (!isCertain && !inode.hasRightsOf(attr)) {
       inode.revalidation ??= new Revalidation(this.#c, inode, this.#locks);
@@ -90,7 +93,8 @@ export class KernelAttributes {
     }
     this.#expect(inode, revalidation, attr);
     if (revalidation.state === 'dropped') this.#catchUp(inode, revalidation);
-    if (isCertain) revalidation.changesRights = false;
+    if (isOwn) revalidation.changesRights = false;
+    if (revalidation.changesRights) inode.rightsToldMs = this.#c.timers.nowMs();
     revalidation.addReply(reply, this.#locks);
     this.#busy.set(ino, inode);
     return false;
@@ -123,6 +127,7 @@ export class KernelAttributes {
    * `end`, it may get any size.
    */
   changes(ino: number, change: ReplyUpdate, end?: number): void {
+    this.#inodes.peek(ino)?.revalidation?.doubtProof(change.thread);
     const inode = this.#find(ino);
     if (inode === undefined) return;
     inode.lastChange = change;
@@ -185,6 +190,12 @@ export class KernelAttributes {
   /** Undefined: the kernel has the current values, or is not known to have the inode. */
   revalidationOf(ino: number): Revalidation | undefined {
     return this.#find(ino)?.revalidation;
+  }
+
+  /** Whether a write that has not arrived yet may have made the kernel discard new rights. */
+  hasRecentRights(ino: number): boolean {
+    const toldMs = this.#inodes.peek(ino)?.rightsToldMs;
+    return toldMs !== undefined && this.#c.timers.nowMs() < toldMs + UNSEEN_WRITE_MS_MAX;
   }
 
   /** Whether the kernel may take `uid` for the owner, after another mount has changed that. */

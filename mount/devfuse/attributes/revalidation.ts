@@ -59,7 +59,7 @@ export class Revalidation {
   /** Threads that got a reply after the last rival had ended. Nothing overtakes their next one. */
   #unrivalled: readonly number[] = NONE;
   /** Such a next reply. */
-  #proof: { readonly reply: Update; readonly locks: number } | undefined;
+  #proof: { readonly reply: ReplyUpdate; readonly locks: number } | undefined;
 
   constructor(components: NoticeComponents, file: PagedFile, locks: number) {
     this.locks = locks;
@@ -155,6 +155,11 @@ export class Revalidation {
       return;
     }
     this.#proof ??= { reply, locks };
+  }
+
+  /** A change by `thread` arrives. The kernel may have discarded replies since it began. */
+  doubtProof(thread: number): void {
+    if (this.#proof?.reply.thread !== thread && this.#heldWrite === undefined) this.#proof = undefined;
   }
 
   /** Goes back to `dropped` if the kernel has certainly applied the last values. */

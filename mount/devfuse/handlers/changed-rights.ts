@@ -21,10 +21,12 @@ function rightsOf({ ctx }: Request, { fileSystem }: HandlerContext): Rights {
  */
 export function changedRights(request: Request, context: HandlerContext): Rights | undefined {
   if (isExempt(request, context)) return undefined;
-  const revalidation = context.attributes.revalidationOf(request.ino);
-  return revalidation?.changesRights === true && revalidation.isContended
-    ? rightsOf(request, context)
-    : undefined;
+  const { attributes, grown } = context;
+  const { ino } = request;
+  const revalidation = attributes.revalidationOf(ino);
+  const isContended = revalidation?.changesRights === true && revalidation.isContended;
+  const mayBeOld = isContended || (grown.hasWriter(ino) && attributes.hasRecentRights(ino));
+  return mayBeOld ? rightsOf(request, context) : undefined;
 }
 
 /**
