@@ -4,10 +4,12 @@ plugins:
     out: src/gen
     opt:
       - outputServices=grpc-js
-      - outputClientImpl=grpc-js
+      - outputClientImpl=false
+      - exportCommonSymbols=false
       - env=both
       - forceLong=number
       - enumsAsLiterals=true
+      - unrecognizedEnum=false
       - oneof=unions-value
       - esModuleInterop=true
       - importSuffix=.ts

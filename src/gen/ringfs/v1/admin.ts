@@ -5,16 +5,12 @@
 // source: ringfs/v1/admin.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NodeInfo } from "./block.ts";
 import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
 import { MirrorRow } from "./mirror.ts";
 import { BlockNodeMode, ClientRights, ClusterStamp, LockRange, Time } from "./namespace.ts";
 import { Tier } from "./tiers.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/admin.proto";
 
 export const BootstrapState = {
   UNSPECIFIED: 0,
@@ -24,7 +20,6 @@ export const BootstrapState = {
   BLANK: 2,
   /** MEMBER - it has recorded the initial members, and votes */
   MEMBER: 3,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type BootstrapState = typeof BootstrapState[keyof typeof BootstrapState];
@@ -34,7 +29,6 @@ export namespace BootstrapState {
   export type NO_METADATA = typeof BootstrapState.NO_METADATA;
   export type BLANK = typeof BootstrapState.BLANK;
   export type MEMBER = typeof BootstrapState.MEMBER;
-  export type UNRECOGNIZED = typeof BootstrapState.UNRECOGNIZED;
 }
 
 export interface StatusRequest {
@@ -4751,7 +4745,8 @@ export const InitialMember: MessageFns<InitialMember> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -4761,7 +4756,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

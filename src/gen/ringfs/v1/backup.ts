@@ -5,12 +5,9 @@
 // source: ringfs/v1/backup.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { Milestone } from "./descent.ts";
 import { Attr, Extent, Time } from "./namespace.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/backup.proto";
 
 export interface BackupManifest {
   time:
@@ -38,6 +35,10 @@ export interface BackupManifest {
   omittedFiles: number;
   /** the unreadable ones among them */
   unreadableFiles: number;
+  /** the descent of the cluster, ending with this backup; none below level 5 */
+  milestones: Milestone[];
+  /** of the metadata servers */
+  addresses: string[];
 }
 
 export interface BackupSums {
@@ -115,12 +116,14 @@ function createBaseBackupManifest(): BackupManifest {
     identity: "",
     epoch: "",
     baseMoment: 0,
-    page: BinaryReader.NO_BYTES,
+    page: new Uint8Array(0),
     sums: undefined,
     indexes: [],
     orderMs: 0,
     omittedFiles: 0,
     unreadableFiles: 0,
+    milestones: [],
+    addresses: [],
   };
 }
 
@@ -161,6 +164,12 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     }
     if (message.unreadableFiles !== 0) {
       writer.uint32(96).uint64(message.unreadableFiles);
+    }
+    for (const v of message.milestones) {
+      Milestone.encode(v!, writer.uint32(106).fork()).join();
+    }
+    for (const v of message.addresses) {
+      writer.uint32(114).string(v!);
     }
     return writer;
   },
@@ -272,6 +281,22 @@ export const BackupManifest: MessageFns<BackupManifest> = {
             }
 
             message.unreadableFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 13: {
+            if (tag !== 106) {
+              break;
+            }
+
+            message.milestones.push(Milestone.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.addresses.push(reader.string());
             continue;
           }
         }
@@ -424,7 +449,7 @@ export const BackupPage: MessageFns<BackupPage> = {
 };
 
 function createBaseBackupEntry(): BackupEntry {
-  return { name: BinaryReader.NO_BYTES, attr: undefined, pages: [], last: undefined, sums: undefined, omitted: undefined };
+  return { name: new Uint8Array(0), attr: undefined, pages: [], last: undefined, sums: undefined, omitted: undefined };
 }
 
 export const BackupEntry: MessageFns<BackupEntry> = {
@@ -571,7 +596,7 @@ export const OmittedPaths: MessageFns<OmittedPaths> = {
 };
 
 function createBaseBackupXattr(): BackupXattr {
-  return { name: BinaryReader.NO_BYTES, value: BinaryReader.NO_BYTES };
+  return { name: new Uint8Array(0), value: new Uint8Array(0) };
 }
 
 export const BackupXattr: MessageFns<BackupXattr> = {
@@ -764,7 +789,7 @@ export const Bundle: MessageFns<Bundle> = {
 };
 
 function createBaseBundledBlock(): BundledBlock {
-  return { id: BinaryReader.NO_BYTES, offset: 0, size: 0 };
+  return { id: new Uint8Array(0), offset: 0, size: 0 };
 }
 
 export const BundledBlock: MessageFns<BundledBlock> = {
@@ -831,7 +856,8 @@ export const BundledBlock: MessageFns<BundledBlock> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -841,7 +867,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,13 +5,9 @@
 // source: ringfs/v1/block.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { BlockNodeMode, DrainProgress } from "./namespace.ts";
 import { FragmentsReply, FragmentsRequest, TierCall, TierCallReply, TierWork } from "./tiers.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/block.proto";
 
 export const BlockErrorCode = {
   UNSPECIFIED: 0,
@@ -31,7 +27,6 @@ export const BlockErrorCode = {
   IO: 9,
   /** DENIED - the key of the peer does not allow this request */
   DENIED: 10,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type BlockErrorCode = typeof BlockErrorCode[keyof typeof BlockErrorCode];
@@ -48,10 +43,9 @@ export namespace BlockErrorCode {
   export type WRONG_CLUSTER = typeof BlockErrorCode.WRONG_CLUSTER;
   export type IO = typeof BlockErrorCode.IO;
   export type DENIED = typeof BlockErrorCode.DENIED;
-  export type UNRECOGNIZED = typeof BlockErrorCode.UNRECOGNIZED;
 }
 
-export const CopyState = { UNSPECIFIED: 0, GOOD: 1, MISSING: 2, CORRUPT: 3, UNRECOGNIZED: -1 } as const;
+export const CopyState = { UNSPECIFIED: 0, GOOD: 1, MISSING: 2, CORRUPT: 3 } as const;
 
 export type CopyState = typeof CopyState[keyof typeof CopyState];
 
@@ -60,7 +54,6 @@ export namespace CopyState {
   export type GOOD = typeof CopyState.GOOD;
   export type MISSING = typeof CopyState.MISSING;
   export type CORRUPT = typeof CopyState.CORRUPT;
-  export type UNRECOGNIZED = typeof CopyState.UNRECOGNIZED;
 }
 
 export interface BlockRequest {
@@ -1241,7 +1234,7 @@ export const BlockHelloReply: MessageFns<BlockHelloReply> = {
 };
 
 function createBaseStoreFiles(): StoreFiles {
-  return { directory: "", storeId: BinaryReader.NO_BYTES };
+  return { directory: "", storeId: new Uint8Array(0) };
 }
 
 export const StoreFiles: MessageFns<StoreFiles> = {
@@ -1299,8 +1292,8 @@ export const StoreFiles: MessageFns<StoreFiles> = {
 
 function createBasePutBlock(): PutBlock {
   return {
-    blockId: BinaryReader.NO_BYTES,
-    data: BinaryReader.NO_BYTES,
+    blockId: new Uint8Array(0),
+    data: new Uint8Array(0),
     replicate: false,
     uploadedAt: undefined,
     length: undefined,
@@ -1464,7 +1457,7 @@ export const PutReply: MessageFns<PutReply> = {
 
 function createBaseGetBlock(): GetBlock {
   return {
-    blockId: BinaryReader.NO_BYTES,
+    blockId: new Uint8Array(0),
     withUploadedAt: undefined,
     leaves: undefined,
     compressed: undefined,
@@ -1651,7 +1644,7 @@ export const LeafRange: MessageFns<LeafRange> = {
 };
 
 function createBaseGetReply(): GetReply {
-  return { data: BinaryReader.NO_BYTES, uploadedAt: undefined, length: undefined, leafHashes: undefined, place: undefined };
+  return { data: new Uint8Array(0), uploadedAt: undefined, length: undefined, leafHashes: undefined, place: undefined };
 }
 
 export const GetReply: MessageFns<GetReply> = {
@@ -2484,7 +2477,7 @@ export const HasReply: MessageFns<HasReply> = {
 };
 
 function createBaseFindOwners(): FindOwners {
-  return { key: BinaryReader.NO_BYTES, count: 0 };
+  return { key: new Uint8Array(0), count: 0 };
 }
 
 export const FindOwners: MessageFns<FindOwners> = {
@@ -2541,7 +2534,7 @@ export const FindOwners: MessageFns<FindOwners> = {
 };
 
 function createBaseRingMember(): RingMember {
-  return { position: BinaryReader.NO_BYTES, nodeId: "", address: "" };
+  return { position: new Uint8Array(0), nodeId: "", address: "" };
 }
 
 export const RingMember: MessageFns<RingMember> = {
@@ -2609,7 +2602,7 @@ export const RingMember: MessageFns<RingMember> = {
 };
 
 function createBaseOwnersReply(): OwnersReply {
-  return { done: false, owners: [], nextHop: undefined, rangeStart: BinaryReader.NO_BYTES, rangeEnd: BinaryReader.NO_BYTES };
+  return { done: false, owners: [], nextHop: undefined, rangeStart: new Uint8Array(0), rangeEnd: new Uint8Array(0) };
 }
 
 export const OwnersReply: MessageFns<OwnersReply> = {
@@ -2791,7 +2784,7 @@ export const RingExchangesReply: MessageFns<RingExchangesReply> = {
 };
 
 function createBaseRingExchange(): RingExchange {
-  return { target: BinaryReader.NO_BYTES, sender: undefined, body: undefined };
+  return { target: new Uint8Array(0), sender: undefined, body: undefined };
 }
 
 export const RingExchange: MessageFns<RingExchange> = {
@@ -2964,7 +2957,7 @@ export const RingNotify: MessageFns<RingNotify> = {
 };
 
 function createBaseRingFindSuccessor(): RingFindSuccessor {
-  return { key: BinaryReader.NO_BYTES };
+  return { key: new Uint8Array(0) };
 }
 
 export const RingFindSuccessor: MessageFns<RingFindSuccessor> = {
@@ -3157,7 +3150,7 @@ export const RingExchangeReply: MessageFns<RingExchangeReply> = {
 };
 
 function createBaseListBlocks(): ListBlocks {
-  return { after: BinaryReader.NO_BYTES, until: BinaryReader.NO_BYTES, limit: 0 };
+  return { after: new Uint8Array(0), until: new Uint8Array(0), limit: 0 };
 }
 
 export const ListBlocks: MessageFns<ListBlocks> = {
@@ -4133,7 +4126,8 @@ export const ScrubStatus: MessageFns<ScrubStatus> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -4143,7 +4137,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,12 +5,8 @@
 // source: ringfs/v1/journal.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NamesIn, Time } from "./namespace.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/journal.proto";
 
 export const EventKind = {
   UNSPECIFIED: 0,
@@ -25,7 +21,6 @@ export const EventKind = {
   /** CONTENT - The two kinds below stand for all such changes of the inode up to the next moment. */
   CONTENT: 5,
   ATTRIBUTES: 6,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type EventKind = typeof EventKind[keyof typeof EventKind];
@@ -38,7 +33,6 @@ export namespace EventKind {
   export type EXCHANGE = typeof EventKind.EXCHANGE;
   export type CONTENT = typeof EventKind.CONTENT;
   export type ATTRIBUTES = typeof EventKind.ATTRIBUTES;
-  export type UNRECOGNIZED = typeof EventKind.UNRECOGNIZED;
 }
 
 export const ChangesUpTo = {
@@ -48,7 +42,6 @@ export const ChangesUpTo = {
   NEXT: 1,
   /** NOW - The present. The cursor does not pass the last moment, so later changes will come again. */
   NOW: 2,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type ChangesUpTo = typeof ChangesUpTo[keyof typeof ChangesUpTo];
@@ -57,7 +50,6 @@ export namespace ChangesUpTo {
   export type UNSPECIFIED = typeof ChangesUpTo.UNSPECIFIED;
   export type NEXT = typeof ChangesUpTo.NEXT;
   export type NOW = typeof ChangesUpTo.NOW;
-  export type UNRECOGNIZED = typeof ChangesUpTo.UNRECOGNIZED;
 }
 
 export const ChangeType = {
@@ -68,7 +60,6 @@ export const ChangeType = {
   EXCHANGE: 4,
   MODIFY: 5,
   ATTRIBUTES: 6,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type ChangeType = typeof ChangeType[keyof typeof ChangeType];
@@ -81,7 +72,6 @@ export namespace ChangeType {
   export type EXCHANGE = typeof ChangeType.EXCHANGE;
   export type MODIFY = typeof ChangeType.MODIFY;
   export type ATTRIBUTES = typeof ChangeType.ATTRIBUTES;
-  export type UNRECOGNIZED = typeof ChangeType.UNRECOGNIZED;
 }
 
 /** What one commit or batch did to the tree. The key has its log index. */
@@ -255,9 +245,9 @@ function createBaseJournalEvent(): JournalEvent {
     ino: 0,
     type: 0,
     parent: 0,
-    name: BinaryReader.NO_BYTES,
+    name: new Uint8Array(0),
     fromParent: 0,
-    fromName: BinaryReader.NO_BYTES,
+    fromName: new Uint8Array(0),
     replaced: 0,
     replacedType: 0,
     directories: [],
@@ -804,8 +794,8 @@ export const ChangesRefusal: MessageFns<ChangesRefusal> = {
 function createBasePathChange(): PathChange {
   return {
     type: 0,
-    path: BinaryReader.NO_BYTES,
-    from: BinaryReader.NO_BYTES,
+    path: new Uint8Array(0),
+    from: new Uint8Array(0),
     ino: 0,
     fileType: 0,
     author: undefined,
@@ -945,7 +935,8 @@ export const PathChange: MessageFns<PathChange> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -955,7 +946,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

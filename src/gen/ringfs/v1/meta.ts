@@ -5,7 +5,7 @@
 // source: ringfs/v1/meta.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { ChangesPage, ReadChanges } from "./journal.ts";
 import { MirrorReply, MirrorRequest } from "./mirror.ts";
 import {
@@ -48,10 +48,6 @@ import {
   WantCredit,
 } from "./usage.ts";
 import { HoldTree, HoldTreeReply, ReadVersions, ReadVersionsReply } from "./versions.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/meta.proto";
 
 export interface MetaRequest {
   id: number;
@@ -2289,7 +2285,7 @@ export const ReadPoint: MessageFns<ReadPoint> = {
 function createBaseHello(): Hello {
   return {
     session: 0,
-    nonce: BinaryReader.NO_BYTES,
+    nonce: new Uint8Array(0),
     client: "",
     clusterId: "",
     observer: false,
@@ -3108,7 +3104,7 @@ export const GoodbyeReply: MessageFns<GoodbyeReply> = {
 };
 
 function createBaseCommitRequest(): CommitRequest {
-  return { command: BinaryReader.NO_BYTES, answered: undefined, credited: undefined, locksAhead: undefined };
+  return { command: new Uint8Array(0), answered: undefined, credited: undefined, locksAhead: undefined };
 }
 
 export const CommitRequest: MessageFns<CommitRequest> = {
@@ -3187,7 +3183,7 @@ export const CommitRequest: MessageFns<CommitRequest> = {
 };
 
 function createBaseLookupRequest(): LookupRequest {
-  return { parent: 0, name: BinaryReader.NO_BYTES, entriesSince: undefined };
+  return { parent: 0, name: new Uint8Array(0), entriesSince: undefined };
 }
 
 export const LookupRequest: MessageFns<LookupRequest> = {
@@ -3644,7 +3640,7 @@ export const NextAttrs: MessageFns<NextAttrs> = {
 };
 
 function createBaseReadDirRequest(): ReadDirRequest {
-  return { ino: 0, after: BinaryReader.NO_BYTES, limit: 0, withAttrs: false, sparesFiles: undefined };
+  return { ino: 0, after: new Uint8Array(0), limit: 0, withAttrs: false, sparesFiles: undefined };
 }
 
 export const ReadDirRequest: MessageFns<ReadDirRequest> = {
@@ -3734,7 +3730,7 @@ export const ReadDirRequest: MessageFns<ReadDirRequest> = {
 };
 
 function createBaseDirEntry(): DirEntry {
-  return { name: BinaryReader.NO_BYTES, ino: 0, type: 0, attr: undefined, since: undefined };
+  return { name: new Uint8Array(0), ino: 0, type: 0, attr: undefined, since: undefined };
 }
 
 export const DirEntry: MessageFns<DirEntry> = {
@@ -4334,7 +4330,7 @@ export const FileStart: MessageFns<FileStart> = {
 };
 
 function createBaseGetXattrRequest(): GetXattrRequest {
-  return { ino: 0, name: BinaryReader.NO_BYTES };
+  return { ino: 0, name: new Uint8Array(0) };
 }
 
 export const GetXattrRequest: MessageFns<GetXattrRequest> = {
@@ -4391,7 +4387,7 @@ export const GetXattrRequest: MessageFns<GetXattrRequest> = {
 };
 
 function createBaseGetXattrReply(): GetXattrReply {
-  return { value: BinaryReader.NO_BYTES };
+  return { value: new Uint8Array(0) };
 }
 
 export const GetXattrReply: MessageFns<GetXattrReply> = {
@@ -4437,7 +4433,7 @@ export const GetXattrReply: MessageFns<GetXattrReply> = {
 };
 
 function createBaseGetXattrsRequest(): GetXattrsRequest {
-  return { inos: [], name: BinaryReader.NO_BYTES };
+  return { inos: [], name: new Uint8Array(0) };
 }
 
 export const GetXattrsRequest: MessageFns<GetXattrsRequest> = {
@@ -8113,7 +8109,7 @@ export const ChangeSnapshots: MessageFns<ChangeSnapshots> = {
 };
 
 function createBaseTakeSnapshot(): TakeSnapshot {
-  return { name: "", path: "", request: BinaryReader.NO_BYTES, strict: false };
+  return { name: "", path: "", request: new Uint8Array(0), strict: false };
 }
 
 export const TakeSnapshot: MessageFns<TakeSnapshot> = {
@@ -8260,7 +8256,7 @@ export const ChangeSnapshotsReply: MessageFns<ChangeSnapshotsReply> = {
 };
 
 function createBasePurgePath(): PurgePath {
-  return { path: "", request: BinaryReader.NO_BYTES, planned: undefined, lenient: undefined };
+  return { path: "", request: new Uint8Array(0), planned: undefined, lenient: undefined };
 }
 
 export const PurgePath: MessageFns<PurgePath> = {
@@ -8857,7 +8853,8 @@ export const RequestError: MessageFns<RequestError> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -8867,7 +8864,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,11 +5,7 @@
 // source: ringfs/v1/mirror.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/mirror.proto";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
 export const MirrorRole = {
   /** UNSPECIFIED - the cluster takes writes */
@@ -19,7 +15,6 @@ export const MirrorRole = {
   STANDBY: 2,
   /** PROMOTING - a standby that undoes an unfinished delta, and takes no further one */
   PROMOTING: 3,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type MirrorRole = typeof MirrorRole[keyof typeof MirrorRole];
@@ -29,7 +24,6 @@ export namespace MirrorRole {
   export type FROZEN = typeof MirrorRole.FROZEN;
   export type STANDBY = typeof MirrorRole.STANDBY;
   export type PROMOTING = typeof MirrorRole.PROMOTING;
-  export type UNRECOGNIZED = typeof MirrorRole.UNRECOGNIZED;
 }
 
 /** The other cluster of a mirror. */
@@ -455,7 +449,7 @@ export const DamagedFiles: MessageFns<DamagedFiles> = {
 };
 
 function createBaseDamagedFile(): DamagedFile {
-  return { ino: 0, path: BinaryReader.NO_BYTES, blockId: BinaryReader.NO_BYTES };
+  return { ino: 0, path: new Uint8Array(0), blockId: new Uint8Array(0) };
 }
 
 export const DamagedFile: MessageFns<DamagedFile> = {
@@ -1154,7 +1148,8 @@ export const MirrorReply: MessageFns<MirrorReply> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -1164,7 +1159,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

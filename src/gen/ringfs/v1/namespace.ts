@@ -5,14 +5,11 @@
 // source: ringfs/v1/namespace.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { SetMilestone } from "./descent.ts";
 import { ChangeMirror } from "./mirror.ts";
-import { ChangeForms, ForgetForms, RemoveTier, RenewTier, TickTiers, Tier } from "./tiers.ts";
+import { ChangeForms, ForgetForms, RemoveTier, TickTiers, Tier } from "./tiers.ts";
 import { CountInodes, Quota, RollUp } from "./usage.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/namespace.proto";
 
 export const LockOutcome = {
   /** UNSPECIFIED - not an operation on a lock */
@@ -27,7 +24,6 @@ export const LockOutcome = {
   DEADLOCK: 4,
   /** CANCELLED - CancelLock: the ticket does not wait any more */
   CANCELLED: 5,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type LockOutcome = typeof LockOutcome[keyof typeof LockOutcome];
@@ -39,7 +35,6 @@ export namespace LockOutcome {
   export type REFUSED = typeof LockOutcome.REFUSED;
   export type DEADLOCK = typeof LockOutcome.DEADLOCK;
   export type CANCELLED = typeof LockOutcome.CANCELLED;
-  export type UNRECOGNIZED = typeof LockOutcome.UNRECOGNIZED;
 }
 
 export const SettingKind = {
@@ -50,7 +45,6 @@ export const SettingKind = {
   CLIENT: 4,
   /** MOUNT - only in reports: the root of a running mount cannot move */
   MOUNT: 5,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type SettingKind = typeof SettingKind[keyof typeof SettingKind];
@@ -62,7 +56,6 @@ export namespace SettingKind {
   export type SCHEDULE = typeof SettingKind.SCHEDULE;
   export type CLIENT = typeof SettingKind.CLIENT;
   export type MOUNT = typeof SettingKind.MOUNT;
-  export type UNRECOGNIZED = typeof SettingKind.UNRECOGNIZED;
 }
 
 /** The decision of an operator about a block node. Reports of the node do not change it. */
@@ -73,7 +66,6 @@ export const BlockNodeMode = {
   DRAINING: 1,
   /** REMOVED - the node must not serve */
   REMOVED: 2,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type BlockNodeMode = typeof BlockNodeMode[keyof typeof BlockNodeMode];
@@ -82,7 +74,6 @@ export namespace BlockNodeMode {
   export type UNSPECIFIED = typeof BlockNodeMode.UNSPECIFIED;
   export type DRAINING = typeof BlockNodeMode.DRAINING;
   export type REMOVED = typeof BlockNodeMode.REMOVED;
-  export type UNRECOGNIZED = typeof BlockNodeMode.UNRECOGNIZED;
 }
 
 /** Attributes of an inode; also the inode row. Times are seconds and nanoseconds since the epoch. */
@@ -685,7 +676,7 @@ export interface Command {
     | { $case: "tickTiers"; value: TickTiers }
     | { $case: "changeForms"; value: ChangeForms }
     | { $case: "forgetForms"; value: ForgetForms }
-    | { $case: "renewTier"; value: RenewTier }
+    | { $case: "setMilestone"; value: SetMilestone }
     | { $case: "changeMirror"; value: ChangeMirror }
     | { $case: "moveSetting"; value: MoveSetting }
     | { $case: "noteRestored"; value: NoteRestored }
@@ -1122,7 +1113,7 @@ function createBaseAttr(): Attr {
     version: 0,
     dataVersion: 0,
     parent: 0,
-    symlinkTarget: BinaryReader.NO_BYTES,
+    symlinkTarget: new Uint8Array(0),
     hasXattrs: false,
     hasAccessAcl: false,
     hasDefaultAcl: false,
@@ -1611,10 +1602,10 @@ function createBaseExtent(): Extent {
   return {
     offset: 0,
     length: 0,
-    blockId: BinaryReader.NO_BYTES,
+    blockId: new Uint8Array(0),
     blockOffset: 0,
     blockLength: 0,
-    inline: BinaryReader.NO_BYTES,
+    inline: new Uint8Array(0),
     packable: undefined,
   };
 }
@@ -1809,12 +1800,12 @@ export const Chunk: MessageFns<Chunk> = {
 function createBaseMakeNode(): MakeNode {
   return {
     parent: 0,
-    name: BinaryReader.NO_BYTES,
+    name: new Uint8Array(0),
     mode: 0,
     uid: 0,
     gid: 0,
     rdev: 0,
-    symlinkTarget: BinaryReader.NO_BYTES,
+    symlinkTarget: new Uint8Array(0),
     umask: 0,
     ino: undefined,
     unnamed: undefined,
@@ -2021,7 +2012,7 @@ export const Unnamed: MessageFns<Unnamed> = {
 };
 
 function createBaseLink(): Link {
-  return { ino: 0, parent: 0, name: BinaryReader.NO_BYTES };
+  return { ino: 0, parent: 0, name: new Uint8Array(0) };
 }
 
 export const Link: MessageFns<Link> = {
@@ -2089,7 +2080,7 @@ export const Link: MessageFns<Link> = {
 };
 
 function createBaseUnlink(): Unlink {
-  return { parent: 0, name: BinaryReader.NO_BYTES };
+  return { parent: 0, name: new Uint8Array(0) };
 }
 
 export const Unlink: MessageFns<Unlink> = {
@@ -2146,7 +2137,7 @@ export const Unlink: MessageFns<Unlink> = {
 };
 
 function createBaseRemoveDir(): RemoveDir {
-  return { parent: 0, name: BinaryReader.NO_BYTES };
+  return { parent: 0, name: new Uint8Array(0) };
 }
 
 export const RemoveDir: MessageFns<RemoveDir> = {
@@ -2203,7 +2194,7 @@ export const RemoveDir: MessageFns<RemoveDir> = {
 };
 
 function createBaseRename(): Rename {
-  return { parent: 0, name: BinaryReader.NO_BYTES, newParent: 0, newName: BinaryReader.NO_BYTES, flags: 0 };
+  return { parent: 0, name: new Uint8Array(0), newParent: 0, newName: new Uint8Array(0), flags: 0 };
 }
 
 export const Rename: MessageFns<Rename> = {
@@ -2876,7 +2867,7 @@ export const CopyRange: MessageFns<CopyRange> = {
 };
 
 function createBaseSetXattr(): SetXattr {
-  return { ino: 0, name: BinaryReader.NO_BYTES, value: BinaryReader.NO_BYTES, flags: 0, clearSgid: false };
+  return { ino: 0, name: new Uint8Array(0), value: new Uint8Array(0), flags: 0, clearSgid: false };
 }
 
 export const SetXattr: MessageFns<SetXattr> = {
@@ -2966,7 +2957,7 @@ export const SetXattr: MessageFns<SetXattr> = {
 };
 
 function createBaseRemoveXattr(): RemoveXattr {
-  return { ino: 0, name: BinaryReader.NO_BYTES };
+  return { ino: 0, name: new Uint8Array(0) };
 }
 
 export const RemoveXattr: MessageFns<RemoveXattr> = {
@@ -3657,7 +3648,7 @@ export const ChunkVersion: MessageFns<ChunkVersion> = {
 };
 
 function createBaseDentryTarget(): DentryTarget {
-  return { parent: 0, name: BinaryReader.NO_BYTES, ino: 0 };
+  return { parent: 0, name: new Uint8Array(0), ino: 0 };
 }
 
 export const DentryTarget: MessageFns<DentryTarget> = {
@@ -4776,7 +4767,7 @@ export const Edits: MessageFns<Edits> = {
 };
 
 function createBaseEntryEdit(): EntryEdit {
-  return { parent: 0, name: BinaryReader.NO_BYTES, before: undefined, after: undefined };
+  return { parent: 0, name: new Uint8Array(0), before: undefined, after: undefined };
 }
 
 export const EntryEdit: MessageFns<EntryEdit> = {
@@ -5055,7 +5046,7 @@ export const SentExtents: MessageFns<SentExtents> = {
 };
 
 function createBaseXattrEdit(): XattrEdit {
-  return { ino: 0, name: BinaryReader.NO_BYTES, value: undefined, leftOut: false };
+  return { ino: 0, name: new Uint8Array(0), value: undefined, leftOut: false };
 }
 
 export const XattrEdit: MessageFns<XattrEdit> = {
@@ -5518,8 +5509,8 @@ export const Command: MessageFns<Command> = {
       case "forgetForms":
         ForgetForms.encode(message.body.value, writer.uint32(674).fork()).join();
         break;
-      case "renewTier":
-        RenewTier.encode(message.body.value, writer.uint32(682).fork()).join();
+      case "setMilestone":
+        SetMilestone.encode(message.body.value, writer.uint32(682).fork()).join();
         break;
       case "changeMirror":
         ChangeMirror.encode(message.body.value, writer.uint32(722).fork()).join();
@@ -5880,7 +5871,7 @@ export const Command: MessageFns<Command> = {
               break;
             }
 
-            message.body = { $case: "renewTier", value: RenewTier.decode(reader, reader.uint32()) };
+            message.body = { $case: "setMilestone", value: SetMilestone.decode(reader, reader.uint32()) };
             continue;
           }
           case 90: {
@@ -5927,7 +5918,7 @@ function createBaseSnapshot(): Snapshot {
     path: "",
     moment: 0,
     time: undefined,
-    request: BinaryReader.NO_BYTES,
+    request: new Uint8Array(0),
     schedule: "",
     silentClients: [],
     purged: undefined,
@@ -6999,7 +6990,7 @@ export const Forget: MessageFns<Forget> = {
 };
 
 function createBaseForgottenRow(): ForgottenRow {
-  return { key: BinaryReader.NO_BYTES, died: 0 };
+  return { key: new Uint8Array(0), died: 0 };
 }
 
 export const ForgottenRow: MessageFns<ForgottenRow> = {
@@ -7464,7 +7455,7 @@ export const KnownCluster: MessageFns<KnownCluster> = {
 };
 
 function createBaseRepack(): Repack {
-  return { blockId: BinaryReader.NO_BYTES, blockLength: 0, uploadedAt: 0, files: [] };
+  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, files: [] };
 }
 
 export const Repack: MessageFns<Repack> = {
@@ -7600,7 +7591,7 @@ export const MovedFile: MessageFns<MovedFile> = {
 };
 
 function createBaseMovePack(): MovePack {
-  return { blockId: BinaryReader.NO_BYTES, blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
+  return { blockId: new Uint8Array(0), blockLength: 0, uploadedAt: 0, ranges: [], keys: [] };
 }
 
 export const MovePack: MessageFns<MovePack> = {
@@ -7690,7 +7681,7 @@ export const MovePack: MessageFns<MovePack> = {
 };
 
 function createBaseMovedRange(): MovedRange {
-  return { blockId: BinaryReader.NO_BYTES, blockOffset: 0, length: 0, newOffset: 0 };
+  return { blockId: new Uint8Array(0), blockOffset: 0, length: 0, newOffset: 0 };
 }
 
 export const MovedRange: MessageFns<MovedRange> = {
@@ -7861,7 +7852,7 @@ export const StateVerdict: MessageFns<StateVerdict> = {
 };
 
 function createBaseOpenSession(): OpenSession {
-  return { nonce: BinaryReader.NO_BYTES, client: "", time: undefined, keyName: undefined };
+  return { nonce: new Uint8Array(0), client: "", time: undefined, keyName: undefined };
 }
 
 export const OpenSession: MessageFns<OpenSession> = {
@@ -8188,7 +8179,7 @@ export const ReapOrphans: MessageFns<ReapOrphans> = {
 };
 
 function createBaseBlockCopy(): BlockCopy {
-  return { blockId: BinaryReader.NO_BYTES, length: 0, uploadedAt: 0 };
+  return { blockId: new Uint8Array(0), length: 0, uploadedAt: 0 };
 }
 
 export const BlockCopy: MessageFns<BlockCopy> = {
@@ -8348,7 +8339,7 @@ export const MarkBlocks: MessageFns<MarkBlocks> = {
 };
 
 function createBaseCondemnedBlock(): CondemnedBlock {
-  return { blockId: BinaryReader.NO_BYTES, condemnedAt: 0 };
+  return { blockId: new Uint8Array(0), condemnedAt: 0 };
 }
 
 export const CondemnedBlock: MessageFns<CondemnedBlock> = {
@@ -8451,7 +8442,7 @@ export const DropBlocks: MessageFns<DropBlocks> = {
 };
 
 function createBaseMarkedBlock(): MarkedBlock {
-  return { blockId: BinaryReader.NO_BYTES, markedAt: 0 };
+  return { blockId: new Uint8Array(0), markedAt: 0 };
 }
 
 export const MarkedBlock: MessageFns<MarkedBlock> = {
@@ -9325,7 +9316,8 @@ export const InitCluster: MessageFns<InitCluster> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -9335,7 +9327,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,12 +5,8 @@
 // source: ringfs/v1/paths.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NoteRestored, SettingKind } from "./namespace.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/paths.proto";
 
 export interface PathSettingsRequest {
   question:
@@ -66,7 +62,15 @@ export interface HandOver {
   moment: number;
   /** the directory that was replaced */
   aside?: number | undefined;
-  made: NoteRestored | undefined;
+  made:
+    | NoteRestored
+    | undefined;
+  /** Sent before the copy gets its place. The leader keeps the request in memory, and runs it if the stream ends. */
+  deferred?:
+    | boolean
+    | undefined;
+  /** the request does nothing while `top` is in this directory */
+  staging?: number | undefined;
 }
 
 export interface HandedSetting {
@@ -474,7 +478,15 @@ export const PlanReplacement: MessageFns<PlanReplacement> = {
 };
 
 function createBaseHandOver(): HandOver {
-  return { top: 0, original: undefined, moment: 0, aside: undefined, made: undefined };
+  return {
+    top: 0,
+    original: undefined,
+    moment: 0,
+    aside: undefined,
+    made: undefined,
+    deferred: undefined,
+    staging: undefined,
+  };
 }
 
 export const HandOver: MessageFns<HandOver> = {
@@ -493,6 +505,12 @@ export const HandOver: MessageFns<HandOver> = {
     }
     if (message.made !== undefined) {
       NoteRestored.encode(message.made, writer.uint32(42).fork()).join();
+    }
+    if (message.deferred !== undefined) {
+      writer.uint32(48).bool(message.deferred);
+    }
+    if (message.staging !== undefined) {
+      writer.uint32(56).uint64(message.staging);
     }
     return writer;
   },
@@ -548,6 +566,22 @@ export const HandOver: MessageFns<HandOver> = {
             }
 
             message.made = NoteRestored.decode(reader, reader.uint32());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.deferred = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.staging = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -642,7 +676,8 @@ export const HandedSetting: MessageFns<HandedSetting> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -652,7 +687,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,13 +5,9 @@
 // source: ringfs/v1/raft.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/raft.proto";
-
-export const EntryType = { UNSPECIFIED: 0, NORMAL: 1, CONF_CHANGE: 2, UNRECOGNIZED: -1 } as const;
+export const EntryType = { UNSPECIFIED: 0, NORMAL: 1, CONF_CHANGE: 2 } as const;
 
 export type EntryType = typeof EntryType[keyof typeof EntryType];
 
@@ -19,7 +15,6 @@ export namespace EntryType {
   export type UNSPECIFIED = typeof EntryType.UNSPECIFIED;
   export type NORMAL = typeof EntryType.NORMAL;
   export type CONF_CHANGE = typeof EntryType.CONF_CHANGE;
-  export type UNRECOGNIZED = typeof EntryType.UNRECOGNIZED;
 }
 
 export const RaftMessageType = {
@@ -36,7 +31,6 @@ export const RaftMessageType = {
   TIMEOUT_NOW: 10,
   READ_INDEX: 11,
   READ_INDEX_RESPONSE: 12,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type RaftMessageType = typeof RaftMessageType[keyof typeof RaftMessageType];
@@ -55,7 +49,6 @@ export namespace RaftMessageType {
   export type TIMEOUT_NOW = typeof RaftMessageType.TIMEOUT_NOW;
   export type READ_INDEX = typeof RaftMessageType.READ_INDEX;
   export type READ_INDEX_RESPONSE = typeof RaftMessageType.READ_INDEX_RESPONSE;
-  export type UNRECOGNIZED = typeof RaftMessageType.UNRECOGNIZED;
 }
 
 export interface RaftEntry {
@@ -229,7 +222,7 @@ export interface SnapshotDone {
 }
 
 function createBaseRaftEntry(): RaftEntry {
-  return { term: 0, index: 0, type: 0, data: BinaryReader.NO_BYTES };
+  return { term: 0, index: 0, type: 0, data: new Uint8Array(0) };
 }
 
 export const RaftEntry: MessageFns<RaftEntry> = {
@@ -1499,7 +1492,7 @@ export const SnapshotRows: MessageFns<SnapshotRows> = {
 };
 
 function createBaseSnapshotTrailer(): SnapshotTrailer {
-  return { rows: 0, sha256: BinaryReader.NO_BYTES };
+  return { rows: 0, sha256: new Uint8Array(0) };
 }
 
 export const SnapshotTrailer: MessageFns<SnapshotTrailer> = {
@@ -1612,7 +1605,8 @@ export const SnapshotDone: MessageFns<SnapshotDone> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -1622,7 +1616,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,7 +5,7 @@
 // source: ringfs/v1/rows.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import {
   BlockNodeInfo,
   BlockNodeMode,
@@ -16,10 +16,6 @@ import {
   Retention,
   Time,
 } from "./namespace.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/rows.proto";
 
 /** Identity of the cluster. */
 export interface ClusterRow {
@@ -659,7 +655,7 @@ export const XattrNamesRow: MessageFns<XattrNamesRow> = {
 };
 
 function createBaseXattrRow(): XattrRow {
-  return { value: BinaryReader.NO_BYTES, version: 0 };
+  return { value: new Uint8Array(0), version: 0 };
 }
 
 export const XattrRow: MessageFns<XattrRow> = {
@@ -716,7 +712,7 @@ export const XattrRow: MessageFns<XattrRow> = {
 };
 
 function createBaseBitmapRow(): BitmapRow {
-  return { bits: BinaryReader.NO_BYTES, version: 0 };
+  return { bits: new Uint8Array(0), version: 0 };
 }
 
 export const BitmapRow: MessageFns<BitmapRow> = {
@@ -1171,7 +1167,7 @@ export const ReclaimRow: MessageFns<ReclaimRow> = {
 function createBaseSessionRow(): SessionRow {
   return {
     client: "",
-    nonce: BinaryReader.NO_BYTES,
+    nonce: new Uint8Array(0),
     opened: undefined,
     ackedBelow: 0,
     nextSequence: 0,
@@ -2464,7 +2460,8 @@ export const RestoredRow: MessageFns<RestoredRow> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -2474,7 +2471,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,23 +5,12 @@
 // source: ringfs/v1/service.proto
 
 /* eslint-disable */
-import {
-  type CallOptions,
-  type ChannelCredentials,
-  Client,
-  type ClientDuplexStream,
-  type ClientOptions,
-  type ClientReadableStream,
-  type ClientUnaryCall,
-  type ClientWritableStream,
-  type handleBidiStreamingCall,
-  type handleClientStreamingCall,
-  type handleServerStreamingCall,
-  type handleUnaryCall,
-  makeGenericClientConstructor,
-  type Metadata,
-  type ServiceError,
-  type UntypedServiceImplementation,
+import type {
+  handleBidiStreamingCall,
+  handleClientStreamingCall,
+  handleServerStreamingCall,
+  handleUnaryCall,
+  UntypedServiceImplementation,
 } from "@grpc/grpc-js";
 import {
   BlockNodesReply,
@@ -46,10 +35,6 @@ import { BlockReply, BlockRequest } from "./block.ts";
 import { MetaReply, MetaRequest } from "./meta.ts";
 import { RaftAck, RaftEnvelope, SnapshotDone, SnapshotPart } from "./raft.ts";
 
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/service.proto";
-
 export type MetaService = typeof MetaService;
 export const MetaService = {
   session: {
@@ -66,18 +51,6 @@ export const MetaService = {
 export interface MetaServer extends UntypedServiceImplementation {
   session: handleBidiStreamingCall<MetaRequest, MetaReply>;
 }
-
-export interface MetaClient extends Client {
-  session(): ClientDuplexStream<MetaRequest, MetaReply>;
-  session(options: Partial<CallOptions>): ClientDuplexStream<MetaRequest, MetaReply>;
-  session(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<MetaRequest, MetaReply>;
-}
-
-export const MetaClient = makeGenericClientConstructor(MetaService, "ringfs.v1.Meta") as unknown as {
-  new (address: string, credentials: ChannelCredentials, options?: Partial<ClientOptions>): MetaClient;
-  service: typeof MetaService;
-  serviceName: string;
-};
 
 export type RaftService = typeof RaftService;
 export const RaftService = {
@@ -116,39 +89,6 @@ export interface RaftServer extends UntypedServiceImplementation {
   installSnapshot: handleClientStreamingCall<SnapshotPart, SnapshotDone>;
 }
 
-export interface RaftClient extends Client {
-  /**
-   * Each pair of members has one long-lived stream in each direction. Delivery is best effort and
-   * in order.
-   */
-  messages(): ClientDuplexStream<RaftEnvelope, RaftAck>;
-  messages(options: Partial<CallOptions>): ClientDuplexStream<RaftEnvelope, RaftAck>;
-  messages(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<RaftEnvelope, RaftAck>;
-  /** A snapshot for a replica that needs entries which the log does not have any more. */
-  installSnapshot(
-    callback: (error: ServiceError | null, response: SnapshotDone) => void,
-  ): ClientWritableStream<SnapshotPart>;
-  installSnapshot(
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: SnapshotDone) => void,
-  ): ClientWritableStream<SnapshotPart>;
-  installSnapshot(
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: SnapshotDone) => void,
-  ): ClientWritableStream<SnapshotPart>;
-  installSnapshot(
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: SnapshotDone) => void,
-  ): ClientWritableStream<SnapshotPart>;
-}
-
-export const RaftClient = makeGenericClientConstructor(RaftService, "ringfs.v1.Raft") as unknown as {
-  new (address: string, credentials: ChannelCredentials, options?: Partial<ClientOptions>): RaftClient;
-  service: typeof RaftService;
-  serviceName: string;
-};
-
 export type BlockService = typeof BlockService;
 export const BlockService = {
   exchange: {
@@ -165,18 +105,6 @@ export const BlockService = {
 export interface BlockServer extends UntypedServiceImplementation {
   exchange: handleBidiStreamingCall<BlockRequest, BlockReply>;
 }
-
-export interface BlockClient extends Client {
-  exchange(): ClientDuplexStream<BlockRequest, BlockReply>;
-  exchange(options: Partial<CallOptions>): ClientDuplexStream<BlockRequest, BlockReply>;
-  exchange(metadata: Metadata, options?: Partial<CallOptions>): ClientDuplexStream<BlockRequest, BlockReply>;
-}
-
-export const BlockClient = makeGenericClientConstructor(BlockService, "ringfs.v1.Block") as unknown as {
-  new (address: string, credentials: ChannelCredentials, options?: Partial<ClientOptions>): BlockClient;
-  service: typeof BlockService;
-  serviceName: string;
-};
 
 export type AdminService = typeof AdminService;
 export const AdminService = {
@@ -274,134 +202,3 @@ export interface AdminServer extends UntypedServiceImplementation {
   listSessions: handleUnaryCall<SessionsRequest, SessionsReply>;
   bootstrap: handleUnaryCall<BootstrapRequest, BootstrapReply>;
 }
-
-export interface AdminClient extends Client {
-  status(
-    request: StatusRequest,
-    callback: (error: ServiceError | null, response: ServerStatus) => void,
-  ): ClientUnaryCall;
-  status(
-    request: StatusRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: ServerStatus) => void,
-  ): ClientUnaryCall;
-  status(
-    request: StatusRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: ServerStatus) => void,
-  ): ClientUnaryCall;
-  changeMembers(
-    request: ChangeMembersRequest,
-    callback: (error: ServiceError | null, response: ChangeMembersReply) => void,
-  ): ClientUnaryCall;
-  changeMembers(
-    request: ChangeMembersRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: ChangeMembersReply) => void,
-  ): ClientUnaryCall;
-  changeMembers(
-    request: ChangeMembersRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: ChangeMembersReply) => void,
-  ): ClientUnaryCall;
-  upgrade(
-    request: UpgradeRequest,
-    callback: (error: ServiceError | null, response: UpgradeReply) => void,
-  ): ClientUnaryCall;
-  upgrade(
-    request: UpgradeRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: UpgradeReply) => void,
-  ): ClientUnaryCall;
-  upgrade(
-    request: UpgradeRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: UpgradeReply) => void,
-  ): ClientUnaryCall;
-  dump(request: DumpRequest, options?: Partial<CallOptions>): ClientReadableStream<SnapshotPart>;
-  dump(request: DumpRequest, metadata?: Metadata, options?: Partial<CallOptions>): ClientReadableStream<SnapshotPart>;
-  garbage(
-    request: GarbageRequest,
-    callback: (error: ServiceError | null, response: GarbageReply) => void,
-  ): ClientUnaryCall;
-  garbage(
-    request: GarbageRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: GarbageReply) => void,
-  ): ClientUnaryCall;
-  garbage(
-    request: GarbageRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: GarbageReply) => void,
-  ): ClientUnaryCall;
-  manageBlockNodes(
-    request: BlockNodesRequest,
-    callback: (error: ServiceError | null, response: BlockNodesReply) => void,
-  ): ClientUnaryCall;
-  manageBlockNodes(
-    request: BlockNodesRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: BlockNodesReply) => void,
-  ): ClientUnaryCall;
-  manageBlockNodes(
-    request: BlockNodesRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: BlockNodesReply) => void,
-  ): ClientUnaryCall;
-  manageClients(
-    request: ClientsRequest,
-    callback: (error: ServiceError | null, response: ClientsReply) => void,
-  ): ClientUnaryCall;
-  manageClients(
-    request: ClientsRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: ClientsReply) => void,
-  ): ClientUnaryCall;
-  manageClients(
-    request: ClientsRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: ClientsReply) => void,
-  ): ClientUnaryCall;
-  listSessions(
-    request: SessionsRequest,
-    callback: (error: ServiceError | null, response: SessionsReply) => void,
-  ): ClientUnaryCall;
-  listSessions(
-    request: SessionsRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: SessionsReply) => void,
-  ): ClientUnaryCall;
-  listSessions(
-    request: SessionsRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: SessionsReply) => void,
-  ): ClientUnaryCall;
-  bootstrap(
-    request: BootstrapRequest,
-    callback: (error: ServiceError | null, response: BootstrapReply) => void,
-  ): ClientUnaryCall;
-  bootstrap(
-    request: BootstrapRequest,
-    metadata: Metadata,
-    callback: (error: ServiceError | null, response: BootstrapReply) => void,
-  ): ClientUnaryCall;
-  bootstrap(
-    request: BootstrapRequest,
-    metadata: Metadata,
-    options: Partial<CallOptions>,
-    callback: (error: ServiceError | null, response: BootstrapReply) => void,
-  ): ClientUnaryCall;
-}
-
-export const AdminClient = makeGenericClientConstructor(AdminService, "ringfs.v1.Admin") as unknown as {
-  new (address: string, credentials: ChannelCredentials, options?: Partial<ClientOptions>): AdminClient;
-  service: typeof AdminService;
-  serviceName: string;
-};

@@ -5,11 +5,8 @@
 // source: ringfs/v1/tiers.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/tiers.proto";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { Descent, DescentRequest } from "./descent.ts";
 
 export const TierMode = {
   /** UNSPECIFIED - active: it takes new forms */
@@ -17,7 +14,6 @@ export const TierMode = {
   DRAINING: 1,
   /** ABANDONED - an operator has given its content up */
   ABANDONED: 2,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type TierMode = typeof TierMode[keyof typeof TierMode];
@@ -26,7 +22,6 @@ export namespace TierMode {
   export type UNSPECIFIED = typeof TierMode.UNSPECIFIED;
   export type DRAINING = typeof TierMode.DRAINING;
   export type ABANDONED = typeof TierMode.ABANDONED;
-  export type UNRECOGNIZED = typeof TierMode.UNRECOGNIZED;
 }
 
 export const Verdict = {
@@ -37,7 +32,6 @@ export const Verdict = {
   SPARE: 2,
   /** UNNAMED - the same, but a row may still come to name it */
   UNNAMED: 3,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type Verdict = typeof Verdict[keyof typeof Verdict];
@@ -47,7 +41,6 @@ export namespace Verdict {
   export type GARBAGE = typeof Verdict.GARBAGE;
   export type SPARE = typeof Verdict.SPARE;
   export type UNNAMED = typeof Verdict.UNNAMED;
-  export type UNRECOGNIZED = typeof Verdict.UNRECOGNIZED;
 }
 
 export const FormState = {
@@ -60,7 +53,6 @@ export const FormState = {
   LOST: 4,
   /** CROWDED - whole, but it would not outlive the loss of one failure domain */
   CROWDED: 5,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type FormState = typeof FormState[keyof typeof FormState];
@@ -72,7 +64,6 @@ export namespace FormState {
   export type UNAVAILABLE = typeof FormState.UNAVAILABLE;
   export type LOST = typeof FormState.LOST;
   export type CROWDED = typeof FormState.CROWDED;
-  export type UNRECOGNIZED = typeof FormState.UNRECOGNIZED;
 }
 
 /** A place in an S3-compatible store. Its key is on the block nodes, and never in a row. */
@@ -107,11 +98,7 @@ export interface Tier {
   mode: TierMode;
   /** log index; the state machine sets it and `use` */
   modeSince: number;
-  use:
-    | TierUse
-    | undefined;
-  /** log index of the last claim to the bucket; the state machine sets it from level 5 on */
-  renewedAt?: number | undefined;
+  use: TierUse | undefined;
 }
 
 export interface TierUse {
@@ -215,9 +202,9 @@ export interface TickTiers {
   floor: number;
 }
 
-/** The owner of the bucket renews its claim. Needs level 5. */
-export interface RenewTier {
-  id: number;
+/** The forms that a block node has found gone or damaged, as it stores them. */
+export interface SuspectForms {
+  forms: BlockForm[];
 }
 
 /** What the leader tells a block node with each report. */
@@ -241,9 +228,7 @@ export interface FormsRequest {
     { $case: "change"; value: ChangeForms }
     | { $case: "forget"; value: ForgetForms }
     | { $case: "judge"; value: JudgeObjects }
-    | //
-    /** answered with `tiers`; the id 0 only reads them */
-    { $case: "renew"; value: RenewTier }
+    | { $case: "descent"; value: DescentRequest }
     | undefined;
 }
 
@@ -279,7 +264,7 @@ export interface FormsReply {
   /** also one for each judged object */
   forms: BlockForm[];
   verdicts: Verdict[];
-  tiers?: TiersRow | undefined;
+  descent?: Descent | undefined;
 }
 
 /** From an operator to the leader. Without a change it only lists. */
@@ -559,7 +544,6 @@ function createBaseTier(): Tier {
     mode: 0,
     modeSince: 0,
     use: undefined,
-    renewedAt: undefined,
   };
 }
 
@@ -591,9 +575,6 @@ export const Tier: MessageFns<Tier> = {
     }
     if (message.use !== undefined) {
       TierUse.encode(message.use, writer.uint32(74).fork()).join();
-    }
-    if (message.renewedAt !== undefined) {
-      writer.uint32(80).uint64(message.renewedAt);
     }
     return writer;
   },
@@ -681,14 +662,6 @@ export const Tier: MessageFns<Tier> = {
             }
 
             message.use = TierUse.decode(reader, reader.uint32());
-            continue;
-          }
-          case 10: {
-            if (tag !== 80) {
-              break;
-            }
-
-            message.renewedAt = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1010,7 +983,7 @@ export const TierTime: MessageFns<TierTime> = {
 };
 
 function createBaseForm(): Form {
-  return { tier: 0, index: 0, nonce: BinaryReader.NO_BYTES, length: 0, size: 0, dataFragments: 0, fragments: [] };
+  return { tier: 0, index: 0, nonce: new Uint8Array(0), length: 0, size: 0, dataFragments: 0, fragments: [] };
 }
 
 export const Form: MessageFns<Form> = {
@@ -1179,7 +1152,7 @@ export const Fragment: MessageFns<Fragment> = {
 };
 
 function createBaseBlockForm(): BlockForm {
-  return { blockId: BinaryReader.NO_BYTES, form: undefined, live: false, replacesCopies: false };
+  return { blockId: new Uint8Array(0), form: undefined, live: false, replacesCopies: false };
 }
 
 export const BlockForm: MessageFns<BlockForm> = {
@@ -1258,7 +1231,7 @@ export const BlockForm: MessageFns<BlockForm> = {
 };
 
 function createBaseFormChange(): FormChange {
-  return { blockId: BinaryReader.NO_BYTES, before: undefined, after: undefined, uploadedAt: 0, ofPut: false };
+  return { blockId: new Uint8Array(0), before: undefined, after: undefined, uploadedAt: 0, ofPut: false };
 }
 
 export const FormChange: MessageFns<FormChange> = {
@@ -1542,19 +1515,19 @@ export const TickTiers: MessageFns<TickTiers> = {
   },
 };
 
-function createBaseRenewTier(): RenewTier {
-  return { id: 0 };
+function createBaseSuspectForms(): SuspectForms {
+  return { forms: [] };
 }
 
-export const RenewTier: MessageFns<RenewTier> = {
-  encode(message: RenewTier, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
-    if (message.id !== 0) {
-      writer.uint32(8).uint32(message.id);
+export const SuspectForms: MessageFns<SuspectForms> = {
+  encode(message: SuspectForms, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.forms) {
+      BlockForm.encode(v!, writer.uint32(10).fork()).join();
     }
     return writer;
   },
 
-  decode(input: BinaryReader | Uint8Array, length?: number): RenewTier {
+  decode(input: BinaryReader | Uint8Array, length?: number): SuspectForms {
     const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
     const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
     if (previousRecursionDepth >= 100) {
@@ -1563,16 +1536,16 @@ export const RenewTier: MessageFns<RenewTier> = {
     (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
-      const message = createBaseRenewTier();
+      const message = createBaseSuspectForms();
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {
           case 1: {
-            if (tag !== 8) {
+            if (tag !== 10) {
               break;
             }
 
-            message.id = reader.uint32();
+            message.forms.push(BlockForm.decode(reader, reader.uint32()));
             continue;
           }
         }
@@ -1678,8 +1651,8 @@ export const FormsRequest: MessageFns<FormsRequest> = {
       case "judge":
         JudgeObjects.encode(message.body.value, writer.uint32(42).fork()).join();
         break;
-      case "renew":
-        RenewTier.encode(message.body.value, writer.uint32(50).fork()).join();
+      case "descent":
+        DescentRequest.encode(message.body.value, writer.uint32(50).fork()).join();
         break;
     }
     return writer;
@@ -1743,7 +1716,7 @@ export const FormsRequest: MessageFns<FormsRequest> = {
               break;
             }
 
-            message.body = { $case: "renew", value: RenewTier.decode(reader, reader.uint32()) };
+            message.body = { $case: "descent", value: DescentRequest.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -1806,7 +1779,7 @@ export const ReadForms: MessageFns<ReadForms> = {
 };
 
 function createBaseListForms(): ListForms {
-  return { from: BinaryReader.NO_BYTES, below: BinaryReader.NO_BYTES, dead: false };
+  return { from: new Uint8Array(0), below: new Uint8Array(0), dead: false };
 }
 
 export const ListForms: MessageFns<ListForms> = {
@@ -1874,7 +1847,7 @@ export const ListForms: MessageFns<ListForms> = {
 };
 
 function createBaseFoundObject(): FoundObject {
-  return { blockId: BinaryReader.NO_BYTES, index: 0, nonce: BinaryReader.NO_BYTES, fragment: undefined, position: 0 };
+  return { blockId: new Uint8Array(0), index: 0, nonce: new Uint8Array(0), fragment: undefined, position: 0 };
 }
 
 export const FoundObject: MessageFns<FoundObject> = {
@@ -2010,7 +1983,7 @@ export const JudgeObjects: MessageFns<JudgeObjects> = {
 };
 
 function createBaseFormsReply(): FormsReply {
-  return { index: 0, forms: [], verdicts: [], tiers: undefined };
+  return { index: 0, forms: [], verdicts: [], descent: undefined };
 }
 
 export const FormsReply: MessageFns<FormsReply> = {
@@ -2028,8 +2001,8 @@ export const FormsReply: MessageFns<FormsReply> = {
       }
       writer.join();
     }
-    if (message.tiers !== undefined) {
-      TiersRow.encode(message.tiers, writer.uint32(34).fork()).join();
+    if (message.descent !== undefined) {
+      Descent.encode(message.descent, writer.uint32(42).fork()).join();
     }
     return writer;
   },
@@ -2081,12 +2054,12 @@ export const FormsReply: MessageFns<FormsReply> = {
 
             break;
           }
-          case 4: {
-            if (tag !== 34) {
+          case 5: {
+            if (tag !== 42) {
               break;
             }
 
-            message.tiers = TiersRow.decode(reader, reader.uint32());
+            message.descent = Descent.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -2333,7 +2306,7 @@ export const FragmentsRequest: MessageFns<FragmentsRequest> = {
 };
 
 function createBasePutFragment(): PutFragment {
-  return { name: "", data: BinaryReader.NO_BYTES };
+  return { name: "", data: new Uint8Array(0) };
 }
 
 export const PutFragment: MessageFns<PutFragment> = {
@@ -3098,7 +3071,8 @@ export const TierWork: MessageFns<TierWork> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -3108,7 +3082,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

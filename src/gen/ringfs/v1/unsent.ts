@@ -5,12 +5,8 @@
 // source: ringfs/v1/unsent.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Attr, Chunk, ClientRights, CommitOk, KnownCluster, Op, Time } from "./namespace.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/unsent.proto";
 
 export interface Unsent {
   clusterId: string;
@@ -414,7 +410,7 @@ export const UnsentChange: MessageFns<UnsentChange> = {
 };
 
 function createBaseUnsentName(): UnsentName {
-  return { parent: 0, name: BinaryReader.NO_BYTES, ino: 0 };
+  return { parent: 0, name: new Uint8Array(0), ino: 0 };
 }
 
 export const UnsentName: MessageFns<UnsentName> = {
@@ -606,7 +602,8 @@ export const UnsentBase: MessageFns<UnsentBase> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -616,7 +613,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,13 +5,9 @@
 // source: ringfs/v1/usage.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/usage.proto";
-
-export const QuotaKind = { UNSPECIFIED: 0, DIRECTORY: 1, USER: 2, GROUP: 3, UNRECOGNIZED: -1 } as const;
+export const QuotaKind = { UNSPECIFIED: 0, DIRECTORY: 1, USER: 2, GROUP: 3 } as const;
 
 export type QuotaKind = typeof QuotaKind[keyof typeof QuotaKind];
 
@@ -20,7 +16,6 @@ export namespace QuotaKind {
   export type DIRECTORY = typeof QuotaKind.DIRECTORY;
   export type USER = typeof QuotaKind.USER;
   export type GROUP = typeof QuotaKind.GROUP;
-  export type UNRECOGNIZED = typeof QuotaKind.UNRECOGNIZED;
 }
 
 /** Sums over a set of inodes. */
@@ -1694,7 +1689,8 @@ export const ReturnCreditReply: MessageFns<ReturnCreditReply> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -1704,7 +1700,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }

@@ -5,13 +5,10 @@
 // source: ringfs/v1/versions.proto
 
 /* eslint-disable */
-import { BinaryReader, BinaryWriter } from "../../protobuf.ts";
+import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { Descent } from "./descent.ts";
 import { Author } from "./journal.ts";
 import { Attr, Snapshot, Time } from "./namespace.ts";
-
-export const protobufPackage = "ringfs.v1";
-
-export const protobufFileName = "ringfs/v1/versions.proto";
 
 /** What happened to a name. */
 export const Fate = {
@@ -20,7 +17,6 @@ export const Fate = {
   DELETED: 1,
   /** MOVED - the inode, or a directory above it, has got another name */
   MOVED: 2,
-  UNRECOGNIZED: -1,
 } as const;
 
 export type Fate = typeof Fate[keyof typeof Fate];
@@ -29,7 +25,6 @@ export namespace Fate {
   export type UNSPECIFIED = typeof Fate.UNSPECIFIED;
   export type DELETED = typeof Fate.DELETED;
   export type MOVED = typeof Fate.MOVED;
-  export type UNRECOGNIZED = typeof Fate.UNRECOGNIZED;
 }
 
 /** The path begins at the directory of the client, and need not exist. No symbolic link is followed. */
@@ -169,10 +164,16 @@ export interface HoldTree {
   ino: number;
   /** of the directory, for people */
   path: string;
+  /** instead; `ino` is 0, so RingFS 0.2.0 does nothing */
+  setMilestone?: boolean | undefined;
 }
 
 export interface HoldTreeReply {
-  snapshot: Snapshot | undefined;
+  snapshot:
+    | Snapshot
+    | undefined;
+  /** with `set_milestone` */
+  descent?: Descent | undefined;
 }
 
 function createBaseReadVersions(): ReadVersions {
@@ -447,7 +448,7 @@ function createBasePathEvent(): PathEvent {
     attr: undefined,
     moment: 0,
     isCurrent: false,
-    name: BinaryReader.NO_BYTES,
+    name: new Uint8Array(0),
     type: 0,
   };
 }
@@ -686,7 +687,7 @@ export const VersionsPage: MessageFns<VersionsPage> = {
 };
 
 function createBaseListDeleted(): ListDeleted {
-  return { after: BinaryReader.NO_BYTES };
+  return { after: new Uint8Array(0) };
 }
 
 export const ListDeleted: MessageFns<ListDeleted> = {
@@ -1173,7 +1174,7 @@ export const ChangedDirectories: MessageFns<ChangedDirectories> = {
 };
 
 function createBaseHoldTree(): HoldTree {
-  return { request: BinaryReader.NO_BYTES, ino: 0, path: "" };
+  return { request: new Uint8Array(0), ino: 0, path: "", setMilestone: undefined };
 }
 
 export const HoldTree: MessageFns<HoldTree> = {
@@ -1186,6 +1187,9 @@ export const HoldTree: MessageFns<HoldTree> = {
     }
     if (message.path !== "") {
       writer.uint32(26).string(message.path);
+    }
+    if (message.setMilestone !== undefined) {
+      writer.uint32(32).bool(message.setMilestone);
     }
     return writer;
   },
@@ -1227,6 +1231,14 @@ export const HoldTree: MessageFns<HoldTree> = {
             message.path = reader.string();
             continue;
           }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.setMilestone = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1241,13 +1253,16 @@ export const HoldTree: MessageFns<HoldTree> = {
 };
 
 function createBaseHoldTreeReply(): HoldTreeReply {
-  return { snapshot: undefined };
+  return { snapshot: undefined, descent: undefined };
 }
 
 export const HoldTreeReply: MessageFns<HoldTreeReply> = {
   encode(message: HoldTreeReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.snapshot !== undefined) {
       Snapshot.encode(message.snapshot, writer.uint32(10).fork()).join();
+    }
+    if (message.descent !== undefined) {
+      Descent.encode(message.descent, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -1273,6 +1288,14 @@ export const HoldTreeReply: MessageFns<HoldTreeReply> = {
             message.snapshot = Snapshot.decode(reader, reader.uint32());
             continue;
           }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.descent = Descent.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1286,7 +1309,8 @@ export const HoldTreeReply: MessageFns<HoldTreeReply> = {
   },
 };
 
-function longToNumber(num: number): number {
+function longToNumber(int64: { toString(): string }): number {
+  const num = globalThis.Number(int64.toString());
   if (num > globalThis.Number.MAX_SAFE_INTEGER) {
     throw new globalThis.Error("Value is larger than Number.MAX_SAFE_INTEGER");
   }
@@ -1296,7 +1320,7 @@ function longToNumber(num: number): number {
   return num;
 }
 
-export interface MessageFns<T> {
+interface MessageFns<T> {
   encode(message: T, writer?: BinaryWriter): BinaryWriter;
   decode(input: BinaryReader | Uint8Array, length?: number): T;
 }
