@@ -31,6 +31,8 @@ export interface ServedFileSystem {
   readonly allowOther: boolean;
   readonly locks: 'cluster' | 'local';
   readonly durable: 'always' | 'fsync';
+  /** The mechanisms of write-behind that are off. Absent in records of earlier releases. */
+  readonly without?: readonly string[];
   /** The way to the root of the file system. Absent if that is the root of the cluster. */
   readonly steps?: readonly PathStep[];
   /** The squash options. Absent if no user is squashed. */

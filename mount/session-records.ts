@@ -1,8 +1,10 @@
 /** Each mount process notes its session on the local machine, for the time after its death. */
+
 import { randomUUID } from 'node:crypto';
 import { mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import type { SessionTicket } from '../src/client/meta/connection/session.ts';
+import { ifReadable } from '../src/io/os/if-readable.ts';
 import { isRunning, startTicksOf } from '../src/io/os/process-state.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
 import { ownUid, rootFolder, userFolder } from './user-folder.ts';
@@ -42,11 +44,8 @@ export function sessionFolder(): string {
 
 /** Containers may share the folder. A pid means nothing outside of its namespace. */
 function ownPidSpace(): string {
-  try {
-    return readlinkSync('/proc/self/ns/pid');
-  } catch {
-    return ''; // the system has no namespaces
-  }
+  // A system without namespaces has no such link.
+  return ifReadable(() => readlinkSync('/proc/self/ns/pid')) ?? '';
 }
 
 /** The record of this process. */
@@ -88,9 +87,6 @@ export function deadSessions(folder: string): DeadSession[] {
 }
 
 function read(file: string): Stored | undefined {
-  try {
-    return JSON.parse(readFileSync(file, 'utf8')) as Stored;
-  } catch {
-    return undefined; // its process is just writing or deleting it
-  }
+  // Its process may be writing or deleting the file.
+  return ifReadable(() => JSON.parse(readFileSync(file, 'utf8')) as Stored);
 }

@@ -25,8 +25,9 @@ export interface SharedMount {
 }
 
 /** The options that apply to all mount points of a file system. */
-function commonOptions({ allowOther, locks, durable }: ServedFileSystem): string {
-  return `${allowOther ? 'allow_other' : 'noallow_other'},locks=${locks},durable=${durable}`;
+function commonOptions({ allowOther, locks, durable, without = [] }: ServedFileSystem): string {
+  const off = without.map((name) => `,${name}=off`).join('');
+  return `${allowOther ? 'allow_other' : 'noallow_other'},locks=${locks},durable=${durable}${off}`;
 }
 
 /** The path of the root of `inner` in the file system `outer`. Undefined if it lies outside. */

@@ -1,17 +1,7 @@
 // Compiles the ringfs command, and joins it and its npm packages to one script in dist/cli, whose
 // bytecode can be cached (src/cli/launcher.ts). Packages with native code stay in node_modules. Types
 // are not checked here; `tsc -b` does that.
-import { hash } from 'node:crypto';
-import {
-  appendFileSync,
-  copyFileSync,
-  mkdirSync,
-  mkdtempSync,
-  readdirSync,
-  readFileSync,
-  renameSync,
-  rmSync,
-} from 'node:fs';
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
 import { build } from 'esbuild';
 import { NATIVE_PACKAGES } from './native-packages.mjs';
 
@@ -61,7 +51,6 @@ await build({
   sourcemap: false,
   legalComments: 'linked',
 });
-appendFileSync(PROGRAM, `// ${hash('sha256', readFileSync(PROGRAM))}\n`);
 
 await build({
   ...common,
@@ -71,7 +60,6 @@ await build({
     'exchange-names': 'mount/guard/exchange-names.ts',
     'lua-worker': 'src/io/lua/lua-worker.ts',
     'hash-worker': 'src/io/os/hash-worker.ts',
-    'watchdog-worker': 'src/io/os/scheduling/watchdog-worker.ts',
   },
   outdir: stage,
   format: 'esm',

@@ -1,8 +1,8 @@
 import { assert, defined } from '../../src/base/assert.ts';
+import type { DevicePoller } from '../../src/ports/device-poller.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import { BufferPool } from './buffer-pool.ts';
 import type { Device } from './device.ts';
-import type { EventLoopReader } from './event-loop-reader.ts';
 import {
   COPIED_REQUEST_BYTES_MAX,
   REPLY_PIECES_MAX,
@@ -73,7 +73,7 @@ export class Channel {
     return outcome;
   }
 
-  async #pollLoop(reader: Pick<EventLoopReader, 'run'>, sink: RequestSink): Promise<void> {
+  async #pollLoop(reader: Pick<DevicePoller, 'run'>, sink: RequestSink): Promise<void> {
     let buffer: Buffer | undefined;
     try {
       while (!this.#ended) {

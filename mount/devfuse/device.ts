@@ -1,6 +1,7 @@
 import { closeSync, open, read, write, writeSync, writevSync } from 'node:fs';
+import { promisify } from 'node:util';
 import { assert } from '../../src/base/assert.ts';
-import { type EventLoopReader, openEventLoopReader } from './event-loop-reader.ts';
+import type { DevicePoller, PollDevice } from '../../src/ports/device-poller.ts';
 
 /** The FUSE device of a channel: /dev/fuse, or a script in tests. */
 export interface Device {
@@ -10,7 +11,7 @@ export interface Device {
    */
   read(buffer: Buffer): Promise<number>;
   /** Reads without a thread, if the runtime can. If it exists, `read` must not be used. */
-  readonly reader?: Pick<EventLoopReader, 'run'> | undefined;
+  readonly reader?: Pick<DevicePoller, 'run'> | undefined;
   /**
    * Writes one reply. Synchronous, because a reply never waits in the kernel. Throws an error with
    * a `code`.
@@ -33,22 +34,17 @@ const closedError = (): Error => Object.assign(new Error('ENODEV: the device is 
  */
 export class KernelDevice implements Device {
   readonly fd: number;
-  readonly reader: EventLoopReader | undefined;
+  readonly reader: DevicePoller | undefined;
   #isClosed = false;
   #noticesUnderWay = 0;
 
-  constructor(fd: number) {
+  constructor(fd: number, poll?: PollDevice) {
     this.fd = fd;
-    this.reader = openEventLoopReader(fd);
+    this.reader = poll?.(fd);
   }
 
-  static open(path: string): Promise<KernelDevice> {
-    return new Promise((resolve, reject) => {
-      open(path, 'r+', (error, fd) => {
-        if (error === null) resolve(new KernelDevice(fd));
-        else reject(error);
-      });
-    });
+  static async open(path: string, poll?: PollDevice): Promise<KernelDevice> {
+    return new KernelDevice(await promisify(open)(path, 'r+'), poll);
   }
 
   read(buffer: Buffer): Promise<number> {

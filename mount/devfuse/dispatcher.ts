@@ -1,13 +1,13 @@
 import { shareListener } from '../../src/base/abort.ts';
+import { deferred } from '../../src/base/async.ts';
 import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { Profiler } from '../profile/profiler.ts';
 import type { ReplyUpdate } from './attributes/updates.ts';
-import type { Channel, ReplyOutcome } from './channel.ts';
+import type { Channel } from './channel.ts';
 import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
-import type { Handoff } from './handoff.ts';
 import { type InterruptPolicy, immediateInterrupts, type PendingRequest } from './interrupts.ts';
 import { type KernelCaches, startKernelCaches } from './kernel-caches.ts';
 import { type Validities, validityOf } from './protocol/attributes.ts';
@@ -53,7 +53,6 @@ export interface DispatcherComponents {
   /** Default: an interrupted request ends at once. */
   readonly interrupts?: InterruptPolicy;
   readonly profiler?: Profiler | undefined;
-  readonly handoff?: Pick<Handoff, 'reply'> | undefined;
 }
 
 function newController(): AbortController {
@@ -73,15 +72,13 @@ export class Dispatcher {
   readonly #validities: Validities;
   readonly #pending = new Map<number, OpenRequest>();
   readonly #profile: RequestProfile | undefined;
-  readonly #handoff: DispatcherComponents['handoff'];
   readonly #idleWaiters: (() => void)[] = [];
   /** Controllers of requests that were not interrupted. A new one costs as much as a lookup. */
   readonly #controllers: AbortController[] = [];
   #context: HandlerContext | undefined;
-  #resolveInitialized: (negotiated: Negotiated) => void = () => {};
-  #rejectInitialized: (error: unknown) => void = () => {};
+  readonly #initialized = deferred<Negotiated>();
   /** Resolves once the protocol is negotiated with the kernel. Rejects if that fails. */
-  readonly initialized: Promise<Negotiated>;
+  readonly initialized: Promise<Negotiated> = this.#initialized.promise;
 
   constructor(components: DispatcherComponents, options: DispatcherOptions) {
     this.#channel = components.channel;
@@ -90,24 +87,19 @@ export class Dispatcher {
     this.#interrupts = components.interrupts ?? immediateInterrupts;
     this.#profile =
       components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
-    this.#handoff = components.handoff;
     this.#caches = components.caches;
     this.#options = options;
     this.#validities = {
       entry: validityOf(0),
       attr: validityOf(options.attrTimeoutMs),
     };
-    this.initialized = new Promise((resolve, reject) => {
-      this.#resolveInitialized = resolve;
-      this.#rejectInitialized = reject;
-    });
     // The rejection must not count as unhandled, even if the caller does not wait for it any more.
     this.initialized.catch(() => {});
   }
 
   /** Interrupts all pending requests, since no caller waits for them any more. */
   connectionEnded(): void {
-    this.#rejectInitialized(new Error('the connection ended before the protocol was negotiated'));
+    this.#initialized.reject(new Error('the connection ended before the protocol was negotiated'));
     for (const { controller } of this.#pending.values()) controller.abort(new FsError('EINTR'));
   }
 
@@ -173,10 +165,10 @@ export class Dispatcher {
       this.#channel.reply([finishReply(encodeInit(negotiated, this.#options.init), header.unique)]);
       if (negotiated === undefined) return;
       this.#logger.info({ kernelMinor: request.minor, ...negotiated }, 'FUSE connection negotiated');
-      this.#resolveInitialized(negotiated);
+      this.#initialized.resolve(negotiated);
     } catch (error) {
       this.#channel.reply([encodeError(header.unique, ERRNO.EPROTO)]);
-      this.#rejectInitialized(error);
+      this.#initialized.reject(error);
     }
   }
 
@@ -272,7 +264,7 @@ export class Dispatcher {
     const { unique } = header;
     this.#profile?.end(unique, reply);
     if (typeof reply === 'string') {
-      this.#write(header, [encodeError(unique, ERRNO[reply])]);
+      this.#channel.reply([encodeError(unique, ERRNO[reply])]);
       return;
     }
     const { message, data } = reply;
@@ -280,16 +272,11 @@ export class Dispatcher {
       data === undefined
         ? [finishReply(message, unique)]
         : [finishReply(message, unique, bytesOf(data)), ...data];
-    const outcome = this.#write(header, pieces);
+    const outcome = this.#channel.reply(pieces);
     reply.pins?.release();
     if (outcome === 'delivered') return;
     reply.undelivered?.();
     if (outcome === 'refused') this.#channel.reply([encodeError(unique, ERRNO.EIO)]);
-  }
-
-  #write(header: RequestHeader, pieces: readonly Uint8Array[]): ReplyOutcome {
-    if (this.#handoff === undefined) return this.#channel.reply(pieces);
-    return this.#handoff.reply(header, bytesOf(pieces), () => this.#channel.reply(pieces));
   }
 
   #errnoOf(thrown: unknown, { opcode, nodeId, pid }: RequestHeader): ErrnoName {

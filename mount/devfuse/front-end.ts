@@ -1,8 +1,8 @@
 import { endianness } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
-import { settlesWithin } from '../../src/base/async.ts';
+import { deferred, settlesWithin } from '../../src/base/async.ts';
 import type { Timers } from '../../src/ports/clock.ts';
-import type { CpuSharing } from '../../src/ports/cpu-sharing.ts';
+import type { PollDevice } from '../../src/ports/device-poller.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags, StopOptions } from '../front-end.ts';
@@ -24,7 +24,6 @@ import { ownUid } from '../user-folder.ts';
 import { Channel } from './channel.ts';
 import { KernelDevice } from './device.ts';
 import { Dispatcher } from './dispatcher.ts';
-import { Handoff } from './handoff.ts';
 import { GracefulInterrupts } from './interrupts.ts';
 import type { InvalidationQueue } from './invalidation-queue.ts';
 import { kernelCaches } from './kernel-caches.ts';
@@ -45,8 +44,8 @@ export interface DevfuseComponents {
   readonly logger: Logger;
   readonly timers: Timers;
   readonly profiler?: Profiler;
-  /** Default: there is no `Handoff`. */
-  readonly cpu?: CpuSharing | undefined;
+  /** Default: threads of the pool wait for requests. */
+  readonly pollDevice?: PollDevice;
   /** See InterruptComponents. */
   readonly hasLeader?: () => boolean;
 }
@@ -82,8 +81,8 @@ export interface DevfuseOptions extends MountFlags {
 export class DevfuseFrontEnd implements FrontEnd {
   readonly #components: DevfuseComponents;
   readonly #options: DevfuseOptions;
-  readonly unmounted: Promise<void>;
-  #resolveUnmounted: () => void = () => {};
+  readonly #unmounted = deferred();
+  readonly unmounted: Promise<void> = this.#unmounted.promise;
   #directory: string | undefined;
   /** Device number of the mount, as `major:minor`. */
   #deviceNumber: string | undefined;
@@ -94,9 +93,6 @@ export class DevfuseFrontEnd implements FrontEnd {
   constructor(components: DevfuseComponents, options: DevfuseOptions) {
     this.#components = components;
     this.#options = options;
-    this.unmounted = new Promise((resolve) => {
-      this.#resolveUnmounted = resolve;
-    });
   }
 
   get directory(): string {
@@ -142,9 +138,9 @@ export class DevfuseFrontEnd implements FrontEnd {
     if (!isRoot) {
       const mounted = await mountAsUser(directory, options);
       this.#allowOther = mounted.allowOther;
-      return new KernelDevice(mounted.fd);
+      return new KernelDevice(mounted.fd, this.#components.pollDevice);
     }
-    const device = await KernelDevice.open('/dev/fuse');
+    const device = await KernelDevice.open('/dev/fuse', this.#components.pollDevice);
     try {
       await mountKernel(device.fd, directory, options);
     } catch (error) {
@@ -173,7 +169,7 @@ export class DevfuseFrontEnd implements FrontEnd {
 
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
   #serve(device: KernelDevice): Dispatcher {
-    const { fileSystem, logger, timers, profiler, cpu } = this.#components;
+    const { fileSystem, logger, timers, profiler } = this.#components;
     const interrupts = new GracefulInterrupts(this.#components);
     const channel = new Channel(
       { device, logger },
@@ -182,10 +178,9 @@ export class DevfuseFrontEnd implements FrontEnd {
         requestBytesMax: MAX_WRITE_BYTES + REQUEST_OVERHEAD_BYTES,
       },
     );
-    const handoff = cpu && new Handoff({ clock: timers, cpu, logger });
     const caches = kernelCaches({ channel, fileSystem, timers });
     const dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts, caches, profiler, handoff },
+      { channel, fileSystem, logger, interrupts, caches, profiler },
       {
         init: {
           maxWriteBytes: MAX_WRITE_BYTES,
@@ -216,9 +211,8 @@ export class DevfuseFrontEnd implements FrontEnd {
     await invalidations.idle();
     if (this.#deviceNumber !== undefined) await forgetServing(this.#deviceNumber);
     device.close();
-    this.#components.cpu?.stop();
     this.#components.logger.info({ directory: this.#directory }, 'unmounted');
-    this.#resolveUnmounted();
+    this.#unmounted.resolve();
   }
 
   /**

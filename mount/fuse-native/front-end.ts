@@ -1,4 +1,5 @@
 import { assert, defined } from '../../src/base/assert.ts';
+import { deferred } from '../../src/base/async.ts';
 import { asFsError } from '../../src/base/errno.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
@@ -48,8 +49,8 @@ export interface FuseNativeOptions extends MountFlags {
 export class FuseNativeFrontEnd implements FrontEnd {
   readonly #components: FuseNativeComponents;
   readonly #options: FuseNativeOptions;
-  readonly unmounted: Promise<void>;
-  #resolveUnmounted: () => void = () => {};
+  readonly #unmounted = deferred();
+  readonly unmounted: Promise<void> = this.#unmounted.promise;
   #directory: string | undefined;
   /** Device number of the mount, as `major:minor`. Only Linux shows it. */
   #device: string | undefined;
@@ -59,9 +60,6 @@ export class FuseNativeFrontEnd implements FrontEnd {
   constructor(components: FuseNativeComponents, options: FuseNativeOptions) {
     this.#components = components;
     this.#options = options;
-    this.unmounted = new Promise((resolve) => {
-      this.#resolveUnmounted = resolve;
-    });
   }
 
   get directory(): string {
@@ -148,7 +146,7 @@ export class FuseNativeFrontEnd implements FrontEnd {
     if (this.#device !== undefined) await forgetServing(this.#device);
     await this.#releaseNative();
     this.#components.logger.info({ directory: this.#directory }, 'unmounted');
-    this.#resolveUnmounted();
+    this.#unmounted.resolve();
   }
 
   async stop(options: StopOptions = {}): Promise<void> {

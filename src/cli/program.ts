@@ -3,6 +3,7 @@ import { MountError } from '../../mount/mount-point.ts';
 import { reportToParent } from '../daemon/local-cluster/ringfs-child.ts';
 import { packageFolder, readManifest } from '../daemon/package-manifest.ts';
 import { KeyError } from '../io/tls/key-error.ts';
+import { disabledSwitches, UnknownSwitchError } from '../io/unstable/switches.ts';
 import { CliError } from '../text/cli-error.ts';
 import { OutputClosedError } from '../text/output.ts';
 import { guardTerminal, printableLines } from '../text/terminal-text.ts';
@@ -95,6 +96,7 @@ export async function main(args: readonly string[]): Promise<number> {
   guardTerminal();
   try {
     expandHomeInKeyVariable();
+    disabledSwitches(); // refuses a wrong name before any work begins
     const root = program();
     await root.parseAsync(withDashes(root, withCommandFirst(root, args)), { from: 'user' });
     return 0;
@@ -110,7 +112,9 @@ export async function main(args: readonly string[]): Promise<number> {
 
 /** A CliError for each failure that the user can correct. */
 function explained(thrown: unknown): unknown {
-  if (thrown instanceof MountError || thrown instanceof KeyError) return new CliError(thrown.message);
+  if (thrown instanceof MountError || thrown instanceof KeyError || thrown instanceof UnknownSwitchError) {
+    return new CliError(thrown.message);
+  }
   if (!(thrown instanceof Error) || !thrown.message.includes('locate rocksdb-js native binding')) {
     return thrown;
   }

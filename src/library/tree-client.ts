@@ -4,7 +4,7 @@ import { BlockClient } from '../client/blocks/block-client.ts';
 import { ContentCipher } from '../client/blocks/content-cipher.ts';
 import { type PathStep, stepsTo } from '../client/files/subdirectory.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
-import type { MetaClientComponents } from '../client/meta/options.ts';
+import type { MetaClientComponents, MetaClientOptions } from '../client/meta/options.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
 import type { ClientCounts, Topology } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
@@ -13,11 +13,12 @@ import { blockConnector, metaConnector } from '../io/grpc/connectors.ts';
 import { HASH_THREAD } from '../io/os/hash-thread.ts';
 import { lineageOf } from '../io/os/lineage.ts';
 import { freeBuffer } from '../io/os/own-buffer.ts';
-import { hashInLanes } from '../io/os/sha256-lanes.ts';
 import { jitterRandom, systemRandom } from '../io/os/system-random.ts';
 import { openStoreFiles } from '../io/segments/open-store-files.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import { processKeys } from '../io/tls/process-keys.ts';
+import { hashInLanes } from '../io/unstable/sha256-lanes.ts';
+import { isEnabled } from '../io/unstable/switches.ts';
 import type { LeafCache } from '../ports/leaf-cache.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { ContentKey, TransportKeys } from '../ports/transport-keys.ts';
@@ -34,6 +35,7 @@ export interface TreeClientOptions {
   readonly followers: boolean;
   /** Changes are answered before the cluster has them, where nobody else can see the difference. */
   readonly worksAhead: boolean;
+  readonly without?: MetaClientOptions['without'];
   /** As in MetaClientOptions. */
   readonly staleMsMax?: number | undefined;
   /** Keep what was read in this folder too. */
@@ -158,10 +160,11 @@ export class TreeClient {
     signal?: AbortSignal,
   ): Promise<TreeClient> {
     const { addresses, clientName, timeoutMs, cacheBytes, followers, worksAhead, staleMsMax = 0 } = options;
+    const { without } = options;
     const contact = new FirstContact(metaConnector(keys), addresses);
     const meta = new MetaClient(
       { connector: contact.connector, timers, random: systemRandom, logger, onSession },
-      { addresses, clientName, operationTimeoutMs: timeoutMs, followers, worksAhead, staleMsMax },
+      { addresses, clientName, operationTimeoutMs: timeoutMs, followers, worksAhead, without, staleMsMax },
     );
     const timeout = AbortSignal.timeout(Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MAX));
     const failure = await contact.wait(meta, signal === undefined ? [timeout] : [timeout, signal]);
@@ -184,7 +187,7 @@ export class TreeClient {
         refusal: meta.refusal,
         leafCache,
         cipher,
-        openStoreFiles,
+        openStoreFiles: isEnabled('local-reads') ? openStoreFiles : undefined,
         hash: (data) => HASH_THREAD.hash(data),
         free: freeBuffer,
       },

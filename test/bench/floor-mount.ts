@@ -20,8 +20,8 @@ import { defined } from '../../src/base/assert.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { MIB } from '../../src/base/limits.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
-import { CpuYielder } from '../../src/io/os/scheduling/cpu-yielder.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
+import { openEventLoopReader } from '../../src/io/unstable/event-loop-reader.ts';
 import { MemoryFileSystem } from '../support/mount/memory-file-system.ts';
 import { lineLogger } from '../support/output/mount-logger.ts';
 import { type Chain, startChain } from './floor/chain.ts';
@@ -113,7 +113,10 @@ try {
   await using leaves = values.shared ? await storeLeaves(join(folder, 'leaves')) : undefined;
   const fileSystem = leaves === undefined ? new FloorFileSystem(chain) : new SharedFileSystem(chain, leaves);
   const logger = lineLogger('warn', (line) => process.stderr.write(`${line}\n`));
-  const frontEnd = new DevfuseFrontEnd({ fileSystem, logger, timers, cpu: new CpuYielder() }, { directory });
+  const frontEnd = new DevfuseFrontEnd(
+    { fileSystem, logger, timers, pollDevice: openEventLoopReader },
+    { directory },
+  );
   await frontEnd.start();
   process.stdout.write('ready\n');
   await frontEnd.unmounted;

@@ -17,8 +17,8 @@ import { join } from 'node:path';
 import { forEachLimited } from '../../src/base/async.ts';
 import { BLOCK_LEAF_BYTES, MIB } from '../../src/base/limits.ts';
 import { hashBlock } from '../../src/content/block-hash.ts';
-import { DirectReads } from '../../src/io/segments/direct-reads.ts';
 import { newFile, startChain, type Transport } from './floor/chain.ts';
+import { directRead } from './floor/direct-read.ts';
 import { type Cost, costOf } from './machine-cpu.ts';
 
 interface Load {
@@ -76,9 +76,8 @@ async function leafReads(folder: string, check: (data: Uint8Array) => unknown): 
     join(folder, (await readdir(folder))[0]!),
     constants.O_RDONLY | constants.O_DIRECT,
   );
-  const reads = DirectReads.make()!;
   const cost = await run(LEAVES, async () => {
-    check(await reads.read(handle, randomInt(STREAM.bytes * STREAM.count - LEAVES.bytes), LEAVES.bytes));
+    check(await directRead(handle, randomInt(STREAM.bytes * STREAM.count - LEAVES.bytes), LEAVES.bytes));
   });
   await handle.close();
   return cost;

@@ -58,8 +58,6 @@ export const OPCODE = {
   COPY_FILE_RANGE_64: 53,
 } as const;
 
-export type OpcodeName = keyof typeof OPCODE;
-
 const OPCODE_NAMES = new Map<number, string>(Object.entries(OPCODE).map(([name, code]) => [code, name]));
 
 export function opcodeName(opcode: number): string {

@@ -6,6 +6,7 @@ import type { Leaves } from '../../ports/block-store.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { CachedLeaves, LeafCache, LeafCacheStats } from '../../ports/leaf-cache.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { ifGone, unlessCode } from '../os/system-errors.ts';
 import { readLeafFile, writeLeafFile } from './leaf-file.ts';
 
 /** The version of the files is a part of the path. Other versions are ignored. */
@@ -178,9 +179,7 @@ export class DiskCache implements LeafCache {
 
   async #delete(id: BlockId): Promise<void> {
     this.#forget(id);
-    await unlink(this.#fileOf(id)).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'ENOENT') throw error;
-    });
+    await unlink(this.#fileOf(id)).catch(unlessCode('ENOENT'));
   }
 
   async #makeRoom(): Promise<void> {
@@ -216,8 +215,5 @@ export class DiskCache implements LeafCache {
 }
 
 async function namesIn(folder: string): Promise<readonly string[]> {
-  return await readdir(folder).catch((error: NodeJS.ErrnoException) => {
-    if (error.code === 'ENOENT') return [];
-    throw error;
-  });
+  return await readdir(folder).catch(ifGone([]));
 }

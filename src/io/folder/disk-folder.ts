@@ -31,6 +31,7 @@ import {
 } from '../../ports/local-folder.ts';
 import { FOLDER_READ_BYTES, MTIME_GRANULARITY_MS } from '../limits.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
+import { unlessCode } from '../os/system-errors.ts';
 import { FolderPaths, lstatOf, type Reached, sameInode, whileWritable } from './folder-paths.ts';
 import { makePrivateDirectory, type Trash, type TrashedFile } from './trash.ts';
 
@@ -125,7 +126,7 @@ export class DiskFolder implements LocalFolder {
   }
 
   async readSmall(relative: string, bytesMax: number): Promise<Uint8Array | undefined> {
-    const file = await open(this.#paths.entry(relative).absolute, READ).catch(unless('ENOENT'));
+    const file = await open(this.#paths.entry(relative).absolute, READ).catch(unlessCode('ENOENT'));
     if (file === undefined) return undefined;
     try {
       const stats = await file.stat();
@@ -151,7 +152,7 @@ export class DiskFolder implements LocalFolder {
       }
       await check();
       // After a power failure, an emptied file would look like a change, and replace the good copy.
-      await file.datasync().catch(unless(...CANNOT_SYNC));
+      await file.datasync().catch(unlessCode(...CANNOT_SYNC));
     } finally {
       await file.close();
     }
@@ -283,7 +284,9 @@ export class DiskFolder implements LocalFolder {
 
   async persist(relative: string): Promise<void> {
     try {
-      await syncDirectory(this.#paths.directory(relative).absolute).catch(unless('ENOENT', ...CANNOT_SYNC));
+      await syncDirectory(this.#paths.directory(relative).absolute).catch(
+        unlessCode('ENOENT', ...CANNOT_SYNC),
+      );
     } catch (thrown) {
       if (!(thrown instanceof LocalChanged)) throw thrown;
     }
@@ -294,13 +297,6 @@ export class DiskFolder implements LocalFolder {
 const CANNOT_SYNC = ['EINVAL', 'EROFS', 'ENOSYS', 'ENOTSUP'];
 
 const codeOf = (thrown: unknown): string | undefined => (thrown as NodeJS.ErrnoException).code;
-
-/** Handler for `catch` that accepts these errors. */
-const unless =
-  (...codes: readonly string[]) =>
-  (thrown: unknown): undefined => {
-    if (!codes.includes(codeOf(thrown) ?? '')) throw thrown;
-  };
 
 const stampOf = ({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string =>
   `${ino}-${size}-${mtimeNs}-${ctimeNs}`;

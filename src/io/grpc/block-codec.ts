@@ -1,5 +1,5 @@
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import type { BinaryWriter } from '../../gen/protobuf.ts';
 import { BlockReply, BlockRequest, GetReply, PutBlock } from '../../gen/ringfs/v1/block.ts';
 import type { MessageCodec } from './codec.ts';
 

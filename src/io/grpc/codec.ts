@@ -1,4 +1,4 @@
-import type { BinaryReader, BinaryWriter } from '../../gen/protobuf.ts';
+import type { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 
 /** The part that is used here of what ts-proto generates for each message. */
 export interface MessageCodec<T> {

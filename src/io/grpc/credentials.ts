@@ -1,5 +1,6 @@
 import { createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls';
 import { ChannelCredentials, experimental, ServerCredentials } from '@grpc/grpc-js';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { TlsIdentity, TransportKeys } from '../../ports/transport-keys.ts';
 import { principalOfName } from '../tls/client-key.ts';
 
@@ -9,13 +10,20 @@ const contexts = new WeakMap<TlsIdentity, SecureContext>();
 export function channelCredentials(keys: TransportKeys | undefined): ChannelCredentials {
   if (keys === undefined) return ChannelCredentials.createInsecure();
   const identity = keys.identity();
-  let context = contexts.get(identity);
-  if (context === undefined) {
+  const context = getOrInsert(contexts, identity, () => {
     const { privateKey: key, certificates: cert, authorities: ca } = identity;
-    context = createSecureContext({ key, cert, ca, minVersion: 'TLSv1.3' });
-    contexts.set(identity, context);
-  }
+    return createSecureContext({ key, cert, ca, minVersion: 'TLSv1.3' });
+  });
   return ChannelCredentials.createFromSecureContext(context, { checkServerIdentity });
+}
+
+/** Like `channelCredentials`, for a client that may connect again after a change of the keys. */
+export function followingCredentials(keys: TransportKeys | undefined): ChannelCredentials {
+  if (keys === undefined) return ChannelCredentials.createInsecure();
+  const provider = providerOf(keys);
+  return experimental.createCertificateProviderChannelCredentials(provider, provider, {
+    checkServerIdentity,
+  });
 }
 
 /** Servers are known by their role, not by a host name. So they can move. */
@@ -32,6 +40,11 @@ function checkServerIdentity(_host: string, { subjectaltname }: PeerCertificate)
  */
 export function serverCredentials(keys: TransportKeys | undefined): ServerCredentials {
   if (keys === undefined) return ServerCredentials.createInsecure();
+  const provider = providerOf(keys);
+  return experimental.createCertificateProviderServerCredentials(provider, provider, true);
+}
+
+function providerOf(keys: TransportKeys): experimental.CertificateProvider {
   const endings = new Map<object, () => void>();
   const follow = <Update>(
     listener: (update: Update) => void,
@@ -46,7 +59,7 @@ export function serverCredentials(keys: TransportKeys | undefined): ServerCreden
     endings.get(listener)?.();
     endings.delete(listener);
   };
-  const provider: experimental.CertificateProvider = {
+  return {
     addCaCertificateListener: (listener) =>
       follow(listener, ({ authorities }) => ({ caCertificate: Buffer.from(authorities) })),
     removeCaCertificateListener: unfollow,
@@ -57,5 +70,4 @@ export function serverCredentials(keys: TransportKeys | undefined): ServerCreden
       })),
     removeIdentityCertificateListener: unfollow,
   };
-  return experimental.createCertificateProviderServerCredentials(provider, provider, true);
 }

@@ -1,17 +1,16 @@
-import type { Writable } from 'node:stream';
 import { KIB } from '../../base/limits.ts';
 import type { Frame } from './frames.ts';
+import type { MessageStream } from './message-stream.ts';
 
 /** Frames are written together up to this size. A larger frame is written alone. */
 const WRITE_BYTES_MAX = 256 * KIB;
 
 /**
- * Writes frames to an HTTP/2 stream, in order. The frames of one tick share a write, and so a TLS
- * record and a system call. Other frames wait here, because the queue of the stream cannot be
- * dropped.
+ * Writes frames to a stream, in order. The frames of one tick are written together. Later frames
+ * wait here, because the queue of the stream cannot be dropped.
  */
 export class FrameWriter {
-  readonly #stream: Writable;
+  readonly #stream: MessageStream;
   readonly #onSent: (frames: number) => void;
   #queue: Frame[] = [];
   /** A write is scheduled or in progress. */
@@ -20,7 +19,7 @@ export class FrameWriter {
   #unsentFrames = 0;
 
   /** `onSent` is called whenever the stream has taken the last byte of some frames. */
-  constructor(stream: Writable, onSent: (frames: number) => void = () => undefined) {
+  constructor(stream: MessageStream, onSent: (frames: number) => void = () => undefined) {
     this.#stream = stream;
     this.#onSent = onSent;
   }
@@ -65,17 +64,7 @@ export class FrameWriter {
     }
     // An error closes the stream, and gRPC reports that. Node.js can crash if a stream is closed
     // inside the callback of its write (nodejs/node#49147).
-    const written = (): void => process.nextTick(this.#written, count, bytes);
-    const pieces: Uint8Array[] = [];
-    for (const { head, tail } of this.#queue.splice(0, count)) {
-      pieces.push(head);
-      if (tail !== undefined) pieces.push(tail);
-    }
-    const last = pieces.pop();
-    if (pieces.length > 0) stream.cork();
-    for (const piece of pieces) stream.write(piece);
-    stream.write(last, written);
-    if (pieces.length > 0) stream.uncork();
+    stream.write(this.#queue.splice(0, count), () => process.nextTick(this.#written, count, bytes));
   };
 
   readonly #written = (count: number, bytes: number): void => {

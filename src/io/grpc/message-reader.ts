@@ -1,8 +1,7 @@
-import type { Readable } from 'node:stream';
 import { status } from '@grpc/grpc-js';
-import { borrowChunks } from './borrowed-chunks.ts';
 import type { MessageCodec } from './codec.ts';
-import { FrameError, FrameReader } from './frames.ts';
+import { FrameError } from './frames.ts';
+import type { MessageStream } from './message-stream.ts';
 
 export interface MessageListener<T> {
   onMessage(message: T): void;
@@ -11,8 +10,6 @@ export interface MessageListener<T> {
 }
 
 export interface MessageReaderOptions {
-  /** The value of the peer's header `grpc-encoding`. */
-  readonly encoding?: string | undefined;
   /**
    * All promise reactions to a message run before the next message is delivered. A client needs
    * this: it must have cached a reply before it sees the recall that follows.
@@ -22,24 +19,20 @@ export interface MessageReaderOptions {
 
 const RESOLVED = Promise.resolve();
 
-/** Delivers the messages of an HTTP/2 stream, in order. */
+/** Delivers the messages of a stream, in order. */
 export class MessageReader<T> {
-  readonly #stream: Readable;
+  readonly #stream: MessageStream;
   readonly #codec: MessageCodec<T>;
   readonly #listener: MessageListener<T>;
-  readonly #frames: FrameReader;
   readonly #oneByOne: boolean;
   #onDelivered: (() => void) | undefined;
   /** A message is being delivered, or its promise reactions may still run. */
   #busy = false;
   #paused = false;
   #stopped = false;
-  /** The stream has carried a large message, and `borrowChunks` was tried. */
-  #borrows = false;
-  #readOn: (() => void) | undefined;
 
   constructor(
-    stream: Readable,
+    stream: MessageStream,
     codec: MessageCodec<T>,
     listener: MessageListener<T>,
     options: MessageReaderOptions = {},
@@ -47,15 +40,8 @@ export class MessageReader<T> {
     this.#stream = stream;
     this.#codec = codec;
     this.#listener = listener;
-    this.#frames = new FrameReader(options.encoding);
     this.#oneByOne = options.oneByOne === true;
-    stream.on('data', (chunk: Buffer) => {
-      if (this.#stopped) return;
-      this.#frames.add(chunk);
-      this.#deliver();
-      if (!this.#borrows && this.#frames.awaitsLargeMessage && stream.readableLength === 0) this.#borrow();
-    });
-    stream.resume();
+    stream.listen(() => this.#deliver());
   }
 
   /** Flow control then slows the peer. */
@@ -69,32 +55,20 @@ export class MessageReader<T> {
     this.#paused = false;
     process.nextTick(() => {
       this.#deliver();
-      if (!this.#paused) this.#resumeStream();
+      if (!this.#paused) this.#stream.resume();
     });
   }
 
   /** Drops all further bytes. */
   stop(): void {
     this.#stopped = true;
-    this.#resumeStream();
+    this.#stream.discard();
   }
 
   /** Calls `then` when the messages that have arrived are delivered, unless reading stops first. */
   afterMessages(then: () => void): void {
     this.#onDelivered = then;
     this.#deliver();
-  }
-
-  #borrow(): void {
-    this.#borrows = true;
-    this.#readOn = borrowChunks(this.#stream, (bytes, length) => {
-      if (!this.#stopped && this.#frames.addCopy(bytes, length)) this.#deliver();
-    });
-  }
-
-  #resumeStream(): void {
-    this.#stream.resume();
-    this.#readOn?.();
   }
 
   #deliver(): void {
@@ -121,7 +95,7 @@ export class MessageReader<T> {
 
   #next(): T | undefined {
     try {
-      const bytes = this.#frames.next();
+      const bytes = this.#stream.next();
       if (bytes !== undefined) return this.#codec.decode(bytes);
     } catch (cause) {
       this.stop();

@@ -1,53 +1,39 @@
-import type { Duplex } from 'node:stream';
-import { type Client, Metadata, type ServerDuplexStream, status } from '@grpc/grpc-js';
-import { assert } from '../../base/assert.ts';
+import { type Client, Metadata, type MethodDefinition, type ServerDuplexStream, status } from '@grpc/grpc-js';
+import { frameClientCall, frameServerCall } from '../unstable/grpc-framing.ts';
 import type { MessageCodec } from './codec.ts';
 import type { CallStatus } from './connection-problem.ts';
 import { type MessageListener, MessageReader } from './message-reader.ts';
+import { CallStream, type MessageStream } from './message-stream.ts';
 
-/**
- * grpc-js opens and ends the long-lived streams: connection, keys, headers, status and pings. Their
- * messages do not pass its call layer, which costs several promises, ticks and copies for each.
- * They are read from and written to the HTTP/2 stream beneath the call.
- */
+export type ServedCall = ServerDuplexStream<Buffer, Buffer>;
 
-/** Private members of the calls of grpc-js, without a public equivalent. */
-interface ServerCallInternals {
-  call?: { stream?: Duplex; incomingEncoding?: string };
-}
-interface ClientCallInternals {
-  call?: { call?: { child?: { underlyingCalls?: { call?: { child?: { http2Stream?: Duplex } } }[] } } };
-}
+const unchanged = (bytes: Buffer): Buffer => bytes;
 
-/** From now on, grpc-js sees no bytes of `stream`. */
-function takeOver(stream: Duplex | undefined): Duplex {
-  assert(stream !== undefined, 'the calls of grpc-js have the members of the pinned version');
-  assert(!stream.readableDidRead, 'grpc-js has read nothing of a call that has just begun');
-  return stream.removeAllListeners('data');
-}
-
-export type ServedCall = ServerDuplexStream<unknown, unknown>;
-
-const noMessage = (): never => {
-  throw new Error('grpc-js gets no message of a long-lived stream');
-};
+/** The definition of a method whose calls go to `acceptCall`. grpc-js then decodes no message. */
+export const undecoded = <Req, Res>(
+  method: MethodDefinition<Req, Res>,
+): MethodDefinition<Buffer, Buffer> => ({
+  ...method,
+  requestSerialize: unchanged,
+  requestDeserialize: unchanged,
+  responseSerialize: unchanged,
+  responseDeserialize: unchanged,
+});
 
 /** Accepts a call. Its messages go to `listener`, from the next tick on. */
 export function acceptCall<T>(
   call: ServedCall,
   codec: MessageCodec<T>,
   listener: MessageListener<T>,
-): { readonly stream: Duplex; readonly reader: MessageReader<T> } {
-  const inner = (call as unknown as ServerCallInternals).call;
-  const stream = takeOver(inner?.stream);
+): { readonly stream: MessageStream; readonly reader: MessageReader<T> } {
+  const stream = frameServerCall(call) ?? new CallStream(call);
   call.sendMetadata(new Metadata());
-  const encoding = inner?.incomingEncoding;
-  return { stream, reader: new MessageReader(stream, codec, listener, { encoding }) };
+  return { stream, reader: new MessageReader(stream, codec, listener) };
 }
 
 export interface CallListener {
   /** The server has accepted the call. The listener must read `stream` from this tick on. */
-  onOpen(stream: Duplex): void;
+  onOpen(stream: MessageStream): void;
   /** Called once, also after `cancel`. */
   onEnd(ended: CallStatus): void;
 }
@@ -59,11 +45,8 @@ export function openCall(
   listener: CallListener,
   headers = new Metadata(),
 ): { cancel(): void } {
-  const call = client.makeBidiStreamRequest(path, noMessage, noMessage, headers);
-  call.once('metadata', () => {
-    const attempts = (call as unknown as ClientCallInternals).call?.call?.child?.underlyingCalls;
-    listener.onOpen(takeOver(attempts?.at(-1)?.call?.child?.http2Stream));
-  });
+  const call = client.makeBidiStreamRequest(path, unchanged, unchanged, headers);
+  call.once('metadata', () => listener.onOpen(frameClientCall(call) ?? new CallStream(call)));
   call.on('error', () => undefined); // `status` follows each error
   call.once('status', ({ code, details }) => {
     listener.onEnd({ code, details: code === status.OK ? 'the server ended the stream' : details });

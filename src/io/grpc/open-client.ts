@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
-import { TLSSocket } from 'node:tls';
-import { type ChannelCredentials, Client } from '@grpc/grpc-js';
-import type { TransportKeys } from '../../ports/transport-keys.ts';
+import type { TLSSocket } from 'node:tls';
+import { Client } from '@grpc/grpc-js';
 import { processKeys } from '../tls/process-keys.ts';
-import { CLIENT_OPTIONS } from './channel-options.ts';
+import { watchedCredentials } from '../unstable/grpc-client.ts';
+import { CLIENT_OPTIONS, pingTimeout } from './channel-options.ts';
 import { type CallStatus, connectionProblem } from './connection-problem.ts';
-import { channelCredentials } from './credentials.ts';
+import { followingCredentials } from './credentials.ts';
 import type { Traffic } from './pending-calls.ts';
 import { endWhenSilent } from './socket-silence.ts';
 
@@ -51,7 +51,8 @@ export function openClient(target: string, keys = processKeys()): OpenClient {
     const validFromMs = Date.parse(socket.getPeerX509Certificate()?.validFrom ?? '');
     serverValidFromMs = Number.isNaN(validFromMs) ? undefined : validFromMs;
   };
-  const client = new Client(target, watchedCredentials({ onSocket, onSecured }, keys), CLIENT_OPTIONS);
+  const credentials = watchedCredentials({ onSocket, onSecured }, keys) ?? followingCredentials(keys);
+  const client = new Client(target, credentials, { ...CLIENT_OPTIONS, ...pingTimeout() });
   return {
     client,
     problem: (error) => connectionProblem(error, { keys, reached, serverValidFromMs }),
@@ -70,36 +71,4 @@ export function openClient(target: string, keys = processKeys()): OpenClient {
       for (const socket of sockets) socket.destroy();
     },
   };
-}
-
-interface SocketHooks {
-  readonly onSocket: (socket: Socket) => void;
-  /** This side has accepted the certificate of the server. */
-  readonly onSecured: (socket: TLSSocket) => void;
-}
-
-/** A client that connects again uses the keys of that time. */
-function watchedCredentials(
-  { onSocket, onSecured }: SocketHooks,
-  keys: TransportKeys | undefined,
-): ChannelCredentials {
-  const credentials = channelCredentials(keys);
-  const create = credentials._createSecureConnector.bind(credentials);
-  credentials._createSecureConnector = (...args) => {
-    const connector = create(...args);
-    return {
-      connect: async (socket) => {
-        onSocket(socket);
-        const result = await channelCredentials(keys)
-          ._createSecureConnector(...args)
-          .connect(socket);
-        if (result.socket instanceof TLSSocket) onSecured(result.socket);
-        return result;
-      },
-      waitForReady: () => connector.waitForReady(),
-      getCallCredentials: () => connector.getCallCredentials(),
-      destroy: () => connector.destroy(),
-    };
-  };
-  return credentials;
 }

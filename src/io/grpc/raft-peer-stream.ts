@@ -1,8 +1,9 @@
-import type { Client } from '@grpc/grpc-js';
+import { type Client, connectivityState } from '@grpc/grpc-js';
 import type { ServerId } from '../../base/ids.ts';
 import { RaftEnvelope } from '../../gen/ringfs/v1/raft.ts';
 import { RaftService } from '../../gen/ringfs/v1/service.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { CONNECTION_SILENCE_MS } from '../limits.ts';
 import { type CallStatus, problemKind } from './connection-problem.ts';
 import { FrameWriter } from './frame-writer.ts';
 import { frameOf } from './frames.ts';
@@ -43,6 +44,8 @@ export class PeerStream {
   #endpoints: Endpoints = [];
   #stream: Stream | undefined;
   #timer: NodeJS.Timeout | undefined;
+  /** Spans several streams, because each fails at once after a first failure to connect. */
+  #connectDeadline: NodeJS.Timeout | undefined;
   #delayMs = RECONNECT_DELAY_MS_MIN;
   #quietUntilMs = 0;
   /** Set while the peer has accepted the stream. */
@@ -88,6 +91,7 @@ export class PeerStream {
   close(): void {
     this.#closed = true;
     clearTimeout(this.#timer);
+    clearTimeout(this.#connectDeadline);
     clearInterval(this.#nameCheck);
     this.#stream?.cancel();
     this.#connection?.destroy();
@@ -121,7 +125,7 @@ export class PeerStream {
   #begin(connection: OpenClient): void {
     const stream: Stream = openCall(connection.client, RaftService.messages.path, {
       onOpen: (opened) => {
-        opened.resume(); // the peer sends no messages
+        opened.discard(); // the peer sends no messages
         if (this.#stream !== stream) return;
         this.#writer = new FrameWriter(opened);
         this.#delayMs = RECONNECT_DELAY_MS_MIN;
@@ -132,6 +136,19 @@ export class PeerStream {
       },
     });
     this.#stream = stream;
+    this.#connectDeadline ??= setTimeout(() => this.#dropStuckClient(), CONNECTION_SILENCE_MS).unref();
+  }
+
+  /** grpc-js has no time limit for a handshake, and begins no other one meanwhile. */
+  #dropStuckClient(): void {
+    this.#connectDeadline = undefined;
+    const connection = this.#connection;
+    if (connection === undefined || this.ready) return;
+    // On a slow link, the headers of a new stream can wait behind a Raft snapshot.
+    if (connection.client.getChannel().getConnectivityState(false) === connectivityState.READY) return;
+    this.#connection = undefined;
+    if (this.#stream !== undefined) this.#broken(this.#stream);
+    connection.destroy();
   }
 
   /** A peer that is only down needs no line: Raft reports silent peers. */

@@ -44,7 +44,7 @@ export function raftServiceHandlers(
         onMessage,
         onBroken: ({ code, message }) => call.emit('error', { code, details: message }),
       });
-      stream.on('end', () => call.end());
+      stream.onEnd(() => call.end());
       call.on('error', (error) => logger.debug({ err: error }, 'raft stream error'));
     },
     installSnapshot: (

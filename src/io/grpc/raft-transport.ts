@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import type { Client, ClientWritableStream } from '@grpc/grpc-js';
 import { assert } from '../../base/assert.ts';
 import { raceAbort } from '../../base/async.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { ServerId } from '../../base/ids.ts';
 import { entryBytes } from '../../core/raft/log.ts';
 import { type RaftMessage, SnapshotDone, SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
@@ -48,9 +49,7 @@ export class GrpcRaftTransport implements RaftTransport {
     const byPeer = new Map<ServerId, RaftMessage[]>();
     for (const message of messages) {
       const to = message.to as ServerId;
-      const list = byPeer.get(to);
-      if (list === undefined) byPeer.set(to, [message]);
-      else list.push(message);
+      getOrInsert(byPeer, to, () => []).push(message);
     }
     for (const [to, list] of byPeer) {
       for (const some of envelopesOf(list)) this.#sendEnvelope(to, some);

@@ -1,3 +1,4 @@
+import { promisify } from 'node:util';
 import { Server, type ServerUnaryCall, type ServerWritableStream, status } from '@grpc/grpc-js';
 import type { AdminCase } from '../../core/rules/access.ts';
 import {
@@ -39,19 +40,20 @@ import type { Logger } from '../../ports/logger.ts';
 import type { RaftReceiver } from '../../ports/raft-transport.ts';
 import type { RpcAcceptor } from '../../ports/rpc.ts';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
+import { http2ServersOf, raiseConnectionWindow, raiseStreamWindow } from '../unstable/grpc-server.ts';
 import { type Admit, admitBy } from './admission.ts';
 import { audited, noted } from './audited.ts';
 import { blockReplyCodec, blockRequestCodec } from './block-codec.ts';
-import { SERVER_OPTIONS } from './channel-options.ts';
-import { http2ServersOf, limitConnections } from './connection-limits.ts';
+import { pingTimeout, SERVER_OPTIONS } from './channel-options.ts';
+import { limitConnections } from './connection-limits.ts';
 import { serverCredentials } from './credentials.ts';
 import { noteFailedHandshakes } from './failed-handshakes.ts';
-import type { ServedCall } from './open-call.ts';
+import { type ServedCall, undecoded } from './open-call.ts';
 import { type Identify, peerPrincipal } from './peer-principal.ts';
 import { raftServiceHandlers } from './raft-server.ts';
 import { serveParts } from './serve-parts.ts';
-import { raiseConnectionWindow, raiseStreamWindow } from './server-window.ts';
 import { SharedPort } from './shared-port.ts';
+import { endWhenSilent } from './socket-silence.ts';
 import { type StreamCodecs, type StreamMessage, serveStream } from './stream-server.ts';
 
 /** The port is taken, or the address does not belong to this machine. */
@@ -108,7 +110,7 @@ function unary<Request, Reply>(
 
 /** The gRPC server of a process: one port for all its roles. Services may be added later. */
 export class GrpcServer {
-  readonly #server = new Server(SERVER_OPTIONS);
+  readonly #server = new Server({ ...SERVER_OPTIONS, ...pingTimeout() });
   readonly #logger: Logger;
   readonly #audit: Audit | undefined;
   readonly #keys: TransportKeys | undefined;
@@ -135,23 +137,22 @@ export class GrpcServer {
     this.#acceptsPlain = keys === undefined || options.acceptsPlain === true;
     this.#identify = (call) => peerPrincipal(call, this.#acceptsPlain);
     this.#admit = admitBy(this.#identify, audit);
-    if (!raiseStreamWindow(this.#server)) {
-      this.#logger.warn({}, 'this version of grpc-js has a fixed receive window: uploads are slower');
-    }
+    raiseStreamWindow(this.#server);
   }
 
   addMeta(acceptor: RpcAcceptor<MetaRequest, MetaReply>): void {
     const session = this.#stream(acceptor, { request: MetaRequest, reply: MetaReply });
-    this.#server.addService(MetaService, { session });
+    this.#server.addService({ session: undecoded(MetaService.session) }, { session });
   }
 
   addBlock(acceptor: RpcAcceptor<BlockRequest, BlockReply>): void {
     const exchange = this.#stream(acceptor, { request: blockRequestCodec, reply: blockReplyCodec });
-    this.#server.addService(BlockService, { exchange });
+    this.#server.addService({ exchange: undecoded(BlockService.exchange) }, { exchange });
   }
 
   addRaft(receiver: RaftReceiver): void {
-    this.#server.addService(RaftService, raftServiceHandlers(receiver, this.#logger, this.#admit));
+    const service = { ...RaftService, messages: undecoded(RaftService.messages) };
+    this.#server.addService(service, raftServiceHandlers(receiver, this.#logger, this.#admit));
   }
 
   addAdmin(handlers: AdminHandlers): void {
@@ -210,8 +211,10 @@ export class GrpcServer {
       throw new ListenError(`cannot listen on ${address}: ${(error as Error).message}`);
     });
     raiseConnectionWindow(this.#server);
-    limitConnections(this.#server);
-    if (this.#audit !== undefined) noteFailedHandshakes(http2ServersOf(this.#server) ?? [], this.#audit);
+    const listeners = http2ServersOf(this.#server);
+    for (const listener of listeners) listener.on('connection', endWhenSilent);
+    limitConnections(listeners);
+    if (this.#audit !== undefined) noteFailedHandshakes(listeners, this.#audit);
     return port;
   }
 
@@ -231,12 +234,7 @@ export class GrpcServer {
       this.#sharedPort = new SharedPort(this.#server, credentials);
       return this.#sharedPort.listen(address);
     }
-    return new Promise((resolve, reject) => {
-      this.#server.bindAsync(address, credentials, (error, bound) => {
-        if (error === null) resolve(bound);
-        else reject(error);
-      });
-    });
+    return promisify(this.#server.bindAsync.bind(this.#server))(address, credentials);
   }
 
   #stream<Req extends StreamMessage, Res extends StreamMessage>(

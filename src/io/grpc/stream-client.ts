@@ -1,4 +1,3 @@
-import type { Duplex } from 'node:stream';
 import { Metadata } from '@grpc/grpc-js';
 import { CALLS_IN_FLIGHT_MAX } from '../../base/limits.ts';
 import type {
@@ -17,6 +16,7 @@ import type { CallStatus } from './connection-problem.ts';
 import { FrameWriter } from './frame-writer.ts';
 import { frameOf } from './frames.ts';
 import { MessageReader } from './message-reader.ts';
+import type { MessageStream } from './message-stream.ts';
 import { openCall } from './open-call.ts';
 import { type OpenClient, openClient } from './open-client.ts';
 import { PendingCalls } from './pending-calls.ts';
@@ -24,18 +24,13 @@ import { PROGRESS_HEADER } from './progress-header.ts';
 import { endpointsOf, targetOf } from './resolved-target.ts';
 
 const CONNECT_TIMEOUT_MS = 2_000;
-/**
- * grpc-js offers gzip and deflate to each server, and hides the header that names the choice.
- * `FrameReader` reads both under either name.
- */
-const REPLY_ENCODING = 'gzip';
 
 type StreamMessage = RpcMessage & { body?: unknown };
 
 interface OpenStream<Req, Res> {
   readonly client: OpenClient;
   readonly call: { cancel(): void };
-  readonly stream: Duplex;
+  readonly stream: MessageStream;
   readonly request: MessageCodec<Req>;
   readonly reply: MessageCodec<Res>;
 }
@@ -64,7 +59,7 @@ class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
       opened.stream,
       opened.reply,
       { onMessage: (message) => this.#onMessage(message), onBroken: (error) => this.#broken(error) },
-      { oneByOne: true, encoding: REPLY_ENCODING },
+      { oneByOne: true },
     );
   }
 
@@ -169,7 +164,7 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
           reject,
         );
       };
-      const onOpen = (stream: Duplex): void => {
+      const onOpen = (stream: MessageStream): void => {
         if (failed) return;
         clearTimeout(timer);
         const opened = { client, call, stream, request: this.#request, reply: this.#reply };

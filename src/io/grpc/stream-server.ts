@@ -103,7 +103,7 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
       reader.stop();
       throw error;
     }
-    stream.on('end', () => reader.afterMessages(() => this.#closeWhenAnswered()));
+    stream.onEnd(() => reader.afterMessages(() => this.#closeWhenAnswered()));
     call.on('cancelled', () => this.#drop());
     call.on('error', (error) => {
       logger.debug({ err: error, remote: this.remote }, 'stream error');

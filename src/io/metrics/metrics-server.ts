@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { createServer, type Server, type ServerResponse } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import type { Logger } from '../../ports/logger.ts';
@@ -53,13 +54,7 @@ export class MetricsServer {
    * system.
    */
   async listen(address: string): Promise<number> {
-    await new Promise<void>((resolve, reject) => {
-      this.#server.once('error', reject);
-      this.#server.listen(splitAddress(address), () => {
-        this.#server.off('error', reject);
-        resolve();
-      });
-    });
+    await once(this.#server.listen(splitAddress(address)), 'listening');
     this.#server.on('error', (error) => this.#logger.warn({ err: error }, 'the metrics listener failed'));
     return (this.#server.address() as AddressInfo).port;
   }

@@ -1,6 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
+import { ifReadable } from '../os/if-readable.ts';
 
 /**
  * The settings that the AWS tools take from variables and from ~/.aws. The SDK has no public reader
@@ -29,11 +30,7 @@ const expanded = (file: string): string =>
 
 /** As for the SDK, a file that cannot be read is empty. */
 function linesOf(file: string): string[] {
-  try {
-    return readFileSync(expanded(file), 'utf8').split(/\r?\n/);
-  } catch {
-    return [];
-  }
+  return ifReadable(() => readFileSync(expanded(file), 'utf8').split(/\r?\n/)) ?? [];
 }
 
 /** An indented key below `s3 =` becomes `s3.KEY`. */

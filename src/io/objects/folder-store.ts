@@ -10,6 +10,7 @@ import {
   UnreadableObjectError,
 } from '../../ports/object-store.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
+import { unlessCode } from '../os/system-errors.ts';
 
 const DRAFT = '.draft-';
 /** A draft of this age is that of a process that has died. A listing deletes it. */
@@ -63,9 +64,7 @@ export class FolderStore implements ObjectStore {
   async #make(folder: string): Promise<void> {
     if (this.#made.has(folder)) return;
     if (folder !== this.#root) await this.#make(path.dirname(folder));
-    await mkdir(folder, { mode: 0o700 }).catch((error: NodeJS.ErrnoException) => {
-      if (error.code !== 'EEXIST') throw error;
-    });
+    await mkdir(folder, { mode: 0o700 }).catch(unlessCode('EEXIST'));
     await syncDirectory(path.dirname(folder));
     this.#made.add(folder);
   }

@@ -3,6 +3,7 @@ import { lstat, readdir, statfs } from 'node:fs/promises';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { FsError } from '../../base/errno.ts';
+import { ifGone } from './system-errors.ts';
 
 export interface FileSystemSpace {
   readonly totalBytes: number;
@@ -68,13 +69,6 @@ export async function folderBytes(directory: string): Promise<number> {
 function allocatedBytes(path: string): Promise<number> {
   return lstat(path).then(({ blocks }) => blocks * 512, ifGone(0));
 }
-
-const ifGone =
-  <T>(value: T) =>
-  (error: NodeJS.ErrnoException): T => {
-    if (error.code === 'ENOENT') return value;
-    throw error;
-  };
 
 /** Whether an error of a system call means that the disk or the quota is full. */
 export function isDiskFull(thrown: unknown): boolean {

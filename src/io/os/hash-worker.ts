@@ -2,7 +2,7 @@
 
 import { parentPort } from 'node:worker_threads';
 import { hashBlock, useLeafHasher } from '../../content/block-hash.ts';
-import { fasterLanes } from './sha256-lanes.ts';
+import { fasterLanes } from '../unstable/sha256-lanes.ts';
 
 useLeafHasher(fasterLanes());
 parentPort?.on('message', (data: Uint8Array<ArrayBuffer>) => {

@@ -1,4 +1,5 @@
 import { KIB } from '../../base/limits.ts';
+import { isEnabled } from '../unstable/switches.ts';
 
 /** No chunk of HTTP/2 and no pool of Node.js is as large. Such content has its own buffer. */
 const OWN_BUFFER_BYTES_MIN = 128 * KIB;
@@ -21,5 +22,5 @@ export function hasOwnBuffer({ length, buffer }: Uint8Array): boolean {
  * collection of the whole heap frees it.
  */
 export function freeBuffer(content: Uint8Array): void {
-  if (hasOwnBuffer(content)) (content.buffer as Transferable).transfer?.(0);
+  if (hasOwnBuffer(content) && isEnabled('early-free')) (content.buffer as Transferable).transfer?.(0);
 }

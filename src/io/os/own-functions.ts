@@ -17,13 +17,3 @@ export function ownFunction(
     return undefined;
   }
 }
-
-/** The address of the first byte. It holds while the buffer is referenced and not transferred. */
-export type AddressOf = (bytes: Uint8Array) => bigint;
-
-/** Undefined without koffi. */
-export function ownAddresses(): AddressOf | undefined {
-  // memset(3) returns the address of its buffer.
-  const memset = ownFunction('memset', 'uintptr_t', () => ['void *', 'int', 'size_t']);
-  return memset && ((bytes) => BigInt(memset(bytes, 0, 0) as number | bigint));
-}

@@ -1,9 +1,4 @@
-import { closeSync, openSync, read, readFileSync } from 'node:fs';
-import { promisify } from 'node:util';
-
-/** A line of proc_pid_stat(5) has 52 numbers at most 20 digits long, and a short name. */
-const STAT_BYTES_MAX = 2048;
-const readAsync = promisify(read);
+import { readFileSync } from 'node:fs';
 
 /** From field 3 on. The name of the command, in parentheses, may contain any character. */
 const fieldsOf = (stat: string): string[] => stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -22,30 +17,6 @@ export function processState(pid: number): ProcessState | undefined {
     return { state: fields[0] ?? '', startTicks: Number(fields[19]) };
   } catch {
     return undefined;
-  }
-}
-
-/**
- * The CPU on which a thread ran last (field 39). Undefined if /proc does not show the thread. The
- * read uses the thread pool: it waits for a lock that execve(2) holds while it closes files.
- */
-export async function cpuOfThread(thread: number): Promise<number | undefined> {
-  let fd: number | undefined;
-  try {
-    fd = openSync(`/proc/${thread}/task/${thread}/stat`, 'r');
-    const { buffer, bytesRead } = await readAsync(
-      fd,
-      Buffer.allocUnsafe(STAT_BYTES_MAX),
-      0,
-      STAT_BYTES_MAX,
-      0,
-    );
-    const cpu = fieldsOf(buffer.toString('latin1', 0, bytesRead))[36];
-    return cpu === undefined ? undefined : Number(cpu);
-  } catch {
-    return undefined;
-  } finally {
-    if (fd !== undefined) closeSync(fd);
   }
 }
 

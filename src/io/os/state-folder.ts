@@ -3,7 +3,7 @@ import path from 'node:path';
 import { NO_HOME, ownHome } from './own-account.ts';
 
 /**
- * Where the mounts of an ordinary user keep their logs and their unsent changes. A user without a
+ * Where a user keeps small records, and the logs and unsent changes of mounts. A user without a
  * writable home gets a folder in /var/tmp, which outlasts a reboot. If that folder cannot be had
  * either, the result is a path on which every write fails.
  */

@@ -1,7 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { deferred, raceAbort } from '../../base/async.ts';
 import type { Instant, TimerHandle, Timers } from '../../ports/clock.ts';
-import { startTimer } from './young-timers.ts';
 
 /** About 24 days. With a longer delay, Node's timers overflow and fire at once. */
 const DELAY_MS_MAX = 2 ** 31 - 1;
@@ -50,7 +49,9 @@ export class SystemTimers implements Timers {
 
   after(delayMs: number, callback: () => void): TimerHandle {
     checkDelay(delayMs);
-    return startTimer(delayMs, callback);
+    // Node.js prints a warning for a time limit that has passed already.
+    const timer = setTimeout(callback, Math.max(0, delayMs)).unref();
+    return { cancel: () => clearTimeout(timer) };
   }
 
   async sleep(delayMs: number, signal?: AbortSignal): Promise<void> {

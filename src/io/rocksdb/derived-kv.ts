@@ -6,6 +6,7 @@ import type { KvRange, KvStore, KvWrite } from '../../ports/kv-store.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { fileSystemSpace } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
+import { unlessCode } from '../os/system-errors.ts';
 import { StoreUnusableError } from './rocks-error.ts';
 import { openRocksKv } from './rocks-kv.ts';
 
@@ -92,9 +93,7 @@ async function hasMark(directory: string): Promise<boolean> {
 async function setAside(directory: string): Promise<void> {
   const damaged = `${directory}.damaged`;
   await rm(damaged, { recursive: true, force: true });
-  await rename(directory, damaged).catch((error: NodeJS.ErrnoException) => {
-    if (error.code !== 'ENOENT') throw error;
-  });
+  await rename(directory, damaged).catch(unlessCode('ENOENT'));
   await rm(markOf(directory), { force: true });
   await syncDirectory(path.dirname(directory));
 }

@@ -4,9 +4,10 @@ import { Semaphore } from '../../base/async.ts';
 import { totalLength } from '../../base/bytes.ts';
 import { MIB } from '../../base/limits.ts';
 import { ALIGNMENT_BYTES, alignedBuffer } from '../os/aligned-buffer.ts';
+import { isEnabled } from '../unstable/switches.ts';
 
 /** Smaller writes would spend more time on waiting for the disk than they save. */
-export const DIRECT_BYTES_MIN = 1 * MIB;
+const DIRECT_BYTES_MIN = 1 * MIB;
 /** Size of the aligned buffer, and so of one direct write. */
 const DIRECT_BYTES_MAX = 4 * MIB;
 /** Writes through the page cache that run at the same time. The thread pool runs fewer. */
@@ -21,6 +22,7 @@ export interface WrittenFile {
 
 /** Opens an existing file for `WrittenFile.direct`. Never rejects. */
 export function openDirect(path: string): Promise<FileHandle | undefined> {
+  if (!isEnabled('direct-io')) return Promise.resolve(undefined);
   return open(path, constants.O_WRONLY | constants.O_DIRECT).catch(() => undefined);
 }
 

@@ -2,6 +2,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 
 import { join, resolve } from 'node:path';
 import { fileSystemSpace } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
+import { ifGone } from '../os/system-errors.ts';
 import { FileWrites, openDirect } from './file-writes.ts';
 
 /** A segment file. This is an interface so that tests can make it fail. Errors have a `code`. */
@@ -89,10 +90,7 @@ export function localSegmentFiles(folder: string): SegmentFiles {
     },
     async quarantined() {
       const folder = join(directory, QUARANTINE_FOLDER);
-      const names = await readdir(folder).catch((error: NodeJS.ErrnoException) => {
-        if (error.code === 'ENOENT') return [];
-        throw error;
-      });
+      const names = await readdir(folder).catch(ifGone([]));
       const found: { segment: number; bytes: number }[] = [];
       for (const name of names) {
         const match = NAME.exec(name);

@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { assert } from '../../base/assert.ts';
-import { equalBytes, fromHex, toHex } from '../../base/bytes.ts';
+import { fromHex, toHex } from '../../base/bytes.ts';
 import { type ReadableVersions, versionRefusal } from '../../base/format-version.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
@@ -172,10 +172,6 @@ export function decodeRecordHeader(
   const high = view.getUint8(5) + view.getUint16(6, true) * 0x100;
   const uploadedAt = high * U32 + view.getUint32(56, true);
   return { type, length, compressedLength, uploadedAt, id: toHex(bytes.subarray(24, 56)) as BlockId };
-}
-
-export function sameStore(a: Uint8Array, b: Uint8Array): boolean {
-  return equalBytes(a, b);
 }
 
 /** The form of a name in a header: the name itself, or its hash if it is too long. */

@@ -1,8 +1,9 @@
+import { equalBytes } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { BlockIndex, IndexEntry } from './block-index.ts';
 import type { SegmentFiles } from './files.ts';
-import { decodeSegmentHeader, SEGMENT_HEADER_BYTES, sameStore } from './format.ts';
+import { decodeSegmentHeader, SEGMENT_HEADER_BYTES } from './format.ts';
 import type { SegmentUsage } from './segment-usage.ts';
 import type { SegmentWriter } from './segment-writer.ts';
 
@@ -118,7 +119,7 @@ export class Inspection {
         const length = await file.read(bytes, 0);
         const header = decodeSegmentHeader(bytes.subarray(0, length));
         const own = header !== undefined && header.segment === segment;
-        return own && sameStore(header.storeId, this.#storeId) ? undefined : 'header';
+        return own && equalBytes(header.storeId, this.#storeId) ? undefined : 'header';
       } finally {
         await file.close();
       }

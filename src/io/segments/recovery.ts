@@ -1,5 +1,5 @@
 import { assert, defined } from '../../base/assert.ts';
-import { toHex } from '../../base/bytes.ts';
+import { equalBytes, toHex } from '../../base/bytes.ts';
 import { versionRefusal } from '../../base/format-version.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
@@ -18,7 +18,6 @@ import {
   SEGMENT_HEADER_BYTES,
   SEGMENT_VERSIONS,
   type SegmentHeader,
-  sameStore,
   storedName,
   unknownSegmentVersion,
 } from './format.ts';
@@ -262,7 +261,7 @@ function usableCheckpoint(
   checkpoint: Checkpoint | undefined,
   storeId: Uint8Array,
 ): Checkpoint | undefined {
-  if (checkpoint === undefined || sameStore(checkpoint.storeId, storeId)) return checkpoint;
+  if (checkpoint === undefined || equalBytes(checkpoint.storeId, storeId)) return checkpoint;
   logger.warn(
     { index: toHex(checkpoint.storeId), segments: toHex(storeId) },
     'block index is of another store',

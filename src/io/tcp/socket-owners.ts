@@ -1,6 +1,7 @@
 import { readFile } from 'node:fs/promises';
 import { isIPv4, type Socket } from 'node:net';
 import { endianness } from 'node:os';
+import { unlessCode } from '../os/system-errors.ts';
 
 /**
  * Finds the user behind a TCP connection from this machine. The kernel lists each socket of the
@@ -80,13 +81,9 @@ export class SocketOwners {
   }
 
   async #readUnmappedUid(): Promise<number | undefined> {
-    try {
-      if (ALL_USERS_MAPPED.test(await this.#read('/proc/self/uid_map'))) return undefined;
-    } catch (error) {
-      // A kernel without user namespaces.
-      if (isMissing(error)) return undefined;
-      throw error;
-    }
+    // A kernel without user namespaces has no such file.
+    const map = await this.#read('/proc/self/uid_map').catch(unlessCode('ENOENT'));
+    if (map === undefined || ALL_USERS_MAPPED.test(map)) return undefined;
     return Number(await this.#read('/proc/sys/kernel/overflowuid'));
   }
 }

@@ -4,6 +4,8 @@ import { dirname, join } from 'node:path';
 import { MIB } from '../../base/limits.ts';
 import { ALIGNMENT_BYTES, alignedBuffer } from '../os/aligned-buffer.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
+import { ifGone } from '../os/system-errors.ts';
+import { isEnabled } from '../unstable/switches.ts';
 import type { LogFile, LogFiles } from './files.ts';
 
 const FILE_NAME = /^([1-9]\d*)\.wal$/;
@@ -26,10 +28,7 @@ export class LogFolder implements LogFiles {
   }
 
   async list(): Promise<readonly number[]> {
-    const names = await readdir(this.location).catch((error: NodeJS.ErrnoException) => {
-      if (error.code === 'ENOENT') return [];
-      throw error;
-    });
+    const names = await readdir(this.location).catch(ifGone([]));
     return names.flatMap((name) => FILE_NAME.exec(name)?.slice(1).map(Number) ?? []);
   }
 
@@ -55,7 +54,9 @@ export class LogFolder implements LogFiles {
     this.#buffer ??= alignedBuffer(WRITE_BYTES_MAX) ?? new Uint8Array(WRITE_BYTES_MAX);
     const path = this.#path(file);
     const flags = constants.O_RDWR | constants.O_DSYNC;
-    const direct = await open(path, flags | constants.O_DIRECT).catch(() => undefined);
+    const direct = isEnabled('direct-io')
+      ? await open(path, flags | constants.O_DIRECT).catch(() => undefined)
+      : undefined;
     // A file system may refuse direct I/O only at the first call, or need another alignment.
     const works = await direct?.read(this.#buffer, 0, ALIGNMENT_BYTES, 0).then(
       ({ bytesRead }) => bytesRead > 0,

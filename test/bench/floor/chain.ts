@@ -18,11 +18,11 @@ import {
 import { KIB, MIB } from '../../../src/base/limits.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import { CLIENT_OPTIONS, SERVER_OPTIONS } from '../../../src/io/grpc/channel-options.ts';
-import { raiseConnectionWindow, raiseStreamWindow } from '../../../src/io/grpc/server-window.ts';
 import { freeBuffer } from '../../../src/io/os/own-buffer.ts';
-import { hashInLanes } from '../../../src/io/os/sha256-lanes.ts';
 import { localSegmentFiles, type SegmentFile } from '../../../src/io/segments/files.ts';
 import { ClusterKey, formatClusterKey, SECRET_BYTES } from '../../../src/io/tls/cluster-key.ts';
+import { raiseConnectionWindow, raiseStreamWindow } from '../../../src/io/unstable/grpc-server.ts';
+import { hashInLanes } from '../../../src/io/unstable/sha256-lanes.ts';
 
 const DAY_MS = 86_400_000;
 const LOG_BYTES = 8 * MIB;

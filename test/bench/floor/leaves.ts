@@ -1,9 +1,8 @@
 import { randomBytes } from 'node:crypto';
 import { constants, open, writeFile } from 'node:fs/promises';
-import { defined } from '../../../src/base/assert.ts';
 import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX, MIB } from '../../../src/base/limits.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
-import { DirectReads } from '../../../src/io/segments/direct-reads.ts';
+import { directRead } from './direct-read.ts';
 
 /** Offsets wrap around after this. */
 const SPAN_BYTES = 64 * MIB;
@@ -17,13 +16,12 @@ export interface Leaves extends AsyncDisposable {
 export async function storeLeaves(path: string): Promise<Leaves> {
   await writeFile(path, randomBytes(SPAN_BYTES + BLOCK_SIZE_BYTES_MAX), { flush: true });
   const file = await open(path, constants.O_RDONLY | constants.O_DIRECT);
-  const reads = defined(DirectReads.make(), 'aligned memory');
   return {
     async read(offset, length, fileBytes) {
       if (offset >= fileBytes) return;
       const start = offset - (offset % BLOCK_LEAF_BYTES);
       const end = Math.ceil((offset + length) / BLOCK_LEAF_BYTES) * BLOCK_LEAF_BYTES;
-      hashBlock(await reads.read(file, start % SPAN_BYTES, Math.min(end, fileBytes) - start));
+      hashBlock(await directRead(file, start % SPAN_BYTES, Math.min(end, fileBytes) - start));
     },
     [Symbol.asyncDispose]: () => file.close(),
   };

@@ -11,7 +11,7 @@ import {
   receiveMessageOnPort,
   Worker,
 } from 'node:worker_threads';
-import { commandWords } from '../../../src/cli/command-words.ts';
+import { commandWords } from './command-words.ts';
 
 export interface Finished {
   readonly status: number | null;

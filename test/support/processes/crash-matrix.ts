@@ -242,7 +242,7 @@ export async function crashAt(cluster: CrashCluster, { point, role, needs }: Cra
   const [victim, bystander] = others as [Id, Id];
   // The victim receives the snapshot, or it is the leader that sends it to the bystander.
   const behind = needs !== 'lagging follower' ? undefined : role === 'leader' ? bystander : victim;
-  // Under load, a follower applies its entries only every APPLY_BURST_MS_MAX.
+  // Under load, a follower applies its entries only every APPLY_DELAY_MS.
   const passes = role === 'follower' && point.endsWith('-apply') ? 4 : 25;
   const count = needs === undefined ? passes : 1;
   const failpoint = `${point}:${count}:${role}`;

@@ -9,7 +9,7 @@ import { freePorts } from './free-ports.ts';
 import { environment, RINGFS_MAIN, until } from './test-cluster.ts';
 
 /** A server process and its output. */
-class ServerHandle {
+export class ServerHandle {
   readonly child: ChildProcess;
   /**
    * Resolves when the process has ended and its output is complete. The value is the exit status,

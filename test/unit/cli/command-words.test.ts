@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { commandWords } from '../../../src/cli/command-words.ts';
 import { program } from '../../../src/cli/program.ts';
 import { allCommands } from '../../support/cli/all-commands.ts';
+import { commandWords } from '../../support/processes/command-words.ts';
 
 describe('the words of a command', () => {
   it('are its name, without arguments and options of the cluster', () => {

@@ -6,13 +6,13 @@ import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import {
   APPLY_BATCH_BYTES_MAX,
   APPLY_BATCH_ENTRIES_MAX,
+  APPLY_DELAY_MS,
   APPLY_QUEUE_BYTES_MAX,
   APPLY_WRITE_DELAY_MS,
   APPLY_WRITE_ENTRIES_MAX,
 } from '../limits.ts';
 import { AppliedWaiters } from './applied-waiters.ts';
 import type { AppliedBatch, Applier } from './applier.ts';
-import { ApplyDelay } from './apply-delay.ts';
 import { ReplicaStoppedError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { Leadership } from './leadership.ts';
@@ -41,7 +41,7 @@ const BATCH = { entries: APPLY_BATCH_ENTRIES_MAX, bytes: APPLY_BATCH_BYTES_MAX }
  * Applies committed entries in order and in batches, while the ReadyLoop persists the next ones,
  * and publishes the results.
  *
- * A follower gathers entries during an ApplyDelay, because no caller waits for them. So a busy
+ * A follower gathers entries for APPLY_DELAY_MS, because no caller waits for them. So a busy
  * follower reads and writes its state once for many entries. It applies them in slices, because
  * the next commit waits for its event loop.
  *
@@ -69,12 +69,11 @@ export class ApplyLoop {
   #isRunning = false;
   /** Resolved when the loop ends. Made only if a caller waits for that. */
   #ended: Deferred<void> | undefined;
-  readonly #delay: ApplyDelay;
+  #applyDelay: TimerHandle | undefined;
   #halted = false;
 
   constructor(components: ApplyLoopComponents) {
     this.#c = components;
-    this.#delay = new ApplyDelay(components.timers, () => this.#start());
     this.#enqueuedIndex = components.state.applied.index;
   }
 
@@ -92,7 +91,7 @@ export class ApplyLoop {
       this.#queue.push(entry);
     }
     if (this.#isAwaited() || this.#queue.length >= APPLY_BATCH_ENTRIES_MAX) this.#start();
-    else this.#delay.add(entries, !this.#isBehindBy(0.5));
+    else this.#applyDelay ??= this.#c.timers.after(APPLY_DELAY_MS, () => this.#start());
   }
 
   /** True if a caller waits until entries are applied. A leader answers clients. */
@@ -110,7 +109,8 @@ export class ApplyLoop {
   }
 
   #start(): void {
-    this.#delay.cancel();
+    this.#applyDelay?.cancel();
+    this.#applyDelay = undefined;
     if (!this.#halted && !this.#isRunning) void this.#run();
   }
 
@@ -171,7 +171,7 @@ export class ApplyLoop {
   /** Stops after the current batch. The remaining entries are applied after the next start. */
   async stop(): Promise<void> {
     this.#halted = true;
-    this.#delay.cancel();
+    this.#applyDelay?.cancel();
     this.#writeDelay?.cancel();
     await this.#end();
   }
@@ -212,12 +212,12 @@ export class ApplyLoop {
     }
   }
 
-  #isBehindBy(batches: number): boolean {
-    return this.#queue.length >= batches * BATCH.entries || this.#queuedBytes >= batches * BATCH.bytes;
+  #hasFullBatch(): boolean {
+    return this.#queue.length >= BATCH.entries || this.#queuedBytes >= BATCH.bytes;
   }
 
   #nextBatch(): RaftEntry[] {
-    const limit = this.#isBehindBy(1) || this.#writeDue || this.#isAwaited() ? BATCH : SLICE;
+    const limit = this.#hasFullBatch() || this.#writeDue || this.#isAwaited() ? BATCH : SLICE;
     let count = 0;
     let bytes = 0;
     while (count < this.#queue.length && count < limit.entries) {

@@ -1,6 +1,6 @@
 import type { ServerId } from '../../../base/ids.ts';
 import { crc32 } from '../../../content/checksum.ts';
-import { putU32, putU64, readU32, readU64 } from '../../../core/namespace/keys.ts';
+import { numberKey, putU32, readU32, readU64 } from '../../../core/namespace/keys.ts';
 import type { HardState } from '../../../core/raft/types.ts';
 import { RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
 
@@ -27,10 +27,7 @@ export const SNAPSHOT_META_KEY = TEXT.encode('s');
 const ENTRY_PREFIX = 0x65; // 'e'
 
 export function entryKey(index: number): Uint8Array {
-  const key = new Uint8Array(9);
-  key[0] = ENTRY_PREFIX;
-  putU64(key, 1, index);
-  return key;
+  return numberKey(ENTRY_PREFIX, index);
 }
 
 /** Keys of all entries from `first` on. */

@@ -1,4 +1,4 @@
-import { asFsError, FsError } from '../../../base/errno.ts';
+import { FsError, unless } from '../../../base/errno.ts';
 import { isSignOfLife, mayPrecedePersistence } from '../../../core/raft/messages.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { HardState, Ready } from '../../../core/raft/types.ts';
@@ -112,10 +112,8 @@ export class ReadyLoop {
     const { log } = this.#c;
     const stored = log.hardState;
     if (this.#hardState.term !== stored.term || this.#hardState.commit <= stored.commit) return;
-    await log.append([], this.#hardState, { sync: true }).catch((error: unknown) => {
-      // The commit index is only a hint, so a full disk does not keep a server from stopping.
-      if (asFsError(error).code !== 'ENOSPC') throw error;
-    });
+    // The commit index is only a hint, so a full disk does not keep a server from stopping.
+    await log.append([], this.#hardState, { sync: true }).catch(unless('ENOSPC'));
   }
 
   async #run(): Promise<void> {

@@ -1,3 +1,4 @@
+import { getOrInsert } from '../../../base/get-or-insert.ts';
 import type { ServerId } from '../../../base/ids.ts';
 import { type RaftConfState, type RaftMessage, RaftMessageType } from '../../../gen/ringfs/v1/raft.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
@@ -115,11 +116,7 @@ export class ThriftySender {
   }
 
   #hold(message: RaftMessage): Held {
-    let held = this.#held.get(message.to);
-    if (held === undefined) {
-      held = { messages: [], bytes: 0 };
-      this.#held.set(message.to, held);
-    }
+    const held = getOrInsert(this.#held, message.to, () => ({ messages: [], bytes: 0 }));
     held.messages.push(message);
     for (const entry of message.entries) held.bytes += entry.data.length;
     this.#watch();

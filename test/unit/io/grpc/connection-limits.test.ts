@@ -4,6 +4,7 @@ import net from 'node:net';
 import { it } from 'node:test';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
 import { limitConnections } from '../../../../src/io/grpc/connection-limits.ts';
+import { http2ServersOf } from '../../../../src/io/unstable/grpc-server.ts';
 
 it('the server closes connections beyond the limit of an address, until an older one ends', async () => {
   const server = new Server();
@@ -12,7 +13,9 @@ it('the server closes connections beyond the limit of an address, until an older
       error === null ? resolve(bound) : reject(error),
     );
   });
-  assert.ok(limitConnections(server, { all: 100, perAddress: 1 }));
+  const listeners = http2ServersOf(server);
+  assert.equal(listeners.length, 1);
+  limitConnections(listeners, { all: 100, perAddress: 1 });
   const connect = (): net.Socket => net.connect(port, '127.0.0.1').resume();
   const first = connect();
   // The server sends its HTTP/2 settings, so it has accepted this connection.

@@ -1,11 +1,13 @@
 import assert from 'node:assert/strict';
-import { PassThrough, Writable } from 'node:stream';
+import { Duplex, PassThrough } from 'node:stream';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { GetReply } from '../../../../src/gen/ringfs/v1/block.ts';
 import { FrameWriter } from '../../../../src/io/grpc/frame-writer.ts';
-import { FrameReader, frameOf } from '../../../../src/io/grpc/frames.ts';
+import { frameOf } from '../../../../src/io/grpc/frames.ts';
 import { MessageReader } from '../../../../src/io/grpc/message-reader.ts';
+import { FrameReader } from '../../../../src/io/unstable/frame-reader.ts';
+import { FramedStream } from '../../../../src/io/unstable/grpc-framing.ts';
 import { Events } from '../../../support/clock/events.ts';
 
 const frame = (bytes: number) => frameOf(GetReply, { data: new Uint8Array(bytes).fill(bytes) });
@@ -44,7 +46,7 @@ describe('frames', () => {
       done();
     };
     const sent = new Events<number>();
-    const writer = new FrameWriter(new Writable({ writev }), sent.add);
+    const writer = new FrameWriter(new FramedStream(new Duplex({ writev })), sent.add);
     for (let n = 0; n < 50; n++) writer.write(frame(n));
     assert.deepEqual(await sent.atLeast(1), [50]);
     assert.deepEqual(writes, [50]);
@@ -62,7 +64,7 @@ describe('a reader of messages', () => {
     };
     const stream = new PassThrough();
     const reader = new MessageReader(
-      stream,
+      new FramedStream(stream),
       GetReply,
       { onMessage: ({ data }) => void react(data.length), onBroken: assert.fail },
       { oneByOne: true },

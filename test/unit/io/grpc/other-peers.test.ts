@@ -4,13 +4,12 @@ import http2 from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { describe, it } from 'node:test';
 import { deflateSync, gzipSync } from 'node:zlib';
-import { credentials } from '@grpc/grpc-js';
 import { BlockReply } from '../../../../src/gen/ringfs/v1/block.ts';
-import { BlockClient } from '../../../../src/gen/ringfs/v1/service.ts';
 import { blockConnector } from '../../../../src/io/grpc/connectors.ts';
 import { GrpcServer } from '../../../../src/io/grpc/server.ts';
 import { Events } from '../../../support/clock/events.ts';
 import { copiesOf, numberOf, reply, request } from '../../../support/net/block-rpc.ts';
+import { PlainBlockClient } from '../../../support/net/plain-grpc.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 describe('a gRPC client that ends its requests before they are answered', () => {
@@ -24,7 +23,7 @@ describe('a gRPC client that ends its requests before they are answered', () => 
       onClose: () => closed.add(),
     }));
     const port = await server.listen('127.0.0.1:0');
-    const client = new BlockClient(`127.0.0.1:${port}`, credentials.createInsecure());
+    const client = new PlainBlockClient(port);
     t.after(() => client.close());
     const call = client.exchange();
     const replies = new Events<BlockReply>();

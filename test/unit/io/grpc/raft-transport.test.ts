@@ -76,11 +76,24 @@ const indexes = (delivered: readonly Delivered[]): number[] =>
   delivered.map(({ index }) => index).filter((index) => index !== 0);
 
 describe('invalid input', () => {
-  it('an invalid address counts as a silent peer', () => {
-    const transport = transportTo(1);
-    for (const address of ['dns://a/x', '\n', '']) transport.setPeer(B, address);
-    transport.send([message(1)]);
-    transport.removePeer(B);
+  it('an invalid address counts as a silent peer, until the peer gets a valid one', async () => {
+    const receiver = new Receiver();
+    const { port } = await serve(receiver);
+    const transport = transportTo(port);
+    // These are replaced before the transport looks them up.
+    for (const address of ['dns://a/x', '']) transport.setPeer(B, address);
+    for (const address of ['\n', 'ipv4:x', '127.0.0.1:x']) {
+      transport.setPeer(B, address);
+      await assert.rejects(
+        transport.sendSnapshot(B, (async function* () {})(), new AbortController().signal),
+      );
+      transport.send([message(1)]);
+      assert.equal(transport.isConnected(B), false, address);
+      transport.setPeer(B, `127.0.0.1:${port}`);
+      await untilConnected(transport, receiver);
+    }
+    assert.deepEqual(indexes(receiver.messages.seen), []);
+    assert.deepEqual(transport.unreachable.seen, []);
   });
 
   it('a message that the replica refuses ends only its own stream', async () => {

@@ -4,13 +4,15 @@ import net from 'node:net';
 import { afterEach, describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { gzipSync } from 'node:zlib';
-import { credentials, Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
+import { Server, ServerCredentials, type ServerDuplexStream } from '@grpc/grpc-js';
 import { BlockReply, BlockRequest } from '../../../../src/gen/ringfs/v1/block.ts';
-import { BlockClient, BlockService } from '../../../../src/gen/ringfs/v1/service.ts';
+import { BlockService } from '../../../../src/gen/ringfs/v1/service.ts';
 import { blockConnector } from '../../../../src/io/grpc/connectors.ts';
-import { FrameReader } from '../../../../src/io/grpc/frames.ts';
+import { undecoded } from '../../../../src/io/grpc/open-call.ts';
 import { GrpcServer, ListenError } from '../../../../src/io/grpc/server.ts';
 import { type StreamLimits, serveStream } from '../../../../src/io/grpc/stream-server.ts';
+import { FrameReader } from '../../../../src/io/unstable/frame-reader.ts';
+import { isEnabled } from '../../../../src/io/unstable/switches.ts';
 import type { RpcError } from '../../../../src/ports/rpc.ts';
 import { Events } from '../../../support/clock/events.ts';
 import {
@@ -23,6 +25,7 @@ import {
   request,
   withCode,
 } from '../../../support/net/block-rpc.ts';
+import { PlainBlockClient } from '../../../support/net/plain-grpc.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 const PATH = BlockService.exchange.path;
@@ -43,7 +46,7 @@ function listenWith(acceptor: BlockAcceptor, limits: StreamLimits, logger: Recor
   const server = new Server();
   closers.push(() => server.forceShutdown());
   const exchange = serveStream(acceptor, { request: BlockRequest, reply: BlockReply }, logger, limits);
-  server.addService(BlockService, { exchange });
+  server.addService({ exchange: undecoded(BlockService.exchange) }, { exchange });
   return new Promise((resolve, reject) => {
     server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, port) =>
       error === null ? resolve(port) : reject(error),
@@ -223,7 +226,7 @@ describe('a peer that uses the call layer of grpc-js', () => {
   for (const [name, compression] of Object.entries({ identity: 0, deflate: 1, gzip: 2 })) {
     it(`is served, with the compression ${name}`, async () => {
       const port = await listen(() => ({ onRequest: async (body) => mirror(body), onClose: () => {} }));
-      const client = new BlockClient(`127.0.0.1:${port}`, credentials.createInsecure(), {
+      const client = new PlainBlockClient(port, {
         'grpc.default_compression_algorithm': compression,
       });
       closers.push(() => client.close());
@@ -314,7 +317,8 @@ describe('flow control of a gRPC stream', () => {
     await started.atLeast(8);
     for (let i = 0; i < 10; i++) await roundTrip(port);
     const copied = borrowed.mock.calls.reduce((sum, call) => sum + call.arguments[1], 0);
-    assert.ok(copied > 1_000_000 && copied < 2_400_000, `${copied} bytes were read without a buffer`);
+    const isExpected = isEnabled('http2-buffer') ? copied > 1_000_000 && copied < 2_400_000 : copied === 0;
+    assert.ok(isExpected, `${copied} bytes were read without a buffer`);
     for (let n = 0; n < contents.length; n++) (await started.atLeast(n + 1))[n]?.();
     stream.end();
     assert.equal(await ended, '0');

@@ -98,23 +98,6 @@ describe('timers', () => {
     assert.equal(cancelled, false);
   });
 
-  it('in quick succession share one timer of Node.js, and still call back on time', async (t) => {
-    const started = t.mock.method(globalThis, 'setTimeout');
-    let cancelledCalls = 0;
-    for (let n = 0; n < 1000; n++) timers.after(40, () => cancelledCalls++).cancel();
-    assert.ok(started.mock.callCount() < 100, `${started.mock.callCount()} timers were started`);
-    const late = timers.after(60_000, () => cancelledCalls++);
-    const before = timers.nowMs();
-    const keep = setInterval(() => {}, 1000);
-    await new Promise<void>((resolve) => timers.after(45, resolve));
-    assert.ok(timers.nowMs() - before >= 44);
-    const cleared = t.mock.method(globalThis, 'clearTimeout');
-    late.cancel();
-    assert.equal(cleared.mock.callCount(), 1);
-    clearInterval(keep);
-    assert.equal(cancelledCalls, 0);
-  });
-
   it('sleep for the delay, and leave no listener on the signal', async () => {
     const { signal } = new AbortController();
     const before = timers.nowMs();

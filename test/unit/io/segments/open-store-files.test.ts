@@ -42,7 +42,6 @@ describe('the files of a block store in another process', () => {
     for (const block of blocks) await store.put(block);
     const files = (await openStoreFiles(store.files!))!;
     const places = await Promise.all(blocks.map(async ({ id }) => (await store.place(id))!));
-    // More pieces than aligned buffers.
     const reads = blocks.map(async ({ id, data }, n) => {
       assert.ok(Buffer.from(data).equals((await files.get(id, places[n]!)).bytes));
       for (const first of [0, 7, Math.ceil(data.length / BLOCK_LEAF_BYTES) - 1]) {

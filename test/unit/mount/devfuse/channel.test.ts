@@ -29,12 +29,12 @@ class ScriptedDevice implements Device {
   /** `polled`: the event loop reads, instead of threads. */
   constructor(script: (Buffer | Error)[], polled = false) {
     this.#script = script;
-    if (polled) this.reader = { run: (buffer, onRequest) => this.#run(buffer, onRequest) };
+    if (polled) this.reader = { run: (buffer, onRequest) => this.#run(buffer as Buffer, onRequest) };
   }
 
-  async #run(buffer: Buffer, onRequest: (length: number) => Buffer | undefined): Promise<void> {
+  async #run(buffer: Buffer, onRequest: (length: number) => unknown): Promise<void> {
     let next: Buffer | undefined = buffer;
-    while (next !== undefined) next = onRequest(await this.read(next));
+    while (next !== undefined) next = onRequest(await this.read(next)) as Buffer | undefined;
   }
 
   async read(buffer: Buffer): Promise<number> {

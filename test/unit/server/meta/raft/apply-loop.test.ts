@@ -6,7 +6,6 @@ import type { ServerId } from '../../../../../src/base/ids.ts';
 import { listSessions } from '../../../../../src/core/namespace/read.ts';
 import type { SnapshotPart } from '../../../../../src/gen/ringfs/v1/raft.ts';
 import {
-  APPLY_BURST_MS_MAX,
   APPLY_DELAY_MS,
   APPLY_WRITE_ENTRIES_MAX,
   APPLY_WRITE_ROWS_MAX,
@@ -130,12 +129,8 @@ describe('A follower in a stream of commits', () => {
     assert.ok((await stream(1, 10)) <= APPLY_DELAY_MS / STEP_MS + 1);
   });
 
-  it('waits for the end of a burst of long entries', async () => {
-    assert.equal(await stream(100, 10), 10);
-  });
-
-  it('does not wait for one that goes on', async () => {
-    assert.ok((await stream(100, 40)) <= APPLY_BURST_MS_MAX / STEP_MS + 1);
+  it('applies long entries as soon', async () => {
+    assert.ok((await stream(100, 10)) <= APPLY_DELAY_MS / STEP_MS + 1);
   });
 });
 

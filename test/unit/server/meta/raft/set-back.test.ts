@@ -4,7 +4,7 @@ import type { ServerId } from '../../../../../src/base/ids.ts';
 import { followed } from '../../../../../src/core/namespace/identity.ts';
 import { readCluster } from '../../../../../src/core/namespace/read.ts';
 import type { KnownCluster } from '../../../../../src/gen/ringfs/v1/namespace.ts';
-import { BlockNodeGate } from '../../../../../src/server/meta/leader/block-node-gate.ts';
+import { BlockNodeGate } from '../../../../../src/server/meta/leader/block-nodes/block-node-gate.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 

@@ -1,4 +1,4 @@
-import { leadingOptions } from '../base/leading-options.ts';
+import { leadingOptions } from '../../../src/base/leading-options.ts';
 
 /** Commands that only have subcommands. */
 const GROUPS: readonly string[] = [
@@ -16,10 +16,7 @@ const GROUPS: readonly string[] = [
   'tier',
 ];
 
-/**
- * The words that name the command of `args`, such as `meta check`, or '' if there are none. The
- * launcher needs them before it has loaded the parser.
- */
+/** The words that name the command of `args`, such as `meta check`, or '' if there are none. */
 export function commandWords(args: readonly string[]): string {
   const [word = '', ...rest] = args.slice(leadingOptions(args));
   if (!/^[a-z-]+$/.test(word) || word.startsWith('-')) return '';

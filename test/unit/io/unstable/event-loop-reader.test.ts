@@ -4,7 +4,7 @@ import { closeSync, mkdtempSync, openSync, rmSync, writeSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { describe, it } from 'node:test';
-import { openEventLoopReader } from '../../../../mount/devfuse/event-loop-reader.ts';
+import { openEventLoopReader } from '../../../../src/io/unstable/event-loop-reader.ts';
 
 /** Calls `test` with a reader of a named pipe, its writing end, and its path. */
 async function withPipe(

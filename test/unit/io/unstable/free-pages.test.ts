@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { MIB } from '../../../../src/base/limits.ts';
-import { FreePages } from '../../../../src/io/os/free-pages.ts';
+import { FreePages } from '../../../../src/io/unstable/free-pages.ts';
 
 const UNUSED_LOOKS = 8;
 

@@ -1,4 +1,6 @@
 import { getSystemErrorName } from 'node:util';
+import type { DevicePoller, OnRequest } from '../../ports/device-poller.ts';
+import { isEnabled } from './switches.ts';
 
 /** The used part of Node's pipe handle. It can read any descriptor that can be polled. */
 interface PipeHandle {
@@ -22,18 +24,12 @@ interface StreamBinding {
 }
 
 /**
- * Receives a request of `length` bytes in the current buffer. Returns the buffer for the next
- * request, or undefined to stop.
- */
-export type OnRequest = (length: number) => Buffer | undefined;
-
-/**
  * Reads requests when the event loop finds the device readable. fs.read would cost two thread
  * switches for every request, a fifth of the time that a mount spends on a small operation. Node
  * has no public way to poll a device. So this uses the handle beneath its pipes (process.binding,
  * which is deprecated but exists in all versions). If that is missing, the channel uses fs.read.
  */
-export class EventLoopReader {
+class EventLoopReader implements DevicePoller {
   readonly #handle: PipeHandle;
   readonly #stream: StreamBinding;
 
@@ -42,11 +38,7 @@ export class EventLoopReader {
     this.#stream = stream;
   }
 
-  /**
-   * Resolves after `onRequest` has returned undefined. Rejects with an error that has a `code`;
-   * nothing can be read after that.
-   */
-  run(buffer: Buffer, onRequest: OnRequest): Promise<void> {
+  run(buffer: Uint8Array, onRequest: OnRequest): Promise<void> {
     const handle = this.#handle;
     const { streamBaseState, kReadBytesOrError } = this.#stream;
     let current = buffer;
@@ -91,7 +83,8 @@ function systemError(status: number): Error {
 }
 
 /** Undefined if this runtime has no such handle. Otherwise, the reader owns `fd`. */
-export function openEventLoopReader(fd: number): EventLoopReader | undefined {
+export function openEventLoopReader(fd: number): DevicePoller | undefined {
+  if (!isEnabled('fuse-polling')) return undefined;
   try {
     const { binding } = process as unknown as { binding(name: string): unknown };
     const { Pipe, constants } = binding('pipe_wrap') as PipeBinding;

@@ -3,19 +3,19 @@ import { once } from 'node:events';
 import { connect } from 'node:http2';
 import { describe, it } from 'node:test';
 import { Server, ServerCredentials } from '@grpc/grpc-js';
-import { raiseConnectionWindow, raiseStreamWindow } from '../../../../src/io/grpc/server-window.ts';
 import { FLOW_CONTROL_WINDOW_BYTES } from '../../../../src/io/limits.ts';
+import { raiseConnectionWindow, raiseStreamWindow } from '../../../../src/io/unstable/grpc-server.ts';
 
 describe('the receive windows of a gRPC server', () => {
   it('are raised through private members of grpc-js', async () => {
     const server = new Server();
-    assert.ok(raiseStreamWindow(server));
+    raiseStreamWindow(server);
     const port = await new Promise<number>((resolve, reject) => {
       server.bindAsync('127.0.0.1:0', ServerCredentials.createInsecure(), (error, bound) =>
         error === null ? resolve(bound) : reject(error),
       );
     });
-    assert.ok(raiseConnectionWindow(server));
+    raiseConnectionWindow(server);
     const client = connect(`http://127.0.0.1:${port}`);
     try {
       const [settings] = await once(client, 'remoteSettings');

@@ -2,6 +2,7 @@ import { getHeapStatistics, setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { MIB } from '../../base/limits.ts';
 import { FreePages, MALLOC } from './free-pages.ts';
+import { isEnabled } from './switches.ts';
 
 /**
  * Heap and buffers together may grow by somewhat less than this between two full collections. A
@@ -131,7 +132,7 @@ let running: HeapGrowth | undefined;
 export function limitHeapGrowth(user: HeapUser): void {
   // The `ringfs` script sets the flag only if this V8 knows it.
   const flag = process.execArgv.find((each) => each.startsWith('--heap-growing-percent='));
-  if (flag === undefined) return;
+  if (flag === undefined || !isEnabled('heap-tuning')) return;
   running ??= startLooking(flag);
   if (user === 'client') running.user = user;
 }
@@ -145,7 +146,7 @@ function setShrinking(isShrinking: boolean): void {
 }
 
 function startLooking(flagAtStart: string): HeapGrowth {
-  // The cache of bytecode is saved at the exit, and is valid only for the flags of that moment.
+  // The compile cache is saved at the exit, and is valid only for the flags of that moment.
   process.prependOnceListener('exit', () => {
     setFlagsFromString(flagAtStart);
     setShrinking(false);

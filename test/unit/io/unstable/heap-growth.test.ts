@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { MIB } from '../../../../src/base/limits.ts';
-import { HeapGrowth } from '../../../../src/io/os/heap-growth.ts';
+import { HeapGrowth } from '../../../../src/io/unstable/heap-growth.ts';
 
 function rig() {
   const percents: number[] = [];

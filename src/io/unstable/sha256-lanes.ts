@@ -3,8 +3,9 @@ import { assert } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
 import { BLOCK_LEAF_BYTES, MIB } from '../../base/limits.ts';
 import { type LeafHasher, leafOf, useLeafHasher } from '../../content/block-hash.ts';
-import { readProc } from './if-readable.ts';
-import { ownFunction } from './own-functions.ts';
+import { readProc } from '../os/if-readable.ts';
+import { ownFunction } from '../os/own-functions.ts';
+import { isEnabled } from './switches.ts';
 
 /**
  * Hashing is the largest cost of content. The OpenSSL in Node.js can hash messages side by side:
@@ -89,7 +90,8 @@ export function loadLanes(): LeafHasher | undefined {
 const areLanesFaster = (): boolean => /\bavx2\b/.test(readProc('cpuinfo'));
 
 /** Undefined if node:crypto is faster here, or the only way. */
-export const fasterLanes = (): LeafHasher | undefined => (areLanesFaster() ? loadLanes() : undefined);
+export const fasterLanes = (): LeafHasher | undefined =>
+  isEnabled('sha256-lanes') && areLanesFaster() ? loadLanes() : undefined;
 
 let bytesUntilStart = START_BYTES;
 let loaded: LeafHasher | undefined;

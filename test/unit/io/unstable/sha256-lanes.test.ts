@@ -3,7 +3,7 @@ import { randomBytes } from 'node:crypto';
 import { afterEach, describe, it } from 'node:test';
 import { BLOCK_LEAF_BYTES as LEAF } from '../../../../src/base/limits.ts';
 import { hashBlock, matchesLeaves, useLeafHasher } from '../../../../src/content/block-hash.ts';
-import { isRight, loadLanes } from '../../../../src/io/os/sha256-lanes.ts';
+import { isRight, loadLanes } from '../../../../src/io/unstable/sha256-lanes.ts';
 
 const CONTENT = randomBytes(65 * LEAF + 100);
 const lanes = loadLanes();

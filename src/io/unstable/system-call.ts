@@ -1,5 +1,6 @@
 import { constants } from 'node:fs';
 import { readFile } from 'node:fs/promises';
+import { isEnabled } from './switches.ts';
 
 /** Numbers from syscalls(2): the forms of mkdir and symlink, and openat. */
 const CALLS: Partial<Record<NodeJS.Architecture, { making: readonly number[]; openat: number }>> = {
@@ -15,7 +16,7 @@ const READS_MAX = 64;
  */
 export async function isMakingName(thread: number): Promise<boolean> {
   const calls = CALLS[process.arch];
-  if (calls === undefined) return false;
+  if (calls === undefined || !isEnabled('caller-syscall')) return false;
   for (let reads = 0; reads < READS_MAX; reads++) {
     const line = await readFile(`/proc/${thread}/syscall`, 'latin1').catch(() => '-1');
     if (line.startsWith('running')) continue;

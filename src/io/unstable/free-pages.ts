@@ -1,6 +1,6 @@
 import { getHeapStatistics } from 'node:v8';
 import { MIB } from '../../base/limits.ts';
-import { ownFunction } from './own-functions.ts';
+import { ownFunction } from '../os/own-functions.ts';
 
 /** A trim stops the process for some milliseconds, and is worth that for so many bytes. */
 const FREE_BYTES_MIN = 16 * MIB;

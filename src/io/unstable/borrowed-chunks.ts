@@ -1,6 +1,7 @@
 import { Socket } from 'node:net';
 import type { Readable } from 'node:stream';
 import { KIB } from '../../base/limits.ts';
+import { isEnabled } from './switches.ts';
 
 /**
  * node:http2 makes a buffer for each piece of a stream, and passes it through a Readable. A block
@@ -31,6 +32,7 @@ export function borrowChunks(
   stream: Readable,
   onChunk: (bytes: Buffer, length: number) => void,
 ): (() => void) | undefined {
+  if (!isEnabled('http2-buffer')) return undefined;
   if (socketMembers === undefined) {
     const socket = new Socket();
     socketMembers = ['kBuffer', 'kBufferCb', 'kBufferGen'].map((name) => memberOf(socket, name));
