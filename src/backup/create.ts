@@ -3,9 +3,9 @@ import { EMPTY_BYTES, fromHex } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { instantOfMs, msOfInstant } from '../base/instant.ts';
-import { isSameLineage } from '../core/namespace/cluster-copies.ts';
 import { momentName } from '../core/namespace/history/moments.ts';
 import { BackupManifest, type BackupSums } from '../gen/ringfs/v1/backup.ts';
+import type { Milestone } from '../gen/ringfs/v1/descent.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { SnapshotService } from '../ports/snapshots.ts';
 import type { ContentKey } from '../ports/transport-keys.ts';
@@ -14,17 +14,20 @@ import { BlockSender } from './block-sender.ts';
 import { Catalog } from './catalog.ts';
 import { DamageCheck } from './damage.ts';
 import { Lock, type LockComponents } from './lock.ts';
-import { type Backup, MANIFESTS, objectNames, orderAfter, readManifests } from './manifests.ts';
-import { checkEpoch, claim, type Marker } from './marker.ts';
+import { type Backup, knows, MANIFESTS, objectNames, orderAfter, readManifests } from './manifests.ts';
+import { checkOwner, claim, type Marker } from './marker.ts';
 import { putNamed } from './named-objects.ts';
 import { reachOf } from './reach.ts';
+import { addReceipts } from './receipts.ts';
 import { type Entry, Repository } from './repository.ts';
 import { type Base, TreeSaver, type TreeSaverComponents } from './tree-saver.ts';
 
 export interface CreateComponents extends LockComponents, Pick<TreeSaverComponents, 'fetch' | 'signal'> {
   readonly snapshots: SnapshotService;
-  readonly versions: VersionService;
+  readonly versions: Pick<VersionService, 'holding' | 'changed' | 'setMilestone'>;
   readonly cluster: Marker & { readonly epoch: string };
+  /** Of the metadata servers. */
+  readonly addresses: string[];
   readonly key: ContentKey | undefined;
   /** For a standby: the Unix time of the moment of its source that it has. */
   readonly sourceTimeMs?: number | undefined;
@@ -70,9 +73,10 @@ export async function createBackup(
   await claim(store, marker, adopts);
   return await Lock.holding(c, 'create', async (lock) => {
     const { backups } = await readManifests(store);
-    checkEpoch(backups, c.cluster, adopts);
+    const origin = { ...c.cluster, addresses: c.addresses, milestones: await versions.setMilestone(signal) };
+    if (!adopts) checkOwner(backups, origin, directory.path);
     const repository = await Repository.open(store, marker, c.key);
-    const last = backups.findLast((each) => isSameLineage(each, c.cluster) && each.root === directory.ino);
+    const last = backups.findLast((each) => knows(origin, each) && each.root === directory.ino);
     const whole = await wholeBase(repository, last, signal);
     const sender = new BlockSender({ ...c, repository, lock });
     const baseMoment = (await unlessGone(snapshots.find('-0s', signal)))?.moment ?? 0;
@@ -95,6 +99,9 @@ export async function createBackup(
         root: directory.ino,
         identity: marker.identity,
         epoch,
+        addresses: c.addresses,
+        // An image from before the snapshot must lack the milestone of this backup.
+        milestones: relevant(await versions.setMilestone(signal), backups),
         // A backup that lacks files is no base, so the next one tries them again.
         baseMoment: saved.omittedFiles === 0 ? baseMoment : 0,
         indexes: [...repository.index.names],
@@ -102,6 +109,7 @@ export async function createBackup(
       await new Catalog(store).update(objectNames(backups, manifest.indexes));
       await lock.confirm();
       const id = await putNamed(store, MANIFESTS, BackupManifest.encode(manifest).finish());
+      await addReceipts(store, [...backups, { id }]);
       // A prune that begins after this sees the manifest.
       await lock.confirm();
       return {
@@ -116,6 +124,12 @@ export async function createBackup(
       throw error;
     });
   });
+}
+
+/** The last milestone, and those that prove the descent from these backups. */
+function relevant(descent: readonly Milestone[], backups: readonly Backup[]): Milestone[] {
+  const timelines = new Set(backups.map(({ milestones }) => milestones.at(-1)?.timeline));
+  return descent.filter((each) => each === descent.at(-1) || timelines.has(each.timeline));
 }
 
 /**

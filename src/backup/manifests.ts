@@ -1,4 +1,5 @@
 import { msOfInstant } from '../base/instant.ts';
+import { descendsFrom } from '../core/namespace/cluster-copies.ts';
 import { BackupManifest } from '../gen/ringfs/v1/backup.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
@@ -12,6 +13,13 @@ export interface Backup extends BackupManifest {
   /** The hash of the manifest. */
   readonly id: string;
 }
+
+/** The cluster that makes or has made a backup. */
+export type Origin = Pick<BackupManifest, 'identity' | 'epoch' | 'addresses' | 'milestones'>;
+
+/** Whether `backup` was made in the history of `origin`, and not by another cluster or copy. */
+export const knows = (origin: Origin, backup: Backup): boolean =>
+  origin.identity === backup.identity && descendsFrom(origin, backup);
 
 export interface Manifests {
   /** Those of one directory are in the order in which they were made. */

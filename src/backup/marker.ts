@@ -1,9 +1,9 @@
 import { z } from 'zod';
-import { isSameLineage, type Lineage } from '../core/namespace/cluster-copies.ts';
+import { type Standing, standingOf } from '../core/namespace/cluster-copies.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { HASHED_NAME } from './catalog.ts';
-import { MANIFESTS } from './manifests.ts';
+import { type Backup, MANIFESTS, type Origin } from './manifests.ts';
 import { decoded } from './named-objects.ts';
 
 const MARKER = 'ringfs-backup.json';
@@ -54,16 +54,25 @@ export function checkContentKey({ contentKey }: Marker, ofCluster: string): void
   );
 }
 
+const REASONS: Readonly<Record<Exclude<Standing, 'owner'>, string>> = {
+  recovered: 'a restore or a recovery lies between these backups and this cluster, so it may be a copy',
+  elsewhere: 'the last backup came from servers at other addresses, so this cluster may be a copy',
+  setBack:
+    'the history of this cluster lacks the last backup, so this cluster or the maker of that backup may be a copy',
+};
+
 /**
- * The stale backup of a copy would pass for the newest one of its original. So the first backup of
- * a further epoch must adopt the place. Throws BackupError.
+ * The stale backup of a copy would pass for the newest one of its original. So the maker of the
+ * last backup owns a directory of the place, until another cluster adopts it. Throws BackupError.
  */
-export function checkEpoch(backups: readonly Lineage[], own: Lineage, adopts: boolean): void {
+export function checkOwner(backups: readonly Backup[], own: Origin, path: string): void {
   const related = backups.filter(({ identity }) => identity === own.identity);
-  if (adopts || related.length === 0 || related.some((each) => isSameLineage(each, own))) return;
+  const last = related.findLast((each) => each.path === path) ?? related.at(-1);
+  const standing = last === undefined ? 'owner' : standingOf(own, last);
+  if (standing === 'owner') return;
   throw new BackupError(
-    'a restore or a recovery lies between these backups and this cluster, so it may be a copy',
-    'in a drill, name another place; if this cluster replaces the former one, add --adopt once',
+    REASONS[standing],
+    'in a drill, name another place; if this cluster is the original or replaces it, add --adopt once',
   );
 }
 

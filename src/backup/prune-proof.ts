@@ -18,7 +18,7 @@ export async function allBackups(store: ObjectStore, force: boolean): Promise<re
   if (unreadable.length > 0) {
     throw new BackupError(
       `the backup ${shortName(unreadable[0]!)} is damaged`,
-      `to give it up, delete ${MANIFESTS}/${unreadable[0]}`,
+      `to give it up, delete ${MANIFESTS}/${unreadable[0]} and run: ringfs backup repair`,
     );
   }
   if (force) return backups;

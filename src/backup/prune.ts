@@ -14,6 +14,7 @@ import { type Backup, objectNames } from './manifests.ts';
 import type { Marker } from './marker.ts';
 import { allBackups, provenBlocks } from './prune-proof.ts';
 import { readObject } from './read-object.ts';
+import { receiptName } from './receipts.ts';
 import { idOf, Repository } from './repository.ts';
 import { type Keeping, Retention } from './retention.ts';
 
@@ -87,6 +88,7 @@ async function pruneWith(c: PruneComponents, keeping: Keeping, lock: Lock | unde
   await lock.confirm();
   const indexes = new Set([...(await index.write(bundles)), ...index.notesOfDamage]);
   const stays = new Set(bundles.map(({ name }) => name));
+  await lock.delete(pruned.removed.map(({ id }) => receiptName(id)));
   await lock.delete(objectNames(pruned.removed));
   await lock.delete(
     objectNames(

@@ -4,6 +4,7 @@ import { Lock } from './lock.ts';
 import { readManifests } from './manifests.ts';
 import type { PruneComponents } from './prune.ts';
 import { reachOf } from './reach.ts';
+import { missingBackups, receiptName } from './receipts.ts';
 import { Repository } from './repository.ts';
 
 export interface Repaired {
@@ -15,11 +16,13 @@ export interface Repaired {
   readonly lostBlocks: number;
   /** The ids of damaged manifests, which cannot be rebuilt. */
   readonly lostBackups: readonly string[];
+  /** The ids of missing manifests. They are not reported again. */
+  readonly forgottenBackups: readonly string[];
 }
 
 /**
- * Rebuilds lost and damaged indexes from the bundles. It deletes only indexes that cannot be read.
- * Throws BackupError, ObjectStoreError.
+ * Rebuilds lost and damaged indexes from the bundles. It deletes only indexes that cannot be read,
+ * and the receipts of missing backups. Throws BackupError, ObjectStoreError.
  */
 export function repair(c: PruneComponents, dryRun: boolean): Promise<Repaired> {
   const { store, signal } = c;
@@ -36,14 +39,22 @@ export function repair(c: PruneComponents, dryRun: boolean): Promise<Repaired> {
     const lost = await new DamageCheck(repository, { signal }).probe(blocks);
     const found = [...blocks].filter((id) => scanned.has(id));
     const removedIndexes = index.unreadable.map((name) => `${INDEXES}/${name}`);
+    const forgottenBackups = await missingBackups(store, { backups });
     if (lock !== undefined) {
       await lock.confirm();
       await index.noteDamage();
       if (found.length > 0) await index.write(index.bundlesOf(found));
       // A rebuilt index may have the name of the damaged one.
       await lock.delete(removedIndexes.filter((_, at) => !index.names.has(index.unreadable[at]!)));
+      await lock.delete(forgottenBackups.map(receiptName));
     }
-    return { foundBlocks: found.length, removedIndexes, lostBlocks: lost.length, lostBackups: unreadable };
+    return {
+      foundBlocks: found.length,
+      removedIndexes,
+      lostBlocks: lost.length,
+      lostBackups: unreadable,
+      forgottenBackups,
+    };
   };
   return dryRun ? run() : Lock.holding(c, 'prune', run);
 }

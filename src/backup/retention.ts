@@ -1,7 +1,6 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
-import { isSameLineage, type Lineage } from '../core/namespace/cluster-copies.ts';
 import { BackupManifest } from '../gen/ringfs/v1/backup.ts';
-import { type Backup, isEmpty, orderOf } from './manifests.ts';
+import { type Backup, isEmpty, knows, type Origin, orderOf } from './manifests.ts';
 
 export interface Keeping {
   /** So many of each directory stay. At least 1. */
@@ -10,8 +9,8 @@ export interface Keeping {
   readonly withinMs?: number | undefined;
   /** If set, the backups of other directories all stay. */
   readonly onlyPath?: string | undefined;
-  /** If set, the backups of other origins all stay, except with `force`. */
-  readonly onlyOrigin?: Lineage | undefined;
+  /** If set, the backups that this cluster does not know all stay, except with `force`. */
+  readonly onlyOrigin?: Origin | undefined;
   /** Any later backup of a directory replaces an earlier one, and the span ends now. */
   readonly force?: boolean | undefined;
 }
@@ -31,7 +30,7 @@ export class Retention {
     if (later.path !== earlier.path) return false;
     return (
       this.#keeping.force === true ||
-      (isSameLineage(later, earlier) &&
+      (knows(later, earlier) &&
         later.unreadableFiles <= earlier.unreadableFiles &&
         (isEmpty(earlier) || !isEmpty(later)))
     );
@@ -50,7 +49,7 @@ export class Retention {
   }
 
   /** The backups that would go after one more that is whole and has files. */
-  removedAfter(oldestFirst: readonly Backup[], next: Lineage & Pick<Backup, 'path'>): Backup[] {
+  removedAfter(oldestFirst: readonly Backup[], next: Origin & Pick<Backup, 'path'>): Backup[] {
     const sums = { files: 1, directories: 1, bytes: 0 };
     const planned = { ...BackupManifest.decode(EMPTY_BYTES), ...next, id: '', orderMs: this.#nowMs, sums };
     return [...this.removedOf([...oldestFirst, planned]).keys()];
@@ -60,7 +59,7 @@ export class Retention {
   #stays(backup: Backup, later: readonly Backup[]): boolean {
     const { newest, withinMs, onlyPath = backup.path, onlyOrigin = backup, force = false } = this.#keeping;
     if (onlyPath !== backup.path || later.length < newest) return true;
-    if (!force && !isSameLineage(onlyOrigin, backup)) return true;
+    if (!force && !knows(onlyOrigin, backup)) return true;
     // A backup is old only if the clocks of this machine and of the cluster both say so.
     const endMs = force ? this.#nowMs : Math.min(this.#nowMs, orderOf(later[0]!));
     return withinMs !== undefined && orderOf(backup) >= endMs - withinMs;

@@ -1,4 +1,5 @@
 import type { Ino } from '../base/ids.ts';
+import type { Milestone } from '../gen/ringfs/v1/descent.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { CountLinks, PathEvent, Removal, Visitor } from '../gen/ringfs/v1/versions.ts';
 
@@ -25,6 +26,8 @@ export interface VersionService {
   ): Promise<ReadonlySet<number> | undefined>;
   /** The same questions, with the answers that a key for a directory would get. */
   forVisitor(visitor: Visitor): VersionService;
+  /** Returns the descent of the cluster, which ends with a new milestone. Empty below level 5. */
+  setMilestone(signal?: AbortSignal): Promise<Milestone[]>;
   /** Runs `work` with a new snapshot of a directory, and deletes that afterwards. */
   holding<T>(
     directory: { readonly ino: Ino; readonly path: string },

@@ -85,6 +85,32 @@ describe('backups of a cluster', () => {
     await fails(/missing or damaged/, 'backup', 'verify', local('disk'), '--fast');
   });
 
+  it('of several directories are listed together, and a deleted one is reported', async () => {
+    const place = local('several');
+    await shAsync(`cd ${cluster.mount} && mkdir one two && touch one/a 'two/b\nc'`);
+    const { name } = await json('create', place, '--path', '/one');
+    await json('create', place, '--path', '/two');
+    const two = await succeeds('ls', '-R', '/two', '--data', cluster.data);
+    assert.equal(await succeeds('backup', 'ls', place), `/one/a\n${two}`);
+    assert.equal(await succeeds('backup', 'ls', place, '/one/a'), '/one/a\n');
+    await fails(/no backup has all of \/three/, 'backup', 'ls', place, '/three');
+    await fails(/several directories/, ...backup('restore', place));
+    await shAsync(`rm ${place}/backups/${name}*`);
+    await fails(new RegExp(`1 backup is missing: ${name}`), 'backup', 'verify', place);
+    assert.match(await succeeds('backup', 'repair', place), /gave up the missing backup/);
+    await succeeds('backup', 'verify', place);
+  });
+
+  it('refuse a place whose disk of the last time is not mounted', async () => {
+    const [usb, args] = [local('usb'), backup('create', local('usb/ringfs'), '--path', '/one')];
+    const create = [process.execPath, RINGFS_MAIN, ...args].join(' ');
+    await shAsync(`mkdir ${usb} && unshare -rm sh -ec 'mount -t tmpfs usb ${usb}; ${create}'`);
+    await fails(/went to a disk at .*usb, which is not mounted/, ...args);
+    assert.deepEqual(readdirSync(usb), []);
+    await succeeds(...args, '--force');
+    await succeeds(...args);
+  });
+
   it('of release 0.2.0 are read, repaired and pruned', async () => {
     await shAsync(`tar -xzf ${FIXTURES}/a24003d2.backups.tar.gz -C ${store.root}`);
     const [{ name }] = await json('list', local('plain'));

@@ -2,6 +2,7 @@ import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, fetchServerStatus, requestBlockNodes } from '../../io/grpc/admin-client.ts';
 import { formatBytes } from '../../text/output.ts';
 import { leadsAnother } from '../server-statuses.ts';
+import { addressRisks, type Detour } from './address-risks.ts';
 import { type Finding, failure, warning } from './finding.ts';
 import { type LackingCopies, lackingCopies, withAbsentPositions, withTrueShares } from './ring-state.ts';
 import { mayFailOf, risksOf } from './risks.ts';
@@ -38,6 +39,8 @@ export interface ClusterReport {
 
 interface Answer {
   readonly report: ServerReport;
+  /** Set if it was reached at another address than the one that it advertises. */
+  readonly detour?: Detour | undefined;
   /** The servers that it names. */
   readonly others: readonly Target[];
   /** Only of a leader. */
@@ -80,6 +83,10 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
   const seen = { servers, leader: lead.report, registry: lead.registry };
   const risks = [
     ...leaderRisks(leaders),
+    ...(await addressRisks(
+      answers.flatMap(({ detour }) => detour ?? []),
+      STATUS_TIMEOUT_MS,
+    )),
     ...risksOf(seen),
     ...registryRisks(lead),
     ...(await contentRisks(answers, lead)),
@@ -195,6 +202,7 @@ async function ask(target: Target): Promise<Answer> {
     const others = [...expectedBy(answer), ...ringOf(status)];
     return {
       ...answer,
+      detour: status.address === target.address ? undefined : { status, reachedAt: target.address },
       copyBytes: status.block?.storedBytes ?? 0,
       others: others.filter(({ address }) => address !== '' && address !== status.address),
     };

@@ -13,7 +13,6 @@ const ROLES = {
   [MirrorRole.FROZEN]: 'frozen',
   [MirrorRole.STANDBY]: 'standby',
   [MirrorRole.PROMOTING]: 'promoting',
-  [MirrorRole.UNRECOGNIZED]: 'unknown',
 } as const;
 
 export interface PeerReport {

@@ -56,7 +56,7 @@ export function addBackup(root: Command): void {
     .option('--path <dir>', 'the directory of the tree', '/')
     .option('--every <time>', 'go on running, and make a backup in each such period', duration(1, 365 * DAY))
     .option('--keep <n>', 'afterwards delete all but so many backups of this directory', parseCount)
-    .option('--adopt', 'go on with the backups of a cluster that this one replaces')
+    .option('--adopt', 'go on with the backups of a cluster that this one replaces, or after a move')
     .option('--existing', 'fail if the place has no backups yet, as on a disk that is not mounted')
     .option('--allow-stale', 'also save a standby that is far behind its source')
     .option('--force', 'write below a mount point without its disk, and prune as prune --force does')
@@ -76,7 +76,7 @@ function addUpkeep(add: (name: string) => Command): void {
     .option('--fast', 'read the trees, and only look whether the content is there')
     .action(lazily(commands.backupUpkeep, (module) => module.runVerify));
   writing(add('repair'))
-    .description('rebuild damaged or lost indexes from the bundles')
+    .description('rebuild damaged or lost indexes from the bundles, and give up missing backups')
     .addOption(dryRun())
     .action(lazily(commands.backupUpkeep, (module) => module.runRepair));
   guarded(writing(add('prune')), { durations: ['--keep-within'] })
@@ -95,7 +95,7 @@ function addUpkeep(add: (name: string) => Command): void {
 function addReading(add: (name: string) => Command): void {
   add('ls')
     .description('show the files of a backup')
-    .argument('[path]', 'a file or a directory, by the path that it had (default: that of the backup)')
+    .argument('[path]', 'a file or a directory, by the path that it had (default: each saved directory)')
     .option('--backup <name>', 'which one (default: the newest)', parseName)
     .option('-l, --long', 'with mode, owner, size and time')
     .option('-R, --recursive', 'all below the directory')

@@ -7,6 +7,7 @@ import { removeClient, setClient } from './clients.ts';
 import { beginEpoch, initCluster, raiseLevel, setGarbageHold } from './cluster.ts';
 import { applyCommit } from './commit.ts';
 import { delegate, revokeDelegations } from './delegations.ts';
+import { setMilestone } from './descent.ts';
 import { forget } from './history/forget.ts';
 import { keepingPast } from './history/keeping-rows.ts';
 import { removeRetention, setRetention } from './history/retention.ts';
@@ -25,7 +26,7 @@ import { repack } from './repack.ts';
 import { CLUSTER } from './rows.ts';
 import { expireSessions, openSession } from './sessions.ts';
 import { changeForms, forgetForms } from './tiers/forms.ts';
-import { removeTier, renewTier, setTier, tickTiers } from './tiers/tiers.ts';
+import { removeTier, setTier, tickTiers } from './tiers/tiers.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 import { countInodes, countReaped, countUsage } from './usage/count.ts';
 import { setQuota } from './usage/quotas.ts';
@@ -150,8 +151,8 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return setTier(rows, index, body.value);
     case 'removeTier':
       return removeTier(rows, index, body.value);
-    case 'renewTier':
-      return renewTier(rows, index, body.value);
+    case 'setMilestone':
+      return setMilestone(rows, index, body.value);
     case 'tickTiers':
       return tickTiers(rows, index, body.value);
     case 'changeForms':

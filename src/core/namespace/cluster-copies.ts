@@ -1,7 +1,9 @@
 import type { NodeOrigin } from '../../gen/ringfs/v1/block.ts';
+import type { Milestone } from '../../gen/ringfs/v1/descent.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { RaftSender } from '../../gen/ringfs/v1/raft.ts';
 import type { BlockNodeRow, ClusterRow } from '../../gen/ringfs/v1/rows.ts';
+import { hasPassed } from './descent.ts';
 import { awaitsEpoch } from './identity.ts';
 
 /**
@@ -49,31 +51,33 @@ export function ringRefusal(
   return address === origin.address ? undefined : `${id} is registered at ${address}`;
 }
 
-/** The one cluster that may write and delete in a bucket. */
-export interface BucketOwner {
+/** A cluster, as a bucket or a backup records it. RingFS 0.2.0 has recorded no addresses. */
+export interface Claimant {
   readonly epoch: string;
-  /** Of its block nodes. */
   readonly addresses: readonly string[];
-  /** `Tier.renewed_at`. Only the owner raises it, so a copy never catches up. */
-  readonly renewedAt: number;
+  /** Oldest first. None below level 5. */
+  readonly milestones: readonly Milestone[];
 }
 
 /**
- * How a cluster relates to the owner of a bucket with its identity.
+ * How a cluster relates to the owner of a bucket or of backups with its identity.
  *
  * - `recovered`: a restore or a forced recovery lies between them.
- * - `elsewhere`: none of its living nodes has an address of the owner. It is a clone, or has moved.
- * - `setBack`: it runs at the addresses of the owner, from older disks.
+ * - `elsewhere`: it has no address of the owner. It is a clone, or has moved.
+ * - `setBack`: its history lacks the last milestone of the owner. One of them runs from an image.
  */
-export type BucketStanding = 'owner' | 'recovered' | 'elsewhere' | 'setBack';
+export type Standing = 'owner' | 'recovered' | 'elsewhere' | 'setBack';
 
-/**
- * `self.renewedAt` must be read after `owner`. RingFS 0.2.0 has noted no owner. Its bucket belongs
- * to the cluster that was never recovered.
- */
-export function bucketStanding(owner: BucketOwner | undefined, self: BucketOwner): BucketStanding {
-  if ((owner?.epoch ?? '') !== self.epoch) return 'recovered';
-  if (owner === undefined) return 'owner';
-  if (!self.addresses.some((address) => owner.addresses.includes(address))) return 'elsewhere';
-  return self.renewedAt < owner.renewedAt ? 'setBack' : 'owner';
+/** Without a milestone of `earlier`, only the epochs can be compared. */
+export function descendsFrom(later: Claimant, earlier: Claimant): boolean {
+  const last = earlier.milestones.at(-1);
+  return later.epoch === earlier.epoch && (last === undefined || hasPassed(later.milestones, last));
+}
+
+/** `self.milestones` must be read after `owner`. */
+export function standingOf(self: Claimant, owner: Claimant): Standing {
+  if (owner.epoch !== self.epoch) return 'recovered';
+  const sharesAddress = self.addresses.some((address) => owner.addresses.includes(address));
+  if (owner.addresses.length > 0 && !sharesAddress) return 'elsewhere';
+  return descendsFrom(self, owner) ? 'owner' : 'setBack';
 }

@@ -46,11 +46,6 @@ export function coveringDirectory(attr: Pick<Attr, 'ino' | 'mode' | 'parent' | '
   return isDirectory(attr) ? attr.ino : attr.parent || (attr.names?.home ?? 0);
 }
 
-/** All inodes whose delegation would cover this one. */
-export function delegableOver(attr: Attr): number[] {
-  return isRegular(attr) ? [attr.ino, coveringDirectory(attr)] : [coveringDirectory(attr)];
-}
-
 /** The session that holds the delegation of this very inode. */
 export function holderOf(rows: Rows, ino: number): number | undefined {
   return rows.read(delegationKey(ino), DELEGATION)?.session;

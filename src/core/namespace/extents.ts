@@ -1,3 +1,4 @@
+import { firstIndexWhere } from '../../base/bisect.ts';
 import { equalBytes, toBinary } from '../../base/bytes.ts';
 import { CHUNK_SIZE_BYTES, INLINE_BYTES_MAX } from '../../base/limits.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
@@ -166,14 +167,7 @@ export function extentsIn(list: readonly Extent[], from: number, to: number): Ex
 
 /** Index of the first extent that ends after `offset`. The length of the list if there is none. */
 function firstEndingAfter(list: readonly Extent[], offset: number): number {
-  let low = 0;
-  let high = list.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (endOf(list[middle]!) <= offset) low = middle + 1;
-    else high = middle;
-  }
-  return low;
+  return firstIndexWhere(list, (extent) => endOf(extent) > offset);
 }
 
 /**

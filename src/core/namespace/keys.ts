@@ -36,6 +36,7 @@ export const TABLE = {
   clients: 0x51,
   tiers: 0x52,
   mirror: 0x53,
+  descent: 0x54,
   lock: 0x60,
   quota: 0x61,
   snapshot: 0x62,

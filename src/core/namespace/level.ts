@@ -85,7 +85,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   tickTiers: LEVEL.tiers,
   changeForms: LEVEL.tiers,
   forgetForms: LEVEL.tiers,
-  renewTier: LEVEL.safetyNets,
+  setMilestone: LEVEL.safetyNets,
   changeMirror: LEVEL.mirror,
   moveSetting: LEVEL.safetyNets,
   noteRestored: LEVEL.safetyNets,

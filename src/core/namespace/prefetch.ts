@@ -114,7 +114,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'changeMirror':
     case 'setTier':
     case 'removeTier':
-    case 'renewTier':
+    case 'setMilestone':
     case 'tickTiers':
     case 'rollUp':
     case 'setQuota':

@@ -1,4 +1,5 @@
-import { BinaryReader, BinaryWriter } from '../../gen/protobuf.ts';
+import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import { Descent } from '../../gen/ringfs/v1/descent.ts';
 import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
 import { MirrorRow } from '../../gen/ringfs/v1/mirror.ts';
 import {
@@ -7,7 +8,6 @@ import {
   ClientList,
   CommitResult,
   Dentry,
-  type MessageFns,
   Moment,
   Schedule,
   Snapshot,
@@ -59,9 +59,14 @@ class RowWriter extends BinaryWriter {
 }
 
 class SaturatingReader extends BinaryReader {
-  override uint64(): number {
-    return readable(super.uint64());
+  override uint64(): bigint {
+    return BigInt(readable(Number(super.uint64())));
   }
+}
+
+interface MessageFns<T> {
+  encode(message: T, writer: BinaryWriter): BinaryWriter;
+  decode(input: BinaryReader | Uint8Array): T;
 }
 
 function decodeRow<T>(message: MessageFns<T>, bytes: Uint8Array): T {
@@ -90,7 +95,7 @@ export function bornOfStamped(bytes: Uint8Array): number {
   if (bytes[0] !== STAMP_BYTE) return 0;
   const reader = new BinaryReader(bytes);
   reader.uint32();
-  return reader.uint64();
+  return Number(reader.uint64());
 }
 
 function stampedCodec<T extends object>(
@@ -155,3 +160,4 @@ export const OWNER_USAGE: RowCodec<Usage> = codec(Usage);
 export const TIERS: RowCodec<TiersRow> = codec(TiersRow);
 export const FORM: RowCodec<Form> = codec(Form);
 export const MIRROR: RowCodec<MirrorRow> = codec(MirrorRow);
+export const DESCENT: RowCodec<Descent> = codec(Descent);

@@ -84,7 +84,7 @@ export function emptyOr(rule: Rule<string>): Rule<string> {
 
 /** One of the values of the generated enum. */
 export function enumOf<E extends number>(values: Readonly<Record<string, E>>): Rule<E> {
-  const known = new Set<number>(Object.values(values).filter((value) => value >= 0));
+  const known = new Set<number>(Object.values(values));
   return (value) => (known.has(value) ? undefined : fault(`is ${value}, an unknown value`));
 }
 

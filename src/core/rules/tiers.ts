@@ -90,7 +90,7 @@ export const formsRequest: Rule<FormsRequest> = message({
           FORMS_PER_REQUEST_MAX,
         ),
       }),
-      renew: message({ id: judgedLater }),
+      descent: message({ setMilestone: free }),
       judge: message({
         objects: listOf(
           message({ blockId, index: free, nonce, fragment: free, position: free }),
@@ -114,7 +114,6 @@ export const tiersRequest: Rule<TiersRequest> = message({
         writeThrough: free,
         mode: enumOf(TierMode),
         // The state machine sets these.
-        renewedAt: free,
         modeSince: free,
         use: free,
       }),

@@ -42,6 +42,7 @@ export const holdTree: Rule<HoldTree> = message({
   request: bytesOf(SNAPSHOT_REQUEST_BYTES),
   ino: judgedLater,
   path: textUpTo(PATH_LENGTH_MAX),
+  setMilestone: free,
 });
 
 /** Further trees of one undelete count as new directories. */
@@ -61,6 +62,8 @@ export const pathSettings: Rule<PathSettingsRequest> = message({
         original: judgedLater,
         moment: logIndex,
         aside: judgedLater,
+        deferred: free,
+        staging: judgedLater,
         made: required(
           message({
             inos: listOf(judgedLater, RESTORED_TREES_MAX),

@@ -14,11 +14,13 @@ import type { ServerOptions } from './server-options.ts';
 export class TierDisk {
   readonly files: ObjectStore;
   readonly cache: DiskCache;
+  readonly #notes: ObjectStore;
   #hasRoom = true;
 
   constructor(components: RoleComponents, { data, tierCacheBytes }: ServerOptions, stats: BlockStoreStats) {
     const bytesMax = tierCacheBytes ?? Math.floor(stats.capacityBytes * CACHE_PART_DEFAULT);
     this.files = new FolderStore(path.join(data, 'block', 'fragments'));
+    this.#notes = new FolderStore(path.join(data, 'block'));
     this.cache = new DiskCache(components, { directory: path.join(data, 'block', 'tier-cache'), bytesMax });
   }
 
@@ -37,6 +39,7 @@ export class TierDisk {
     return {
       ask,
       files,
+      notes: this.#notes,
       cache,
       cacheHasRoom: () => this.#hasRoom,
       openBucket: (bucket) => new S3Store(bucket),

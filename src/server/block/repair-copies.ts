@@ -1,4 +1,5 @@
 import { Semaphore } from '../../base/async.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { putRequest, receivedBlock } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
@@ -64,9 +65,8 @@ export class RepairCopies {
    * good copy now. Never rejects.
    */
   heal(id: BlockId): Promise<boolean> {
-    let healing = this.#healing.get(id);
-    if (healing === undefined) {
-      healing = this.#copying
+    return getOrInsert(this.#healing, id, () =>
+      this.#copying
         .run(() => this.#heal(id))
         .catch((error: unknown) => {
           // The status tells of a full disk, on which the log may lie too.
@@ -74,10 +74,8 @@ export class RepairCopies {
           this.#components.logger[level]({ err: error, block: id }, 'healing a block failed');
           return false;
         })
-        .finally(() => this.#healing.delete(id));
-      this.#healing.set(id, healing);
-    }
-    return healing;
+        .finally(() => this.#healing.delete(id)),
+    );
   }
 
   /** Resolves when the present calls of `heal` have ended. */

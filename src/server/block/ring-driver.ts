@@ -1,4 +1,5 @@
 import { fromHex } from '../../base/bytes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import { RING_EXCHANGES_PER_CALL_MAX } from '../../base/limits.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { ChordNode } from '../../core/chord/chord-node.ts';
@@ -305,9 +306,7 @@ export class RingDriver {
   async #flush(): Promise<void> {
     const byAddress = new Map<string, ChordMessage[]>();
     for (const message of this.#core.takeMessages()) {
-      const messages = byAddress.get(message.address);
-      if (messages === undefined) byAddress.set(message.address, [message]);
-      else messages.push(message);
+      getOrInsert(byAddress, message.address, () => []).push(message);
     }
     const calls: Promise<void>[] = [];
     for (const [address, messages] of byAddress) {

@@ -49,6 +49,8 @@ export class Ledger {
         (later) =>
           later.round >= round &&
           later.backup.identity === backup.identity &&
+          // The clone and its original share only the first round.
+          (round === 0 || later.backup.addresses[0] === backup.addresses[0]) &&
           (later.backup.sums!.files > 0 || backup.sums!.files === 0),
       );
       if (!isReplaced) throw new Violation('pushed-out', `no good backup replaces that of round ${round}`);

@@ -41,6 +41,20 @@ const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: Test
     (t) => t.mock.method(Retention.prototype, 'replaces', () => true),
   ],
   [
+    'a clone replaces backups',
+    'pushed-out',
+    (t) => {
+      const { replaces } = Retention.prototype;
+      t.mock.method(
+        Retention.prototype,
+        'replaces',
+        function (this: Retention, later: Backup, earlier: Backup) {
+          return replaces.call(this, later, { ...earlier, milestones: [] });
+        },
+      );
+    },
+  ],
+  [
     'the clock orders the backups',
     'pushed-out',
     (t) => {

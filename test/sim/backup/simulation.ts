@@ -5,6 +5,7 @@ import type { Backup } from '../../../src/backup/manifests.ts';
 import { repair } from '../../../src/backup/repair.ts';
 import { instantOfMs, msOfInstant } from '../../../src/base/instant.ts';
 import type { Random } from '../../../src/base/random.ts';
+import { LEVEL } from '../../../src/core/namespace/level.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
 import { ObjectStoreError } from '../../../src/ports/object-store.ts';
 import { BackupSite } from '../../support/meta/backup-site.ts';
@@ -31,11 +32,13 @@ const DEFAULTS = {
   wrongClocks: 0.35,
   kills: 0.15,
   newClusters: 0.06,
+  clones: 0.1,
+  oldLevels: 0.25,
 };
 
 /** In each round the tree changes, the store may lose something, and one or two commands run. */
 class BackupRun {
-  readonly site = new HistorySite();
+  readonly site: HistorySite;
   readonly counts = { backups: 0, prunes: 0, removed: 0, failures: 0, losses: 0, restores: 0 };
   readonly #world: World;
   readonly #options: typeof DEFAULTS;
@@ -46,10 +49,15 @@ class BackupRun {
   /** A backup may build on a wrong bit that no note names. */
   #rot: 'none' | 'unknown' | 'noted' = 'none';
   #round = 0;
+  /** From an image of the first round. */
+  #clone: Partial<CreateComponents> = {};
 
   constructor(world: World, options: typeof DEFAULTS) {
     this.#world = world;
-    this.#options = options;
+    // Below level 5 no milestone orders the backups, or tells a clone from its original.
+    const isOld = world.random('level').next() < options.oldLevels;
+    this.site = new HistorySite(isOld ? LEVEL.tiers : undefined);
+    this.#options = isOld ? { ...options, clones: 0 } : options;
     this.#random = world.random('backups');
     this.#backups = new BackupSite(this.site, world.seed);
     this.#ledger = new Ledger(this.#backups);
@@ -59,6 +67,7 @@ class BackupRun {
     await this.site.retain('/', 86_400);
     await this.site.make('/src/', ...DIRECTORIES.map((path) => `${path}/`));
     await this.#playRound(async () => [await this.#create({})]);
+    this.#clone = { ...(await this.#backups.clone()), addresses: ['clone:1'] };
     while (++this.#round <= this.#options.rounds) {
       if (this.#happens('losses')) await this.#lose();
       await this.#playRound(() => this.#commands());
@@ -151,7 +160,9 @@ class BackupRun {
     const work = this.#pick(['create', 'create', 'create', 'create', 'prune', 'prune', 'prune', 'repair']);
     this.#world.trace(`round ${process}: ${work} begins with ${JSON.stringify(faults)}`);
     try {
-      if (work === 'create') return await this.#create(parts);
+      if (work === 'create') {
+        return await this.#create({ ...parts, ...(this.#happens('clones') && this.#clone) });
+      }
       await (work === 'prune' ? this.#prune(parts) : repair(this.#backups.components(parts), false));
     } catch (error) {
       if (!(error instanceof BackupError || error instanceof ObjectStoreError)) throw error;

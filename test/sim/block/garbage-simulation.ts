@@ -5,7 +5,7 @@ import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { blockKey, TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
 import { BLOCK } from '../../../src/core/namespace/rows.ts';
 import type { BlockCopy, Extent, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { GarbageCollector } from '../../../src/server/meta/leader/garbage-collector.ts';
+import { GarbageCollector } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { BlockCluster } from '../../support/blocks/block-cluster.ts';
 import { type TestBlock, testBlock } from '../../support/blocks/test-blocks.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';

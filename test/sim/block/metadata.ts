@@ -25,12 +25,13 @@ import {
   BlockNodeRegistry,
   type ReportDetails,
   stateOf,
-} from '../../../src/server/meta/leader/block-node-registry.ts';
-import { GarbageCollector } from '../../../src/server/meta/leader/garbage-collector.ts';
+} from '../../../src/server/meta/leader/block-nodes/block-node-registry.ts';
+import { GarbageCollector } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { servingNodes } from '../../../src/server/meta/leader/leader-state.ts';
 import { manageBlockNodes } from '../../../src/server/meta/manage-block-nodes.ts';
 import { FormService } from '../../../src/server/meta/tiers/form-service.ts';
 import { manageTiers } from '../../../src/server/meta/tiers/manage-tiers.ts';
+import { Timeline } from '../../../src/server/meta/timeline.ts';
 import type { TestBlock } from '../../support/blocks/test-blocks.ts';
 import { wholeBlock } from '../../support/blocks/tier-site.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
@@ -184,6 +185,7 @@ export class SimMetadata {
       timers: this.#process,
       logger: new SimLogger(this.#process),
       brake: collector.brake,
+      timeline: new Timeline({ replica, random: this.#random }),
     };
     const forms = new FormService({ ...parts, graceMs: () => this.#options.graceMs / 2 });
     this.#lead = { replica, collector, registry, forms };

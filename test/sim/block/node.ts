@@ -11,7 +11,7 @@ import { type RpcAcceptor, type RpcConnector, RpcError } from '../../../src/port
 import { BlockServer } from '../../../src/server/block/block-server.ts';
 import { afterHello } from '../../../src/server/block/greeting.ts';
 import type { TierAdapters } from '../../../src/server/block/tiers/tiers.ts';
-import type { ReportDetails } from '../../../src/server/meta/leader/block-node-registry.ts';
+import type { ReportDetails } from '../../../src/server/meta/leader/block-nodes/block-node-registry.ts';
 import { isTransient } from '../../../src/server/meta/replica.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import { SimLogger, SimProcess, Violation, type World } from '../harness/world.ts';

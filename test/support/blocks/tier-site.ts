@@ -12,10 +12,12 @@ import {
   type TierCallReply,
   type TierWork,
 } from '../../../src/gen/ringfs/v1/tiers.ts';
+import { systemRandom } from '../../../src/io/os/system-random.ts';
 import type { LeafCache } from '../../../src/ports/leaf-cache.ts';
 import type { Tiers } from '../../../src/server/block/tiers/tiers.ts';
-import { BlockNodeRegistry } from '../../../src/server/meta/leader/block-node-registry.ts';
+import { BlockNodeRegistry } from '../../../src/server/meta/leader/block-nodes/block-node-registry.ts';
 import { FormService } from '../../../src/server/meta/tiers/form-service.ts';
+import { Timeline } from '../../../src/server/meta/timeline.ts';
 import { MemoryReplica } from '../meta/memory-replica.ts';
 import { copyMachine } from '../namespace/copy-machine.ts';
 import { NamespaceFixture } from '../namespace/namespace-fixture.ts';
@@ -53,6 +55,8 @@ export class TierSite {
   /** By endpoint. All others lead to `bucket`. */
   readonly stores = new Map<string, MemoryObjectStore>();
   readonly domains = new Map<string, string>();
+  /** Of the first node. They outlast its restart. */
+  readonly notes = new MemoryObjectStore();
   readonly #first: string;
   readonly #fs: NamespaceFixture;
   readonly #registry: BlockNodeRegistry;
@@ -67,9 +71,10 @@ export class TierSite {
       virtualNodes: 1,
       replicas: 1,
       scrubIntervalMs: 5_000,
-      tiers: () => ({
+      tiers: (name) => ({
         ask: (request) => this.#forms.answer(request),
         files: new MemoryObjectStore(),
+        notes: name === this.#first ? this.notes : new MemoryObjectStore(),
         openBucket: ({ endpoint }) => this.stores.get(endpoint) ?? bucket,
         cache: NO_CACHE,
         cacheHasRoom: () => true,
@@ -86,6 +91,7 @@ export class TierSite {
       replica,
       timers,
       logger: new RecordingLogger(),
+      timeline: new Timeline({ replica, random: systemRandom }),
       brake: undefined,
       graceMs: () => 1_000,
     });

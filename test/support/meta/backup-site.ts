@@ -64,6 +64,7 @@ export class BackupSite {
       snapshots: admin.snapshots,
       versions: admin.versions,
       cluster: { ...MARKER, epoch: '' },
+      addresses: ['a:1'],
       marker: MARKER,
       key: undefined,
       signal: undefined,
@@ -79,6 +80,20 @@ export class BackupSite {
       { ino: await this.site.ino('/src'), path: '/src' },
       adopts,
     );
+  }
+
+  /** A cluster from a disk image of this moment, whose log has grown far. It shares the tree. */
+  async clone(): Promise<Partial<CreateComponents>> {
+    const { versions } = this.site.admin;
+    const image = await versions.setMilestone();
+    let index = 1_000_000;
+    return {
+      versions: {
+        holding: versions.holding.bind(versions),
+        changed: versions.changed.bind(versions),
+        setMilestone: async () => [...image, { timeline: 'clone', index: index++ }],
+      },
+    };
   }
 
   prune(newest: number, more: Partial<CreateComponents> = {}, keeping: Partial<Keeping> = {}) {

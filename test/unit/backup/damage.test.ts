@@ -52,6 +52,7 @@ describe('damage in a place of backups', () => {
       removedIndexes: [],
       lostBlocks: 1,
       lostBackups: [],
+      forgottenBackups: [],
     });
   });
 

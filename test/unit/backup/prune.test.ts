@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe } from 'node:test';
 import { chosen, readManifests } from '../../../src/backup/manifests.ts';
 import { prune } from '../../../src/backup/prune.ts';
+import { missingBackups } from '../../../src/backup/receipts.ts';
 import type { Keeping } from '../../../src/backup/retention.ts';
 import { msOfInstant } from '../../../src/base/instant.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
@@ -19,6 +20,36 @@ describe('a prune', () => {
     await store.delete(named(backups, 'backups/'));
     await assert.rejects(backups.prune(2), /shows data and no backup/);
     assert.deepEqual(named(backups, 'data/'), bundles);
+  });
+
+  test('hides no missing backup, and feigns none if it or a backup is killed', async (backups) => {
+    const { backup } = await backups.create();
+    await backups.store.delete(named(backups, 'backups/'));
+    for (const run of [() => backups.create(), () => backups.prune(1)]) {
+      for (let [writes, isDone] = [0, false]; !isDone; writes++) {
+        backups.writesLeft = Number.POSITIVE_INFINITY;
+        await backups.create();
+        await backups.prune(2);
+        backups.writesLeft = writes;
+        isDone = (await run().catch((error: Error) => assert.equal(error.message, 'killed'))) !== undefined;
+        assert.deepEqual(await missingBackups(backups.store, await readManifests(backups.store)), [
+          backup.id,
+        ]);
+      }
+    }
+  });
+
+  test('keeps a whole backup after a wrong bit in a block that no backup had at the last verify', async (backups) => {
+    await backups.create();
+    await backups.store.delete(named(backups, 'backups/'));
+    for (const name of named(backups, 'data/')) {
+      const bytes = backups.store.objects.get(name)!;
+      bytes[bytes.length >> 1]! ^= 1;
+    }
+    await backups.verify();
+    await backups.create();
+    await backups.prune(1);
+    assert.equal((await backups.verify()).damagedBlocks, 0);
   });
 
   test('keeps the bundles whose copies the store has spoilt', async (backups, site) => {
@@ -51,12 +82,12 @@ describe('a prune', () => {
     const cluster = { identity: 'one', contentKey: '', epoch: 'loaded' };
     for (const _ of [1, 2]) await assert.rejects(backups.create({ cluster }), /may be a copy/);
     const { backup: adopted } = await backups.create({ cluster }, true);
-    await backups.create({ cluster });
+    const { backup: last } = await backups.create({ cluster });
     const removedBy = async (keeping: Partial<Keeping>): Promise<string[]> =>
       (await backups.prune(1, {}, keeping)).removed.map(({ id }) => id);
-    assert.deepEqual(await removedBy({ onlyOrigin: cluster }), [adopted.id]);
+    assert.deepEqual(await removedBy({ onlyOrigin: last }), [adopted.id]);
     assert.deepEqual(await removedBy({}), [original[0]!.id]);
-    assert.deepEqual(await removedBy({ onlyOrigin: cluster, force: true }), [original[1]!.id]);
+    assert.deepEqual(await removedBy({ onlyOrigin: last, force: true }), [original[1]!.id]);
   });
 
   test('counts a span back from the newest backup, and writes nothing in a dry run', async (backups, site) => {

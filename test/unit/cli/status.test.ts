@@ -1,8 +1,10 @@
 import assert from 'node:assert/strict';
+import { hostname } from 'node:os';
 import { afterEach, describe, it } from 'node:test';
 import { clusterReport } from '../../../src/admin/health/cluster-report.ts';
 import { askServers, leaderAmong } from '../../../src/admin/server-statuses.ts';
 import { levelNotes } from '../../../src/cli/commands/status.ts';
+import { refuseClone } from '../../../src/daemon/server/refuse-clone.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import { NodeInfo } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
@@ -30,7 +32,7 @@ async function serve(
   let address = '';
   const unexpected = (): Promise<never> => Promise.reject(new Error('not asked for'));
   server.addAdmin({
-    status: async () => ({ ...NO_STATUS, ...status, address, health: 'ok' }),
+    status: async () => ({ ...NO_STATUS, address, ...status, health: 'ok' }),
     changeMembers: unexpected,
     upgrade: unexpected,
     dump: unexpected,
@@ -149,6 +151,28 @@ describe('the note on the cluster level', () => {
       assert.deepEqual(levelNotes(servers), []);
     }
   });
+});
+
+describe('a server that advertises another address', () => {
+  it('does not start if its original answers there', async () => {
+    const start = (advertise: string) => refuseClone({ id: 'm1', listen: '0.0.0.0:7400', advertise });
+    await assert.rejects(start(await serve({ id: 'm1' })), /another server m1 runs at/);
+    await start(await serve({ id: 'm1', host: hostname(), pid: process.pid }));
+    await start(await serve({ id: 'm2' }));
+    await start(NOWHERE);
+  });
+
+  for (const [what, there, risk] of [
+    ['nothing', undefined, /^m1 at .* where it does not answer$/],
+    ['its original', { id: 'm1', pid: 2 }, /^m1 at .* where another server answers$/],
+    ['the same process', { id: 'm1', pid: 1 }, /^$/],
+  ] as const) {
+    it(`is ok only if it answers there too: ${what} answers`, async () => {
+      const address = await serve({ ...leader, pid: 1, address: there ? await serve(there) : NOWHERE });
+      const { risks } = await clusterReport([{ id: address, address }]);
+      assert.match(risks.find((each) => each.what.includes('tells others'))?.what ?? '', risk);
+    });
+  }
 });
 
 describe('two leaders', () => {

@@ -1,8 +1,7 @@
 import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.ts';
-import { BackupError } from '../../../backup/backup-error.ts';
 import { createBackup } from '../../../backup/create.ts';
 import { readManifests, timeOf } from '../../../backup/manifests.ts';
-import { checkClaim, checkEpoch, readMarker } from '../../../backup/marker.ts';
+import { checkClaim, checkOwner, readMarker } from '../../../backup/marker.ts';
 import { type Pruned, prune } from '../../../backup/prune.ts';
 import { Retention } from '../../../backup/retention.ts';
 import { FsError } from '../../../base/errno.ts';
@@ -20,7 +19,7 @@ import { sumsText } from '../history/restore.ts';
 import { jsonOf, OMITTED, pathsText, prunedLines, report, textOf } from './report.ts';
 import { checkBarePeriod, onSchedule } from './schedule.ts';
 import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
-import { unmountedDiskOf } from './unmounted-disk.ts';
+import { checkDisk, rememberDisk } from './unmounted-disk.ts';
 
 interface CreateFlags extends BackupFlags {
   readonly path: string;
@@ -59,13 +58,7 @@ async function checkPlace(
   { existing, force }: CreateFlags,
 ): Promise<void> {
   const marker = await (existing === true ? markerOf : readMarker)(store);
-  const disk = folder === undefined || force === true ? undefined : unmountedDiskOf(folder);
-  if (disk !== undefined) {
-    throw new BackupError(
-      `/etc/fstab has a disk at ${disk}, which is not mounted`,
-      'mount it, or add --force',
-    );
-  }
+  if (folder !== undefined && force !== true) checkDisk(folder);
   if (marker === undefined) {
     warn(
       `${printable(typed)} has no backups, so this is the first one of a new place\n  if it should have some, check the path and its disk; --existing makes this an error`,
@@ -103,12 +96,13 @@ async function sourceTimeOf({ meta, rights }: TreeClient, allowStale = false): P
 
 async function showPlan(place: Place, client: TreeClient, flags: CreateFlags): Promise<void> {
   const { path, keep = Number.POSITIVE_INFINITY, force } = flags;
-  const [{ cluster }, , adopts] = await prepare(place, client, flags);
+  const [{ cluster, addresses, versions }, , adopts] = await prepare(place, client, flags);
   await checkClaim(place.store, cluster, adopts);
   const { backups } = await readManifests(place.store);
-  checkEpoch(backups, cluster, adopts);
-  const retention = new Retention({ newest: keep, onlyPath: path, onlyOrigin: cluster, force }, Date.now());
-  const removed = retention.removedAfter(backups, { ...cluster, path });
+  const origin = { ...cluster, addresses, milestones: await versions.setMilestone(place.signal) };
+  if (!adopts) checkOwner(backups, origin, path);
+  const retention = new Retention({ newest: keep, onlyPath: path, onlyOrigin: origin, force }, Date.now());
+  const removed = retention.removedAfter(backups, { ...origin, path });
   report(flags, { path, removed: removed.map(jsonOf), dryRun: true }, [
     ...removed.map((backup) => `  ${textOf(backup)}`),
     `would make a backup of ${path}, and delete ${numbered(removed.length, 'backup')}`,
@@ -126,6 +120,7 @@ async function createAndPrune(
   );
   onMade?.();
   place.bar.end();
+  if (place.folder !== undefined) rememberDisk(place.folder);
   const made = `made the backup ${textOf(backup)}: ${sumsText(jsonOf(backup))}; sent ${formatBytes(sent.bytes)}`;
   if (flags.json !== true) report(flags, undefined, [made]);
   if (silentClients.length > 0) warn(printable(`it may lack unsent changes of: ${silentClients.join(', ')}`));
@@ -165,7 +160,7 @@ async function prepare(
       return found;
     }),
   );
-  const { contentKey = '' } = await meta.topology();
+  const { contentKey = '', members } = await meta.topology();
   const { identity = '', epoch = '' } = meta.stamp ?? {};
   if (identity === '') throw new CliError('a backup needs cluster level 2', 'run: ringfs cluster upgrade');
   return [
@@ -174,6 +169,7 @@ async function prepare(
       snapshots: meta.snapshots,
       versions: meta.versions,
       cluster: { identity, contentKey, epoch },
+      addresses: members.flatMap(({ address }) => address || []),
       sourceTimeMs: await sourceTimeOf(client, allowStale),
       fetch: (id) => blocks.getStored(id),
       onProgress: ({ files, bytes }, sent) =>

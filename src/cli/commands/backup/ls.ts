@@ -1,4 +1,5 @@
 import { entriesBelow } from '../../../backup/browse.ts';
+import type { Manifests } from '../../../backup/manifests.ts';
 import { addPath, noPaths } from '../../../backup/path-list.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isDirectory } from '../../../base/posix.ts';
@@ -9,9 +10,17 @@ import { warn } from '../../../text/terminal-text.ts';
 import { fileJson } from '../files/file-format.ts';
 import { type LsFlags, lineOf } from '../files/ls.ts';
 import { treePathText } from '../files/paths.ts';
-import { chosenEntry } from './chosen-entry.ts';
+import { chosenEntry, manifestsOf } from './chosen-entry.ts';
 import { OMITTED, pathsText } from './report.ts';
 import { type BackupFlags, markerOf, withPlace } from './session.ts';
+
+/** The saved directories that lie in no other one. */
+function topsOf({ backups }: Manifests): string[] {
+  const paths = [...new Set(backups.map(({ path }) => path))].sort();
+  return paths.filter(
+    (path) => !paths.some((top) => top !== path && path.startsWith(top.replace(/\/?$/, '/'))),
+  );
+}
 
 /** It prints whole paths, as `restore --path` takes them. */
 export const runLs = (
@@ -20,25 +29,28 @@ export const runLs = (
   flags: BackupFlags & LsFlags & { readonly backup?: string },
 ): Promise<void> =>
   withPlace(typed, flags, async (place) => {
-    const chosen = await chosenEntry(place, await markerOf(place.store), {
-      backup: flags.backup,
-      path: typedPath,
-    });
-    const top = { entry: chosen.entry, path: bytesOfNames(chosen.names) };
+    const [marker, manifests] = [await markerOf(place.store), await manifestsOf(place)];
+    const { backup } = flags;
+    const showsAll = (typedPath ?? backup) === undefined && manifests.backups.length > 0;
     const damaged = noPaths();
     const options = {
       recursive: flags.recursive === true,
       onDamage: (path: Uint8Array) => addPath(damaged, path),
     };
-    const entries = isDirectory(top.entry.attr) ? entriesBelow(chosen.repository, top, options) : [top];
-    const list = flags.json === true ? new JsonList() : undefined;
-    for await (const { entry, path } of entries) {
-      place.signal.throwIfAborted();
-      if (list === undefined) await write(lineOf(path, infoOf(entry.attr), flags));
-      else await list.add(fileJson(treePathText(path), infoOf(entry.attr)));
+    let list: JsonList | undefined;
+    for (const wanted of showsAll ? topsOf(manifests) : [typedPath]) {
+      const chosen = await chosenEntry(place, marker, manifests, { backup, path: wanted });
+      const top = { entry: chosen.entry, path: bytesOfNames(chosen.names) };
+      const entries = isDirectory(top.entry.attr) ? entriesBelow(chosen.repository, top, options) : [top];
+      if (flags.json === true) list ??= new JsonList();
+      for await (const { entry, path } of entries) {
+        place.signal.throwIfAborted();
+        if (list === undefined) await write(lineOf(path, infoOf(entry.attr), flags));
+        else await list.add(fileJson(treePathText(path), infoOf(entry.attr)));
+      }
+      if (chosen.omitted.count > 0) warn(pathsText(OMITTED, chosen.omitted));
     }
     await list?.end();
-    if (chosen.omitted.count > 0) warn(pathsText(OMITTED, chosen.omitted));
     if (damaged.count === 0) return;
     throw new CliError(pathsText('damage hides entries of', damaged), 'see: ringfs backup verify');
   });

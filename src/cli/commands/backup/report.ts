@@ -34,6 +34,9 @@ export const prunedLines = ({ removed, kept, spared, bytes }: Pruned, verb = 'de
   `${verb} ${numbered(removed.length, 'backup')}; ${kept} left, in ${formatBytes(bytes)}`,
 ];
 
+export const missingText = (ids: readonly string[]): string =>
+  `${numbered(ids.length, 'backup is', 'backups are')} missing: ${ids.map(shortName).join(', ')}\n  put the files of backups/ back before the next prune, or accept the loss with: ringfs backup repair`;
+
 export const OMITTED = 'the backup lacks files that were unreadable or purged when it was made';
 
 /** None for an empty list. */

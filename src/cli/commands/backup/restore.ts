@@ -6,7 +6,7 @@ import { formatBytes, numbered } from '../../../text/output.ts';
 import { treePathText } from '../files/paths.ts';
 import { atPath, type Session, withFiles } from '../files/session.ts';
 import { sumsText } from '../history/restore.ts';
-import { chosenEntry } from './chosen-entry.ts';
+import { chosenEntry, manifestsOf } from './chosen-entry.ts';
 import { jsonOf, OMITTED, pathsText, report, textOf } from './report.ts';
 import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
 
@@ -25,7 +25,12 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
   const { store, signal, bar } = place;
   const marker = await markerOf(store);
   checkContentKey(marker, (await client.meta.topology()).contentKey ?? '');
-  const { repository, backup, entry, omitted } = await chosenEntry(place, marker, flags);
+  const { repository, backup, entry, omitted } = await chosenEntry(
+    place,
+    marker,
+    await manifestsOf(place),
+    flags,
+  );
   const { to = flags.path ?? backup.path, dryRun = false } = flags;
   const target = await atPath(to, namesOf(to));
   const total = entry.sums ?? { files: 1, bytes: entry.attr.size };

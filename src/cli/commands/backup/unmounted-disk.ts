@@ -1,8 +1,12 @@
 import { spawnSync } from 'node:child_process';
-import { realpathSync } from 'node:fs';
+import { hash } from 'node:crypto';
+import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { parseMountInfo } from '../../../../mount/mount-point.ts';
+import { mountOf, parseMountInfo } from '../../../../mount/mount-point.ts';
+import { BackupError } from '../../../backup/backup-error.ts';
 import { ifReadable } from '../../../io/os/if-readable.ts';
+import { userStateFolder } from '../../../io/os/state-folder.ts';
+import { warn } from '../../../text/terminal-text.ts';
 import { mountInfo } from '../../local-mounts.ts';
 
 /** The mount points of fstab(5). None without findmnt(8). */
@@ -29,4 +33,41 @@ export function unmountedDiskOf(folder: string, planned = plannedMountPoints()):
     .find(
       (point) => spellings.some((each) => `${each}/`.startsWith(`${point}/`)) && !mounted.has(real(point)),
     );
+}
+
+/** The file that names the mount point of the last backup of this user into `folder`. */
+const recordOf = (folder: string): string =>
+  path.join(userStateFolder(), 'backup-disks', hash('sha256', path.resolve(folder)));
+
+/** A disk that is mounted by hand or by a desktop is not in fstab(5). Warns if it cannot write. */
+export function rememberDisk(folder: string): void {
+  const point = mountOf(parseMountInfo(mountInfo()), real(path.resolve(folder)))?.mountPoint ?? '/';
+  if (point === '/') {
+    ifReadable(() => rmSync(recordOf(folder)));
+    return;
+  }
+  try {
+    const record = recordOf(folder);
+    mkdirSync(path.dirname(record), { recursive: true, mode: 0o700 });
+    writeFileSync(record, point);
+  } catch (error) {
+    warn(`could not note that this place is on the disk at ${point}: ${(error as Error).message}`);
+  }
+}
+
+/** Throws BackupError if `folder` belongs on a disk that is not mounted. */
+export function checkDisk(folder: string): void {
+  const planned = unmountedDiskOf(folder);
+  if (planned !== undefined) {
+    throw new BackupError(
+      `/etc/fstab has a disk at ${planned}, which is not mounted`,
+      'mount it, or add --force',
+    );
+  }
+  const last = ifReadable(() => readFileSync(recordOf(folder), 'utf8'));
+  if (!last || unmountedDiskOf(folder, [last]) === undefined) return;
+  throw new BackupError(
+    `the last backup went to a disk at ${last}, which is not mounted`,
+    `mount it; if that disk is gone for good, delete ${recordOf(folder)}`,
+  );
 }

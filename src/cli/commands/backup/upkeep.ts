@@ -1,5 +1,6 @@
-import { chosen, readManifests, shortName } from '../../../backup/manifests.ts';
+import { chosen, MANIFESTS, readManifests, shortName } from '../../../backup/manifests.ts';
 import { prune } from '../../../backup/prune.ts';
+import { missingBackups } from '../../../backup/receipts.ts';
 import { repair } from '../../../backup/repair.ts';
 import { Repository } from '../../../backup/repository.ts';
 import { type Verified, verify } from '../../../backup/verify.ts';
@@ -7,7 +8,8 @@ import { CliError, usageError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, table } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { whenText } from '../history/session.ts';
-import { jsonOf, pathLines, prunedLines, report, textOf } from './report.ts';
+import { manifestsOf } from './chosen-entry.ts';
+import { jsonOf, missingText, pathLines, prunedLines, report, textOf } from './report.ts';
 import { type BackupFlags, markerOf, withPlace } from './session.ts';
 
 /** The commands that need no cluster: list, verify, repair and prune. */
@@ -19,9 +21,9 @@ function refuseDamaged(ids: readonly string[]): void {
 }
 
 export const runList = (typed: string, flags: BackupFlags): Promise<void> =>
-  withPlace(typed, flags, async ({ store }) => {
-    await markerOf(store);
-    const { backups, unreadable } = await readManifests(store);
+  withPlace(typed, flags, async (place) => {
+    await markerOf(place.store);
+    const { backups, unreadable } = await manifestsOf(place);
     const all = backups.map(jsonOf);
     const rows = all.map(({ name, time, path, files, omittedFiles, bytes }) => [
       name,
@@ -48,7 +50,10 @@ export const runVerify = (
     const manifests = await readManifests(store);
     const backups = flags.backup === undefined ? manifests.backups : [chosen(manifests, flags.backup)];
     const unreadable = flags.backup === undefined ? manifests.unreadable : [];
-    if (backups.length + unreadable.length === 0) throw new CliError('no backup is finished');
+    const missing = flags.backup === undefined ? await missingBackups(store, manifests) : [];
+    if (backups.length + unreadable.length + missing.length === 0) {
+      throw new CliError('no backup is finished');
+    }
     const fast = flags.fast === true;
     const onProgress = (bytes: number, total: number): void => bar.show(bytes, total, formatBytes(total));
     const found = await verify(await Repository.open(store, marker, key), backups, {
@@ -58,12 +63,13 @@ export const runVerify = (
       onProgress,
     });
     bar.end();
-    const { blocks, bytes, damagedBlocks, damagedObjects, isNoted, needsRepair } = found;
+    const { blocks, bytes, damagedBlocks, isNoted, needsRepair } = found;
+    const damagedObjects = [...missing.map((id) => `${MANIFESTS}/${id}`), ...found.damagedObjects];
     const affected = found.affected.map(({ backup, ...rest }) => ({ name: shortName(backup.id), ...rest }));
     const ok = damagedBlocks + damagedObjects.length + unreadable.length === 0;
     const sum = `${fast ? 'looked for' : 'read'} ${numbered(blocks, 'block')} of ${numbered(backups.length, 'backup')}, in ${formatBytes(bytes)}`;
     report(flags, { ok, backups: backups.length, blocks, bytes, damagedBlocks, damagedObjects, affected }, [
-      ...damageLines(found),
+      ...damageLines({ ...found, damagedObjects }),
       ...backups
         .filter(({ omittedFiles }) => omittedFiles > 0)
         .map(
@@ -74,6 +80,7 @@ export const runVerify = (
     ]);
     refuseDamaged(unreadable);
     if (ok) return;
+    if (missing.length > 0) throw new CliError(missingText(missing));
     const rebuild = 'rebuild the index with: ringfs backup repair';
     if (damagedBlocks === 0) throw new CliError('an index is damaged; all files can still be read', rebuild);
     const resend = isNoted
@@ -96,6 +103,9 @@ export const runRepair = (typed: string, flags: BackupFlags & { readonly dryRun?
     const repaired = await repair({ ...place, marker: await markerOf(place.store) }, dryRun);
     const { foundBlocks, removedIndexes, lostBlocks } = repaired;
     report(flags, { ...repaired, dryRun }, [
+      ...repaired.forgottenBackups.map(
+        (id) => `${dryRun ? 'would give' : 'gave'} up the missing backup ${shortName(id)}`,
+      ),
       ...removedIndexes.map((name) => `${dryRun ? 'would replace' : 'replaced'} the damaged ${name}`),
       `${dryRun ? 'would add' : 'added'} ${numbered(foundBlocks, 'block')} to the index`,
     ]);

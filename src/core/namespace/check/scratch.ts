@@ -1,4 +1,4 @@
-import { type KeyRange, putU32, putU64 } from '../keys.ts';
+import { type KeyRange, putU32, putU64, tableRange } from '../keys.ts';
 import type { RowSource, RowWrite } from '../types.ts';
 
 /**
@@ -85,9 +85,7 @@ export function scratchKey(tag: number, numbers: readonly number[], rest?: Uint8
   return key;
 }
 
-export function tagRange(tag: number): KeyRange {
-  return { gte: Uint8Array.of(tag), lt: Uint8Array.of(tag + 1) };
-}
+export const tagRange = tableRange;
 
 /** All rows with this tag and this first number. */
 export function tagNumberRange(tag: number, number: number): KeyRange {

@@ -1,3 +1,4 @@
+import { getOrInsert } from '../../../base/get-or-insert.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import type { ForgottenRow } from '../../../gen/ringfs/v1/namespace.ts';
 import { inodeKey, TABLE } from '../keys.ts';
@@ -98,9 +99,7 @@ export class Judge {
     const lt = copyKey(inodeKey(lastIno), Number.MAX_SAFE_INTEGER);
     for await (const [key, value] of this.#c.source.scan({ gte, lt, limit })) {
       const version = lifetimeOf(key, value);
-      const known = this.#versions.get(version.ino);
-      if (known === undefined) this.#versions.set(version.ino, [version]);
-      else known.push(version);
+      getOrInsert(this.#versions, version.ino, () => []).push(version);
     }
   }
 }

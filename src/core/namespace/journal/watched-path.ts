@@ -34,7 +34,7 @@ export class WatchedPath {
   readonly #watched: Watched;
   /** The root, and what the names lead to from there, as far as they do. */
   #way: Node[] = [];
-  /** Of directories. Null: it is not below the watched path. */
+  /** Cached path of each directory. Null: the directory is not below the watched path. */
   readonly #paths = new Map<number, Path | null>();
 
   private constructor(span: Span, watched: Watched) {

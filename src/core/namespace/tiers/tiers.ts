@@ -1,14 +1,12 @@
 import { isServerId } from '../../../base/address.ts';
 import {
   type RemoveTier,
-  type RenewTier,
   type TickTiers,
   type Tier,
   TierMode,
   type TiersRow,
 } from '../../../gen/ringfs/v1/tiers.ts';
 import { CODE_DATA_MAX, CODE_PARITY_MAX, TIER_TIMES_PER_AGE, TIERS_MAX } from '../../tiers/limits.ts';
-import { bucketUrl } from '../../tiers/names.ts';
 import { activeTier, isActive, NO_TIERS } from '../../tiers/tier.ts';
 import { CLUSTER_KEY } from '../keys.ts';
 import { LEVEL, levelOf } from '../level.ts';
@@ -65,14 +63,7 @@ export function setTier(rows: Rows, index: number, tier: Tier): ApplyOutcome {
   const old = row.tiers.find(({ id }) => id === tier.id);
   const hasSafetyNets = levelOf(rows.read(CLUSTER_KEY, CLUSTER)) >= LEVEL.safetyNets;
   if (old === undefined) {
-    const renewedAt = hasSafetyNets && tier.bucket !== undefined ? index : undefined;
-    const added = {
-      ...tier,
-      renewedAt,
-      id: row.lastId + 1,
-      modeSince: index,
-      use: new UseSum(undefined).use,
-    };
+    const added = { ...tier, id: row.lastId + 1, modeSince: index, use: new UseSum(undefined).use };
     rows.write(TIERS_KEY, TIERS, { ...row, tiers: [...row.tiers, added], lastId: added.id });
     return done(index);
   }
@@ -87,18 +78,6 @@ export function setTier(rows: Rows, index: number, tier: Tier): ApplyOutcome {
     floor,
     tiers: row.tiers.map((each) => (each === old ? next : each)),
   });
-  return done(index);
-}
-
-/** A disk from before this command has an older claim to the bucket, however far its log grows. */
-export function renewTier(rows: Rows, index: number, { id }: RenewTier): ApplyOutcome {
-  const row = tiersIn(rows);
-  const bucket = row.tiers.find((tier) => tier.id === id)?.bucket;
-  if (bucket === undefined) return done(index, 0, true);
-  const tiers = row.tiers.map((tier) =>
-    tier.bucket && bucketUrl(tier.bucket) === bucketUrl(bucket) ? { ...tier, renewedAt: index } : tier,
-  );
-  rows.write(TIERS_KEY, TIERS, { ...row, tiers });
   return done(index);
 }
 

@@ -1,3 +1,4 @@
+import { getOrInsert } from '../../../base/get-or-insert.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { addSaturating } from '../../../base/saturate.ts';
@@ -123,17 +124,8 @@ export class Charges {
 
   #add(attr: Attr, sign: 1 | -1): void {
     const directory = chargedDirectory(attr);
-    if (directory !== 0) charge(usageIn(this.directories, directory), attr, sign);
-    charge(usageIn(this.owners, userId(attr.uid)), attr, sign);
-    charge(usageIn(this.owners, groupId(attr.gid)), attr, sign);
+    if (directory !== 0) charge(getOrInsert(this.directories, directory, noUsage), attr, sign);
+    charge(getOrInsert(this.owners, userId(attr.uid), noUsage), attr, sign);
+    charge(getOrInsert(this.owners, groupId(attr.gid), noUsage), attr, sign);
   }
-}
-
-function usageIn(usages: Map<number, Usage>, id: number): Usage {
-  let usage = usages.get(id);
-  if (usage === undefined) {
-    usage = noUsage();
-    usages.set(id, usage);
-  }
-  return usage;
 }

@@ -1,13 +1,10 @@
 import { z } from 'zod';
 import { assert } from '../../../base/assert.ts';
-import {
-  type BucketOwner,
-  type BucketStanding,
-  bucketStanding,
-} from '../../../core/namespace/cluster-copies.ts';
+import { type Claimant, type Standing, standingOf } from '../../../core/namespace/cluster-copies.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { bucketUrl } from '../../../core/tiers/names.ts';
-import type { Bucket, Tier } from '../../../gen/ringfs/v1/tiers.ts';
+import type { DescentRequest, Milestone } from '../../../gen/ringfs/v1/descent.ts';
+import type { Bucket } from '../../../gen/ringfs/v1/tiers.ts';
 import { type ObjectStore, ObjectStoreError, type PutOptions } from '../../../ports/object-store.ts';
 import type { FormRows } from './form-rows.ts';
 import type { TierView } from './tier-view.ts';
@@ -17,12 +14,22 @@ const MARKER = 'ringfs-tier.json';
 const schema = z.object({
   format: z.literal(1),
   identity: z.string(),
-  owner: z.object({ epoch: z.string(), addresses: z.array(z.string()), renewedAt: z.number() }).optional(),
+  // RingFS 0.2.0 has noted no owner. Its bucket belongs to the cluster that was never recovered.
+  owner: z
+    .object({
+      epoch: z.string(),
+      addresses: z.array(z.string()).readonly(),
+      milestones: z
+        .array(z.object({ timeline: z.string(), index: z.number() }))
+        .readonly()
+        .default([]),
+    })
+    .default({ epoch: '', addresses: [], milestones: [] }),
 });
 
 const TAKE_OVER = 'If no other cluster uses the bucket any more, run: ringfs tier take-over';
 
-const REASONS: Readonly<Record<Exclude<BucketStanding, 'owner'>, string>> = {
+const REASONS: Readonly<Record<Exclude<Standing, 'owner'>, string>> = {
   recovered: `a restore or a recovery lies between it and the owner. ${TAKE_OVER}`,
   elsewhere: `the owner has other addresses, so this may be a clone. ${TAKE_OVER}`,
   setBack:
@@ -33,7 +40,7 @@ export interface BucketMarkerComponents {
   readonly store: ObjectStore;
   readonly bucket: Bucket;
   readonly view: TierView;
-  readonly rows: Pick<FormRows, 'tiers'>;
+  readonly rows: Pick<FormRows, 'descent'>;
 }
 
 export const bucketError = (bucket: Bucket, reason: string): ObjectStoreError =>
@@ -46,14 +53,16 @@ export const bucketError = (bucket: Bucket, reason: string): ObjectStoreError =>
  */
 export class BucketMarker {
   readonly #c: BucketMarkerComponents;
-  #last: { readonly epoch: string; readonly standing: BucketStanding } | undefined;
+  #last: { readonly epoch: string; readonly standing: Standing } | undefined;
+  /** The descent of this cluster, as the leader told it last. */
+  #milestones: readonly Milestone[] = [];
 
   constructor(components: BucketMarkerComponents) {
     this.#c = components;
   }
 
   /** As of the last look. Undefined if there was none in the present epoch. */
-  get standing(): BucketStanding | undefined {
+  get standing(): Standing | undefined {
     return this.#last?.epoch === this.#c.view.epoch ? this.#last.standing : undefined;
   }
 
@@ -61,8 +70,10 @@ export class BucketMarker {
   get refusal(): string | undefined {
     const { standing = 'owner' } = this;
     if (standing === 'owner') return undefined;
-    const name = this.#tierAmong(this.#c.view.row.tiers)?.name ?? 'NAME';
-    return `this cluster only reads ${bucketUrl(this.#c.bucket)}: ${REASONS[standing]} ${name}`;
+    const url = bucketUrl(this.#c.bucket);
+    const name =
+      this.#c.view.row.tiers.findLast(({ bucket }) => bucket && bucketUrl(bucket) === url)?.name ?? 'NAME';
+    return `this cluster only reads ${url}: ${REASONS[standing]} ${name}`;
   }
 
   async exists(): Promise<boolean> {
@@ -72,11 +83,11 @@ export class BucketMarker {
   /** Marks an empty prefix. */
   create(): Promise<void> {
     const { epoch, addresses } = this.#c.view;
-    return this.#write({ epoch, addresses, renewedAt: 0 }, { ifAbsent: true });
+    return this.#write({ epoch, addresses, milestones: [] }, { ifAbsent: true });
   }
 
-  /** Throws unless the bucket has the identity of this cluster. RingFS 0.2.0 has noted no owner. */
-  async read(): Promise<BucketOwner | undefined> {
+  /** Throws unless the bucket has the identity of this cluster. */
+  async read(): Promise<Claimant> {
     const { store, bucket, view } = this.#c;
     const bytes = await store.get(MARKER);
     if (bytes === undefined) {
@@ -99,11 +110,11 @@ export class BucketMarker {
   async renew(): Promise<void> {
     const { standing, owner, self } = await this.#look();
     if (standing !== 'owner') return;
-    const renewedAt = await this.#renewRow();
+    const milestones = await this.#newClaim();
     // A node that is down may be the first to come back.
     const registered = new Set(this.#c.view.nodes.map(({ info }) => info?.address));
-    const kept = owner?.addresses.filter((address) => registered.has(address)) ?? [];
-    const next = { epoch: self.epoch, addresses: [...new Set([...kept, ...self.addresses])], renewedAt };
+    const kept = owner.addresses.filter((address) => registered.has(address));
+    const next = { epoch: self.epoch, addresses: [...new Set([...kept, ...self.addresses])], milestones };
     // The leader may have taken long, and a take-over must not be overwritten.
     if (JSON.stringify(next) !== JSON.stringify(owner) && (await this.isOwner())) await this.#write(next);
   }
@@ -112,58 +123,43 @@ export class BucketMarker {
   async takeOver(dryRun: boolean): Promise<string | undefined> {
     const { standing, owner, self } = await this.#look();
     if (standing === 'owner') return undefined;
-    // With the same epoch and addresses, the former owner would not notice its loss.
+    // An image would use the log indexes and inode numbers of the former owner again.
     if (standing === 'setBack') throw new ObjectStoreError(this.refusal);
     if (!dryRun) {
-      await this.#write({ ...self, renewedAt: await this.#renewRow() });
+      await this.#write({ ...self, milestones: await this.#newClaim() });
       if (!(await this.isOwner())) throw bucketError(this.#c.bucket, 'the former owner still runs; stop it');
     }
-    return owner === undefined
+    return owner.addresses.length === 0
       ? 'the cluster that added the tier'
       : `the cluster at ${owner.addresses.join(', ')}`;
   }
 
-  async #look(): Promise<{ standing: BucketStanding; owner: BucketOwner | undefined; self: BucketOwner }> {
-    const { view, rows } = this.#c;
+  async #look(): Promise<{ standing: Standing; owner: Claimant; self: Claimant }> {
     const owner = await this.read();
-    const { epoch, addresses } = view;
-    const selfBy = (tiers: readonly Tier[]): BucketOwner => {
-      const tier = this.#tierAmong(tiers);
-      // A tier that is being added has no claim to compare yet.
-      return { epoch, addresses, renewedAt: (tier ?? owner)?.renewedAt ?? 0 };
-    };
-    let self = selfBy(view.row.tiers);
-    // Another node may have renewed the claim since the last report of this one.
-    if (bucketStanding(owner, self) === 'setBack' && view.level >= LEVEL.safetyNets) {
-      self = selfBy(await rows.tiers());
-    }
-    const standing = bucketStanding(owner, self);
+    const { epoch, addresses } = this.#c.view;
+    const self = { epoch, addresses, milestones: this.#milestones };
+    // Another node may have renewed the claim since this one has asked.
+    if (standingOf(self, owner) === 'setBack') self.milestones = await this.#descent({ setMilestone: false });
+    const standing = standingOf(self, owner);
     this.#last = { epoch, standing };
     return { standing, owner, self };
   }
 
-  /** The row is renewed before the marker. So the row of the owner is never behind. */
-  async #renewRow(): Promise<number> {
-    const { view, rows, bucket } = this.#c;
-    if (view.level < LEVEL.safetyNets) return 0;
-    const tier = this.#tierAmong(await rows.tiers(this.#tierAmong(view.row.tiers)?.id));
-    if (tier === undefined) throw bucketError(bucket, 'its tier was removed, or has moved');
-    return tier.renewedAt ?? 0;
+  /** The milestone is committed before the marker names it. So the owner has always passed it. */
+  async #newClaim(): Promise<readonly Milestone[]> {
+    return (await this.#descent({ setMilestone: true })).slice(-1);
   }
 
-  /** A draining tier and a new one may have the same place. A renewal counts for both. */
-  #tierAmong(tiers: readonly Tier[]): Tier | undefined {
-    return tiers.findLast(({ bucket }) => bucket && bucketUrl(bucket) === bucketUrl(this.#c.bucket));
+  async #descent(request: DescentRequest): Promise<readonly Milestone[]> {
+    const { view, rows } = this.#c;
+    this.#milestones = view.level < LEVEL.safetyNets ? [] : await rows.descent(request);
+    return this.#milestones;
   }
 
-  #write(owner: BucketOwner, options?: PutOptions): Promise<void> {
+  #write(owner: Claimant, options?: PutOptions): Promise<void> {
     const { store, view } = this.#c;
     assert(view.identity !== '', 'the leader has named the cluster');
-    const marker: z.infer<typeof schema> = {
-      format: 1,
-      identity: view.identity,
-      owner: { ...owner, addresses: [...owner.addresses] },
-    };
+    const marker: z.infer<typeof schema> = { format: 1, identity: view.identity, owner };
     return store.put(MARKER, new TextEncoder().encode(`${JSON.stringify(marker)}\n`), options);
   }
 }

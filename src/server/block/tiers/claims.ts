@@ -6,6 +6,8 @@ import type { Round, TaskPlan } from './task.ts';
 export class Claims implements TaskPlan {
   readonly name = 'the claim to a bucket';
   readonly #parts: TierParts;
+  /** The totals of the buckets at the last round. */
+  #claimedUse = '';
 
   constructor(parts: TierParts) {
     this.#parts = parts;
@@ -22,11 +24,18 @@ export class Claims implements TaskPlan {
     ]);
   }
 
+  /** A change of a bucket is claimed soon. An image that lacks the change is then no owner. */
   intervalMs(): number {
-    return this.#parts.forms.refusal === undefined ? CLAIM_INTERVAL_MS : RETRY_INTERVAL_MS;
+    const isSettled = this.#parts.forms.refusal === undefined && this.#use() === this.#claimedUse;
+    return isSettled ? CLAIM_INTERVAL_MS : RETRY_INTERVAL_MS;
   }
 
   run(round: Round): Promise<void> {
+    this.#claimedUse = this.#use();
     return round.each(this.#parts.forms.buckets, (bucket) => bucket.claim());
+  }
+
+  #use(): string {
+    return JSON.stringify(this.#parts.view.row.tiers.map(({ bucket, use }) => bucket && use));
   }
 }

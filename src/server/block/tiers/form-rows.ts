@@ -3,13 +3,13 @@ import { concatBytes, fromHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { FORM_QUESTIONS_MAX, FORMS_PER_REQUEST_MAX } from '../../../core/tiers/limits.ts';
 import { BlockErrorCode } from '../../../gen/ringfs/v1/block.ts';
+import type { DescentRequest, Milestone } from '../../../gen/ringfs/v1/descent.ts';
 import type {
   BlockForm,
   FormChange,
   FormsReply,
   FormsRequest,
   FoundObject,
-  Tier,
 } from '../../../gen/ringfs/v1/tiers.ts';
 import { BlockRequestError } from '../wire.ts';
 import type { Share } from './tier-view.ts';
@@ -80,9 +80,8 @@ export class FormRows {
     return this.#alone({ $case: 'judge', value: { objects: [...objects] } });
   }
 
-  /** The present tiers. With `renewed`, the claim to the bucket of that tier is renewed first. */
-  async tiers(renewed = 0): Promise<readonly Tier[]> {
-    return (await this.#alone({ $case: 'renew', value: { id: renewed } })).tiers?.tiers ?? [];
+  async descent(value: DescentRequest): Promise<readonly Milestone[]> {
+    return (await this.#alone({ $case: 'descent', value })).descent?.milestones ?? [];
   }
 
   #alone(body: Body): Promise<FormsReply> {

@@ -3,6 +3,7 @@ import { isSameForm } from '../../../core/tiers/tier.ts';
 import { type Form, FormState } from '../../../gen/ringfs/v1/tiers.ts';
 import { RETRY_INTERVAL_MS } from './limits.ts';
 import type { TierParts } from './parts.ts';
+import type { StoredSuspects } from './stored-suspects.ts';
 import type { Round, TaskPlan } from './task.ts';
 
 /**
@@ -12,19 +13,23 @@ import type { Round, TaskPlan } from './task.ts';
 export class Losses implements TaskPlan {
   readonly name = 'the repair of a tier';
   readonly #parts: TierParts;
+  readonly #stored: StoredSuspects;
   /** The suspects that a second read has confirmed. */
   readonly #lost = new Map<BlockId, Form>();
 
-  constructor(parts: TierParts) {
+  constructor(parts: TierParts, stored: StoredSuspects) {
     this.#parts = parts;
+    this.#stored = stored;
   }
 
   get count(): number {
-    return [...this.#lost.keys()].filter((id) => this.#parts.forms.suspects.has(id)).length;
+    return [...this.#parts.forms.suspects.keys()].filter(
+      (id) => this.#lost.has(id) || this.#stored.inherited.has(id),
+    ).length;
   }
 
   occasion(): string | undefined {
-    return this.#parts.forms.suspects.size + this.#lost.size > 0 ? '' : undefined;
+    return this.#parts.forms.suspects.size + this.#lost.size > 0 || !this.#stored.isEmpty ? '' : undefined;
   }
 
   intervalMs(): number {
@@ -34,6 +39,7 @@ export class Losses implements TaskPlan {
   async run(round: Round): Promise<void> {
     const { forms, rows } = this.#parts;
     const { suspects } = forms;
+    await this.#stored.save();
     const found = await Promise.all(
       [...suspects].map(async ([id, form]) => ({ id, form, row: await rows.read(id) })),
     );
@@ -41,6 +47,7 @@ export class Losses implements TaskPlan {
       // A form that was replaced or collected during a read is no loss.
       if (!row.live || !isSameForm(row.form, form)) suspects.delete(id);
       else if (!isSameForm(this.#lost.get(id), form)) await this.heal(id);
+      this.#stored.inherited.delete(id);
     });
     for (const id of this.#lost.keys()) if (!suspects.has(id)) this.#lost.delete(id);
   }

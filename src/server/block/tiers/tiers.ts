@@ -28,6 +28,7 @@ import { checkForms, probeBucket, takeOver } from './operator-calls.ts';
 import type { TierParts } from './parts.ts';
 import { Rebuild } from './rebuild.ts';
 import { RingCopies, type RingCopiesComponents } from './ring-copies.ts';
+import { StoredSuspects } from './stored-suspects.ts';
 import { Sweep } from './sweep.ts';
 import { Task } from './task.ts';
 import { TierDrain } from './tier-drain.ts';
@@ -39,6 +40,8 @@ export interface TierAdapters {
   readonly ask: AskForms;
   /** For the fragments of this node. */
   readonly files: ObjectStore;
+  /** For the small files that this node keeps over a restart. */
+  readonly notes: ObjectStore;
   readonly openBucket: (bucket: Bucket) => ObjectStore;
   readonly cache: LeafCache;
   /** False while the disk is too full for the cache to grow. */
@@ -66,6 +69,7 @@ export class Tiers {
   readonly #writeThrough: WriteThrough;
   readonly #rebuild: Rebuild;
   readonly #losses: Losses;
+  readonly #suspects: StoredSuspects;
   readonly #tasks: Readonly<
     Record<
       'claims' | 'audit' | 'losses' | 'conversion' | 'dead' | 'drain' | 'rebuild' | 'sweep' | 'scrub',
@@ -105,7 +109,8 @@ export class Tiers {
     });
     this.#writeThrough = new WriteThrough(parts);
     this.#rebuild = new Rebuild(parts, { delayMs: rebuildDelayMs, intervalMs: scrub.intervalMs });
-    this.#losses = new Losses(parts);
+    this.#suspects = new StoredSuspects(c, forms.suspects);
+    this.#losses = new Losses(parts, this.#suspects);
     this.#tasks = {
       claims: new Task(parts, new Claims(parts)),
       audit: new Task(parts, new Audit(parts, scrub.intervalMs)),
@@ -204,8 +209,11 @@ export class Tiers {
     const { $case, value } = defined(call.body, 'a checked request');
     const [parts, { random }] = [this.#parts, this.#c];
     switch ($case) {
-      case 'check':
-        return { states: await checkForms(parts, value, (id) => this.#mend(id)) };
+      case 'check': {
+        const states = await checkForms(parts, value, (id) => this.#mend(id));
+        await this.#suspects.save();
+        return { states };
+      }
       case 'probe':
         return { warnings: await probeBucket(parts, random, value, 'add') };
       case 'probeMove':
@@ -250,6 +258,7 @@ export class Tiers {
     this.#abort.abort();
     this.#parts.forms.close();
     await Promise.all(Object.values(this.#tasks).map((task) => task.ended()));
+    await this.#suspects.save();
   }
 
   /**

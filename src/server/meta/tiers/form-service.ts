@@ -1,8 +1,6 @@
 import { defined } from '../../../base/assert.ts';
 import { GC_GRACE_MS_DEFAULT, RECONCILE_INTERVAL_GRACES } from '../../../base/limits.ts';
 import { blockKey, condemnedKey } from '../../../core/namespace/keys.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
-import { readCluster } from '../../../core/namespace/read.ts';
 import { BLOCK, CONDEMNED } from '../../../core/namespace/rows.ts';
 import { listForms, readForms, readTiers } from '../../../core/namespace/tiers/read.ts';
 import { needsTime } from '../../../core/namespace/tiers/tiers.ts';
@@ -21,15 +19,17 @@ import {
 } from '../../../gen/ringfs/v1/tiers.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import type { GarbageBrake } from '../leader/garbage-brake.ts';
-import { IndexHistory } from '../leader/index-history.ts';
+import type { GarbageBrake } from '../leader/garbage/garbage-brake.ts';
+import { IndexHistory } from '../leader/garbage/index-history.ts';
 import { proposeCommand } from '../propose.ts';
 import { isTransient, type Replica } from '../replica.ts';
+import type { Timeline } from '../timeline.ts';
 
 export interface FormServiceComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly timeline: Timeline;
   /** Absent: objects of blocks without a row stay. */
   readonly brake: GarbageBrake | undefined;
   readonly graceMs: () => number;
@@ -81,7 +81,6 @@ export class FormService {
     const body = defined(request.body, 'a checked request');
     if (body.$case === 'change') await proposeCommand(replica, { $case: 'changeForms', value: body.value });
     if (body.$case === 'forget') await proposeCommand(replica, { $case: 'forgetForms', value: body.value });
-    if (body.$case === 'renew') await this.#renew(body.value.id);
     await replica.readBarrier();
     // In this order: the proofs need forms that are at least as new as the index and the floor.
     const index = replica.appliedIndex();
@@ -102,17 +101,11 @@ export class FormService {
         return reply(await listForms(replica.state, body.value, FORMS_PER_REQUEST_MAX));
       case 'forget':
         return reply([]);
-      case 'renew':
-        return { ...reply([]), tiers };
+      case 'descent':
+        return { ...reply([]), descent: await this.#c.timeline.descent(body.value) };
       case 'judge':
         return { index, ...(await this.#judge(tiers, body.value.objects)) };
     }
-  }
-
-  async #renew(id: number): Promise<void> {
-    const { replica } = this.#c;
-    if (id === 0 || levelOf(await readCluster(replica.state)) < LEVEL.safetyNets) return;
-    await proposeCommand(replica, { $case: 'renewTier', value: { id } });
   }
 
   async #blocks(ids: readonly Uint8Array[]): Promise<(BlockRow | undefined)[]> {

@@ -6,7 +6,7 @@ import { absentHolders, candidatesOf, codeRefusal } from '../../../core/tiers/me
 import { activeTier, isActive } from '../../../core/tiers/tier.ts';
 import type { TierStatus } from '../../../gen/ringfs/v1/admin.ts';
 import type { Tier, TiersReply, TiersRequest } from '../../../gen/ringfs/v1/tiers.ts';
-import type { BlockNodeRegistry } from '../leader/block-node-registry.ts';
+import type { BlockNodeRegistry } from '../leader/block-nodes/block-node-registry.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
 

@@ -4,6 +4,7 @@ import { activeTier, isActive } from '../../../../src/core/tiers/tier.ts';
 import { type Tier, TierMode } from '../../../../src/gen/ringfs/v1/tiers.ts';
 import type { TierAdapters } from '../../../../src/server/block/tiers/tiers.ts';
 import { NO_CACHE } from '../../../support/blocks/tier-site.ts';
+import { MemoryObjectStore } from '../../../support/objects/memory-object-store.ts';
 import { SimProcess, Violation, type World } from '../../harness/world.ts';
 import type { SimMetadata } from '../metadata.ts';
 import type { SimNode } from '../node.ts';
@@ -26,6 +27,7 @@ export class SimTiers {
   readonly #counts: BlocksCounts;
   readonly #options: BlocksOptions;
   readonly #random: Random;
+  readonly #notes = new WeakMap<SimNode['disk'], MemoryObjectStore>();
 
   constructor(parts: { world: World; metadata: SimMetadata; counts: BlocksCounts }, options: BlocksOptions) {
     this.#world = parts.world;
@@ -36,9 +38,12 @@ export class SimTiers {
   }
 
   adapters(node: SimNode, process: SimProcess, random: Random): TierAdapters {
+    const notes = this.#notes.get(node.disk) ?? new MemoryObjectStore();
+    this.#notes.set(node.disk, notes);
     return {
       ask: (request) => this.#metadata.forms(process, node.address, request),
       files: filesOf(process, node.disk, () => random.next() * this.#options.diskMs),
+      notes,
       openBucket: ({ name }) => this.buckets.get(name)!.clientOf(process),
       cache: NO_CACHE,
       cacheHasRoom: () => true,

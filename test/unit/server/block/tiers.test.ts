@@ -2,9 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { tierRisks } from '../../../../src/admin/health/tier-report.ts';
 import { hashBlock } from '../../../../src/content/block-hash.ts';
+import { readDescent } from '../../../../src/core/namespace/descent.ts';
 import { readTiers } from '../../../../src/core/namespace/tiers/read.ts';
 import { FormState, type Tier, TierMode } from '../../../../src/gen/ringfs/v1/tiers.ts';
-import { CLAIM_INTERVAL_MS } from '../../../../src/server/block/tiers/limits.ts';
+import { ObjectStoreError } from '../../../../src/ports/object-store.ts';
+import { CLAIM_INTERVAL_MS, RETRY_INTERVAL_MS } from '../../../../src/server/block/tiers/limits.ts';
 import { testBlock } from '../../../support/blocks/test-blocks.ts';
 import { BUCKET, TierSite } from '../../../support/blocks/tier-site.ts';
 import { MemoryObjectStore } from '../../../support/objects/memory-object-store.ts';
@@ -67,6 +69,38 @@ describe('a copy of a cluster', () => {
     });
   }
 
+  it('is no owner a few seconds after the original has changed the bucket', async () => {
+    const original = await siteWith({ writeThrough: true });
+    await original.pass(SETTLE_SECONDS);
+    const image = original.copy('a');
+    await original.write(TWO);
+    await original.pass(RETRY_INTERVAL_MS / 1000 + 1);
+    await image.pass(2);
+    assert.match(image.work.problem, /disks are older/);
+  });
+
+  it('is no owner by a claim that has not reached the marker', async (t) => {
+    const original = await siteWith({});
+    const image = original.copy('a');
+    image.machine.skipIndexes(1_000_000);
+    const put = t.mock.method(image.bucket, 'put', () => Promise.reject(new ObjectStoreError('busy')));
+    await image.pass(2);
+    assert.ok(put.mock.callCount() > 0);
+    put.mock.restore();
+    await original.pass(CLAIM_SECONDS);
+    await image.pass(SETTLE_SECONDS);
+    assert.match(image.work.problem, /disks are older/);
+  });
+
+  it('is no owner by adding a tier that is younger than its image', async () => {
+    const original = new TierSite();
+    const image = original.copy('a');
+    await original.addTier();
+    image.machine.skipIndexes(1_000_000);
+    await image.addTier();
+    assert.match(image.work.problem, /disks are older/);
+  });
+
   it('cannot take the bucket over from an older image, which the owner would not notice', async () => {
     const original = await siteWith({});
     const image = original.copy('a');
@@ -87,6 +121,27 @@ describe('a copy of a cluster', () => {
   });
 });
 
+it('a marker without a milestone is judged by its epoch and addresses', async () => {
+  const site = await siteWith({ writeThrough: true });
+  const marker = () => JSON.parse(Buffer.from(site.bucket.objects.get('ringfs-tier.json')!).toString());
+  const owner = { epoch: '', addresses: ['a:1'], renewedAt: 7 };
+  site.bucket.objects.set('ringfs-tier.json', Buffer.from(JSON.stringify({ ...marker(), owner })));
+  await site.pass(SETTLE_SECONDS);
+  assert.deepEqual(
+    [await site.reads(ONE), site.work.problem, marker().owner.milestones.length],
+    [true, '', 1],
+  );
+});
+
+it('a node starts with a damaged list of suspects', async () => {
+  const site = await siteWith({ writeThrough: true });
+  await site.notes.put('suspect-forms', Uint8Array.of(10, 200));
+  await site.ring.kill('a');
+  site.ring.start('a');
+  await site.pass(2);
+  assert.deepEqual([await site.reads(ONE), site.work.problem], [true, '']);
+});
+
 describe('a bucket of RingFS 0.2.0', () => {
   it('is read by a copy, and owned by the upgraded cluster', async () => {
     const block = hashBlock(releasedFile('file'));
@@ -101,9 +156,9 @@ describe('a bucket of RingFS 0.2.0', () => {
       assert.deepEqual([await site.reads(block), site.formNames.length], [true, forms]);
     }
     const before = (await readTiers(upgraded.machine.store)).tiers;
-    await upgraded.setTier({ bucket: BUCKET, renewedAt: 7 });
+    await upgraded.setTier({ bucket: BUCKET });
     assert.deepEqual((await readTiers(upgraded.machine.store)).tiers, before, 'level 4 changes no address');
-    assert.equal(before[0]!.renewedAt, undefined);
+    assert.deepEqual((await readDescent(upgraded.machine.store)).milestones, []);
   });
 });
 
@@ -125,6 +180,22 @@ for (const [what, spoil] of Object.entries<(objects: Map<string, Uint8Array>, na
         [await site.check(ONE), site.work.lost, site.formNames.length],
         [FormState.WHOLE, 0, 1],
       );
+    });
+
+    it('counts as lost over restarts, until it is put back', async () => {
+      const site = await siteWith({ writeThrough: true });
+      const [{ objects }, name] = [site.bucket, site.formNames[0]!];
+      const good = objects.get(name)!;
+      spoil(objects, name);
+      assert.equal(await site.check(ONE), FormState.LOST);
+      assert.equal(site.notes.objects.size, 1, 'it would outlast a crash');
+      for (const lost of [1, 1, 0]) {
+        await site.ring.kill('a');
+        if (lost === 0) objects.set(name, good);
+        site.ring.start('a');
+        await site.pass(2);
+        assert.equal(site.work.lost, lost);
+      }
     });
 
     for (const by of ['the conversion', 'fsck']) {
