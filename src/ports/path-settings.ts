@@ -14,6 +14,6 @@ export interface PathSettings {
   roomsOver(directory: number, signal?: AbortSignal): Promise<readonly QuotaRoom[]>;
   /** The directories that must stay when `copy` replaces `present`. Throws EDQUOT. */
   plan(present: number, copy: number, signal?: AbortSignal): Promise<KeptDirectories>;
-  /** It takes no signal, because the restore has taken effect. */
+  /** It takes no signal, because the restore has taken effect, or is about to. */
   handOver(restore: HandOver): Promise<readonly HandedSetting[]>;
 }

@@ -14,6 +14,8 @@ const UNKNOWN: PathSettingsReply = { inos: [], settings: [], rooms: [] };
 
 export class PathSettingsClient implements PathSettings {
   readonly #state: ClientState;
+  /** By their top directories. A new leader needs them again. */
+  readonly #deferred = new Map<number, HandOver>();
   #mounted: number[] | undefined;
 
   constructor(state: ClientState) {
@@ -21,6 +23,7 @@ export class PathSettingsClient implements PathSettings {
     state.listeners.onConnected = () => {
       // The request fails with its connection, and the next connection repeats it.
       if (this.#mounted !== undefined) this.setMounted(this.#mounted).catch(() => undefined);
+      for (const each of this.#deferred.values()) this.handOver(each).catch(() => undefined);
     };
   }
 
@@ -44,6 +47,8 @@ export class PathSettingsClient implements PathSettings {
   }
 
   async handOver(value: HandOver): Promise<readonly HandedSetting[]> {
+    if (value.deferred === true) this.#deferred.set(value.top, value);
+    else this.#deferred.delete(value.top);
     return (await this.#ask({ $case: 'handOver', value })).settings;
   }
 

@@ -1,11 +1,14 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
+import { seededRandom } from '../../../src/base/random.ts';
+import type { History } from '../../../src/client/files/history/history.ts';
 import { MetaRequests } from '../../../src/client/meta/connection/meta-requests.ts';
 import { unknownRequestError } from '../../../src/client/meta/connection/request-errors.ts';
 import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { readClients } from '../../../src/core/namespace/read.ts';
+import type { PathSettingsRequest } from '../../../src/gen/ringfs/v1/paths.ts';
 import { QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
 import { storedContent } from '../../../src/protocols/s3/objects/content.ts';
 import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
@@ -198,6 +201,97 @@ describe('the settings of a path', () => {
     }));
 });
 
+describe('a restore that is killed after any of its requests', () => {
+  const replace = (history: History, at: string) => history.restore('/top/p', { at, replace: true });
+  interface Way {
+    readonly prepare?: (site: HistorySite) => Promise<unknown>;
+    readonly run: typeof replace;
+    /** The leader sees no end of the stream, and another machine repeats the command at once. */
+    readonly isRepeated?: true;
+    readonly changesLeader?: true;
+    readonly fillsIn?: true;
+  }
+  const remove = (site: HistorySite) => site.remove('/top/p');
+  const ways: Record<string, Way> = {
+    'a rollback': { run: replace },
+    'a rollback that is repeated': { run: replace, isRepeated: true },
+    'a rollback under a new leader': { run: replace, changesLeader: true },
+    'a rollback name by name': { prepare: (site) => site.clientWith('job', '/top/p'), run: replace },
+    'an undelete': { prepare: remove, run: (history, at) => history.undelete('/top/p', { at }) },
+    'an undelete into a directory': {
+      prepare: remove,
+      run: (history, at) => history.undelete('/top', { at }),
+      fillsIn: true,
+    },
+  };
+
+  /** The leader gets only so many requests that change something. False: the command has ended. */
+  function killAfter(site: HistorySite, requests: number, way: Way, at: string): Promise<boolean> {
+    const { cluster } = site;
+    const { network } = cluster;
+    let [seen, isAnnounced, changesLeader] = [0, false, way.changesLeader === true];
+    return new Promise((resolve, reject) => {
+      network.onDeliver = ({ from, to, body }) => {
+        if (from !== 'command' || !['commit', 'pathSettings'].includes(body.$case)) return true;
+        if (seen === requests) return false;
+        if (changesLeader && isAnnounced) {
+          changesLeader = false;
+          cluster.depose();
+          cluster.elect(0);
+          return false;
+        }
+        isAnnounced ||= (body.value as PathSettingsRequest).question?.$case === 'handOver';
+        if (++seen < requests) return true;
+        // The stream ends while the leader works on the request.
+        queueMicrotask(() => {
+          if (way.isRepeated !== true) {
+            network.partition(
+              ['command'],
+              cluster.members.map(({ address }) => address),
+            );
+            network.breakStreams('command', to);
+          }
+          resolve(true);
+        });
+        return true;
+      };
+      way
+        .run(site.historyOf(cluster.client('command'), { random: seededRandom(2) }), at)
+        .then(() => resolve(false), reject);
+    });
+  }
+
+  for (const [name, way] of Object.entries(ways)) {
+    it(`leaves the settings and the past with the path: ${name}`, async () => {
+      const outcomes = new Set<boolean>();
+      for (let requests = 1, isKilled = true; isKilled; requests++) {
+        await HistorySite.run(async (site) => {
+          await site.make(...TREE);
+          await configure(site, '/top/p', 'outer');
+          await configure(site, '/top/p/sub', 'inner');
+          await site.admin.snapshots.take('s', '/top/p/sub', false);
+          const [before, old, at] = [await listed(site), await site.ino('/top/p/sub'), await site.later()];
+          await way.prepare?.(site);
+          isKilled = await killAfter(site, requests, way, at);
+          await site.later(way.isRepeated ? 100 : 15_000);
+          const isPlaced = ((await site.attr('/top/p/sub'))?.ino ?? old) !== old;
+          if (isKilled) outcomes.add(isPlaced);
+          if (way.isRepeated || (await site.attr('/top/p')) === undefined) await way.run(site.history, at);
+          assert.deepEqual(await listed(site), before, `after ${requests} requests`);
+          if (way.fillsIn) return;
+          const past = await site.user.snapshots.list({
+            name: 's',
+            ino: await site.ino('/top/p/sub'),
+            byPath: true,
+          });
+          assert.equal(past.length, 1, `after ${requests} requests`);
+        });
+      }
+      assert.deepEqual([...outcomes], [false, true]);
+    });
+  }
+});
+
 describe('a client with a path', () => {
   it('goes on in the restored tree', () =>
     HistorySite.run(async (site) => {
@@ -226,6 +320,8 @@ describe('a client with a path', () => {
   it('loses no file if the rollback fails halfway', (t) =>
     HistorySite.run(async (site) => {
       await site.make(...TREE);
+      await site.make('/top/p/d/');
+      await limit(site, '/top/p/d', 500);
       await site.clientWith('job', '/top/p');
       const [old, at] = [await site.tree('/top/p'), await site.later()];
       await site.write('/top/p/f', 'changed');
@@ -238,6 +334,7 @@ describe('a client with a path', () => {
       const error = String(await rollBack(site, at).catch((thrown: unknown) => thrown));
       assert.equal(await site.text(`/top/${/entries are in (\S+);/.exec(error)?.[1]}/f`), 'changed');
       assert.equal(await site.text('/top/p/sub/g'), '/top/p/sub/g');
+      assert.equal((await listed(site))[0], 'quota 500 /top/p/d');
       failing.mock.restore();
       await rollBack(site, at);
       assert.deepEqual(await site.tree('/top/p'), old);

@@ -1,13 +1,14 @@
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
-import { isDirectory } from '../../../base/posix.ts';
 import { SETTING_NAMES, type SettingName } from '../../../core/namespace/paths/settings.ts';
 import { RESTORED_TREES_MAX } from '../../../core/rules/versions.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HandOver } from '../../../gen/ringfs/v1/paths.ts';
 import type { NewInode } from '../../vfs/restore/op-queue.ts';
+import type { BeforePlacing } from '../../vfs/restore/restore.ts';
 import { textOf } from '../file-info.ts';
 import type { HistoryComponents } from './components.ts';
-import { attrIn, type Names, type Past, presentOf } from './past.ts';
+import type { Names, Past } from './past.ts';
 
 /** A setting of a directory that was replaced or removed. */
 export interface RestoredSetting {
@@ -40,17 +41,36 @@ export class Inheritance {
   }
 
   /**
-   * After a copy has got `path`. `original` is its source, if that had the same path. `aside` is
-   * the new path of the replaced entry.
+   * Runs `copy`, which gives a copy `path`. `original` is its source, if that had the same path.
+   * The leader learns of the hand-over first, so that it happens even if this process is killed.
    */
-  async handOver({ snapshot }: Past, original: Attr | undefined, path: Names, aside?: Names): Promise<void> {
+  async during<T>(
+    { snapshot: { moment } }: Past,
+    original: Attr | undefined,
+    path: Names,
+    copy: (beforePlacing: BeforePlacing) => Promise<T>,
+  ): Promise<T> {
+    let request: HandOver | undefined;
+    this.#made.length = 0;
+    const outcome = await copy(async (placement) => {
+      request = { ...placement, original: original?.ino, moment, made: this.#madeSoFar() };
+      await this.#c.present.settings?.handOver({ ...request, deferred: true });
+    }).catch(async (error: unknown) => {
+      // A part of the copy may have its place. The first error says more than a second one.
+      if (request !== undefined) await this.#handOver(request, path).catch(() => undefined);
+      throw error;
+    });
+    if (request !== undefined) await this.#handOver(request, path);
+    return outcome;
+  }
+
+  #madeSoFar(): HandOver['made'] {
+    return { inos: this.#made.map(({ ino }) => ino), time: this.#c.present.now() };
+  }
+
+  async #handOver(announced: HandOver, path: Names): Promise<void> {
     const { present, visitor } = this.#c;
-    const top = await attrIn(presentOf(this.#c), path, undefined);
-    const old = aside && (await attrIn(presentOf(this.#c), aside, undefined));
-    const replaced = old !== undefined && isDirectory(old) ? old.ino : undefined;
-    if (top === undefined || (!isDirectory(top) && replaced === undefined)) return;
-    const made = { inos: this.#made.splice(0).map(({ ino }) => ino), time: present.now() };
-    const request = { top: top.ino, original: original?.ino, moment: snapshot.moment, aside: replaced, made };
+    const request = { ...announced, made: this.#madeSoFar() };
     const handed = await present.settings?.handOver(request).catch((cause: unknown) => {
       const state =
         'the files are restored, but quotas, retentions, schedules and clients may need to be set again';

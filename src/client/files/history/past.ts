@@ -1,5 +1,5 @@
 import { equalBytes } from '../../../base/bytes.ts';
-import { FsError } from '../../../base/errno.ts';
+import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isBefore } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
@@ -49,9 +49,7 @@ export async function followedNames(
   if (last === undefined || !isSymlink(last)) return typed;
   const names: Uint8Array[] = [];
   await resolve(presentOf(c), { names: typed, directory: true }, { followLast: true, names }, signal).catch(
-    (error: unknown) => {
-      if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
-    },
+    unless('ENOENT'),
   );
   return names;
 }
@@ -155,12 +153,8 @@ export async function attrIn(
   signal: AbortSignal | undefined,
   followLast = false,
 ): Promise<Attr | undefined> {
-  try {
-    return (await resolve(tree, { names, directory: false }, { followLast }, signal)).attr;
-  } catch (error) {
-    if (error instanceof FsError && (error.code === 'ENOENT' || error.code === 'ENOTDIR')) return undefined;
-    throw error;
-  }
+  const place = resolve(tree, { names, directory: false }, { followLast }, signal);
+  return (await place.catch(unless('ENOENT', 'ENOTDIR')))?.attr;
 }
 
 /** `attrIn` for a path of the tree. */

@@ -12,6 +12,7 @@ import { fillIn } from '../../vfs/restore/fill-in.ts';
 import { Omissions } from '../../vfs/restore/omissions.ts';
 import { type Omitted, Plan } from '../../vfs/restore/plan.ts';
 import {
+  type BeforePlacing,
   type RestoreComponents,
   type RestoreOutcome,
   type RestoreTarget,
@@ -107,8 +108,7 @@ export class Restoring {
   readonly #signal: AbortSignal | undefined;
   readonly #staging: StagingName;
   readonly #plan = new Plan();
-  /** Undefined in a dry run. */
-  readonly #inheritance: Inheritance | undefined;
+  readonly #inheritance: Inheritance;
 
   /** Throws EROFS. */
   constructor(components: HistoryComponents, options: Options) {
@@ -116,7 +116,7 @@ export class Restoring {
     if (readOnly !== undefined) throw new FsError('EROFS', readOnly);
     this.#c = components;
     this.#options = options;
-    this.#inheritance = options.dryRun === true ? undefined : new Inheritance(components);
+    this.#inheritance = new Inheritance(components);
     this.#signal = options.signal;
     const name = encoder.encode(`${STAGING_PREFIX}${toHex(random.bytes(STAGING_RANDOM_BYTES))}`);
     this.#staging = { ...(squash ?? owner), name };
@@ -170,9 +170,10 @@ export class Restoring {
     const rules = { relinks, omissions: await this.#omissions(old, now, end) };
     if (now === undefined) return await this.#copy(past, old, names, undefined, rules);
     if (!isDirectory(old)) throw new FsError('EEXIST', 'a directory has its name now');
-    const outcome = await fillIn(this.#components(past, names, rules), old, now, this.#staging);
-    await this.#inheritance?.handOver(past, old, names);
-    return { ...restored(outcome, past, names, undefined), ...this.#inheritance?.report };
+    const outcome = await this.#inheritance.during(past, old, names, (beforePlacing) =>
+      fillIn({ ...this.#components(past, names, rules), beforePlacing }, old, now, this.#staging),
+    );
+    return { ...restored(outcome, past, names, undefined), ...this.#inheritance.report };
   }
 
   /** If the path itself was moved away, the caller has asked for a copy of all that it had. */
@@ -249,19 +250,21 @@ export class Restoring {
       if (!this.#plan.has(ancestor)) this.#plan.add(attr, ancestor);
     }
     const done = await whereBothFit(this.#c, { path, target }, this.#signal, async (place, replaced) => {
-      const outcome = await restore(this.#components(past, names, rules), source, place, this.#staging);
-      const isInPlace = textOfNames(path) === textOfNames(names);
+      const copy = (beforePlacing?: BeforePlacing): Promise<RestoreOutcome> =>
+        restore({ ...this.#components(past, names, rules), beforePlacing }, source, place, this.#staging);
+      const { ancestors = [] } = target;
+      const original = textOfNames(path) === textOfNames(names) ? (ancestors[0]?.attr ?? source) : undefined;
       // A copy at another path that was free takes the place of nothing.
-      if (replaced !== undefined || isInPlace) {
-        const { ancestors = [] } = target;
-        await this.#inheritance?.handOver(
-          past,
-          isInPlace ? (ancestors[0]?.attr ?? source) : undefined,
-          path.slice(0, path.length - ancestors.length),
-          replaced,
-        );
-      }
-      return { ...restored(outcome, past, path, replaced), ...this.#inheritance?.report };
+      const outcome =
+        replaced === undefined && original === undefined
+          ? await copy()
+          : await this.#inheritance.during(
+              past,
+              original,
+              path.slice(0, path.length - ancestors.length),
+              copy,
+            );
+      return { ...restored(outcome, past, path, replaced), ...this.#inheritance.report };
     }).catch(failedAt(textOfNames(path), this.#signal));
     return this.#options.dryRun === true ? this.#withPlan(done) : done;
   }
@@ -281,7 +284,7 @@ export class Restoring {
       lenient,
       path,
       plan: this.#plan,
-      onTree: this.#inheritance?.onTree,
+      onTree: this.#inheritance.onTree,
       ...rules,
     };
   }

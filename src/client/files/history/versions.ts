@@ -1,4 +1,4 @@
-import { FsError } from '../../../base/errno.ts';
+import { unless } from '../../../base/errno.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
@@ -131,11 +131,8 @@ async function* inSnapshots(
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Found, void> {
   for await (const past of snapshotsOn(c, names, signal)) {
-    const attr = await attrInPast(past, names, signal).catch((error: unknown) => {
-      // A schedule has deleted the snapshot meanwhile, or the file was purged.
-      if (!(error instanceof FsError) || (error.code !== 'ESTALE' && error.code !== 'ENODATA')) throw error;
-      return undefined;
-    });
+    // A schedule has deleted the snapshot meanwhile, or the file was purged.
+    const attr = await attrInPast(past, names, signal).catch(unless('ESTALE', 'ENODATA'));
     if (attr === undefined) continue;
     const info = infoOf(attr);
     const { name: at, moment: index } = past.snapshot;

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { asFsError } from '../../../base/errno.ts';
+import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
 import { pathBelow } from '../../../base/path-bytes.ts';
@@ -51,6 +51,7 @@ export async function fillIn(
   });
   refuseGaps(survey, components);
   if (components.dryRun === true) return nothingCopied(survey);
+  await components.beforePlacing?.({ top: now.ino });
   const staging = new Staging(present, now, stagingName, signal);
   const { queue } = staging;
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries);
@@ -92,10 +93,7 @@ async function findOmissions(c: RestoreComponents, pair: Pair, lacking: readonly
 async function hasChanged(c: RestoreComponents, pair: Pair, name: Uint8Array): Promise<boolean> {
   const now = await c.present.lookup(pair.now.ino as Ino, name, c.signal);
   if (now === undefined || !isRegular(now)) return false;
-  const old = await c.past.lookup(pair.old.ino as Ino, name, c.signal).catch((error: unknown) => {
-    if (asFsError(error).code !== 'ENODATA') throw error;
-    return undefined;
-  });
+  const old = await c.past.lookup(pair.old.ino as Ino, name, c.signal).catch(unless('ENODATA'));
   return old?.size !== now.size || old.mtimeSec !== now.mtimeSec || old.mtimeNsec !== now.mtimeNsec;
 }
 

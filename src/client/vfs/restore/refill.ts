@@ -23,6 +23,8 @@ export interface RefillComponents {
   readonly kept: KeptDirectories;
   /** Gets each tree of the copy that is moved as a whole. */
   readonly onTree: ((top: NewInode) => void) | undefined;
+  /** Gets the directory for the old entries, before the first entry moves. */
+  readonly beforeMoves: (aside: number) => Promise<void> | undefined;
   /** Of the caller. */
   readonly owner: Owner;
   /** The owner of all new inodes, for a client whose key has one. */
@@ -46,6 +48,7 @@ const move = (parent: number, name: Uint8Array, newParent: number): Op =>
 export class Refill {
   readonly #c: RefillComponents;
   readonly #directories: Sides[] = [];
+  readonly #names: { readonly sides: Sides; readonly name: Uint8Array; readonly hasNew: boolean }[] = [];
   /** New entries that fit into a quota only when all old ones have left it. */
   readonly #postponed: { readonly sides: Sides; readonly name: Uint8Array }[] = [];
 
@@ -57,7 +60,10 @@ export class Refill {
    * The old entries go to a new directory `name` in `parent`. Only directories remain of `copy`.
    */
   async run(kept: Attr, copy: Attr, parent: number, name: Uint8Array): Promise<void> {
-    await this.#exchangeEntries(kept, copy, parent, name);
+    // All names are listed first, because a later page would show the new entries.
+    await this.#list(kept, copy, parent, name);
+    await this.#c.beforeMoves(this.#directories[0]!.aside);
+    await this.#exchangeAll();
     for (const each of this.#postponed) await this.#exchange(each.sides, each.name, true);
     for (const sides of this.#directories) {
       await this.#copyAttributes(sides.kept, sides.aside);
@@ -65,23 +71,24 @@ export class Refill {
     }
   }
 
-  async #exchangeEntries(kept: Attr, copy: Attr, parent: number, asideName: Uint8Array): Promise<void> {
+  async #list(kept: Attr, copy: Attr, parent: number, asideName: Uint8Array): Promise<void> {
     const { present: tree, owner } = this.#c;
     const sides = { kept, copy, aside: await this.#commit(makePrivateDirectory(parent, asideName, owner)) };
     this.#directories.push(sides);
-    // All names are listed first, because a later page would show the new entries.
-    const names: { readonly name: Uint8Array; readonly hasNew: boolean }[] = [];
     for await (const [old, next] of pairedEntries({ tree, ino: kept.ino }, { tree, ino: copy.ino })) {
       if (old?.type === S_IFDIR && this.#c.kept.has(old.ino) && next?.type === S_IFDIR) {
-        await this.#exchangeEntries(old.attr!, next.attr!, sides.aside, old.name);
+        await this.#list(old.attr!, next.attr!, sides.aside, old.name);
         continue;
       }
-      names.push({ name: (old ?? next)!.name, hasNew: next !== undefined });
+      this.#names.push({ sides, name: (old ?? next)!.name, hasNew: next !== undefined });
       if (next?.type === S_IFDIR) this.#c.onTree?.({ ino: next.ino });
     }
+  }
+
+  async #exchangeAll(): Promise<void> {
     // The caller removes the copy after a failure, so no move may be under way then.
     const failures: unknown[] = [];
-    await forEachLimited(names, COMMITS_AT_ONCE, async ({ name, hasNew }) => {
+    await forEachLimited(this.#names, COMMITS_AT_ONCE, async ({ sides, name, hasNew }) => {
       if (failures.length > 0) return;
       await this.#exchangeOrPostpone(sides, name, hasNew).catch((error: unknown) => failures.push(error));
     });

@@ -4,6 +4,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { fileType, isDirectory, RENAME_NOREPLACE } from '../../../base/posix.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HandOver } from '../../../gen/ringfs/v1/paths.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import * as op from '../op.ts';
 import { Refill } from './refill.ts';
@@ -11,7 +12,11 @@ import { makePrivateDirectory, Staging, type StagingName } from './staging.ts';
 import { type Gaps, GapsError, Survey, type SurveyComponents } from './survey.ts';
 import { type Ancestor, type BuilderComponents, type RestoreSums, TreeBuilder } from './tree-builder.ts';
 
+/** Called before the first commit that changes which directories the restored paths lead to. */
+export type BeforePlacing = (placement: Pick<HandOver, 'top' | 'aside' | 'staging'>) => Promise<void>;
+
 export interface RestoreComponents extends Omit<BuilderComponents, 'onCopied'>, SurveyComponents {
+  readonly beforePlacing?: BeforePlacing | undefined;
   /** Ends after the survey. */
   readonly dryRun?: boolean | undefined;
   /** The copy may exceed the quotas of the replaced tree. */
@@ -75,11 +80,27 @@ export async function restore(
     await staging.queue.flush();
     if (aside !== undefined) await replace(components, staging, { ...target, aside }, stagingName);
     else {
+      if (components.beforePlacing !== undefined && (isDirectory(attr) || ancestors.length > 0)) {
+        const { ino: top, parent: inside } = await finishedCopy(components, staging, name);
+        await components.beforePlacing({ top, staging: inside });
+      }
       await present.commit([staging.moveOut(name, parent), ...staging.removal()], { uid: stagingName.uid });
     }
   });
   await present.durable();
   return { ...builder.sums, skipped: survey.gaps };
+}
+
+/** Waits until the leader has the whole copy. */
+async function finishedCopy(
+  { present, signal }: RestoreComponents,
+  staging: Staging,
+  name: Uint8Array,
+): Promise<Attr> {
+  await present.durable();
+  const copy = await present.lookup((await staging.directory()).ino as Ino, name, signal);
+  if (copy === undefined) throw new FsError('ENOENT', 'it was removed meanwhile');
+  return copy;
 }
 
 /** A replacement that goes name by name has failed. No old entry is lost. */
@@ -92,17 +113,16 @@ class PartlyReplaced extends FsError {
 
 /** Puts the present entry aside, and the finished copy in its place. */
 async function replace(
-  { present, squash, signal, onTree, lenient }: RestoreComponents,
+  components: RestoreComponents,
   staging: Staging,
   { parent, name, aside, outside }: RestoreTarget & { readonly aside: Uint8Array },
   owner: StagingName,
 ): Promise<void> {
   const { uid } = owner;
-  // The leader must have the whole copy.
-  await present.durable();
+  const { present, squash, signal, onTree, lenient, beforePlacing } = components;
+  const copy = await finishedCopy(components, staging, name);
   const old = await present.lookup(parent, name, signal);
-  const copy = await present.lookup((await staging.directory()).ino as Ino, name, signal);
-  if (old === undefined || copy === undefined) throw new FsError('ENOENT', 'it was removed meanwhile');
+  if (old === undefined) throw new FsError('ENOENT', 'it was removed meanwhile');
   // A copy beside the old tree has fitted into all quotas above it.
   const waiveQuota = (error: unknown): undefined => {
     if (lenient !== true || outside !== undefined || asFsError(error).code !== 'EDQUOT') throw error;
@@ -115,6 +135,10 @@ async function replace(
   const shelter = outside === undefined ? [] : [makePrivateDirectory(outside, aside, owner)];
   const newName = outside === undefined ? aside : name;
   if (kept?.has(old.ino) !== true) {
+    const replaced = isDirectory(old) ? old.ino : undefined;
+    if (isDirectory(copy) || replaced !== undefined) {
+      await beforePlacing?.({ top: copy.ino, aside: replaced, staging: (await staging.directory()).ino });
+    }
     const newParent = outside === undefined ? parent : RELATIVE_INO_MAX;
     const clearing = op.rename({ parent, name, newParent, newName, flags: RENAME_NOREPLACE });
     await present.commit([...shelter, clearing, staging.moveOut(name, parent), ...staging.removal()], {
@@ -123,7 +147,14 @@ async function replace(
     return;
   }
   const home = outside === undefined ? parent : (await present.commit(shelter, { uid })).results[0]!.ino;
-  const refill = new Refill({ present, kept, owner, squash, onTree });
+  const refill = new Refill({
+    present,
+    kept,
+    owner,
+    squash,
+    onTree,
+    beforeMoves: (ino) => beforePlacing?.({ top: old.ino, aside: ino }),
+  });
   await refill.run(old, copy, home, newName).catch((error: unknown) => {
     throw new PartlyReplaced(aside, error);
   });

@@ -2,8 +2,9 @@ import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { sessionOf } from '../../../core/namespace/history/snapshots.ts';
 import { listRecordedSettings } from '../../../core/namespace/paths/settings.ts';
-import { getattr } from '../../../core/namespace/read.ts';
+import { findAttrs, getattr } from '../../../core/namespace/read.ts';
 import type {
+  HandedSetting,
   HandOver,
   PathSettingsReply,
   PathSettingsRequest,
@@ -12,9 +13,11 @@ import type {
 import { QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
 import { AccessError } from '../access-error.ts';
 import type { SessionContext } from '../context.ts';
+import { DeferredHandOvers } from '../paths/deferred.ts';
 import { handOver } from '../paths/hand-over.ts';
 import { listMounts } from '../paths/mounts.ts';
 import { planReplacement } from '../paths/replacement.ts';
+import { checkInside } from '../permission.ts';
 
 /** Throws AccessError for a client that may only read, and FsError EDQUOT, EINVAL, ESTALE. */
 export async function pathSettings(
@@ -35,12 +38,42 @@ export async function pathSettings(
       ctx.session.mounted = value.inos;
       return none;
     case 'plan':
+      await finishEarlierRestores(ctx, value.present);
       return { ...none, inos: await planReplacement(ctx, value) };
     case 'handOver':
       if (rights?.readOnly === true) throw new AccessError('EROFS', `client ${rights.name} may only read`);
-      await checkAside(ctx, value);
-      return { ...none, settings: await handOver(ctx, value) };
+      if (value.deferred === true) {
+        ctx.session.handOvers ??= new DeferredHandOvers();
+        ctx.session.handOvers.add(value.top, () => handOverIfPlaced(ctx, value));
+        return none;
+      }
+      ctx.session.handOvers?.delete(value.top);
+      return { ...none, settings: await handOverIfPlaced(ctx, value) };
   }
+}
+
+/** An earlier restore of the directory may have died with its machine, and still have a stream. */
+async function finishEarlierRestores({ lead }: SessionContext, directory: number): Promise<void> {
+  for (const { handOvers } of [...lead.sessions.values()]) {
+    await handOvers?.run(directory).catch((error: unknown) => {
+      // The refused request of another client must not fail this one.
+      if (!(error instanceof FsError)) throw error;
+    });
+  }
+}
+
+/** The directories of a deferred request may have left the subtree of its client since. */
+async function handOverIfPlaced(ctx: SessionContext, request: HandOver): Promise<HandedSetting[]> {
+  const inos = [request.top, request.aside ?? request.top];
+  const attrs = await findAttrs(ctx.replica.state, inos);
+  const top = attrs.find(({ ino }) => ino === request.top);
+  if (top === undefined || top.nlink === 0 || top.parent === request.staging) return [];
+  await checkInside(
+    ctx,
+    attrs.map(({ ino }) => ino),
+  );
+  await checkAside(ctx, request);
+  return await handOver(ctx, request);
 }
 
 async function hasSettings(ctx: SessionContext, ino: number): Promise<boolean> {
