@@ -5,6 +5,7 @@ import type { HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import { counter, flag, gauge, type MetricFamily, requestFamilies } from '../../ports/metrics.ts';
 import type { MetaServerStats } from '../../server/meta/meta-server.ts';
 import type { RaftCountersSnapshot } from '../../server/meta/raft/raft-counters.ts';
+import { coherenceMetrics } from './coherence-metrics.ts';
 import { mirrorMetrics } from './mirror-metrics.ts';
 import { tierMetrics, tierWorkMetrics } from './tier-metrics.ts';
 
@@ -157,6 +158,7 @@ function sessionMetrics(stats: MetaServerStats): MetricFamily[] {
       'Recalls not confirmed in time during this leadership',
       stats.recallsExpired,
     ),
+    ...coherenceMetrics(stats.coherence),
     gauge('ringfs_meta_orphans', 'Unlinked inodes to be deleted', stats.orphansQueued),
     counter('ringfs_meta_overloaded_total', 'Requests refused because of overload', stats.overloaded),
   ];

@@ -19,11 +19,12 @@ import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
-import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
 import { lockCode } from '../../io/os/lock-code.ts';
-import { hashInLanes } from '../../io/os/sha256-lanes.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
+import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
+import { hashInLanes } from '../../io/unstable/sha256-lanes.ts';
+import { isEnabled, logSwitches } from '../../io/unstable/switches.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts';
 import { afterHello } from '../../server/block/greeting.ts';
@@ -34,6 +35,7 @@ import { BlockRole } from './block-role.ts';
 import { eraseStep, isErasure } from './erasure.ts';
 import { FirstStart } from './first-start.ts';
 import { MetaRole } from './meta-role.ts';
+import { refuseClone } from './refuse-clone.ts';
 import type { RoleComponents } from './role-components.ts';
 import { ServerDisks } from './server-disks.ts';
 import { keyProblem, noteKeys } from './server-keys.ts';
@@ -87,6 +89,7 @@ export class ServerProcess implements MetricsSource {
     const { keys, acceptsPlain = false } = options;
     if (keys !== undefined) noteKeys(keys, this.#audit);
     this.#grpc = new GrpcServer({ logger, keys, audit: this.#audit }, { acceptsPlain });
+    logSwitches(logger);
     limitHeapGrowth('server');
     hashInLanes();
     this.#startedMs = this.#timers.nowMs();
@@ -107,7 +110,8 @@ export class ServerProcess implements MetricsSource {
     this.#grpc.addAdmin(this.#adminHandlers(firstStart));
     const initialMembers = await firstStart.initialMembers(() => this.#listen());
     await this.#openRoles(firstStart, initialMembers);
-    if (this.#meta !== undefined && !lockCode()) {
+    await refuseClone(this.#options);
+    if (this.#meta !== undefined && isEnabled('lock-code') && !lockCode()) {
       this.#logger.info({}, 'the program is not locked in memory; that needs a memlock limit of 256 MiB');
     }
     await this.#listen();

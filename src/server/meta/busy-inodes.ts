@@ -3,7 +3,7 @@ import type { SessionContext } from './context.ts';
 import { Reach } from './reach.ts';
 
 /**
- * The `extras` whose read would need a look, a recall or another try. The request has named
+ * The `extras` whose read would need a downgrade, a recall or another try. The request has named
  * `named`. A delegation that has ended since `mark` needs another try. Among many extras, that can
  * happen in each one.
  */
@@ -14,10 +14,10 @@ export async function busyAmong(
   mark: number,
 ): Promise<Set<Attr>> {
   if (ctx.session === undefined || extras.length === 0) return new Set();
-  const { delegations } = ctx.lead;
+  const { delegations } = ctx.lead.coherence;
   if (!delegations.mayAffect(ctx.session.id, mark)) return new Set();
   const reach = new Reach(ctx);
   await reach.learn([named, ...extras]);
-  const hasEnded = (attr: Attr): boolean => delegations.endedSince(mark, reach.rootsOf([attr]));
-  return new Set(extras.filter((attr) => !reach.canBorrow(attr) || hasEnded(attr)));
+  const hasEnded = (attr: Attr): boolean => delegations.ends.since(mark, reach.rootsOf([attr]));
+  return new Set(extras.filter((attr) => !reach.canShare(attr) || hasEnded(attr)));
 }

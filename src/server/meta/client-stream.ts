@@ -31,7 +31,7 @@ import { pingObserver, pingSession } from './handlers/ping.ts';
 import { recallAck } from './handlers/recall-ack.ts';
 import { handle } from './handlers/table.ts';
 import type { LeaderState } from './leader/leader-state.ts';
-import type { Session, SessionLink } from './leader/sessions.ts';
+import type { Session, SessionLink } from './leader/sessions/sessions.ts';
 import { Relay } from './relay.ts';
 import { NotLeaderError } from './replica.ts';
 import { notLeaderReply, outcomeOf, requestFailure } from './request-failure.ts';
@@ -111,6 +111,8 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   #relay: Relay | undefined;
   #inFlight = 0;
   #closed = false;
+  /** The session that the stream had at its end. */
+  #abandoned: Session | undefined;
 
   constructor(components: ClientStreamComponents, options: ClientStreamOptions = {}) {
     this.#c = components;
@@ -127,6 +129,10 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   get #rights(): ClientRights | undefined {
     const { principal } = this;
     return principal?.role === 'client' ? this.#c.server.clients.rightsOf(principal) : undefined;
+  }
+
+  get isReadOnly(): boolean {
+    return this.#rights?.readOnly === true;
   }
 
   get root(): number | undefined {
@@ -197,9 +203,16 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   onClose(): void {
     if (this.#closed) return;
     this.#closed = true;
+    if (this.#attached?.lead.active === true) this.#abandoned = this.#attached.session;
     this.#detach();
     this.#endRelay();
     this.#c.onClosed(this);
+    this.#finishRestores();
+  }
+
+  /** A request in flight may be the commit that gives a restored tree its place. */
+  #finishRestores(): void {
+    if (this.#inFlight === 0) void this.#abandoned?.handOvers?.runAll(this.#c.logger);
   }
 
   /** Never rejects. */
@@ -238,6 +251,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
       reply = this.#failed(body, error);
     }
     this.#inFlight--;
+    this.#finishRestores();
     if (!waitsForChanges(body)) stats.note(body.$case, server.timers.nowMs() - startMs, outcomeOf(reply));
     return reply;
   }

@@ -10,7 +10,7 @@ import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
 import type { ClientRegistry } from './client-registry.ts';
 import type { GarbageOptions, LeaderState } from './leader/leader-state.ts';
-import type { Session } from './leader/sessions.ts';
+import type { Session } from './leader/sessions/sessions.ts';
 import type { ListCopies } from './purge/erase-garbage.ts';
 import type { HasCopies } from './removal-cost.ts';
 import type { Replica } from './replica.ts';

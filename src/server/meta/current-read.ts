@@ -2,7 +2,7 @@ import { settlesWithin } from '../../base/async.ts';
 import { findAttrs } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
-import { allowsLooks, type Obstacle } from './leader/loans.ts';
+import { allowsDowngrades, type Obstacle } from './leader/coherence/downgrades.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
 import { creatorsOf, Reach } from './reach.ts';
 
@@ -15,9 +15,9 @@ export interface ReadResult<T> {
 export interface CurrentRead<T> {
   /** The inodes that the request names. */
   readonly inos: readonly number[];
-  /** `mark` is the value of `DelegationTable.ends` before the barrier of this try. */
+  /** `mark` is the value of `DelegationTable.ends.count` before the barrier of this try. */
   readonly read: (mark: number) => Promise<ReadResult<T>>;
-  /** A loan is not enough. The holder of a lent directory goes on deciding about locks. */
+  /** A downgrade is not enough. The holder of a Shared directory goes on deciding about locks. */
   readonly needsRecall?: boolean;
   /** `read` can leave out the inodes that the request does not name, while they are busy. */
   readonly hasExtras?: boolean;
@@ -27,21 +27,22 @@ export interface CurrentRead<T> {
   readonly onRead?: (result: ReadResult<T>) => void;
 }
 
-/** A read that has lost its loans this often recalls the delegations. */
-const LOOKS_PER_READ_MAX = 6;
+/** A read that has lost its downgrades this often recalls the delegations. */
+const DOWNGRADES_PER_READ_MAX = 6;
 /** A read waits this long for the holders of its extras. A busy one answers sooner. */
 const EXTRAS_WAIT_MS = 250;
 
 /**
  * Reads rows that have all changes of all sessions. The holder of a delegation can make changes
- * that the cluster does not have yet. So it must have lent the directories before the barrier,
+ * that the cluster does not have yet. So the directories must be Shared before the barrier,
  * or else its delegations are recalled.
  */
 export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T>): Promise<ReadResult<T>> {
   const { lead } = ctx;
+  const { delegations, downgrades } = lead.coherence;
   const creators = await creatorsOf(ctx, request.inos);
   if (creators.length > 0) {
-    await ((await mayLook(ctx)) ? lead.loans.catchUp(creators) : lead.delegations.recall(creators));
+    await ((await mayDowngrade(ctx)) ? downgrades.catchUp(creators) : delegations.recall(creators));
   }
   lead.check();
   const reach = new Reach(ctx);
@@ -52,11 +53,11 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
   const isExtra = ({ directory }: Obstacle): boolean =>
     request.hasExtras === true && !request.inos.includes(directory);
   try {
-    for (let looks = 0; ; ) {
+    for (let tries = 0; ; ) {
       const outcome = await tryRead(ctx, request, reach);
       if (!Array.isArray(outcome)) return outcome;
       if (outcome.length === 0) continue;
-      const isPatient = looks++ < LOOKS_PER_READ_MAX;
+      const isPatient = tries++ < DOWNGRADES_PER_READ_MAX;
       const freed = clearWay(ctx, outcome, {
         isPatient,
         needsRecall: request.needsRecall === true,
@@ -64,7 +65,7 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
       });
       const mayGiveUp = isPatient && outcome.every(isExtra);
       if (!mayGiveUp || (await settlesWithin(freed, EXTRAS_WAIT_MS, ctx.timers))) await freed;
-      // The look may begin after the end of this read.
+      // The downgrade may begin after the end of this read.
       else freed.then(release, release);
       lead.check();
     }
@@ -74,28 +75,29 @@ export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T
 }
 
 interface ClearWayOptions {
-  /** The read may still wait for a turn or a loan. */
+  /** The read may still wait for a time slice or a downgrade. */
   readonly isPatient: boolean;
   readonly needsRecall: boolean;
-  /** See `Loans.borrow`. */
+  /** See `Downgrades.clear`. */
   readonly releases: (() => void)[];
 }
 
-/** Resolves when the obstacles are gone: by a turn, a loan or a recall, in that order of choice. */
+/** Removes the obstacles by a time slice, a downgrade or a recall, in that order of choice. */
 async function clearWay(
   ctx: SessionContext,
   obstacles: readonly Obstacle[],
   { isPatient, needsRecall, releases }: ClearWayOptions,
 ): Promise<void> {
-  const { turns, loans, delegations } = ctx.lead;
+  const { slices, downgrades, delegations } = ctx.lead.coherence;
   const roots = obstacles.map(({ root }) => root);
-  const turn = isPatient ? turns.takeForRead(ctx.session.id, roots) : undefined;
-  if (turn !== undefined) await turn;
-  else if (isPatient && !needsRecall && (await mayLook(ctx))) await loans.borrow(obstacles, releases);
-  else await delegations.recall(roots);
+  const slice = isPatient ? slices.takeForRead(ctx.session.id, roots) : undefined;
+  if (slice !== undefined) await slice;
+  else if (isPatient && !needsRecall && (await mayDowngrade(ctx))) {
+    await downgrades.clear(obstacles, releases);
+  } else await delegations.recall(roots);
 }
 
-const mayLook = async (ctx: SessionContext): Promise<boolean> => allowsLooks(await ctx.cluster());
+const mayDowngrade = async (ctx: SessionContext): Promise<boolean> => allowsDowngrades(await ctx.cluster());
 
 /** Returns the result, or what is in its way. Nothing in the way: the rows must be read again. */
 async function tryRead<T>(
@@ -103,10 +105,12 @@ async function tryRead<T>(
   { inos, read, needsRecall = false, onBegin, onRead }: CurrentRead<T>,
   reach: Reach,
 ): Promise<ReadResult<T> | Obstacle[]> {
-  const { delegations } = lead;
+  const { delegations, downgrades } = lead.coherence;
   onBegin?.();
-  const mark = delegations.ends;
-  const tick = needsRecall ? -1 : lead.loans.tick;
+  const mark = delegations.ends.count;
+  const { flushes } = downgrades;
+  const obstaclesOf = (attrs: readonly Attr[]): Obstacle[] =>
+    needsRecall ? reach.obstacles(attrs) : reach.share(attrs, flushes);
   await replica.readBarrier();
   lead.check();
   const isAffected = delegations.mayAffect(session.id, mark);
@@ -114,7 +118,7 @@ async function tryRead<T>(
   // Set if this try cannot name all delegations that were in its way when it began. An
   // inode without a row has none: `creatorsOf` has brought the rows of unsent inodes.
   let isUnsure = !isAffected || (await reach.learn(named));
-  const early = reach.borrow(named, tick);
+  const early = obstaclesOf(named);
   if (early.length > 0) return early;
   const outcome = await outcomeOf(read(mark));
   lead.check();
@@ -122,10 +126,11 @@ async function tryRead<T>(
     const attrs = 'value' in outcome ? [...named, ...outcome.value.attrs] : named;
     isUnsure = (await reach.learn(attrs)) || isUnsure;
     lead.check();
-    const obstacles = reach.borrow(attrs, tick);
+    const obstacles = obstaclesOf(attrs);
     if (obstacles.length > 0) return obstacles;
     // The rows may lack the last changes of a delegation that has ended meanwhile.
-    if (isUnsure ? delegations.ends !== mark : delegations.endedSince(mark, reach.rootsOf(attrs))) return [];
+    const { ends } = delegations;
+    if (isUnsure ? ends.count !== mark : ends.since(mark, reach.rootsOf(attrs))) return [];
   }
   const result = unwrap(outcome);
   onRead?.(result);

@@ -1,6 +1,6 @@
 import type { SessionContext } from './context.ts';
 import { type CurrentRead, currentRead, type ReadResult } from './current-read.ts';
-import type { LeasedReply } from './leader/reads-in-progress.ts';
+import type { LeasedReply } from './leader/coherence/leases/reads-in-progress.ts';
 import { LEASED_READ_TRIES_MAX } from './limits.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
 

@@ -173,10 +173,6 @@ export const STATE_AUDIT_PAGE_ROWS = 2_000;
 export const STATE_AUDIT_PAUSE_MS = 500;
 /** Time for which a follower collects committed entries before it applies them. */
 export const APPLY_DELAY_MS = 200;
-/** This pause ends a burst. It is above the delay of a batch, and below the election timeout. */
-export const APPLY_BURST_PAUSE_MS = 300;
-/** A follower waits at most this long for that pause. It is below STATE_CHECK_WAIT_MS. */
-export const APPLY_BURST_MS_MAX = 1_500;
 /** A leader delays the write of its state by this time and this many entries, if nobody reads. */
 export const APPLY_WRITE_DELAY_MS = 200;
 export const APPLY_WRITE_ENTRIES_MAX = 64;

@@ -4,7 +4,7 @@ import type { Sessions, SessionsReply, SessionsRequest } from '../../gen/ringfs/
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { LeaderContext, ServerContext } from './context.ts';
 import { InodePaths } from './inode-paths.ts';
-import { silenceOf } from './leader/silent-clients.ts';
+import { silenceOf } from './leader/sessions/silent-clients.ts';
 import { isTransient, NotLeaderError } from './replica.ts';
 import { HOLDING_TABLES, SessionHoldings } from './session-holdings.ts';
 

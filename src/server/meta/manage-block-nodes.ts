@@ -10,7 +10,7 @@ import type {
 } from '../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
-import type { BlockNodeRegistry } from './leader/block-node-registry.ts';
+import type { BlockNodeRegistry } from './leader/block-nodes/block-node-registry.ts';
 import { type HasCopies, removalCost } from './removal-cost.ts';
 import { isTransient, type Replica } from './replica.ts';
 

@@ -27,7 +27,8 @@ import { ClientRegistry } from './client-registry.ts';
 import { ClientStream, type RequestCounters } from './client-stream.ts';
 import type { MetaServerComponents, ServerContext } from './context.ts';
 import { readPoint } from './handlers/read-point.ts';
-import { flushHolders } from './leader/flush-holders.ts';
+import { CoherenceCounters } from './leader/coherence/counters.ts';
+import { flushHolders } from './leader/coherence/flush-holders.ts';
 import { LeaderState, type LeaderStateOptions, servingNodes } from './leader/leader-state.ts';
 import { listSessions } from './list-sessions.ts';
 import { manageBlockNodes } from './manage-block-nodes.ts';
@@ -60,6 +61,7 @@ export interface MetaServerStats extends Readonly<RequestCounters> {
   readonly recallsPending: number;
   readonly recallsExpired: number;
   readonly delegationRecallsPending: number;
+  readonly coherence: Readonly<CoherenceCounters>;
   readonly orphansQueued: number;
   readonly orphansReaped: number;
 }
@@ -185,7 +187,8 @@ export class MetaServer {
       recallsSent: leases?.recallsSent ?? 0,
       recallsPending: leases?.recallsPending ?? 0,
       recallsExpired: leases?.recallsExpired ?? 0,
-      delegationRecallsPending: lead?.delegations.recallsPending ?? 0,
+      delegationRecallsPending: lead?.coherence.delegations.recallsPending ?? 0,
+      coherence: lead?.coherence.counters ?? new CoherenceCounters(),
       orphansQueued: lead?.reaper.queued ?? 0,
       orphansReaped: lead?.reaper.reaped ?? 0,
     };

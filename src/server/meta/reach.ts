@@ -2,19 +2,17 @@ import { coveringDirectory } from '../../core/namespace/delegations.ts';
 import { findAttrs, lookup } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
-import { coversOver } from './leader/foreign-covers.ts';
-import type { Obstacle } from './leader/loans.ts';
+import type { Obstacle } from './leader/coherence/downgrades.ts';
 
 type Context = Pick<SessionContext, 'lead' | 'session' | 'replica'>;
 
 /**
- * The delegations of other sessions that one request meets. A delegation also covers the
- * directories that its holder has made below it, and no row says so. A cover begins only with its
- * directory, so what was learned stays true or becomes too cautious.
+ * The delegations of other sessions that one request meets. That includes the roots of implicit
+ * delegations. What was learned about those stays true, or becomes too cautious.
  */
 export class Reach {
   readonly #ctx: Context;
-  /** For each known directory: itself, and the directories whose delegations may cover it. */
+  /** For each known directory: itself, and the directories whose delegations may include it. */
   readonly #roots = new Map<number, readonly number[]>([[0, []]]);
 
   constructor(ctx: Context) {
@@ -22,7 +20,7 @@ export class Reach {
   }
 
   /**
-   * Finds the covers of these inodes. It reads nothing for a directory that comes after its parent.
+   * Finds the roots over these inodes. It reads nothing for a directory that follows its parent.
    * Resolves with true if it had to ask which delegations exist now.
    */
   async learn(attrs: Iterable<Attr>): Promise<boolean> {
@@ -32,17 +30,17 @@ export class Reach {
       if (this.#roots.has(directory)) continue;
       const above = directory === attr.ino && attr.parent !== 0 ? this.#roots.get(attr.parent) : undefined;
       hasAsked ||= above === undefined;
-      this.#roots.set(directory, [directory, ...(above ?? (await this.#coversOver(directory)))]);
+      this.#roots.set(directory, [directory, ...(above ?? (await this.#rootsOver(directory)))]);
     }
     return hasAsked;
   }
 
-  #coversOver(directory: number): Promise<number[]> {
-    const { lead, session, replica } = this.#ctx;
-    return coversOver({ delegations: lead.delegations, rows: replica.state, session: session.id }, directory);
+  #rootsOver(directory: number): Promise<number[]> {
+    const { lead, session } = this.#ctx;
+    return lead.coherence.implicit.rootsOver(session.id, directory);
   }
 
-  /** The inodes whose delegations may cover these. `learn` must have been given them. */
+  /** The inodes whose delegations may include these. `learn` must have been given them. */
   *rootsOf(attrs: Iterable<Attr>): Iterable<number> {
     for (const attr of attrs) {
       yield attr.ino;
@@ -50,33 +48,37 @@ export class Reach {
     }
   }
 
-  /** The delegations of other sessions that may cover it. `learn` must have been given it. */
+  /** The delegations of other sessions that may include it. `learn` must have been given it. */
   foreignRootsOf(attr: Attr): number[] {
     const { lead, session } = this.#ctx;
-    return lead.delegations.heldByOthers(session.id, [...this.rootsOf([attr])]);
+    return lead.coherence.delegations.heldByOthers(session.id, [...this.rootsOf([attr])]);
   }
 
   /**
    * Returns what keeps these inodes from being leased in this turn of the event loop. All else is
-   * noted as lent. `learn` must have been given them, and their rows were read after `tick`.
+   * Shared from now on. `learn` must have been given them. Their rows were read after `flushes`.
    */
-  borrow(attrs: Iterable<Attr>, tick = this.#ctx.lead.loans.tick): Obstacle[] {
-    return this.#obstacles(attrs, (obstacle) => this.#ctx.lead.loans.lend(obstacle, tick));
+  share(attrs: Iterable<Attr>, flushes: number): Obstacle[] {
+    return this.obstacles(attrs, (obstacle) => this.#ctx.lead.coherence.downgrades.share(obstacle, flushes));
   }
 
-  /** Whether `borrow` would find no obstacle for rows that are read now. It notes no loan. */
-  canBorrow(attr: Attr): boolean {
-    return this.#obstacles([attr], (obstacle) => this.#ctx.lead.loans.canLend(obstacle)).length === 0;
+  /** Whether `share` would find no obstacle for rows that are read now. It changes no state. */
+  canShare(attr: Attr): boolean {
+    return (
+      this.obstacles([attr], (obstacle) => this.#ctx.lead.coherence.downgrades.canShare(obstacle)).length ===
+      0
+    );
   }
 
-  #obstacles(attrs: Iterable<Attr>, isLent: (obstacle: Obstacle) => boolean): Obstacle[] {
+  /** The delegations of other sessions over these inodes, except where `isShared` holds. */
+  obstacles(attrs: Iterable<Attr>, isShared?: (obstacle: Obstacle) => boolean): Obstacle[] {
     const { lead, session } = this.#ctx;
     const obstacles: Obstacle[] = [];
     const check = (root: number, directory: number): void => {
-      const holder = lead.delegations.holderOf(root) ?? session.id;
+      const holder = lead.coherence.delegations.holderOf(root) ?? session.id;
       if (holder === session.id) return;
       const obstacle = { holder, root, directory };
-      if (!isLent(obstacle)) obstacles.push(obstacle);
+      if (isShared?.(obstacle) !== true) obstacles.push(obstacle);
     };
     let last = 0;
     for (const attr of attrs) {
@@ -92,29 +94,29 @@ export class Reach {
   }
 
   /**
-   * The other session that holds a file in a directory of this one. Such a file is not lent,
+   * The other session that holds a file in a directory of this one. Such a file is not shared,
    * because a client changes all cached files of its directories.
    */
   rivalFor(attr: Attr): number | undefined {
     const { lead, session } = this.#ctx;
-    const holder = lead.delegations.holderOf(attr.ino);
+    const holder = lead.coherence.delegations.holderOf(attr.ino);
     const isRival =
-      holder !== session.id && lead.delegations.holderOf(coveringDirectory(attr)) === session.id;
+      holder !== session.id && lead.coherence.delegations.holderOf(coveringDirectory(attr)) === session.id;
     return isRival ? holder : undefined;
   }
 
   /**
-   * Recalls the delegations that cover `inos` without a row. The state machine cannot refuse a
-   * commit for them, and a client may know such an inode from a loan or from a file handle.
+   * Recalls the roots of implicit delegations of `inos`. The state machine cannot refuse a
+   * commit for them, and a client may know such an inode from a downgrade or from a file handle.
    */
-  async recallCovers(inos: readonly number[]): Promise<void> {
+  async recallImplicit(inos: readonly number[]): Promise<void> {
     const { lead, session, replica } = this.#ctx;
-    await lead.delegations.recall(await creatorsOf(this.#ctx, inos));
-    const covers: number[] = [];
+    await lead.coherence.delegations.recall(await creatorsOf(this.#ctx, inos));
+    const roots: number[] = [];
     for (const directory of new Set((await findAttrs(replica.state, inos)).map(coveringDirectory))) {
-      covers.push(...(await this.#coversOver(directory)));
+      roots.push(...(await this.#rootsOver(directory)));
     }
-    await lead.delegations.recall(lead.delegations.heldByOthers(session.id, covers));
+    await lead.coherence.delegations.recall(lead.coherence.delegations.heldByOthers(session.id, roots));
     lead.check();
   }
 
@@ -124,7 +126,7 @@ export class Reach {
    */
   recallEntries(entries: readonly { parent: number; name: Uint8Array }[]): Promise<void> | undefined {
     const { lead, session, replica } = this.#ctx;
-    const { delegations } = lead;
+    const { delegations } = lead.coherence;
     const foreign = entries.filter(({ parent }) => delegations.heldByOthers(session.id, [parent]).length > 0);
     if (foreign.length === 0) return undefined;
     const found = foreign.map(async ({ parent, name }) => {
@@ -146,10 +148,10 @@ export async function creatorsOf(
   { lead, session, replica }: Context,
   inos: readonly number[],
 ): Promise<number[]> {
-  const { delegations } = lead;
+  const { delegations, implicit } = lead.coherence;
   await delegations.ready();
-  const suspects = inos.filter((ino) => delegations.mayBeUnsent(session.id, ino));
+  const suspects = inos.filter((ino) => implicit.possibleCreator(session.id, ino) !== undefined);
   if (suspects.length === 0) return [];
   const known = new Set((await findAttrs(replica.state, suspects)).map(({ ino }) => ino));
-  return suspects.flatMap((ino) => (known.has(ino) ? [] : delegations.possibleParents(session.id, ino)));
+  return suspects.flatMap((ino) => (known.has(ino) ? [] : implicit.rootsOfCreator(session.id, ino)));
 }

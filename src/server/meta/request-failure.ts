@@ -2,7 +2,7 @@ import { asFsError, ERRNO, errnoName } from '../../base/errno.ts';
 import { KvDamagedError } from '../../ports/kv-store.ts';
 import { AccessError, RevokedError } from './access-error.ts';
 import type { ReplyBody } from './context.ts';
-import { NoRoomError } from './leader/space-admission.ts';
+import { NoRoomError } from './leader/block-nodes/space-admission.ts';
 import { ReplicaStoppedError } from './raft/errors.ts';
 import { NotLeaderError, OverloadedError, ProposalLostError, type Replica } from './replica.ts';
 import { WrongClusterError } from './wrong-cluster-error.ts';

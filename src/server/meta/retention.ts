@@ -1,6 +1,6 @@
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { type AgedIndex, IndexHistory } from './leader/index-history.ts';
+import { type AgedIndex, IndexHistory } from './leader/garbage/index-history.ts';
 import { GC_GRACE_FULL_MS, GC_ROUND_INTERVAL_MS } from './limits.ts';
 import type { Replica } from './replica.ts';
 

@@ -1,9 +1,10 @@
 import { errnoName, FsError } from '../../../base/errno.ts';
-import { F_UNLCK } from '../../../base/posix.ts';
+import { F_UNLCK, isRegular } from '../../../base/posix.ts';
 import { editsForAnswer } from '../../../core/namespace/change-set.ts';
 import {
   entriesNamedBy,
   hasSubject,
+  inodeUsedBy,
   lockRequestedBy,
   nodeMadeBy,
 } from '../../../core/namespace/operations.ts';
@@ -14,6 +15,7 @@ import { inodesOf } from '../../../core/rules/subtree.ts';
 import { needsQuota } from '../../../core/space/admission.ts';
 import type { CommitRequest } from '../../../gen/ringfs/v1/meta.ts';
 import {
+  type Attr,
   type ChangeFailure,
   Command,
   type Commit,
@@ -22,7 +24,6 @@ import {
   type Op,
 } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
-import { directoriesUsedBy, soleInodeOf, unitsOfFile } from '../leader/turn-units.ts';
 import { checkImports } from '../mirror/check-imports.ts';
 import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
 import { Reach } from '../reach.ts';
@@ -36,12 +37,12 @@ import { proposeWithinQuotas } from '../usage/commit-gate.ts';
  */
 export async function commit(ctx: SessionContext, request: CommitRequest): Promise<CommitResult> {
   const decoded = checkCommand(request.command, ctx.session.id);
-  const { space, returns, loans, mirror } = ctx.lead;
+  const { space, coherence, mirror } = ctx.lead;
   if (mirror.row?.writer === ctx.session.id && importsInodes(decoded)) checkImports(ctx.replica);
   const answer = space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
   if (decoded.$case === 'batch') {
-    returns.add(ctx.session.id, decoded.value.giveBack, answer);
-    for (const { ino } of decoded.value.reliesOn) loans.used(ctx.session.id, ino);
+    coherence.returns.add(ctx.session.id, decoded.value.giveBack, answer);
+    for (const { ino } of decoded.value.reliesOn) coherence.downgrades.of(ctx.session.id)?.used(ino);
   }
   return await answer;
 }
@@ -57,8 +58,17 @@ async function commitAdmitted(
   const { lead, session } = ctx;
   const command = withFileGrants(ctx, request, decoded);
   let first = await permitted(ctx, decoded, command);
-  if (request.locksAhead !== undefined) lead.sharing.locked(session.id, request.locksAhead);
-  const units = decoded.$case === 'commit' ? await unitsOf(ctx, decoded.value) : [];
+  const { policy, admission } = lead.coherence;
+  if (request.locksAhead !== undefined) {
+    policy.observe({ kind: 'lockedLocally', session: session.id, requests: request.locksAhead });
+  }
+  const ops = decoded.$case === 'commit' ? decoded.value.ops : [];
+  const inode = decoded.$case === 'commit' ? await soleInodeOf(ctx, ops) : undefined;
+  const units = policy.unitsOf(
+    session.id,
+    ops,
+    inode && admission.acceptsFiles(session.id) ? inode : undefined,
+  );
   if (decoded.$case === 'commit' && (await clearWay(ctx, decoded.value, units))) {
     first = await permitted(ctx, decoded, command);
   }
@@ -68,18 +78,12 @@ async function commitAdmitted(
   });
   // A batch changes only delegated directories, which no other client has in its cache.
   if (decoded.$case === 'commit') {
-    for (const { ino } of decoded.value.ops.flatMap((op) => lockRequestedBy(op) ?? [])) {
-      lead.lockRivals.asked(session.id, ino);
-    }
-    const ino = inodeLocked(decoded.value, applied);
-    if (ino !== undefined) {
-      void lead.grants.locked(session.id, ino);
-      lead.fileGrants.used(session.id, ino);
+    for (const { ino } of ops.flatMap((op) => lockRequestedBy(op) ?? [])) policy.lockRivalMs(session.id, ino);
+    if (inode && hasLocked(ops, applied)) {
+      lead.coherence.considerGrant(session.id, { kind: 'lock', file: inode });
     }
     await untilAcknowledgeable(ctx, decoded.value, applied);
-    for (const unit of units) lead.sharing.answered(session.id, unit);
-    const hasMet = lead.sharing.noteCommit(session.id, directoriesUsedBy(decoded.value.ops));
-    if (hasMet || hasLostRace(applied)) for (const unit of units) lead.sharing.raced(session.id, unit);
+    policy.observe({ kind: 'answered', session: session.id, units, ops, hasLostRace: hasLostRace(applied) });
   }
   // If leadership has ended, the recalls may be unconfirmed. Then only the new leader may answer.
   lead.check();
@@ -95,36 +99,36 @@ async function clearWay(
   units: readonly number[],
 ): Promise<boolean> {
   const { lead, session } = ctx;
-  const { delegations, turns } = lead;
-  const { ends } = delegations;
+  const { delegations, slices, returns } = lead.coherence;
+  const ends = delegations.ends.count;
   if (delegations.ready() !== undefined || delegations.mayAffect(session.id, ends)) {
-    await new Reach(ctx).recallCovers([...inodesOf(ops, preconditions)]);
+    await new Reach(ctx).recallImplicit([...inodesOf(ops, preconditions)]);
   }
-  // A commit after the batch that ends a turn belongs to the next turn.
-  await lead.returns.underway(session.id, (inos) => inos.some((ino) => turns.isAwaited(ino)));
+  // A commit after the batch that ends a slice belongs to the next slice.
+  await returns.underway(session.id, (inos) => inos.some((ino) => slices.isAwaited(ino)));
   const lockers = await lockersOf(ctx, ops);
-  const turn =
-    turns.beforeCommit(session.id, units, lockers) ??
+  const slice =
+    slices.beforeCommit(session.id, units, lockers) ??
     new Reach(ctx).recallEntries(ops.flatMap(entriesNamedBy));
-  if (turn === undefined) return delegations.ends !== ends;
-  await turn;
+  if (slice === undefined) return delegations.ends.count !== ends;
+  await slice;
   lead.check();
   return true;
 }
 
-/** The directories and files in which a turn would have saved this commit. */
-async function unitsOf({ lead, session, replica }: SessionContext, { ops }: Commit): Promise<number[]> {
-  const ino = soleInodeOf(ops);
-  if (ino === undefined || !lead.fileGrants.accepts(session.id)) return directoriesUsedBy(ops);
-  return (await findAttrs(replica.state, [ino])).flatMap((attr) =>
-    unitsOfFile(attr, ops, !lead.sharing.isWriter(session.id, ino)),
-  );
+/** The inode that all operations change or lock, if a delegation could have saved the commit. */
+async function soleInodeOf(ctx: SessionContext, ops: readonly Op[]): Promise<Attr | undefined> {
+  const [ino, ...others] = new Set(ops.map(inodeUsedBy));
+  if (ino === undefined || others.length > 0 || !ctx.lead.coherence.admission.accepts(ctx.session.id)) {
+    return undefined;
+  }
+  return (await findAttrs(ctx.replica.state, [ino]))[0];
 }
 
-/** The sessions that have or await locks in the file that a commit locks, if it has turns. */
+/** The sessions that have or await locks in the file that a commit locks, if it has slices. */
 async function lockersOf({ lead, replica }: SessionContext, [op]: readonly Op[]): Promise<number[]> {
   const ino = op && lockRequestedBy(op)?.ino;
-  if (ino === undefined || !lead.sharing.hasTurns(ino)) return [];
+  if (ino === undefined || lead.coherence.policy.members(ino).length < 2) return [];
   const { held, waiting } = await readLocks(replica.state, ino);
   return [...new Set([...held, ...waiting].map(({ session }) => session))];
 }
@@ -135,7 +139,13 @@ function withFileGrants(
   request: CommitRequest,
   { $case, value }: Changes,
 ): Uint8Array {
-  if ($case !== 'commit' || request.answered === true || !lead.fileGrants.delegatesWith(value)) {
+  if ($case !== 'commit' || request.answered === true) return request.command;
+  const makesFile = value.ops.map(nodeMadeBy).some((made) => made && isRegular(made) && !made.unnamed);
+  if (
+    !makesFile ||
+    !lead.coherence.admission.acceptsFiles(value.session) ||
+    !lead.coherence.policy.delegatesNewFiles(value.session)
+  ) {
     return request.command;
   }
   return Command.encode({ body: { $case, value: { ...value, delegatesFiles: true } } }).finish();
@@ -161,16 +171,17 @@ async function decideUndelegated(
   first: PermittedCommand,
   steps: { checkAgain(): Promise<PermittedCommand>; propose(command: Uint8Array): Promise<Applied> },
 ): Promise<{ readonly applied: Applied; readonly refused: readonly ChangeFailure[] }> {
+  const { delegations, slices } = lead.coherence;
   for (let next = first; ; ) {
     const { command, refused } = next;
-    await lead.delegations.ready();
+    await delegations.ready();
     lead.check();
     const applied = await steps.propose(command);
     lead.check();
     const { body } = applied.outcome.result;
     if (body?.$case !== 'delegated') return { applied, refused };
     const { inos } = body.value;
-    await (lead.turns.take(session.id, inos) ?? lead.delegations.recall(inos));
+    await (slices.take(session.id, inos) ?? delegations.recall(inos));
     lead.check();
     // A recall can take seconds, in which an inode may have left the subtree of the client.
     next = await steps.checkAgain();
@@ -184,12 +195,12 @@ function hasLostRace({ outcome: { result } }: Applied): boolean {
   );
 }
 
-/** The inode in which a commit has taken a lock, or waits for one. */
-function inodeLocked({ ops: [op] }: Commit, { outcome: { result } }: Applied): number | undefined {
+/** Whether a commit has taken a lock, or waits for one. */
+function hasLocked([op]: readonly Op[], { outcome: { result } }: Applied): boolean {
   const lock = op && lockRequestedBy(op);
-  if (lock === undefined || lock.type === F_UNLCK) return undefined;
+  if (lock === undefined || lock.type === F_UNLCK) return false;
   const outcome = result.body?.$case === 'ok' ? result.body.value.results[0]?.lock : undefined;
-  return outcome === LockOutcome.GRANTED || outcome === LockOutcome.WAITING ? lock.ino : undefined;
+  return outcome === LockOutcome.GRANTED || outcome === LockOutcome.WAITING;
 }
 
 /** Resolves when the answer to a commit reveals nothing that another client may not see yet. */

@@ -3,7 +3,7 @@ import { conflictingLock, requestOf } from '../../../core/namespace/ops/lock.ts'
 import { readLocks } from '../../../core/namespace/read.ts';
 import type { GetLockReply, GetLockRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
-import { silenceOf } from '../leader/silent-clients.ts';
+import { silenceOf } from '../leader/sessions/silent-clients.ts';
 import { plainRead } from '../leased-read.ts';
 
 /** Four pings are missing by then. No machine starts again so quickly. */
@@ -29,7 +29,7 @@ export async function getLock(ctx: SessionContext, { wanted }: GetLockRequest): 
   const ofLiving = held.filter(({ session }) => session === id || isHeard(ctx, session));
   const holdersSilent = lock !== undefined && conflictingLock(ofLiving, id, wanted) === undefined;
   const shared = waiting.length > 0 || held.some(({ session }) => session !== id);
-  const rivalMs = ctx.lead.lockRivals.asked(id, ino);
+  const rivalMs = ctx.lead.coherence.policy.lockRivalMs(id, ino);
   return {
     held: lock && { ...requestOf(ino, lock), owner: 0 },
     ownSession: lock?.session === id,

@@ -2,7 +2,7 @@ import { readUsageState } from '../../../core/namespace/usage/read.ts';
 import { isAllCounted } from '../../../core/namespace/usage/tables.ts';
 import type { GetUsage, UsageReply } from '../../../gen/ringfs/v1/usage.ts';
 import type { SessionContext } from '../context.ts';
-import { flushHolders } from '../leader/flush-holders.ts';
+import { flushHolders } from '../leader/coherence/flush-holders.ts';
 
 /** Patience with a silent mount. The asking client gives a request up after 5 s. */
 export const USAGE_FLUSH_MS_MAX = 3_000;

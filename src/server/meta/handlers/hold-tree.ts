@@ -6,9 +6,12 @@ import type { SessionContext } from '../context.ts';
 /** Throws AccessError for a client that may only read, and what SessionSnapshots throws. */
 export async function holdTree(
   { lead, rights, session }: SessionContext,
-  { request, ino, path }: HoldTree,
+  { request, ino, path, setMilestone }: HoldTree,
 ): Promise<HoldTreeReply> {
   if (rights?.readOnly === true) throw new AccessError('EROFS', `client ${rights.name} may only read`);
+  if (setMilestone === true) {
+    return { snapshot: undefined, descent: await lead.timeline.descent({ setMilestone }) };
+  }
   const { ofSessions } = lead.past;
   if (ino === 0) {
     await ofSessions.release(session.id, request);

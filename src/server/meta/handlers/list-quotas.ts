@@ -10,7 +10,7 @@ import {
 } from '../../../gen/ringfs/v1/usage.ts';
 import type { SessionContext } from '../context.ts';
 import { InodePaths } from '../inode-paths.ts';
-import { flushHolders } from '../leader/flush-holders.ts';
+import { flushHolders } from '../leader/coherence/flush-holders.ts';
 import { usedOf } from '../usage/account.ts';
 import { checkCounted } from './change-quota.ts';
 import { USAGE_FLUSH_MS_MAX } from './get-usage.ts';

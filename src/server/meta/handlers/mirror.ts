@@ -8,7 +8,7 @@ import type { Deed } from '../../../core/rules/audit.ts';
 import type { ChangeMirror, Freeze, MirrorReply, MirrorRequest } from '../../../gen/ringfs/v1/mirror.ts';
 import { checkLevel } from '../check-level.ts';
 import type { SessionContext } from '../context.ts';
-import { flushHolders } from '../leader/flush-holders.ts';
+import { flushHolders } from '../leader/coherence/flush-holders.ts';
 import { checkImports } from '../mirror/check-imports.ts';
 import { proposeOrFail } from '../propose.ts';
 
@@ -102,11 +102,12 @@ async function silentMounts({ lead, replica, timers }: SessionContext): Promise<
  * Mounts answer changes until they have given their delegations back. Returns those that have not.
  */
 async function endDelegations(ctx: SessionContext, { force }: Freeze): Promise<string[]> {
-  const { delegations, sessions } = ctx.lead;
+  const { sessions } = ctx.lead;
+  const { delegations } = ctx.lead.coherence;
   await delegations.ready();
   if (force || (await silentMounts(ctx)).length === 0) {
     delegations.recallAll();
-    await briefly(ctx, async () => delegations.size === 0);
+    await briefly(ctx, async () => delegations.isEmpty);
   }
   return [...delegations.bySession()].map(([id]) => sessions.get(id)?.name ?? `session ${id}`);
 }

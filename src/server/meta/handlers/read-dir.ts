@@ -5,7 +5,7 @@ import type { ReadDirReply, ReadDirRequest } from '../../../gen/ringfs/v1/meta.t
 import { busyAmong } from '../busy-inodes.ts';
 import type { SessionContext } from '../context.ts';
 import type { ReadResult } from '../current-read.ts';
-import { fetchesMissingAttrs } from '../leader/sessions.ts';
+import { fetchesMissingAttrs } from '../leader/sessions/sessions.ts';
 import { leasedRead } from '../leased-read.ts';
 
 /**

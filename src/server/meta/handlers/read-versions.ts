@@ -18,7 +18,7 @@ import type {
   Visitor,
 } from '../../../gen/ringfs/v1/versions.ts';
 import type { SessionContext } from '../context.ts';
-import { flushHolders } from '../leader/flush-holders.ts';
+import { flushHolders } from '../leader/coherence/flush-holders.ts';
 import { checkInside, onlyInside } from '../permission.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
 

@@ -1,7 +1,6 @@
 import { isDirectory } from '../../../base/posix.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import type { WantDelegation, WantDelegationReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import { Reach } from '../reach.ts';
 
@@ -10,7 +9,7 @@ export async function wantDelegation(
   ctx: SessionContext,
   { ino, changesEntries, inos }: WantDelegation,
 ): Promise<WantDelegationReply> {
-  if (ctx.rights?.readOnly === true || !ctx.lead.delegations.accepts(ctx.session.id)) return {};
+  if (!ctx.lead.coherence.admission.accepts(ctx.session.id)) return {};
   if (inos.length > 0) await wantTree(ctx, inos);
   else await wantOne(ctx, ino, changesEntries);
   return {};
@@ -19,14 +18,11 @@ export async function wantDelegation(
 /** Recalls nothing. A client that changes the entries next gets the reply after the grant. */
 async function wantOne(ctx: SessionContext, ino: number, changesEntries: boolean): Promise<void> {
   const { lead, session } = ctx;
-  const { delegations, grants, leases } = lead;
-  const [attr] = (await survey(ctx, [ino])).unheld;
-  if (attr === undefined || (!changesEntries && leases.isReadByOthers(ino, session.id))) return;
-  grants.proposeGrant(session.id, ino);
-  if (!changesEntries) return;
-  // This command follows the grant in the log, also if that was proposed earlier.
-  await delegations.propose(session.id, []);
-  await leases.allSettled(session.id);
+  const { coherence, leases } = lead;
+  const { unheld } = await survey(ctx, [ino]);
+  if (unheld.length === 0 || (!changesEntries && leases.isReadByOthers(ino, session.id))) return;
+  coherence.considerGrant(session.id, { kind: 'request', directories: [ino] });
+  if (changesEntries) await coherence.delegations.announced(session.id, [ino]);
 }
 
 /**
@@ -35,23 +31,23 @@ async function wantOne(ctx: SessionContext, ino: number, changesEntries: boolean
  */
 async function wantTree(ctx: SessionContext, wanted: readonly number[]): Promise<void> {
   const { lead, session } = ctx;
-  const { delegations, grants, loans } = lead;
+  const { coherence } = lead;
+  const { delegations, downgrades, policy } = coherence;
   const inos = await inside(ctx, [...new Set(wanted)]);
   const { unheld, held } = await survey(ctx, inos);
   // The recall may take long, so these do not wait for it.
-  grants.take(session.id, unheld);
-  const isIdle = (ino: number): boolean => !loans.isBusy(session.id, ino) && !grants.isContended(ino);
+  coherence.considerGrant(session.id, { kind: 'traversal', directories: unheld });
+  const isIdle = (ino: number): boolean => !downgrades.isBusy(session.id, ino) && !policy.isContended(ino);
   const idle = held.filter(({ ino, roots }) => [ino, ...roots].every(isIdle));
   if (idle.length === 0) return;
   // A hand-over is no contention, so it starts no pause.
   await delegations.recall([...new Set(idle.flatMap(({ roots }) => roots))], 0);
   const { unheld: freed } = await survey(ctx, inos);
-  // The commit of this client may have joined the recall, and so have started a pause.
-  for (const { ino } of idle) grants.endPause(ino);
-  grants.take(session.id, freed);
+  for (const { ino } of idle) policy.observe({ kind: 'handedOver', directory: ino });
+  coherence.considerGrant(session.id, { kind: 'traversal', directories: freed });
 }
 
-/** Leaves out what is outside the path of the client, as the home of a file may be. */
+/** A client must cause no recall outside its subtree. The primary parent of a file may be there. */
 async function inside({ lead, replica, rights }: SessionContext, inos: number[]): Promise<number[]> {
   const root = rights?.subtree?.ino;
   if (root === undefined) return inos;
@@ -63,12 +59,12 @@ async function inside({ lead, replica, rights }: SessionContext, inos: number[])
 }
 
 interface Survey {
-  readonly unheld: Attr[];
+  readonly unheld: number[];
   /** With the delegations under which another session may change them. */
   readonly held: { readonly ino: number; readonly roots: readonly number[] }[];
 }
 
-/** Sorts the directories among `inos`. Another session may cover one without a row. */
+/** Sorts the directories among `inos`. Another session may hold one implicitly. */
 async function survey(ctx: SessionContext, inos: readonly number[]): Promise<Survey> {
   const { lead, replica } = ctx;
   const attrs = (await findAttrs(replica.state, inos)).filter(isDirectory);
@@ -78,7 +74,7 @@ async function survey(ctx: SessionContext, inos: readonly number[]): Promise<Sur
   const found: Survey = { unheld: [], held: [] };
   for (const attr of attrs) {
     const roots = reach.foreignRootsOf(attr);
-    if (roots.length === 0) found.unheld.push(attr);
+    if (roots.length === 0) found.unheld.push(attr.ino);
     else found.held.push({ ino: attr.ino, roots });
   }
   return found;

@@ -5,7 +5,7 @@ import { readHistory } from '../../../core/namespace/history/read.ts';
 import { earliestTime, Feed } from '../../../core/namespace/journal/feed.ts';
 import { type ChangesPage, ChangesUpTo, type ReadChanges } from '../../../gen/ringfs/v1/journal.ts';
 import type { ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
-import { type FlushComponents, flushHolders } from '../leader/flush-holders.ts';
+import { type FlushComponents, flushHolders } from '../leader/coherence/flush-holders.ts';
 import type { Ticker } from '../snapshots/ticker.ts';
 
 /** A request waits so long for a change. Its client takes 5 s of silence for a failure. */

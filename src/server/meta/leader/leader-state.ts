@@ -2,17 +2,8 @@ import { assert } from '../../../base/assert.ts';
 import { Semaphore } from '../../../base/async.ts';
 import { GC_GRACE_MS_DEFAULT } from '../../../base/limits.ts';
 import type { Random } from '../../../base/random.ts';
-import { isCreated, renamesDirectory } from '../../../core/namespace/change-set.ts';
-import { coveringDirectory } from '../../../core/namespace/delegations.ts';
-import { levelOf } from '../../../core/namespace/level.ts';
-import {
-  findAttrs,
-  listBlockNodes,
-  listGrants,
-  listOrphans,
-  listSessions,
-  readCluster,
-} from '../../../core/namespace/read.ts';
+import { isCreated } from '../../../core/namespace/change-set.ts';
+import { findAttrs, listBlockNodes, listOrphans, listSessions } from '../../../core/namespace/read.ts';
 import type { ApplyOutcome } from '../../../core/namespace/types.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
@@ -20,39 +11,32 @@ import type { BlockService } from '../../../ports/block-service.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { RunningTime } from '../../../ports/running-time.ts';
-import { BLOCK_NODE_ALIVE_MS, DELEGATION_CHECK_MS, REST_AFTER_MS, SESSIONS_AWAKE_MAX } from '../limits.ts';
+import { BLOCK_NODE_ALIVE_MS, REST_AFTER_MS, SESSIONS_AWAKE_MAX } from '../limits.ts';
 import { MirrorState } from '../mirror/mirror-state.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
 import { Past } from '../snapshots/past.ts';
 import { FormService } from '../tiers/form-service.ts';
+import { Timeline } from '../timeline.ts';
 import { Quotas } from '../usage/quotas.ts';
 import { UsageCounter } from '../usage/usage-counter.ts';
-import { BlockNodeGate } from './block-node-gate.ts';
-import { BlockNodeRegistry } from './block-node-registry.ts';
-import { DelegationTable } from './delegation-table.ts';
+import { BlockNodeGate } from './block-nodes/block-node-gate.ts';
+import { BlockNodeRegistry } from './block-nodes/block-node-registry.ts';
+import { RegistryFeed } from './block-nodes/registry-feed.ts';
+import { SpaceAdmission } from './block-nodes/space-admission.ts';
+import { Coherence, type CoherenceOptions, isBatch } from './coherence/coherence.ts';
+import { GracePeriod } from './coherence/leases/grace-period.ts';
+import { LeaseTable, type SessionChange } from './coherence/leases/leases.ts';
 import { DirectoryParents } from './directory-parents.ts';
-import { DirectoryRecalls } from './directory-recalls.ts';
 import { EntryHistory } from './entry-history.ts';
-import { FileGrants } from './file-grants.ts';
-import { FileLoans } from './file-loans.ts';
-import { coversOver } from './foreign-covers.ts';
-import { type DeleteCopies, GarbageCollector, type GarbageCollectorOptions } from './garbage-collector.ts';
-import { GracePeriod } from './grace-period.ts';
-import { GrantPolicy } from './grant-policy.ts';
-import { LeaseTable, type SessionChange } from './leases.ts';
-import { Loans } from './loans.ts';
-import { LockRivals } from './lock-rivals.ts';
-import { OrphanReaper } from './orphan-reaper.ts';
-import { poolableBelow } from './pool-siblings.ts';
-import { RecallPrices } from './recall-prices.ts';
-import { RegistryFeed } from './registry-feed.ts';
-import { Repacker } from './repacker.ts';
-import { Returns } from './returns.ts';
+import {
+  type DeleteCopies,
+  GarbageCollector,
+  type GarbageCollectorOptions,
+} from './garbage/garbage-collector.ts';
+import { OrphanReaper } from './garbage/orphan-reaper.ts';
+import { Repacker } from './garbage/repacker.ts';
 import { SentRows } from './sent-rows.ts';
-import { SessionTable } from './sessions.ts';
-import { Sharing } from './sharing.ts';
-import { SpaceAdmission } from './space-admission.ts';
-import { Turns } from './turns.ts';
+import { SessionTable } from './sessions/sessions.ts';
 
 const BULK_COMMIT_INODES_MIN = 64;
 
@@ -76,13 +60,10 @@ export interface Resting {
   readonly afterMs: number;
 }
 
-export interface LeaderStateOptions {
+export interface LeaderStateOptions extends CoherenceOptions {
   readonly term: number;
   readonly resting?: Resting | undefined;
   readonly leasesPerSessionMax?: number;
-  readonly recalledFilesMax?: number | undefined;
-  readonly filesPerReclaim?: number | undefined;
-  readonly loanIdleMs?: number | undefined;
 }
 
 /**
@@ -97,15 +78,7 @@ export class LeaderState {
   readonly entries = new EntryHistory();
   readonly sentRows: SentRows;
   readonly sessions: SessionTable;
-  readonly delegations: DelegationTable;
-  readonly returns = new Returns();
-  readonly loans: Loans;
-  readonly #fileLoans: FileLoans;
-  readonly grants: GrantPolicy;
-  readonly fileGrants: FileGrants;
-  readonly sharing: Sharing;
-  readonly lockRivals: LockRivals;
-  readonly turns: Turns;
+  readonly coherence: Coherence;
   readonly gracePeriod: GracePeriod;
   readonly parents: DirectoryParents;
   readonly reaper: OrphanReaper;
@@ -116,6 +89,7 @@ export class LeaderState {
   readonly garbage: GarbageCollector | undefined;
   readonly packLock = new Semaphore(1);
   readonly forms: FormService;
+  readonly timeline: Timeline;
   readonly mirror: MirrorState;
   readonly past: Past;
   readonly usage: UsageCounter;
@@ -137,137 +111,19 @@ export class LeaderState {
     this.mirror = new MirrorState({ replica, timers, startIndex: this.#noticed });
     this.gracePeriod = new GracePeriod({ timers });
     this.parents = new DirectoryParents(async (ino) => {
-      // Changes are announced before reads see them.
-      await replica.waitApplied(this.#noticed);
+      await this.#untilReadable();
       return (await findAttrs(state, [ino]))[0];
     });
     this.sentRows = new SentRows(components.random);
     this.leases = new LeaseTable({ timers }, options);
-    this.sessions = new SessionTable(
-      {
-        replica,
-        timers,
-        logger,
-        leases: this.leases,
-        listSessions: async () => (await listSessions(state)).map((row) => row.session),
-      },
-      {
-        onAttached: (session) => {
-          this.loans.forget(session.id);
-          this.gracePeriod.heard(session.id);
-          this.space.countMounts();
-        },
-        onDetached: (session) => {
-          this.loans.detached(session.id);
-          this.reaper.onDetached(session);
-          this.quotas.holders.detached(session.id);
-        },
-        onExpired: (session) => {
-          this.gracePeriod.heard(session.id);
-          this.loans.forget(session.id);
-          this.delegations.expired(session.id);
-          this.reaper.onExpired(session);
-          this.quotas.holders.expired(session.id);
-        },
-      },
-    );
+    this.sessions = this.#sessionTable();
+    this.coherence = this.#coherence(options);
     this.space = new SpaceAdmission({
       ...components,
       mounts: () => this.sessions.workingAhead,
-      recallDelegations: () => this.delegations.recallAll(),
+      recallDelegations: () => this.coherence.delegations.recallAll(),
     });
-    const directoryRecalls = new DirectoryRecalls(
-      { timers, leases: this.leases, holderOf: (file) => this.delegations.holderOf(file) },
-      options.recalledFilesMax,
-    );
-    this.#fileLoans = new FileLoans(
-      {
-        clock: timers,
-        recalls: directoryRecalls,
-        directoryOf: (file) => this.leases.directoryOf(file),
-        hasPath: (session) => this.sessions.get(session)?.root !== undefined,
-        lendsFiles: (session) => this.sessions.get(session)?.lendsFiles === true && this.fileGrants.hasLevel,
-      },
-      options.filesPerReclaim,
-    );
-    this.delegations = new DelegationTable({
-      fileLoans: this.#fileLoans,
-      gracePeriod: this.gracePeriod,
-      hasRoom: () => this.space.allowsDelegations && !this.mirror.isReadOnly,
-      hasQuotas: () => this.quotas.isEnforcing,
-      replica,
-      timers,
-      logger,
-      leases: this.leases,
-      sessions: this.sessions,
-      listGrants: () => replica.waitApplied(this.#noticed).then(() => listGrants(state)),
-      onAnnounced: (session, inos) => this.loans.granted(session, inos),
-      onEnded: (session, ino) => this.loans.ended(session, ino),
-      onRecall: (ino, isFile) => this.#recalled(ino, isFile),
-      sharedMs: (directory) => this.sharing.sharedMs(directory),
-    });
-    const rootOf = (session: number): number | undefined => this.sessions.get(session)?.root;
-    this.sharing = new Sharing({
-      timers,
-      rootOf,
-      poolableBelow: (parent, members) =>
-        poolableBelow({ delegations: this.delegations, rows: state, logger }, parent, members),
-      takesTurns: (session) => this.sessions.get(session)?.takesTurns === true,
-      pauseLeftMs: (directory) => this.grants.pauseLeftMs(directory),
-    });
-    this.lockRivals = new LockRivals(timers);
-    this.turns = new Turns({
-      timers,
-      sharing: this.sharing,
-      delegations: this.delegations,
-      directoryOf: (file) => this.leases.directoryOf(file),
-    });
-    this.fileGrants = this.#fileGrants();
-    const prices = new RecallPrices({
-      timers,
-      sharedFiles: (directory, session, most) => directoryRecalls.sharedFiles(directory, session, most),
-    });
-    this.loans = new Loans(
-      {
-        timers,
-        prices,
-        returns: this.returns,
-        fileLoans: this.#fileLoans,
-        sessions: this.sessions,
-        delegations: this.delegations,
-      },
-      options.loanIdleMs,
-    );
-    this.grants = new GrantPolicy({
-      timers,
-      prices,
-      logger,
-      delegations: this.delegations,
-      rootOf,
-      isInside: (directory, root) => this.parents.isInside(directory, root),
-      isAwaited: (directory) => this.turns.isAwaited(directory),
-      hasTurns: (file) => this.sharing.hasTurns(file),
-      hasCover: async (session, ino) =>
-        (await coversOver({ delegations: this.delegations, rows: state, session }, ino)).length > 0,
-      readCovering: async (ino) => {
-        const [attr] = await findAttrs(state, [ino]);
-        return attr && (await findAttrs(state, [coveringDirectory(attr)]))[0];
-      },
-    });
-    this.reaper = new OrphanReaper({
-      replica,
-      timers,
-      logger,
-      signal: this.signal,
-      sessions: this.sessions,
-      listOrphans: async (after, limit) => (await listOrphans(state, after, limit)).map((row) => row.ino),
-      // A delta can bring the number back.
-      onReaped: (ino) =>
-        this.mirror.isReadOnly ? this.leases.recallUnchanged([ino]) : this.leases.forget(ino),
-      // Clients still see what the delta has unlinked, and it may link it again.
-      isPaused: () => this.mirror.isUnfinished,
-      hasRoom: () => this.#hasRoomForOrphans(),
-    });
+    this.reaper = this.#orphanReaper();
     this.#runningTime = new RunningTime(timers, BLOCK_NODE_ALIVE_MS / 2);
     this.registry = new BlockNodeRegistry({
       replica,
@@ -292,7 +148,71 @@ export class LeaderState {
     this.quotas = new Quotas({ ...components, lead: this });
     this.garbage = components.garbage && this.#garbageCollector(components.garbage);
     const graceMs = (): number => this.garbage?.graceMs ?? GC_GRACE_MS_DEFAULT;
-    this.forms = new FormService({ ...components, brake: this.garbage?.brake, graceMs });
+    this.timeline = new Timeline(components);
+    this.forms = new FormService({
+      ...components,
+      timeline: this.timeline,
+      brake: this.garbage?.brake,
+      graceMs,
+    });
+  }
+
+  #sessionTable(): SessionTable {
+    const list = async (): Promise<number[]> =>
+      (await listSessions(this.#c.replica.state)).map((row) => row.session);
+    return new SessionTable(
+      { ...this.#c, leases: this.leases, listSessions: list },
+      {
+        onAttached: (session) => {
+          this.coherence.downgrades.forget(session.id);
+          this.gracePeriod.heard(session.id);
+          this.space.countMounts();
+        },
+        onDetached: (session) => {
+          this.coherence.downgrades.of(session.id)?.close();
+          this.reaper.onDetached(session);
+          this.quotas.holders.detached(session.id);
+        },
+        onExpired: (session) => {
+          this.gracePeriod.heard(session.id);
+          this.coherence.expired(session.id);
+          this.reaper.onExpired(session);
+          this.quotas.holders.expired(session.id);
+        },
+      },
+    );
+  }
+
+  #coherence(options: CoherenceOptions): Coherence {
+    const { sessions, leases, gracePeriod, parents } = this;
+    const conditions = {
+      parents,
+      hasRoom: () => this.space.allowsDelegations && !this.mirror.isReadOnly,
+      hasQuotas: () => this.quotas.isEnforcing,
+      untilReadable: () => this.#untilReadable(),
+    };
+    return new Coherence({ ...this.#c, ...conditions, sessions, leases, gracePeriod }, options);
+  }
+
+  /** `onApplied` gets each entry before reads of the rows see it. */
+  #untilReadable(): Promise<void> {
+    return this.#c.replica.waitApplied(this.#noticed);
+  }
+
+  #orphanReaper(): OrphanReaper {
+    const { state } = this.#c.replica;
+    return new OrphanReaper({
+      ...this.#c,
+      signal: this.signal,
+      sessions: this.sessions,
+      listOrphans: async (after, limit) => (await listOrphans(state, after, limit)).map((row) => row.ino),
+      // A delta can bring the number back.
+      onReaped: (ino) =>
+        this.mirror.isReadOnly ? this.leases.recallUnchanged([ino]) : this.leases.forget(ino),
+      // Clients still see what the delta has unlinked, and it may link it again.
+      isPaused: () => this.mirror.isUnfinished,
+      hasRoom: () => this.#hasRoomForOrphans(),
+    });
   }
 
   /** Whether a program makes files, and does not need the room of the orphans for them. */
@@ -306,17 +226,6 @@ export class LeaderState {
   #hasRoomForOrphans(): boolean {
     const { quotas, space, registry } = this;
     return !quotas.isEnforcing && space.allowsDelegations && registry.credit.bytes(space.mounts) > 0;
-  }
-
-  #fileGrants(): FileGrants {
-    const { sessions, delegations } = this;
-    const readLevel = async (): Promise<number> => levelOf(await readCluster(this.#c.replica.state));
-    return new FileGrants({ ...this.#c, sessions, delegations, readLevel });
-  }
-
-  #recalled(ino: number, isFile: boolean): void {
-    (isFile ? this.fileGrants : this.grants).recalled(ino);
-    this.sharing.recalled(ino);
   }
 
   #garbageCollector(options: GarbageOptions): GarbageCollector {
@@ -355,8 +264,7 @@ export class LeaderState {
     this.space.start();
     this.past.start();
     this.usage.start();
-    this.#loadDelegations();
-    this.fileGrants.checkLevel();
+    this.coherence.start();
     this.sessions.load().then(
       (ids) => {
         if (!this.#active) return;
@@ -369,17 +277,6 @@ export class LeaderState {
         this.reaper.start();
       },
     );
-  }
-
-  /** Repeats until it succeeds, because reads and commits wait for the delegations. */
-  #loadDelegations(): void {
-    this.delegations.load().catch((error: unknown) => {
-      if (!this.#active) return;
-      this.#c.logger.error({ err: error }, 'delegations could not be read');
-      this.#c.timers.after(DELEGATION_CHECK_MS, () => {
-        if (this.#active) this.#loadDelegations();
-      });
-    });
   }
 
   /** Throws NotLeaderError if the term has ended. Call it after every await of a request. */
@@ -395,6 +292,7 @@ export class LeaderState {
    * the recalls then. If a former leader did, the grace period covers it.
    */
   onApplied(batch: readonly Applied[]): void {
+    const { policy } = this.coherence;
     const changes: SessionChange[] = [];
     for (const { index, outcome } of batch) {
       assert(index > this.#noticed, 'each command is announced once, in the order of the log');
@@ -406,12 +304,12 @@ export class LeaderState {
       // A client that is not connected asks for its locks when it connects again.
       for (const { session, ino, ticket } of outcome.grants ?? []) {
         this.sessions.get(session)?.link?.lockGranted({ ino, ticket });
-        this.sharing.lockGranted(session, ino);
+        policy.observe({ kind: 'lockGranted', session, file: ino });
       }
       if (outcome.changes !== undefined) {
         this.entries.applied(outcome.changes);
-        this.#fileLoans.applied(outcome.session, outcome.changes);
-        this.sharing.applied(outcome.session, outcome.changes, isBatch(outcome));
+        const { session } = outcome;
+        policy.observe({ kind: 'applied', session, changes: outcome.changes, isBatch: isBatch(outcome) });
       }
       const inodes = outcome.changes?.inodes ?? [];
       if (inodes.length === 0) continue;
@@ -434,21 +332,10 @@ export class LeaderState {
       this.leases.change(changes);
       this.past.ticker.changed();
     }
-    // After the recalls: when a session is told of a grant, it has all recalls of earlier commits.
     for (const { outcome } of batch) {
       if (outcome.repacked !== undefined) this.leases.recallUnchanged(outcome.repacked);
-      if (outcome.givenBack !== undefined) this.delegations.ended(outcome.givenBack);
-      if (outcome.granted !== undefined) this.delegations.granted(outcome.granted);
-      const made = isBatch(outcome) ? outcome.changes?.inodes.findLast(isCreated) : undefined;
-      if (made !== undefined) this.delegations.made(outcome.session, made.attr.ino);
-      const hasMoved = outcome.changes !== undefined && renamesDirectory(outcome.changes.edits);
-      if (hasMoved) this.delegations.movedDirectory(outcome.session);
     }
-    for (const { outcome } of batch) {
-      if (outcome.changes === undefined || isBatch(outcome)) continue;
-      this.grants.committed(outcome.session, outcome.changes);
-      this.fileGrants.committed(outcome.session, outcome.changes);
-    }
+    this.coherence.applied(batch.map(({ outcome }) => outcome));
   }
 
   /**
@@ -460,16 +347,13 @@ export class LeaderState {
     this.reaper.close();
     this.space.close();
     this.garbage?.close();
-    this.loans.close();
-    this.delegations.close();
+    this.coherence.close();
     this.sessions.close();
     this.leases.close();
     this.gracePeriod.close();
     this.#runningTime.close();
   }
 }
-
-const isBatch = ({ result }: ApplyOutcome): boolean => result.body?.$case === 'batch';
 
 /** All nodes except removed ones, whose copies do not count. */
 export async function servingNodes(registry: BlockNodeRegistry): Promise<BlockNodeState[]> {

@@ -1,7 +1,7 @@
 import { orphanKey } from '../../../core/namespace/keys.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { Timers } from '../../../ports/clock.ts';
-import type { OrphanReaper } from '../leader/orphan-reaper.ts';
+import type { OrphanReaper } from '../leader/garbage/orphan-reaper.ts';
 import { SWEEP_PAGE_ROWS } from '../limits.ts';
 import { ORPHAN_POLL_MS, ORPHAN_SILENCE_MS } from './limits.ts';
 

@@ -17,7 +17,7 @@ import {
 } from '../../../core/namespace/purge/scans.ts';
 import { BLOCK } from '../../../core/namespace/rows.ts';
 import type { ForgottenRow, MovedRange } from '../../../gen/ringfs/v1/namespace.ts';
-import type { RepackerComponents } from '../leader/repacker.ts';
+import type { RepackerComponents } from '../leader/garbage/repacker.ts';
 import { proposeOrFail } from '../propose.ts';
 import { isTransient } from '../replica.ts';
 import { ERASE_ROUNDS_MAX, MOVED_CHUNKS_MAX, PACK_EXTENTS_MAX } from './limits.ts';

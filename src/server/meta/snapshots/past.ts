@@ -6,7 +6,7 @@ import type { NodeSpace } from '../../../core/space/history.ts';
 import { checkLevel } from '../check-level.ts';
 import { Pruner } from '../journal/pruner.ts';
 import { Watches } from '../journal/watches.ts';
-import { flushHolders } from '../leader/flush-holders.ts';
+import { flushHolders } from '../leader/coherence/flush-holders.ts';
 import { SETTING_FLUSH_MS_MAX } from '../limits.ts';
 import { Purge, type PurgeComponents } from '../purge/purge.ts';
 import { Catalog } from './catalog.ts';

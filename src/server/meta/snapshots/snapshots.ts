@@ -9,12 +9,11 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { checkLevel } from '../check-level.ts';
 import { directoryAt } from '../directory-at.ts';
-import type { DelegationTable } from '../leader/delegation-table.ts';
-import { flushHolders } from '../leader/flush-holders.ts';
-import type { LeaseTable } from '../leader/leases.ts';
-import type { Loans } from '../leader/loans.ts';
-import type { SessionTable } from '../leader/sessions.ts';
-import type { SpaceAdmission } from '../leader/space-admission.ts';
+import type { SpaceAdmission } from '../leader/block-nodes/space-admission.ts';
+import type { Coherence } from '../leader/coherence/coherence.ts';
+import { flushHolders } from '../leader/coherence/flush-holders.ts';
+import type { LeaseTable } from '../leader/coherence/leases/leases.ts';
+import type { SessionTable } from '../leader/sessions/sessions.ts';
 import { SETTING_FLUSH_MS_MAX, SNAPSHOT_SILENT_CLIENTS_MAX } from '../limits.ts';
 import type { MirrorState } from '../mirror/mirror-state.ts';
 import { proposeOrFail } from '../propose.ts';
@@ -31,8 +30,7 @@ export interface SnapshotsComponents {
   readonly cut: () => Promise<unknown>;
   readonly onSchedules: () => void;
   readonly lead: {
-    readonly delegations: DelegationTable;
-    readonly loans: Loans;
+    readonly coherence: Coherence;
     readonly leases: LeaseTable;
     readonly sessions: SessionTable;
     readonly space: SpaceAdmission;

@@ -1,7 +1,7 @@
 import { type Deferred, deferred } from '../../../base/async.ts';
 import type { ReturnCredit } from '../../../gen/ringfs/v1/usage.ts';
 import type { Timers } from '../../../ports/clock.ts';
-import type { SessionTable } from '../leader/sessions.ts';
+import type { SessionTable } from '../leader/sessions/sessions.ts';
 import { type Account, type Amount, NOTHING, sum } from './account.ts';
 
 /** A recall waits this long. A client gives up a silent request after 5 s, and asks again. */

@@ -10,7 +10,7 @@ export async function recallForQuota(lead: Lead): Promise<void> {
 }
 
 /** A client that knows no credit must not answer changes ahead. */
-async function recallUncredited({ delegations, sessions }: Lead): Promise<void> {
+async function recallUncredited({ coherence: { delegations }, sessions }: Lead): Promise<void> {
   await delegations.ready();
   const held = [...delegations.bySession()].filter(([id]) => sessions.get(id)?.takesCredit !== true);
   await delegations.recall(held.flatMap(([, inos]) => [...inos]));

@@ -19,7 +19,7 @@ const number = fc.constantFrom(...NUMBERS);
 const someEntry = fc.record({
   index: number,
   term: number,
-  type: fc.constantFrom(0, 1, 2, -1) as fc.Arbitrary<0 | 1 | 2 | -1>,
+  type: fc.constantFrom(0, 1, 2, -1) as fc.Arbitrary<0 | 1 | 2>,
   data: fc.uint8Array({ maxLength: 4 }),
 });
 const hostile: fc.Arbitrary<RaftMessage> = fc.record({
@@ -85,7 +85,7 @@ describe('hostile messages', () => {
     ['with terms that decrease', message(T.APPEND, 'b', 'a', 9, { entries: [entry(1, 3), entry(2, 2)] })],
     ['with entries of a later term', message(T.APPEND, 'b', 'a', 9, { entries: [entry(1, 10)] })],
     ['without a term', message(T.HEARTBEAT, 'b', 'a', 0)],
-    ['of an unknown type', message(T.UNRECOGNIZED, 'b', 'a', 0)],
+    ['of an unknown type', message(-1 as never, 'b', 'a', 0)],
   ];
   for (const [what, each] of dropped) {
     it(`dropped: ${what}`, () => {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { BUSY_CHANGES_MIN } from '../../../../src/server/meta/leader/sharing.ts';
-import { WRITER_MS } from '../../../../src/server/meta/leader/turn-units.ts';
+import { BUSY_CHANGES_MIN } from '../../../../src/server/meta/leader/coherence/policy/contention.ts';
+import { WRITER_MS } from '../../../../src/server/meta/leader/coherence/policy/units.ts';
 import { LEASE_MARGIN_MS, LEASE_TTL_MS } from '../../../../src/server/meta/limits.ts';
 import {
   isSettled,

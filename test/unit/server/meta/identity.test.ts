@@ -11,7 +11,7 @@ import { BlockNodeMode, type KnownCluster } from '../../../../src/gen/ringfs/v1/
 import { RaftMessage } from '../../../../src/gen/ringfs/v1/raft.ts';
 import type { ClusterRow } from '../../../../src/gen/ringfs/v1/rows.ts';
 import { ClusterPin } from '../../../../src/server/block/cluster-pin.ts';
-import { GarbageCollector } from '../../../../src/server/meta/leader/garbage-collector.ts';
+import { GarbageCollector } from '../../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { BLOCK_NODE_ALIVE_MS } from '../../../../src/server/meta/limits.ts';
 import { proposeCommand } from '../../../../src/server/meta/propose.ts';
 import { PeerGate } from '../../../../src/server/meta/raft/peer-gate.ts';

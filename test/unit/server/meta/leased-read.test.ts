@@ -3,7 +3,7 @@ import { it } from 'node:test';
 import { S_IFDIR, S_IFREG } from '../../../../src/base/posix.ts';
 import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../../../../src/server/meta/context.ts';
-import { LeaseTable } from '../../../../src/server/meta/leader/leases.ts';
+import { LeaseTable } from '../../../../src/server/meta/leader/coherence/leases/leases.ts';
 import { leasedRead } from '../../../../src/server/meta/leased-read.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
@@ -25,9 +25,10 @@ for (const [what, named] of [
     const leases = new LeaseTable({ timers: new VirtualTimers() });
     const [holder, mover] = [1, 2].map((id) => leases.open(id, { recall() {}, close() {} }));
     for (const each of [holder!, mover!]) leases.grant(each);
-    const delegations = { ready() {}, mayBeUnsent: () => false, mayAffect: () => false };
+    const delegations = { ready() {}, ends: {}, mayAffect: () => false };
+    const coherence = { delegations, downgrades: {}, implicit: { possibleCreator() {} } };
     const ctx = {
-      lead: { leases, delegations, loans: {}, check() {} },
+      lead: { leases, coherence, check() {} },
       session: { id: 1, holder },
       replica: { readBarrier() {} },
     } as unknown as SessionContext;

@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import { SESSION_TTL_MS } from '../../../../src/base/limits.ts';
 import { listOrphans } from '../../../../src/core/namespace/read.ts';
 import { BlockNodeInfo } from '../../../../src/gen/ringfs/v1/namespace.ts';
-import { OrphanQueue } from '../../../../src/server/meta/leader/orphan-queue.ts';
-import { OrphanReaper } from '../../../../src/server/meta/leader/orphan-reaper.ts';
+import { OrphanQueue } from '../../../../src/server/meta/leader/garbage/orphan-queue.ts';
+import { OrphanReaper } from '../../../../src/server/meta/leader/garbage/orphan-reaper.ts';
 import {
   ORPHAN_BURST_MIN,
   ORPHAN_PAUSE_FACTOR,

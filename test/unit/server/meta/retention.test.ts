@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { GarbageCollector } from '../../../../src/server/meta/leader/garbage-collector.ts';
-import { IndexHistory } from '../../../../src/server/meta/leader/index-history.ts';
+import { GarbageCollector } from '../../../../src/server/meta/leader/garbage/garbage-collector.ts';
+import { IndexHistory } from '../../../../src/server/meta/leader/garbage/index-history.ts';
 import { Retention, type StoredRetention } from '../../../../src/server/meta/retention.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { MemoryReplica } from '../../../support/meta/memory-replica.ts';

@@ -1,0 +1,76 @@
+import { addSaturating } from '../../../../base/saturate.ts';
+import { virtualPositions } from '../../../../content/ring/virtual-positions.ts';
+import { availableBytes } from '../../../../core/namespace/block-nodes.ts';
+import { LEVEL } from '../../../../core/namespace/level.ts';
+import { contentBytesThatFit, sharesOf } from '../../../../core/space/capacity.ts';
+import type { BlockNodeDisk } from '../../../../gen/ringfs/v1/meta.ts';
+import type { BlockNodeInfo } from '../../../../gen/ringfs/v1/namespace.ts';
+
+/** Headers of records and their alignment take a part of each disk. */
+const CONTENT_PART = 63 / 64;
+
+/** A block node that may own blocks. */
+export interface TakingNode {
+  readonly info: BlockNodeInfo;
+  readonly alive: boolean;
+  readonly disk: BlockNodeDisk | undefined;
+}
+
+/** All figures are bytes of content, whose copies count once. */
+export interface Capacity {
+  readonly usedBytes: number;
+  /** So much fits with all its copies. */
+  readonly availableBytes: number;
+  /** More than this does not fit, even with fewer copies of some blocks. */
+  readonly possibleBytes: number;
+}
+
+/**
+ * Computes what fits on the block nodes. The shares of the nodes are kept until the ring changes.
+ */
+export class CapacityMeter {
+  #ring = '';
+  #shares: ReadonlyMap<string, number> = new Map();
+
+  measure(nodes: readonly TakingNode[], replicas: number, level: number = LEVEL.base): Capacity {
+    const shares = this.#sharesOf(nodes, replicas, level >= LEVEL.tiers);
+    const living = nodes.filter(({ alive }) => alive);
+    // A ring with fewer than `replicas` nodes stores one copy on each.
+    const copies = Math.max(1, Math.min(replicas, living.length));
+    const sum = (bytes: (info: BlockNodeInfo) => number): number =>
+      living.reduce((total, { info }) => addSaturating(total, bytes(info)), 0);
+    const rooms = living.map(({ info, disk }) => ({
+      share: shares.get(info.id) ?? 0,
+      availableBytes: availableBytes(info),
+      disk,
+    }));
+    return {
+      usedBytes: Math.floor(sum(({ usedBytes }) => usedBytes) / copies),
+      availableBytes: Math.floor(contentBytesThatFit(rooms) * CONTENT_PART),
+      possibleBytes: Math.floor(sum(availableBytes) / copies),
+    };
+  }
+
+  #sharesOf(
+    nodes: readonly TakingNode[],
+    replicas: number,
+    balancesDomains: boolean,
+  ): ReadonlyMap<string, number> {
+    const placed = nodes.map(({ info: { id, domain, virtualNodes }, alive }) => ({
+      nodeId: id,
+      domain: domain === '' ? undefined : domain,
+      virtualNodes,
+      alive,
+    }));
+    const ring = JSON.stringify([replicas, balancesDomains, placed]);
+    if (ring === this.#ring) return this.#shares;
+    const located = placed.map((node) => ({
+      ...node,
+      takesBlocks: true,
+      positions: virtualPositions(node.nodeId, node.virtualNodes),
+    }));
+    this.#shares = sharesOf(located, replicas, balancesDomains);
+    this.#ring = ring;
+    return this.#shares;
+  }
+}

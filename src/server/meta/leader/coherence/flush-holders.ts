@@ -1,0 +1,53 @@
+import { readCluster } from '../../../../core/namespace/read.ts';
+import type { Timers } from '../../../../ports/clock.ts';
+import { SNAPSHOT_FLUSH_MS_MAX, SNAPSHOT_FLUSH_RETRY_MS } from '../../limits.ts';
+import type { Replica } from '../../replica.ts';
+import type { SessionTable } from '../sessions/sessions.ts';
+import type { Coherence } from './coherence.ts';
+import { allowsDowngrades } from './downgrades.ts';
+
+export interface FlushComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly lead: {
+    readonly coherence: Coherence;
+    readonly sessions: SessionTable;
+    readonly signal: AbortSignal;
+    check(): void;
+  };
+}
+
+/**
+ * Has all holders of delegations send their changes. Returns the names of those that have not.
+ */
+export async function flushHolders(
+  { timers, lead, replica }: FlushComponents,
+  patienceMs = SNAPSHOT_FLUSH_MS_MAX,
+): Promise<string[]> {
+  const { sessions } = lead;
+  const { delegations, downgrades } = lead.coherence;
+  await delegations.ready();
+  const mayDowngrade = allowsDowngrades(await readCluster(replica.state));
+  const endMs = timers.nowMs() + patienceMs;
+  const silent: string[] = [];
+  const flush = async (holder: number, roots: readonly number[]): Promise<void> => {
+    const name = sessions.get(holder)?.name ?? `session ${holder}`;
+    const wasConnected = sessions.get(holder)?.link !== undefined;
+    while (timers.nowMs() < endMs) {
+      const held = roots.filter((root) => delegations.holderOf(root) === holder);
+      const session = sessions.get(holder);
+      // The delegations of a silent client may have been revoked before its changes were sent.
+      const hasGivenBack = session === undefined ? wasConnected : session.link !== undefined;
+      const leftMs = endMs - timers.nowMs();
+      if (held.length === 0 ? hasGivenBack : await downgrades.flush(holder, held, leftMs, mayDowngrade)) {
+        return;
+      }
+      await timers.sleep(SNAPSHOT_FLUSH_RETRY_MS, lead.signal);
+    }
+    silent.push(name);
+  };
+  await Promise.all([...delegations.bySession()].map(([holder, roots]) => flush(holder, [...roots])));
+  await replica.readBarrier();
+  lead.check();
+  return silent;
+}

@@ -1,0 +1,49 @@
+import { Contention } from './contention.ts';
+import { DowngradePace } from './downgrade-pace.ts';
+import { GrantChoice } from './grant-choice.ts';
+import { LockRivals } from './lock-rivals.ts';
+import type { CoherencePolicy, LeaderView } from './policy.ts';
+import { SharedFilesChoice } from './shared-files-choice.ts';
+import { directoriesUsedBy, unitsOfFile } from './units.ts';
+
+/** The time slices of all other members together, for which one member waits. */
+export const ROUND_MS = 50;
+/** A shorter time slice would spend most of its time on the hand-over. */
+const SLICE_MS_MIN = 15;
+/** Ratio of a time slice to the last hand-over, during which no member works. */
+const SLICE_HAND_OVERS = 4;
+/** The largest factor by which slow hand-overs lengthen a time slice. */
+export const SLICE_STRETCH_MAX = 3;
+
+/** The heuristics of docs/internals/coherence-policy.md. */
+export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): CoherencePolicy {
+  const grants: GrantChoice = new GrantChoice(view, (file) => contention.hasSlices(file));
+  const contention = new Contention(view, (directory) => grants.pauseLeftMs(directory));
+  const sharedFiles = new SharedFilesChoice(view, filesPerUpgrade);
+  const lockRivals = new LockRivals(view.timers);
+  return {
+    observe: (event) => {
+      grants.observe(event);
+      contention.observe(event);
+      if (event.kind === 'applied') sharedFiles.applied(event.session, event.changes);
+    },
+    grants: (session, occasion) => grants.choose(session, occasion),
+    delegatesNewFiles: () => true,
+    isContended: (directory) => grants.isContended(directory),
+    contendedMs: (ino) => contention.contendedMs(ino),
+    lockRivalMs: (session, file) => lockRivals.asked(session, file),
+    unitsOf: (session, ops, inode) =>
+      inode ? unitsOfFile(inode, ops, !contention.isWriter(session, inode.ino)) : directoriesUsedBy(ops),
+    members: (unit) => contention.members(unit),
+    wantsSlice: (session, unit) => contention.wantsSlice(session, unit),
+    furtherUnits: (session, needed) => contention.furtherUnits(session, needed),
+    sliceMs: (units, handOverMs) => {
+      const others = Math.max(1, ...units.map((unit) => contention.members(unit).length - 1));
+      const shareMs = Math.max(SLICE_MS_MIN, ROUND_MS / others);
+      const wantedMs = Math.max(shareMs, SLICE_HAND_OVERS * handOverMs);
+      return Math.floor(Math.min(wantedMs, SLICE_STRETCH_MAX * shareMs));
+    },
+    downgradesOf: (holder) => new DowngradePace(view, holder),
+    keepsFilesShared: (holder, directory, cause) => sharedFiles.keeps(holder, directory, cause),
+  };
+}
