@@ -24,6 +24,10 @@ export interface MetaClientStats {
   readonly unknownOutcomes: number;
   /** Directories that are delegated to this client now. */
   readonly delegations: number;
+  /** Directories that this client has created under a delegation. */
+  readonly implicitDelegations: number;
+  /** Changes of a downgraded directory or file that were committed in place of an upgrade. */
+  readonly writeThroughs: number;
   /** Recalls of delegations. One recall can name several directories. */
   readonly delegationsRecalled: number;
   /** Changes that were answered before the cluster had them. */

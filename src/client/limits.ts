@@ -106,10 +106,11 @@ export const DELEGATIONS_HELD_MAX = (DELEGATIONS_PER_SESSION_MAX * 7) / 8;
  * and again would always need those that were just given back.
  */
 export const DELEGATIONS_GIVEN_BACK = DELEGATIONS_PER_SESSION_MAX / 8;
-/** Directories that a client remembers because a new directory has moved out of them. */
-export const STAGING_DIRECTORIES_MAX = 16;
-/** It forgets such a directory this long after the last move. */
-export const STAGING_MS = 10_000;
+/**
+ * At this number of delegated files, a client returns the least recently used half. The cluster
+ * rewrites the list of a session's delegations with each grant, so the list must stay short.
+ */
+export const FILES_HELD_MAX = DELEGATIONS_PER_SESSION_MAX / 16;
 /** If so many files move into a created directory, the cluster decides about all its files. */
 export const MOVED_IN_FILES_MAX = 4096;
 /** Encoded changes in one batch: half of COMMAND_BYTES_MAX, since the size is estimated. */

@@ -3,6 +3,7 @@ import { InvalidArgumentError } from 'commander';
 import type { FuseblkChoice } from '../../../mount/front-end.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { NAME_BYTES_MAX } from '../../base/limits.ts';
+import { MECHANISMS, type MechanismSwitches } from '../../client/meta/mechanisms.ts';
 import type { Squash } from '../../client/vfs/squash/identity.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
 import { usageError } from '../../text/cli-error.ts';
@@ -21,7 +22,7 @@ import {
   space,
 } from '../../text/values.ts';
 
-export interface ParsedOptions {
+export interface ParsedOptions extends MechanismSwitches {
   driver: DriverChoice;
   cacheBytes: number;
   /** Folder of the cache on disk. */
@@ -43,6 +44,7 @@ export interface ParsedOptions {
   followers: 'on' | 'off';
   durable: 'always' | 'fsync';
   fuseblk: FuseblkChoice;
+  /** Has no effect. Lines of fstab that were written for 0.2.0 may have it. */
   handoff: 'on' | 'off';
   /** The name of the snapshot to mount. */
   at: string | undefined;
@@ -151,6 +153,7 @@ const VALUES: ReadonlyMap<string, (text: string) => Partial<ParsedOptions>> = ne
   ['durable', (text) => ({ durable: oneOf(['fsync', 'always'])(text) })],
   ['handoff', (text) => ({ handoff: oneOf(['on', 'off'])(text) })],
   ['fuseblk', (text) => ({ fuseblk: oneOf(['on', 'off', 'auto'])(text) })],
+  ...MECHANISMS.map((name) => [name, (text: string) => ({ [name]: oneOf(['on', 'off'])(text) })] as const),
   ['anonuid', (text) => ({ anonUid: parseUserId(text) })],
   ['anongid', (text) => ({ anonGid: parseUserId(text) })],
   ['at', (text) => ({ at: text })],

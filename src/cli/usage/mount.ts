@@ -18,14 +18,16 @@ Mount options:
   durable=fsync|always fsync (default): answer changes at once where no other mount sees the
                        difference, and bring them to disk by fsync; always: each call waits
                        for the disks of a majority
+  file_delegations=on|off, time_slices=on|off, downgrades=on|off, shared_files=on|off
+                       mechanisms that keep this mount fast where other mounts work too; off
+                       changes only the speed; see docs/start/mounting.md (default: on)
   fuseblk=on|off|auto  mount with the type fuseblk.ringfs, on a loop device. umount(8) then
                        always waits for the data, and so do sync and syncfs from Linux 6.18
                        on; auto (default): for root on such a kernel, outside of containers,
                        unless the source has :/. Elsewhere this type can hang
   followers=on|off     reach the leader through other servers while there is no direct
                        connection (default: on)
-  handoff=on|off       share a CPU with a program that makes one small call after the other;
-                       needs CAP_SYS_NICE (default: on)
+  handoff=on|off       is accepted, and has no effect
   allow_other, noallow_other
                        whether other users have access; by default only to a mount of root.
                        Ordinary users need user_allow_other in /etc/fuse.conf

@@ -150,7 +150,7 @@ export class ClientState {
     return {
       now: () => this.time.now(),
       cacheToken: () => this.cache.token(),
-      takeLocksAhead: () => this.writeBehind?.turns.takeLocks(),
+      takeLocksAhead: () => this.writeBehind?.slices.takeLocks(),
       sawIndex: (index) => this.session.sawIndex(index),
       // The cluster applies a queued commit before all changes that are answered from now on.
       onQueue: ({ ops }) => {
@@ -196,7 +196,7 @@ export class ClientState {
         isWaiting: () => this.requests.inFlight + this.commits.pending > 0,
         undecided: () => this.commits.undecided,
         send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
-        reclaim: (value) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value }),
+        upgrade: (value) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value }),
         paused: () => void this.#tell(this.leader.link?.connection, { $case: 'paused', value: {} }),
         level: () => this.session.known?.level ?? LEVEL.base,
         want: async (request) => {
@@ -211,7 +211,7 @@ export class ClientState {
           return value;
         },
         onLocksLost: (ino) => this.listeners.lock({ type: 'revoked', ino }),
-        onTurn: (directories) => this.listeners.onTurn(directories),
+        onTimeSlice: (directories) => this.listeners.onTurn(directories),
         onForgotten: (inos) => this.listeners.forgotten(inos),
         replay: this.#replayPort(clientName),
         onReplay: (inos) => {
@@ -225,6 +225,7 @@ export class ClientState {
           this.listeners.onLoss(inos as Ino[], error);
         },
       },
+      this.#c.parts,
     );
   }
 
@@ -275,10 +276,11 @@ export class ClientState {
     if (link.hello.time !== undefined) this.time.sample(link.hello.time, sentMs, receivedMs);
     this.#confirmedMs = this.#clock.at(sentMs);
     this.credit.connected(link.hello.hasQuotas === true);
+    // A new leader must know the hand-over of a restore before the commit of that restore.
+    this.listeners.onConnected();
     this.commits.connected(link);
     this.writeBehind?.connected();
     this.listeners.lock({ type: 'reconnected' });
-    this.listeners.onConnected();
     this.topology(undefined, { withoutNodes: true }).catch((error: unknown) => {
       this.#c.logger.debug({ err: error }, 'fetching the topology failed');
     });
@@ -348,14 +350,14 @@ export class ClientState {
     } else if (body.$case === 'recallDelegations') {
       void this.writeBehind?.recalled(body.value);
     } else if (body.$case === 'look') {
-      const looked = this.writeBehind?.look(body.value);
+      const looked = this.writeBehind?.downgrades.flushCallback(body.value);
       void looked?.then((value) => this.#tell(connection, { $case: 'looked', value }));
     } else if (body.$case === 'recallCredit') {
       void this.credit
         .recalled(body.value)
         .then((value) => this.#tell(connection, { $case: 'returnCredit', value }));
     } else if (body.$case === 'reclaimed') {
-      this.writeBehind?.lending.reclaimed(body.value);
+      this.writeBehind?.downgrades.upgraded(body.value);
     } else if (body.$case === 'notLeader') {
       const link = this.leader.link;
       if (link?.connection === connection) this.leader.lost(link, 'not the leader any more', body.value);

@@ -1,6 +1,6 @@
 import { settlesWithin } from '../../base/async.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import { FsError } from '../../base/errno.ts';
+import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { S_IFDIR, S_IFREG } from '../../base/posix.ts';
@@ -203,6 +203,4 @@ export class EntryLoader {
   }
 }
 
-function ignoreStale(error: unknown): void {
-  if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
-}
+const ignoreStale = unless('ESTALE');

@@ -47,7 +47,7 @@ import { readChanges } from './read-changes.ts';
 import { RegistryCopy } from './registry-copy.ts';
 import type { ReplayReport } from './replay/replay.ts';
 import type { Adoption, UnsentChanges } from './replay/unsent.ts';
-import { Packer } from './write-behind/packer.ts';
+import { Packer } from './write-behind/log/packer.ts';
 
 /** If this process stands still, the kernel's names must expire before the lease does. */
 const LASTING_LEASE_MS_MIN = 250;
@@ -331,7 +331,9 @@ export class MetaClient extends MetaReads implements MetaService {
       commitResends: commits.resends,
       commitsPending: commits.pending,
       unknownOutcomes: commits.unknownOutcomes,
-      delegations: writeBehind?.delegations.size ?? 0,
+      delegations: writeBehind?.delegations.explicit.directories.size ?? 0,
+      implicitDelegations: writeBehind?.delegations.implicitTotal ?? 0,
+      writeThroughs: writeBehind?.downgrades.writeThroughs ?? 0,
       delegationsRecalled: writeBehind?.recalls ?? 0,
       changesAhead: writeBehind?.log.changes ?? 0,
       locksAhead: writeBehind?.locks.decided ?? 0,

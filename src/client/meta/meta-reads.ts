@@ -64,7 +64,7 @@ export class MetaReads {
       nowMs: () => components.runningTime.nowMs(),
       delegations: components.writeBehind,
       isCommitting: () => (components.writeBehind?.awaitedCommits ?? 0) > 0,
-      isEnding: (ino) => components.writeBehind?.turns.isEnding(ino) === true,
+      isEnding: (ino) => components.writeBehind?.delegations.explicit.stateOf(ino) === 'Recalling',
       loadPage: (ino) => this.#page({ ...WHOLE_PAGE, ino, after: EMPTY_BYTES }, undefined),
       loadXattrs: (ino) => this.#askXattrs(ino, undefined),
     });

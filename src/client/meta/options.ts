@@ -5,6 +5,8 @@ import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
 import type { MetaCacheOptions } from './cache/meta-cache.ts';
 import type { SessionTicket } from './connection/session.ts';
+import type { Mechanism } from './mechanisms.ts';
+import type { WriteBehindParts } from './write-behind/write-behind.ts';
 
 export interface MetaClientComponents {
   readonly connector: RpcConnector<MetaRequest, MetaReply>;
@@ -15,6 +17,7 @@ export interface MetaClientComponents {
    */
   readonly random: Random;
   readonly logger: Logger;
+  readonly parts?: WriteBehindParts | undefined;
   /**
    * Gets the session at each connection to a leader, before it is used. Gets undefined once the
    * cluster has answered the goodbye. Must not throw.
@@ -39,6 +42,8 @@ export interface MetaClientOptions {
    * for the cluster. Default false: a change is durable when `commit` resolves.
    */
   readonly worksAhead?: boolean;
+  /** Mechanisms of write-behind that the leader must not use with this client. */
+  readonly without?: readonly Mechanism[] | undefined;
   /**
    * After the lease has ended, `stale` answers from the cache for so long. Default 0: never. Not
    * for clients that work ahead.

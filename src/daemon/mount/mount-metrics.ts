@@ -82,6 +82,12 @@ function metaMetrics(meta: MetaClientStats): MetricFamily[] {
       meta.changesAhead,
     ),
     counter('ringfs_mount_batches_total', 'Batches in which these were sent', meta.batches),
+    counter('ringfs_mount_write_throughs_total', 'Commits in place of an upgrade', meta.writeThroughs),
+    counter(
+      'ringfs_mount_implicit_delegations_total',
+      'Directories created under a delegation',
+      meta.implicitDelegations,
+    ),
     counter(
       'ringfs_mount_lost_changes_total',
       'Answered changes that the cluster never got',

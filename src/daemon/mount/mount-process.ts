@@ -21,15 +21,17 @@ import { splitSource } from '../../../mount/source.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { deferred } from '../../base/async.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
+import { type MechanismSwitches, switchedOff } from '../../client/meta/mechanisms.ts';
 import type { MetaClientComponents } from '../../client/meta/options.ts';
 import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
 import { CLIENT_NAME_BYTES_MAX } from '../../core/rules/limits.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
-import { limitHeapGrowth } from '../../io/os/heap-growth.ts';
-import { CpuYielder } from '../../io/os/scheduling/cpu-yielder.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { unsentFolder } from '../../io/os/unsent-folder.ts';
+import { openEventLoopReader } from '../../io/unstable/event-loop-reader.ts';
+import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
+import { logSwitches } from '../../io/unstable/switches.ts';
 import { TreeClient } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
@@ -48,7 +50,7 @@ import { answerCommand, stopMount } from './stop-mount.ts';
 import { deliverUnsent, localKeeping } from './unsent-changes.ts';
 import { untilStored } from './until-stored.ts';
 
-export interface MountOptions extends MountFlags {
+export interface MountOptions extends MountFlags, MechanismSwitches {
   /** host:port of meta servers. */
   readonly addresses: readonly string[];
   /** The file with the keys of this process. */
@@ -75,8 +77,6 @@ export interface MountOptions extends MountFlags {
   /** always: every call waits for the cluster. fsync: only those that promise durability. */
   readonly durable: 'always' | 'fsync';
   readonly fuseblk: FuseblkChoice;
-  /** Share a CPU with a program that makes one small call after the other. */
-  readonly handoff: 'on' | 'off';
   /** The snapshot to show in place of the present. */
   readonly at?: string | undefined;
   /** The name of the hidden directory with the snapshots. Undefined: there is none. */
@@ -184,6 +184,7 @@ function servedFileSystem({ clusterId, steps }: TreeClient, options: MountOption
     allowOther,
     locks,
     durable,
+    without: switchedOff(options),
     ...(steps.length > 0 && { steps }),
     ...(squash && { squash: squashText(squash) }),
   };
@@ -208,15 +209,14 @@ async function serveMount(
   // fuse-native does not tell who calls, so it cannot guard the past.
   const fileSystem =
     driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }, () => mounted?.device) : vfs;
-  const cpu = options.handoff === 'on' ? new CpuYielder() : undefined;
   const hasLeader = (): boolean => problemOf(client) === undefined;
   const components = {
     fileSystem: squashing(fileSystem, options.squash),
     logger,
     timers,
     profiler,
-    cpu,
     hasLeader,
+    pollDevice: openEventLoopReader,
   };
   const frontEnd = makeFrontEnd(driver, components, { ...options, readOnly });
   const directories = options.at === undefined ? new MountedDirectories(client) : undefined;
@@ -325,6 +325,7 @@ async function connect(
   components: Pick<MetaClientComponents, 'timers' | 'logger' | 'onSession'>,
   signal: AbortSignal | undefined,
 ): Promise<TreeClient> {
+  logSwitches(components.logger);
   limitHeapGrowth('client');
   const { addresses, timeoutMs, cacheBytes, followers, durable } = mount;
   const options = {
@@ -335,6 +336,7 @@ async function connect(
     cacheBytes,
     followers: followers === 'on',
     worksAhead: durable === 'fsync' && mount.at === undefined,
+    without: switchedOff(mount),
     at: mount.at,
     directory: splitSource(mount.source).directory,
   };

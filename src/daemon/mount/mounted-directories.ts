@@ -1,5 +1,5 @@
 import { readMounts } from '../../../mount/mount-point.ts';
-import { asFsError } from '../../base/errno.ts';
+import { unless } from '../../base/errno.ts';
 import { stepsTo } from '../../client/files/subdirectory.ts';
 import { MOUNTED_DIRECTORIES_MAX } from '../../core/rules/versions.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
@@ -65,11 +65,7 @@ export class MountedDirectories {
   /** Undefined for a file, a removed directory and a directory of the past. */
   async #directoryAt(path: string): Promise<number | undefined> {
     const { meta, steps } = this.#client;
-    try {
-      return (await stepsTo({ meta, root: steps.at(-1)?.ino ?? meta.root }, path)).at(-1)?.ino;
-    } catch (error) {
-      if (['ENOENT', 'ENOTDIR', 'ESTALE'].includes(asFsError(error).code)) return undefined;
-      throw error;
-    }
+    const below = stepsTo({ meta, root: steps.at(-1)?.ino ?? meta.root }, path);
+    return (await below.catch(unless('ENOENT', 'ENOTDIR', 'ESTALE')))?.at(-1)?.ino;
   }
 }

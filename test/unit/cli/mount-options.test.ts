@@ -5,6 +5,7 @@ import { describe, it } from 'node:test';
 import { splitSource } from '../../../mount/source.ts';
 import { parseMountOptions, squashOf } from '../../../src/cli/commands/mount-options.ts';
 import { mountRequest } from '../../../src/cli/mount-source.ts';
+import { switchedOff } from '../../../src/client/meta/mechanisms.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 
 const DEFAULTS = {
@@ -88,6 +89,15 @@ describe('mount options', () => {
     const usual = `cache-dir=${homedir()}/c,log_level=debug,timeout=90,followers=off,noallow_other,ro`;
     const typed = 'cache_dir=~/c, log-level=DEBUG,timeout=1m30s\r,followers=false,noallow-other,ro\r';
     assert.deepEqual(parseMountOptions(typed), parseMountOptions(usual));
+  });
+
+  it('turn each mechanism of write-behind off by itself, and take only on or off', () => {
+    for (const name of ['file_delegations', 'time_slices', 'downgrades', 'shared_files']) {
+      assert.deepEqual(switchedOff(parseMountOptions(`${name}=off`)), [name]);
+      assert.deepEqual(switchedOff(parseMountOptions(`${name}=off,${name}=on`)), []);
+      assert.throws(() => parseMountOptions(`${name}=some`), new RegExp(`mount option ${name}.*on.*off`));
+      assert.throws(() => parseMountOptions(name), /needs a value/);
+    }
   });
 
   it('take the last of several values', () => {

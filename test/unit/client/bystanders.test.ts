@@ -7,7 +7,7 @@ import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import { coveringDirectory } from '../../../src/core/namespace/delegations.ts';
 import { listGrants } from '../../../src/core/namespace/read.ts';
-import { LOAN_IDLE_MS } from '../../../src/server/meta/leader/idle-roots.ts';
+import { IDLE_ROOT_MS } from '../../../src/server/meta/leader/coherence/idle-roots.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { PathUser } from '../../support/mount/path-user.ts';
@@ -64,7 +64,7 @@ class Site {
     site.timers.skipTurns();
     return site.timers.resolve(
       site.#start().then(() => test(site)),
-      5 * LOAN_IDLE_MS,
+      5 * IDLE_ROOT_MS,
     );
   }
 
@@ -241,7 +241,7 @@ describe('a delegation', () => {
     Site.run(async (site) => {
       await site.fill(site.holder);
       await site.bystander.tree();
-      await site.timers.sleep(2 * LOAN_IDLE_MS + 100);
+      await site.timers.sleep(2 * IDLE_ROOT_MS + 100);
       site.silence('sleeps');
       await site.assertPrompt(CHANGES['rm -r']);
     }));
@@ -249,7 +249,7 @@ describe('a delegation', () => {
   it('that no other mount reads stays', () =>
     Site.run(async (site) => {
       await site.fill(site.holder);
-      await site.timers.sleep(2 * LOAN_IDLE_MS + 100);
+      await site.timers.sleep(2 * IDLE_ROOT_MS + 100);
       assert.ok(await holds(site));
     }));
 
@@ -258,7 +258,7 @@ describe('a delegation', () => {
       await site.fill(site.holder);
       await site.bystander.ls('top');
       for (const name of 'abcde') {
-        await site.timers.sleep(LOAN_IDLE_MS / 2);
+        await site.timers.sleep(IDLE_ROOT_MS / 2);
         await site.holder.put(`${HELD}/${name}`, name);
       }
       assert.ok(await holds(site));
@@ -269,7 +269,7 @@ describe('a delegation', () => {
       await site.fill(site.holder);
       await site.holder.meta.durable();
       await site.bystander.ls('top');
-      await site.timers.sleep(LOAN_IDLE_MS - 1_000);
+      await site.timers.sleep(IDLE_ROOT_MS - 1_000);
       site.silence('sleeps');
       await site.timers.sleep(SESSION_TTL_MS - 5_000);
       const grants = await listGrants(site.scene.cluster.machine.store);

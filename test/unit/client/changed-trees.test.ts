@@ -5,12 +5,13 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import { DIRECTORIES_PER_MISS, RUN_PAUSE_MS } from '../../../src/client/meta/read-ahead/changed-trees.ts';
 import { RUN_DIRECTORIES_MIN } from '../../../src/client/meta/read-ahead/runs.ts';
-import { REMOVED_DELEGATIONS_MAX } from '../../../src/client/meta/write-behind/held-delegations.ts';
+import { REMOVED_DELEGATIONS_MAX } from '../../../src/client/meta/write-behind/rights/held-delegations.ts';
 import type { ListedEntry } from '../../../src/client/vfs/listing.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
-import { Loans } from '../../../src/server/meta/leader/loans.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
+import { Downgrades } from '../../../src/server/meta/leader/coherence/downgrades.ts';
 import { ColdTree, subdirectories, waitsOf } from '../../support/meta/cold-tree.ts';
+import { NO_IMPLICIT_DELEGATIONS, plantParts } from '../../support/meta/planted-parts.ts';
 import {
   bytes,
   link,
@@ -277,7 +278,11 @@ describe('a directory that another client has made under its delegation', () => 
 
   it('stays with its maker, if that has used the delegation since the look', async (t) => {
     assert.deepEqual(await changeBesideCover(true), [true, false]);
-    t.mock.method(Loans.prototype, 'isBusy', () => false);
+    plantParts(t.mock, {
+      Downgrades: class extends Downgrades {
+        override isBusy = () => false;
+      },
+    });
     assert.deepEqual(await changeBesideCover(true), [false, true], 'it was asked for');
   });
 
@@ -297,18 +302,22 @@ describe('a directory that another client has made under its delegation', () => 
 
   it('stays with its maker if it becomes the home of hard links', unlinkBesideCover);
 
-  for (const [mistake, method, result] of [
-    ['covers', 'mayBeCovered', false],
-    ['other clients', 'heldByOthers', []],
+  class WithoutOthers extends DelegationTable {
+    override heldByOthers = () => [];
+  }
+
+  for (const [mistake, parts] of [
+    ['covers', NO_IMPLICIT_DELEGATIONS],
+    ['other clients', { DelegationTable: WithoutOthers }],
   ] as const) {
     it(`is found to have two holders, if the leader overlooks ${mistake}`, async (t) => {
-      t.mock.method(DelegationTable.prototype, method, () => result);
+      plantParts(t.mock, parts);
       assert.deepEqual(await changeBesideCover(false), [true, true]);
     });
   }
 
   it('is found to have two holders as the home of hard links, if the leader overlooks covers', async (t) => {
-    t.mock.method(DelegationTable.prototype, 'mayBeCovered', () => false);
+    plantParts(t.mock, NO_IMPLICIT_DELEGATIONS);
     await assert.rejects(unlinkBesideCover(), { name: 'AssertionError', actual: [true, true] });
   });
 });

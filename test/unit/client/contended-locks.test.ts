@@ -18,7 +18,7 @@ import {
 import { requestOf } from '../../../src/core/namespace/ops/lock.ts';
 import { readLocks } from '../../../src/core/namespace/read.ts';
 import { LockOutcome, type Op, type SetLock } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { RIVAL_MS } from '../../../src/server/meta/leader/lock-rivals.ts';
+import { RIVAL_MS } from '../../../src/server/meta/leader/coherence/policy/lock-rivals.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import { append, inline, mkfile, unlink } from '../../support/namespace/namespace-ops.ts';

@@ -2,12 +2,14 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { listGrants } from '../../../src/core/namespace/read.ts';
+import type { Granted } from '../../../src/core/namespace/types.ts';
 import type { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
-import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
-import { SessionTable } from '../../../src/server/meta/leader/sessions.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
+import { SessionTable } from '../../../src/server/meta/leader/sessions/sessions.ts';
 import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { plantParts } from '../../support/meta/planted-parts.ts';
+import { FILES_ONLY } from '../../support/meta/policies.ts';
 import { Scene } from '../../support/mount/replay-scene.ts';
 import { bytes, mkdir, mkfile, setAttr } from '../../support/namespace/namespace-ops.ts';
 
@@ -17,11 +19,20 @@ const MOMENT_MS = 20;
 
 /** Only the test delegates. Mount `a` has `path` delegated, and `d/f` in its cache. */
 async function setUp(t: TestContext, path: string) {
-  t.mock.method(GrantPolicy.prototype, 'proposeGrant', () => undefined);
-  const granted = t.mock.method(DelegationTable.prototype, 'granted');
-  const s = new Scene();
+  let delegations!: DelegationTable;
+  plantParts(t.mock, {
+    DelegationTable: class extends DelegationTable {
+      override loaded() {
+        delegations = this;
+        super.loaded();
+      }
+    },
+  });
+  const s = new Scene(FILES_ONLY);
   const { timers, network } = s.cluster;
   const { replica } = s.cluster.member(0);
+  const grants: Granted[] = [];
+  replica.onApplied((batch) => grants.push(...batch.flatMap(({ outcome }) => outcome.granted ?? [])));
   await s.run(s.b.mkdir('d').then(() => s.b.put('d/f', 'text')));
   await timers.until(() => s.a.meta.stats().leaseHeld, 5_000, 'a lease');
   const { session } = s.a.meta.stats();
@@ -54,9 +65,7 @@ async function setUp(t: TestContext, path: string) {
     network.heal();
     await checkUnused();
   };
-  const first = granted.mock.calls[0]!;
-  const [delegations, firstGrant] = [first.this as DelegationTable, first.arguments[0]];
-  return { timers, network, ino, cross, checkUnused, delegations, firstGrant };
+  return { timers, network, ino, cross, checkUnused, delegations, firstGrant: grants[0]! };
 }
 
 for (const [kind, path] of [

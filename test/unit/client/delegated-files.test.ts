@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
-import { describe, it, type TestContext } from 'node:test';
+import { describe, it } from 'node:test';
 import type { Ino } from '../../../src/base/ids.ts';
 import { F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
-import { FILES_HELD_MAX, HeldFiles } from '../../../src/client/meta/write-behind/held-files.ts';
+import { FILES_HELD_MAX } from '../../../src/client/limits.ts';
 import { listGrants } from '../../../src/core/namespace/read.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
 import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { FILES_ONLY } from '../../support/meta/policies.ts';
 import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import { append, mv, put, rm, Scene, type Tree, type Work } from '../../support/mount/replay-scene.ts';
 import { ROOT } from '../../support/mount/vfs-fixture.ts';
@@ -15,9 +15,8 @@ import { bytes, lockAll } from '../../support/namespace/namespace-ops.ts';
 
 /** Mount `a` works ahead, in a directory `d` that is never delegated. */
 class Shared extends Scene {
-  static async in(t: TestContext): Promise<Shared> {
-    t.mock.method(GrantPolicy.prototype, 'proposeGrant', () => undefined);
-    const scene = new Shared();
+  static override async begin(): Promise<Shared> {
+    const scene = new Shared(FILES_ONLY);
     await scene.run(scene.b.mkdir('d'));
     await scene.cluster.timers.until(() => scene.a.meta.stats().leaseHeld, 5_000, 'a lease');
     return scene;
@@ -55,8 +54,8 @@ class Shared extends Scene {
 }
 
 describe('a file that a mount makes in a shared directory', () => {
-  it('is written, changed and closed without another commit', async (t) => {
-    const s = await Shared.in(t);
+  it('is written, changed and closed without another commit', async () => {
+    const s = await Shared.begin();
     const sent = await s.sent(async (a) => {
       await a.put('d/f', 'one');
       await a.chmod('d/f', 0o600);
@@ -75,8 +74,8 @@ describe('a file that a mount makes in a shared directory', () => {
     ['replaces it', (b) => b.put('g', 'B').then(() => b.mv('g', 'd/f')), { 'd/f': 'B' }],
   ];
   for (const [what, work, tree] of others) {
-    it(`has its pending content when another mount ${what}`, async (t) => {
-      const s = await Shared.in(t);
+    it(`has its pending content when another mount ${what}`, async () => {
+      const s = await Shared.begin();
       await s.run(s.a.put('d/f', 'A'));
       assert.equal(s.a.meta.stats().changesPending, 1);
       await s.run(work(s.b));
@@ -84,15 +83,15 @@ describe('a file that a mount makes in a shared directory', () => {
     });
   }
 
-  it('stays its own when it moves, and when it has names in two directories', async (t) => {
-    const s = await Shared.in(t);
+  it('stays its own when it moves, and when it has names in two directories', async () => {
+    const s = await Shared.begin();
     await s.run(s.a.put('d/f', 'A').then(() => s.a.mv('d/f', 'g').then(() => s.a.ln('g', 'd/h'))));
     assert.equal(await s.sent(append('g', '+')), 0);
     await s.check({ g: 'A+', 'd/h': 'A+' });
   });
 
-  it('is listed with all its siblings for one message to the mount', async (t) => {
-    const s = await Shared.in(t);
+  it('is listed with all its siblings for one message to the mount', async () => {
+    const s = await Shared.begin();
     for (let i = 0; i < 20; i++) await s.run(s.a.put(`d/${i}`, 'text'));
     const [recalls, asked] = [s.recalls(), s.cluster.count('getAttr')];
     const { entries } = await s.run(s.b.meta.readdir(await s.run(s.b.ino('d')), bytes(''), 100, true));
@@ -103,15 +102,15 @@ describe('a file that a mount makes in a shared directory', () => {
     assert.ok(recalls() <= 1 && asked() <= 1, `${recalls()} recalls, ${asked()} questions`);
   });
 
-  it('is not recalled because another mount makes files beside it', async (t) => {
-    const s = await Shared.in(t);
+  it('is not recalled because another mount makes files beside it', async () => {
+    const s = await Shared.begin();
     const recalls = s.recalls();
     for (let i = 0; i < 10; i++) await s.run(s.a.put(`d/a${i}`, 'A').then(() => s.b.put(`d/b${i}`, 'B')));
     assert.equal(recalls(), 0);
   });
 
-  it('is given back in bulk, without a message of its own, and at last when it is idle', async (t) => {
-    const s = await Shared.in(t);
+  it('is given back in bulk, without a message of its own, and at last when it is idle', async () => {
+    const s = await Shared.begin();
     const files = 3 * FILES_HELD_MAX;
     const sent = await s.sent(async (a) => {
       for (let i = 0; i < files; i++) {
@@ -124,15 +123,15 @@ describe('a file that a mount makes in a shared directory', () => {
     assert.deepEqual(await s.delegated(), []);
   });
 
-  it('is not delegated while the disks are nearly full', async (t) => {
-    const s = await Shared.in(t);
+  it('is not delegated while the disks are nearly full', async () => {
+    const s = await Shared.begin();
     s.cluster.member(0).replica.room = 2 << 20;
     assert.equal(await s.sent(put('d/f', 'A')), 2);
     assert.deepEqual(await s.delegated(), []);
   });
 
-  it('is not delegated to a mount of an earlier release', async (t) => {
-    const s = await Shared.in(t);
+  it('is not delegated to a mount of an earlier release', async () => {
+    const s = await Shared.begin();
     s.cluster.network.onDeliver = ({ kind, body }) => {
       if (kind === 'request' && body.$case === 'hello') (body.value as Hello).takesFiles = undefined;
       return true;
@@ -141,8 +140,8 @@ describe('a file that a mount makes in a shared directory', () => {
     assert.deepEqual(await s.delegated(), []);
   });
 
-  it('is recalled by the next leader', async (t) => {
-    const s = await Shared.in(t);
+  it('is recalled by the next leader', async () => {
+    const s = await Shared.begin();
     await s.run(s.a.put('d/f', 'A'));
     s.cluster.elect(0);
     await s.check({ 'd/f': 'A' });
@@ -154,8 +153,8 @@ describe('a file that a mount makes in a shared directory', () => {
     ['removes it', rm('d/f'), { 'd/f!': 'A' }, 1],
   ];
   for (const [what, work, tree, conflicts] of whileAway) {
-    it(`is replayed if the mount is cut off while another one ${what}`, async (t) => {
-      const s = await Shared.in(t);
+    it(`is replayed if the mount is cut off while another one ${what}`, async () => {
+      const s = await Shared.begin();
       const file = await s.run(s.a.open('d/f'));
       // The cache of `a` loses the directory, and with it the name of the file.
       await s.run(s.b.put('d/x', '').then(() => s.b.rm('d/x')));
@@ -168,8 +167,8 @@ describe('a file that a mount makes in a shared directory', () => {
 });
 
 describe('an existing file in a shared directory', () => {
-  it('is delegated to the only mount that appends to it', async (t) => {
-    const s = await Shared.in(t);
+  it('is delegated to the only mount that appends to it', async () => {
+    const s = await Shared.begin();
     await s.run(s.b.put('d/log', ''));
     const sent = await s.sent(async (a) => {
       for (let i = 0; i < 30; i++) await a.append('d/log', 'x');
@@ -178,16 +177,16 @@ describe('an existing file in a shared directory', () => {
     await s.check({ 'd/log': 'x'.repeat(30) });
   });
 
-  it('is not delegated while two mounts append in turns', async (t) => {
-    const s = await Shared.in(t);
+  it('is not delegated while two mounts append in turns', async () => {
+    const s = await Shared.begin();
     await s.run(s.b.put('d/log', ''));
     const recalls = s.recalls();
     for (let i = 0; i < 10; i++) await s.run(s.a.append('d/log', 'a').then(() => s.b.append('d/log', 'b')));
     assert.equal(recalls(), 0);
   });
 
-  it('is locked without a message while names beside it change, and excludes others', async (t) => {
-    const s = await Shared.in(t);
+  it('is locked without a message while names beside it change, and excludes others', async () => {
+    const s = await Shared.begin();
     await s.run(s.b.put('d/db', ''));
     const ino: Ino = await s.run(s.a.ino('d/db'));
     for (let i = 0; i < 5; i++) await s.lock(s.a, ino, F_WRLCK);
@@ -206,8 +205,8 @@ describe('an existing file in a shared directory', () => {
 
 describe('a delegated file whose directory is delegated later', () => {
   for (const hasRead of [false, true]) {
-    it(`is not changed by two mounts, if the other one has ${hasRead ? '' : 'not '}read it before`, async (t) => {
-      const s = await Shared.in(t);
+    it(`is not changed by two mounts, if the other one has ${hasRead ? '' : 'not '}read it before`, async () => {
+      const s = await Shared.begin();
       const c = s.mount('c', true);
       const file = await s.run(s.a.open('d/f'));
       if (hasRead) await s.run(c.tree());
@@ -218,24 +217,13 @@ describe('a delegated file whose directory is delegated later', () => {
     });
   }
 
-  it('is not cached by a reader when it passes to that directory', async (t) => {
-    const s = await Shared.in(t);
+  it('is not cached by a reader when it passes to that directory', async () => {
+    const s = await Shared.begin();
     const { ino } = await s.run(s.a.open('d/f'));
     await s.run(s.b.meta.getattr(ino));
     await s.delegate(s.a, 'd');
     await s.cluster.timers.until(() => s.a.meta.stats().batches > 0, 3_000, 'the file is given back');
     await s.run(s.a.vfs.setattr(ROOT, ino, { mode: 0o600 }));
     assert.equal((await s.run(s.b.meta.getattr(ino))).mode & 0o777, 0o600);
-  });
-});
-
-describe('HeldFiles', () => {
-  it('uses no grant that a batch under way may end', async () => {
-    const files = new HeldFiles();
-    const grant = [{ ino: 7, epoch: 1 }];
-    await files.returning([7], async () => assert.deepEqual(files.granted(grant), [7]));
-    assert.equal(files.has(7), false);
-    assert.deepEqual(files.granted(grant), []);
-    assert.equal(files.has(7), true);
   });
 });

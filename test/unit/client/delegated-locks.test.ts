@@ -8,7 +8,7 @@ import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { LockOutcome, type Op, type SetLock } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { LockEvent } from '../../../src/ports/meta-service.ts';
-import { WRITER_MS } from '../../../src/server/meta/leader/turn-units.ts';
+import { WRITER_MS } from '../../../src/server/meta/leader/coherence/policy/units.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import {
   bytes,

@@ -1,13 +1,16 @@
 import assert from 'node:assert/strict';
-import { describe, it, mock } from 'node:test';
+import { describe, it } from 'node:test';
 import type { Ino } from '../../../src/base/ids.ts';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { Sharing } from '../../../src/server/meta/leader/sharing.ts';
-import { WRITER_MS } from '../../../src/server/meta/leader/turn-units.ts';
-import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
+import {
+  ROUND_MS,
+  SLICE_STRETCH_MAX,
+} from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
+import { WRITER_MS } from '../../../src/server/meta/leader/coherence/policy/units.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
+import { recordingSlices } from '../../support/meta/policies.ts';
 import {
   append,
   bytes,
@@ -19,11 +22,12 @@ import {
   unlink,
 } from '../../support/namespace/namespace-ops.ts';
 
-const WAIT_MS_MAX = 2 * TURN_STRETCH_MAX * ROUND_MS;
+const WAIT_MS_MAX = 2 * SLICE_STRETCH_MAX * ROUND_MS;
 
 /** Mounts that have listed `count` files of `todo`. */
 async function withFiles(mounts: number, count: number) {
-  const made = await scene(mounts);
+  const sliced = new Set<number>();
+  const made = await scene(mounts, undefined, recordingSlices(sliced));
   const { timers, plain, clients, todo, all } = made;
   const files: Ino[] = [];
   for (let i = 0; i < count; i++) {
@@ -31,7 +35,7 @@ async function withFiles(mounts: number, count: number) {
   }
   await timers.advance(2 * WRITER_MS);
   await all(clients.map((client) => client.readdir(todo, bytes(''), 1024, true)));
-  return { ...made, files, file: files[0]! };
+  return { ...made, sliced, files, file: files[0]! };
 }
 
 async function lock(client: MetaClient, ino: Ino, type: number): Promise<boolean> {
@@ -123,13 +127,11 @@ describe('busy mounts in different files of one directory', () => {
   });
 
   it('get no turn in the home of their hard links, which may be outside of their path', async () => {
-    const { timers, plain, clients, todo, done, files, repeat, all } = await withFiles(2, 100);
+    const { timers, plain, clients, todo, done, files, repeat, all, sliced } = await withFiles(2, 100);
     await timers.resolve(plain.commit(files.map((ino) => link(ino, done, `${ino}`))));
-    const turned = mock.method(Sharing.prototype, 'turned');
     const visit = (client: MetaClient, at: number) => client.commit([setAttr(files[at]!, { uid: 7 })]);
     await all(clients.map((client, m) => repeat(50, (i) => visit(client, 2 * i + m))));
-    turned.mock.restore();
-    assert.ok(!turned.mock.calls.some(({ arguments: [, unit] }) => unit.includes(todo)));
+    assert.ok(!sliced.has(todo));
   });
 
   it('end up side by side if each stays with a few', async () => {

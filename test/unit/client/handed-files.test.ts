@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { RETURNS_PER_WANT } from '../../../src/client/meta/write-behind/new-files.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 import { type Team, withTeam } from '../../support/mount/team.ts';
 import { bytes, ROOT } from '../../support/mount/vfs-fixture.ts';
 
-const JOBS = 2 * (RETURNS_PER_WANT + 1);
+const JOBS = 34;
 const WARM_JOBS = 30;
 
 /** The requests of each kind that one job takes, once it has become a habit. */
@@ -29,7 +28,7 @@ describe('a new file that another mount takes', () => {
     ['written and renamed', 0, true],
     ['written, given its mode, and renamed', 2, true],
   ] as const) {
-    it(`needs no look and no recall if it is ${how}`, () =>
+    it(`needs one flush callback and one recall if it is ${how}`, () =>
       withTeam(2, async (team) => {
         const [writer, reader] = team.users;
         const cost = await costOf(team, ['commit', 'looked'], async (name) => {
@@ -40,38 +39,9 @@ describe('a new file that another mount takes', () => {
           assert.equal(await reader.cat(name), name);
           await reader.rm(name);
         });
-        assert.deepEqual(cost, { commit: isMoved ? 4 : 3, looked: 0 });
+        assert.deepEqual(cost, { commit: isMoved ? 5 : 4, looked: 1 });
       }));
   }
-
-  it('stays with its writer once no mount takes such files any more', () =>
-    withTeam(2, async (team) => {
-      const [writer, reader] = team.users;
-      const held: boolean[] = [];
-      await costOf(team, [], async (name) => {
-        await reader.mkdir(`${name}.d`);
-        await writer.put(name, name);
-        held.push(writer.meta.answersAhead(await writer.stat(name)));
-        if (held.length === WARM_JOBS) await reader.rm(name);
-      });
-      assert.deepEqual(
-        [held.indexOf(false), held.lastIndexOf(false)],
-        [WARM_JOBS, WARM_JOBS + RETURNS_PER_WANT - 1],
-      );
-    }));
-
-  it('comes back with the other finished ones', () =>
-    withTeam(2, async ({ cluster, users: [writer, reader] }) => {
-      const names = Array.from({ length: 10 }, (_, i) => `shared/${i}`);
-      for (const name of names) {
-        await writer.put(name, name);
-        await reader.mkdir(`${name}.d`);
-        await cluster.timers.sleep(60);
-      }
-      const before = writer.meta.stats().delegationsRecalled;
-      for (const name of names) await reader.rm(name);
-      assert.equal(writer.meta.stats().delegationsRecalled - before, 1);
-    }));
 
   it('comes with one request, beside that for its directory', () =>
     withTeam(2, async (team) => {
@@ -113,7 +83,7 @@ describe('a file that another mount keeps changing', () => {
       }
     }));
 
-  it('is not taken for finished if other files have had as many changes', () =>
+  it('stays delegated beside other such files', () =>
     withTeam(2, async (team) => {
       const [writer, reader] = team.users;
       const logs = ['shared/a', 'shared/b', 'shared/c', 'shared/d'];

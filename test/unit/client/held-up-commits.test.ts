@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { SESSION_WINDOW_MAX } from '../../../src/base/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { WRITER_MS } from '../../../src/server/meta/leader/turn-units.ts';
+import { WRITER_MS } from '../../../src/server/meta/leader/coherence/policy/units.ts';
 import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import { mkfile } from '../../support/namespace/namespace-ops.ts';

@@ -4,17 +4,22 @@ import { ROOT_INO } from '../../../src/base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { WINDOW_ENTRIES_MIN } from '../../../src/client/meta/read-ahead/entry-walks.ts';
 import type { GetAttrRequest } from '../../../src/gen/ringfs/v1/meta.ts';
-import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
-import { FILES_PER_RECLAIM, STEADY_READER_MS } from '../../../src/server/meta/leader/file-loans.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
 import {
   BURST_GAP_MS_MAX,
   FILES_PER_COMMIT,
   FREE_FILES,
-  RecallPrices,
-} from '../../../src/server/meta/leader/recall-prices.ts';
+  GrantChoice,
+} from '../../../src/server/meta/leader/coherence/policy/grant-choice.ts';
+import {
+  FILES_PER_UPGRADE,
+  STEADY_READER_MS,
+} from '../../../src/server/meta/leader/coherence/policy/shared-files-choice.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { ColdTree, subdirectories } from '../../support/meta/cold-tree.ts';
 import { large, ORDERS } from '../../support/meta/large-directory.ts';
+import { plantParts } from '../../support/meta/planted-parts.ts';
+import { idleLeader } from '../../support/meta/policies.ts';
 import {
   bytes,
   mkdir,
@@ -138,7 +143,7 @@ describe('a writer in a large directory', () => {
         await tree.run(client.commit([setAttr(ino, { uid: own })]));
       }
       assert.equal(cached(), 0);
-      assert.ok(reclaims() <= (2 * entries.length) / FILES_PER_RECLAIM, `${reclaims()} reclaims`);
+      assert.ok(reclaims() <= (2 * entries.length) / FILES_PER_UPGRADE, `${reclaims()} reclaims`);
       await list(true);
     }
   });
@@ -146,26 +151,36 @@ describe('a writer in a large directory', () => {
   it('gets both directories of its renames, and the leader seldom counts their files', async (t) => {
     const timers = new VirtualTimers();
     const files = FREE_FILES + 100 * FILES_PER_COMMIT;
-    const sharedFiles = t.mock.fn((_directory, _session, most) => new Array(Math.min(files, most)));
-    const prices = new RecallPrices({ timers, sharedFiles });
+    const sharedFiles = t.mock.fn((_directory, _session, most) => Math.min(files, most));
+    const choice = new GrantChoice(idleLeader({ timers, sharedFiles }), () => false);
+    const isGranted = (ino: number) => choice.choose(7, { kind: 'request', directories: [ino] }).length > 0;
     let commits = 0;
-    while (![1, 2].every((directory) => prices.isPaid(directory, 7)) && ++commits < 1000) {
+    while (![1, 2].every(isGranted) && ++commits < 1000) {
       await timers.advance(10);
     }
     assert.deepEqual([commits, sharedFiles.mock.callCount()], [200, 10]);
   });
 
   it('does not make the leader look at its own files for each reclaim', async (t) => {
+    let looked = 0;
+    plantParts(t.mock, {
+      DelegationTable: class extends DelegationTable {
+        override holderOf(ino: number) {
+          looked++;
+          return super.holderOf(ino);
+        }
+      },
+    });
     const { tree, writer, reader, top, cluster } = await large(2000);
     const reclaims = cluster.count('reclaim');
-    const looked = t.mock.method(DelegationTable.prototype, 'holderOf').mock;
+    looked = 0;
     for (let i = 0; i < 10; i++) {
       await tree.run(reader.getattr(top));
       await tree.run(writer.commit([mkfile(top, `new${i}`)]));
       await cluster.timers.advance(1000);
     }
     assert.equal(reclaims(), 10);
-    assert.ok(looked.callCount() < 3000, `${looked.callCount()} inodes`);
+    assert.ok(looked < 3000, `${looked} inodes`);
   });
 
   it('lists its names once, also if another mount changes it meanwhile', async () => {

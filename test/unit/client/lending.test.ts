@@ -3,10 +3,11 @@ import { test } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { F_WRLCK } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { BUSY_MS, RECLAIMS_PER_CHANGE_MAX } from '../../../src/client/meta/write-behind/lending.ts';
+import { BUSY_MS } from '../../../src/client/meta/write-behind/policy/default-policy.ts';
+import { WAITS_PER_CHANGE_MAX } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
-import { RECLAIMS_IN_A_ROW_MAX } from '../../../src/server/meta/leader/lender.ts';
+import { CONSECUTIVE_UPGRADES_MAX } from '../../../src/server/meta/leader/coherence/policy/downgrade-pace.ts';
 import { LendingScene } from '../../support/meta/lending-scene.ts';
 import {
   bytes,
@@ -116,7 +117,7 @@ test('a reclaim leaves the other leases, until the writer walks through the tree
   await scene.makeAhead(directories[0]!, 'g');
   assert.ok(scene.reader.watches(directories[1]!));
   for (const directory of directories.slice(1)) await scene.makeAhead(directory, 'g');
-  assert.equal(scene.reclaims(), RECLAIMS_IN_A_ROW_MAX + 1);
+  assert.equal(scene.reclaims(), CONSECUTIVE_UPGRADES_MAX + 1);
   for (const directory of directories) assert.equal(await scene.list(directory), 'f,g');
 });
 
@@ -251,7 +252,7 @@ test('a change goes on waiting for readers while other directories are recalled'
   const scene = await LendingScene.start();
   const { cluster, timers, writer, reader } = scene;
   const plain = await cluster.leased('plain');
-  const names = ['lent', ...Array.from({ length: RECLAIMS_PER_CHANGE_MAX }, (_, i) => `other${i}`)];
+  const names = ['lent', ...Array.from({ length: WAITS_PER_CHANGE_MAX }, (_, i) => `other${i}`)];
   const made = await timers.resolve(plain.commit(names.map((name) => mkdir(ROOT_INO, name))));
   const [directory, ...others] = made.results.map(({ ino }) => ino) as [Ino, ...Ino[]];
   for (const ino of [directory, ...others]) await scene.make(mkfile(ino, 'f'));

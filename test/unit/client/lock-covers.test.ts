@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { coverFor, isCovered } from '../../../src/client/meta/write-behind/lock-covers.ts';
+import { coverFor, isCovered } from '../../../src/client/meta/write-behind/locks/lock-escalation.ts';
 import { LOCK_END_MAX, type Lock } from '../../../src/core/namespace/locks/ranges.ts';
 
 const BASE = { session: 0, owner: 1, flock: false, pid: 1, ticket: 0 };

@@ -3,13 +3,14 @@ import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { RENAME_EXCHANGE } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { COVERS_MAX } from '../../../src/client/meta/write-behind/covers.ts';
-import { HeldDelegations } from '../../../src/client/meta/write-behind/held-delegations.ts';
-import { Moves } from '../../../src/client/meta/write-behind/moves.ts';
+import { ExplicitDelegations } from '../../../src/client/meta/write-behind/rights/explicit-delegations.ts';
+import { HeldDelegations } from '../../../src/client/meta/write-behind/rights/held-delegations.ts';
+import { IMPLICIT_DELEGATIONS_MAX } from '../../../src/client/meta/write-behind/rights/implicit-delegations.ts';
 import { CommitContext } from '../../../src/core/namespace/context.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
-import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { HOLDER_MISTAKES } from '../../support/meta/holder-mistakes.ts';
+import { type ClientChoices, MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { plantParts, UNNOTICED_MOVES } from '../../support/meta/planted-parts.ts';
 import {
   bytes,
   link,
@@ -26,9 +27,9 @@ class Scene {
   owner!: MetaClient;
   visitor!: MetaClient;
 
-  static async open(): Promise<Scene> {
+  static async open(owner?: ClientChoices): Promise<Scene> {
     const scene = new Scene();
-    scene.owner = await scene.cluster.leased('owner', { worksAhead: true });
+    scene.owner = await scene.cluster.leased('owner', { worksAhead: true, ...owner });
     scene.visitor = await scene.cluster.leased('visitor');
     return scene;
   }
@@ -92,8 +93,8 @@ class Scene {
 const names = (count: number): string[] => Array.from({ length: count }, (_, i) => `n${i}`);
 
 /** A new directory moves below a delegation that is younger than it, and changes there. */
-async function changeMovedDirectory(): Promise<{ scene: Scene; to: Ino; moved: Ino }> {
-  const scene = await Scene.open();
+async function changeMovedDirectory(owner?: ClientChoices): Promise<{ scene: Scene; to: Ino; moved: Ino }> {
+  const scene = await Scene.open(owner);
   const [from, to] = [await scene.old(ROOT_INO, 'from'), await scene.old(ROOT_INO, 'to')];
   await scene.earn(from);
   const moved = await scene.commit(mkdir(from, 'new'));
@@ -110,8 +111,8 @@ async function readMovedByHandle(): Promise<void> {
   await scene.close();
 }
 
-async function readMovedByPath(): Promise<void> {
-  const { scene, to, moved } = await changeMovedDirectory();
+async function readMovedByPath(owner?: ClientChoices): Promise<void> {
+  const { scene, to, moved } = await changeMovedDirectory(owner);
   await scene.commit(mkfile(to, 'of the visitor'), scene.visitor);
   await scene.wait(scene.visitor.lookup(to, bytes('new')));
   await scene.commit(mkfile(moved, 'b'));
@@ -138,8 +139,8 @@ async function moveBelowAnother(): Promise<{ scene: Scene; other: MetaClient; to
 }
 
 /** The rename of a file waits for a recall. Meanwhile a covered directory takes the file's name. */
-async function overtakeRename(overtaking: (from: Ino) => Op[]): Promise<void> {
-  const scene = await Scene.open();
+async function overtakeRename(overtaking: (from: Ino) => Op[], owner?: ClientChoices): Promise<void> {
+  const scene = await Scene.open(owner);
   const other = await scene.cluster.leased('other', { worksAhead: true });
   const [from, to] = [await scene.old(ROOT_INO, 'from'), await scene.old(ROOT_INO, 'to')];
   await scene.earn(to, other);
@@ -157,10 +158,9 @@ describe('a directory loses its cover if a queued rename moves it in place of a 
     'an exchange': (from: Ino) => [rename(from, 'earned', from, 'new', RENAME_EXCHANGE)],
     'an unlink and a rename': (from: Ino) => [unlink(from, 'earned'), rename(from, 'new', from, 'earned')],
   })) {
-    it(`after ${what}`, async (t) => {
+    it(`after ${what}`, async () => {
       await overtakeRename(ops);
-      t.mock.method(Moves.prototype, 'queuing', () => []);
-      await assert.rejects(overtakeRename(ops), /still covered/);
+      await assert.rejects(overtakeRename(ops, HOLDER_MISTAKES['ignore-queued-renames']), /still covered/);
     });
   }
 });
@@ -169,25 +169,27 @@ describe('covers', () => {
   const NUMBER = 2 ** 40;
 
   it('are forgotten after their delegation, while another one lasts', () => {
-    const delegations = new HeldDelegations();
-    delegations.granted(
+    const delegations = new HeldDelegations(new ExplicitDelegations());
+    delegations.explicit.granted(
+      'directories',
       [2, 3].map((ino) => ({ ino, epoch: 1 })),
-      undefined,
     );
-    for (let i = 1; i < COVERS_MAX; i++) delegations.created(NUMBER + i, 2);
-    delegations.giveBack([2]);
+    for (let i = 1; i < IMPLICIT_DELEGATIONS_MAX; i++) delegations.created(NUMBER + i, 2);
+    delegations.end([2], 'return');
     delegations.created(NUMBER, 3);
-    assert.deepEqual([delegations.crowded(), delegations.coverCount], [[], 1]);
+    assert.deepEqual([delegations.crowded(), delegations.implicitCount], [[], 1]);
   });
 
-  it('end with their delegation when they are too many', async (t) => {
-    const scene = await Scene.open();
+  it('end with their delegation when they are too many', async () => {
+    class Crowded extends HeldDelegations {
+      override created(directory: number, parent: number): void {
+        for (let i = 0; i < IMPLICIT_DELEGATIONS_MAX; i++) {
+          super.created(i === 0 ? directory : NUMBER + i, parent);
+        }
+      }
+    }
+    const scene = await Scene.open({ parts: { HeldDelegations: Crowded } });
     const top = await scene.earn(await scene.old(ROOT_INO, 'top'));
-    const { created } = HeldDelegations.prototype;
-    const makeMany = function (this: HeldDelegations, directory: number, parent: number): void {
-      for (let i = 0; i < COVERS_MAX; i++) created.call(this, i === 0 ? directory : NUMBER + i, parent);
-    };
-    t.mock.method(HeldDelegations.prototype, 'created', makeMany);
     const made = await scene.commit(mkdir(top, 'last'));
     assert.equal(scene.owner.stats().delegations, 0);
     await scene.commit(mkfile(made, 'file'));
@@ -226,15 +228,14 @@ describe('moves of directories', () => {
   it('are seen through a file handle', readMovedByHandle);
 
   it('finds a planted mistake: the leader does not follow a move', async (t) => {
-    t.mock.method(DelegationTable.prototype, 'movedDirectory', () => undefined);
+    plantParts(t.mock, UNNOTICED_MOVES);
     await assert.rejects(readMovedByHandle(), { message: /^stale/ });
   });
 
-  it('are seen through the new path', readMovedByPath);
+  it('are seen through the new path', () => readMovedByPath());
 
-  it('finds a planted mistake: a cover outlives the delegation of its new place', async (t) => {
-    t.mock.method(HeldDelegations.prototype, 'join', () => undefined);
-    await assert.rejects(readMovedByPath(), { message: /^stale/ });
+  it('finds a planted mistake: a cover outlives the delegation of its new place', async () => {
+    await assert.rejects(readMovedByPath(HOLDER_MISTAKES['covers-apart']), { message: /^stale/ });
   });
 
   it('are applied after another mount has got an ancestor of the target', async () => {
@@ -261,8 +262,8 @@ describe('moves of directories', () => {
 });
 
 /** An old file gets its only name in a new directory. The visitor has it open, and changes it. */
-async function changeRelinkedFile(): Promise<void> {
-  const scene = await Scene.open();
+async function changeRelinkedFile(owner?: ClientChoices): Promise<void> {
+  const scene = await Scene.open(owner);
   const top = await scene.earn(await scene.old(ROOT_INO, 'top'));
   const file = await scene.commit(mkfile(top, 'file'));
   await scene.commit(link(file, await scene.commit(mkdir(top, 'new')), 'file'));
@@ -326,11 +327,10 @@ describe('hard links', () => {
     await scene.close(other);
   });
 
-  it('give no cover to a file that others may know', changeRelinkedFile);
+  it('give no cover to a file that others may know', () => changeRelinkedFile());
 
-  it('finds a planted mistake: a link brings a file under a cover', async (t) => {
-    t.mock.method(HeldDelegations.prototype, 'expose', () => undefined);
-    await assert.rejects(changeRelinkedFile(), { message: /^exposed/ });
+  it('finds a planted mistake: a link brings a file under a cover', async () => {
+    await assert.rejects(changeRelinkedFile(HOLDER_MISTAKES['hide-known-file']), { message: /^exposed/ });
   });
 
   it('give a file no home at level 1', async (t) => {

@@ -3,15 +3,18 @@ import { describe, it } from 'node:test';
 import type { Ino } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
-import { CROSSING_MS, Pools } from '../../../src/server/meta/leader/pools.ts';
-import { ROUND_MS } from '../../../src/server/meta/leader/turns.ts';
+import { CROSSING_MS } from '../../../src/server/meta/leader/coherence/policy/contention-groups.ts';
+import { ROUND_MS } from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
+import { withoutRequests } from '../../support/meta/holder-mistakes.ts';
+import type { ClientChoices } from '../../support/meta/meta-cluster.ts';
+import { recordingSlices } from '../../support/meta/policies.ts';
 import { bytes, mkdir, mkfile, rename, setAttr } from '../../support/namespace/namespace-ops.ts';
 
 /** `todo` is a cache with so many folders. */
-async function cache(mounts: number, size: number) {
-  const base = await scene(mounts);
+async function cache(mounts: number, size: number, choices?: ClientChoices) {
+  const handed = new Set<number>();
+  const base = await scene(mounts, undefined, recordingSlices(handed), choices);
   const { timers, plain, todo, repeat, all } = base;
   const made = plain.commit(Array.from({ length: size }, (_, i) => mkdir(todo, `${i}`)));
   const folders = (await timers.resolve(made)).results.map(({ ino }) => ino as Ino);
@@ -34,7 +37,7 @@ async function cache(mounts: number, size: number) {
       files,
     );
   };
-  return { ...base, folders, add, filling, assertWhole };
+  return { ...base, handed, folders, add, filling, assertWhole };
 }
 
 describe('busy mounts in the folders of one cache', () => {
@@ -102,10 +105,10 @@ describe('busy mounts in the folders of one cache', () => {
     assert.equal(recalls(), before);
   });
 
-  it('leave the folders to a third mount that it holds or covers', async (t) => {
+  it('leave the folders to a third mount that it holds or covers', async () => {
     // A run of changes would take the folders of an idle mount.
-    t.mock.method(WriteBehind.prototype, 'wantTree', () => undefined);
-    const { timers, clients, todo, filling, all } = await cache(3, 16);
+    const parts = withoutRequests('tree');
+    const { timers, clients, todo, filling, all, handed } = await cache(3, 16, { parts });
     const [third, ...busy] = clients as [MetaClient, ...MetaClient[]];
     const own: Ino[] = [];
     for (const name of ['held', 'covered']) {
@@ -113,9 +116,7 @@ describe('busy mounts in the folders of one cache', () => {
       own.push((await timers.resolve(third.commit([mkdir(todo, name)]))).results[0]!.ino as Ino);
       await timers.advance(300);
     }
-    const turned = t.mock.method(Pools.prototype, 'turned');
     await all(filling(100, busy));
-    const handed = new Set(turned.mock.calls.flatMap(({ arguments: [, units] }) => units));
     assert.equal(handed.size, 16);
     for (const ino of own) assert.ok(third.mayKeepNames(ino) && !handed.has(ino));
   });

@@ -9,7 +9,7 @@ import { BATCH_DELAY_MS, COMMITS_WAITING_MAX, LOCK_REPORT_MS } from '../../../sr
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { entriesNamedBy } from '../../../src/core/namespace/operations.ts';
 import { type Batch, type Commit, LockOutcome, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { SpaceAdmission } from '../../../src/server/meta/leader/space-admission.ts';
+import { SpaceAdmission } from '../../../src/server/meta/leader/block-nodes/space-admission.ts';
 import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import {
   AFTER_EVERY_KIND,

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
-import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { FILES_ONLY } from '../../support/meta/policies.ts';
 import { append, bytes, inline, mkfile } from '../../support/namespace/namespace-ops.ts';
 
 const subtree = { path: '/', ino: 0 };
@@ -33,9 +33,8 @@ for (const level of [LEVEL.base, LEVEL.epochs]) {
       });
     }
 
-    it(`a file is ${isNew ? '' : 'not '}delegated by itself`, async (t) => {
-      t.mock.method(GrantPolicy.prototype, 'proposeGrant', () => undefined);
-      const cluster = new MetaCluster({ level });
+    it(`a file is ${isNew ? '' : 'not '}delegated by itself`, async () => {
+      const cluster = new MetaCluster({ level, server: { policy: FILES_ONLY } });
       const { timers } = cluster;
       const writer = await cluster.leased('a', { worksAhead: true });
       const { ino } = (await timers.resolve(writer.commit([mkfile(ROOT_INO, 'f')]))).results[0]!;

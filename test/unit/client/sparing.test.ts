@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
-import { FILES_HELD_MAX } from '../../../src/client/meta/write-behind/held-files.ts';
-import { SPARING_MS } from '../../../src/client/meta/write-behind/sparing.ts';
+import { FILES_HELD_MAX } from '../../../src/client/limits.ts';
+import { WRITE_THROUGH_MS } from '../../../src/client/meta/write-behind/policy/write-through.ts';
 import type { Reclaimed } from '../../../src/gen/ringfs/v1/meta.ts';
 import { LendingScene } from '../../support/meta/lending-scene.ts';
 import { bytes, inline, mkfile, write } from '../../support/namespace/namespace-ops.ts';
@@ -45,7 +45,7 @@ for (const synced of [true, false]) {
       assert.equal((await timers.resolve(reader.getattr(log))).size, size);
     }
     assert.ok(synced ? scene.reclaims() < 3 : scene.reclaims() > 20, `${scene.reclaims()} reclaims`);
-    for (let ms = 0; ms < SPARING_MS; ms += 100) await add(0).then(() => timers.advance(100));
+    for (let ms = 0; ms < WRITE_THROUGH_MS; ms += 100) await add(0).then(() => timers.advance(100));
     const { changesAhead } = writer.stats();
     await add(0);
     assert.equal(writer.stats().changesAhead, changesAhead + 1, 'ahead again without the follower');
@@ -69,7 +69,7 @@ test('a slow writer leaves a steady reader its leases, until the reader has left
   const { scene, directory, file } = await slowWriter(1);
   await scene.make(mkfile(directory, 'g'));
   assert.ok(scene.reader.watches(file));
-  for (let ms = 0; ms < SPARING_MS; ms += 100) {
+  for (let ms = 0; ms < WRITE_THROUGH_MS; ms += 100) {
     await scene.make(mkfile(directory, `at${ms}`));
     await scene.timers.advance(100);
   }

@@ -3,11 +3,17 @@ import { describe, it } from 'node:test';
 import { MetaCache } from '../../../src/client/meta/cache/meta-cache.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Credit, type CreditHooks } from '../../../src/client/meta/quota/credit.ts';
-import { TurnKeeper } from '../../../src/client/meta/write-behind/turn-keeper.ts';
+import { ClientTimeSlices } from '../../../src/client/meta/write-behind/rights/time-slices.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
-import { BUSY_CHANGES_MIN, WRITER_COMMITS } from '../../../src/server/meta/leader/sharing.ts';
-import { WRITER_MS } from '../../../src/server/meta/leader/turn-units.ts';
-import { ROUND_MS, TURN_STRETCH_MAX } from '../../../src/server/meta/leader/turns.ts';
+import {
+  BUSY_CHANGES_MIN,
+  WRITER_COMMITS,
+} from '../../../src/server/meta/leader/coherence/policy/contention.ts';
+import {
+  ROUND_MS,
+  SLICE_STRETCH_MAX,
+} from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
+import { WRITER_MS } from '../../../src/server/meta/leader/coherence/policy/units.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { bytes, mkfile, rename } from '../../support/namespace/namespace-ops.ts';
@@ -34,7 +40,7 @@ describe('busy mounts in one directory', () => {
     const commits = cluster.count('commit');
     const waits = await all(clients.map((c, m) => repeat(250, (i) => create(c, `${m}-${i}`))));
     assert.ok(commits() < 30, `${commits()} commits`);
-    assert.ok(Math.max(...waits) < 2 * TURN_STRETCH_MAX * ROUND_MS, `waits of ${waits} ms`);
+    assert.ok(Math.max(...waits) < 2 * SLICE_STRETCH_MAX * ROUND_MS, `waits of ${waits} ms`);
   });
 
   for (const [latencyMs, pauseMs] of [
@@ -218,22 +224,22 @@ describe('a mount that changes a shared directory now and then', () => {
 describe('a turn', () => {
   it('lasts its time although the client has had one of its directories for long', async () => {
     const { timers } = new MetaCluster();
-    const turns = new TurnKeeper(timers, { isWaiting: () => true });
+    const turns = new ClientTimeSlices(timers, { isWaiting: () => true });
     turns.granted(2, 1_000);
     await timers.advance(2 * ROUND_MS);
     turns.granted(3, 1_000);
     const startMs = timers.nowMs();
-    await timers.resolve(turns.hold([2, 3], { holdMs: ROUND_MS, commitMs: 1, isLocked: () => false }));
+    await timers.resolve(turns.hold([2, 3], ROUND_MS, 1, () => false));
     assert.equal(timers.nowMs() - startMs, ROUND_MS);
   });
 
   it('goes on waiting for its timer if a lock follows the last release at once', async () => {
     const { timers } = new MetaCluster();
     let [polls, isLocked] = [0, true];
-    const turns = new TurnKeeper(timers, { isWaiting: () => ++polls < 1_000 });
+    const turns = new ClientTimeSlices(timers, { isWaiting: () => ++polls < 1_000 });
     turns.granted(2, 1_000);
     await timers.advance(ROUND_MS);
-    const held = turns.hold([2], { holdMs: ROUND_MS, commitMs: 1, isLocked: () => isLocked });
+    const held = turns.hold([2], ROUND_MS, 1, () => isLocked);
     for (isLocked of [false, true]) turns.locked(2);
     await timers.resolve(held);
     assert.ok(polls <= ROUND_MS, `${polls} polls`);

@@ -5,8 +5,8 @@ import { isDirectory } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { Guesses } from '../../../src/client/meta/read-ahead/guesses.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { GrantPolicy } from '../../../src/server/meta/leader/grant-policy.ts';
 import { ColdTree, subdirectories, waitsOf } from '../../support/meta/cold-tree.ts';
+import { policyWith } from '../../support/meta/policies.ts';
 import { mkfile, rename, rmdir, setAttr, text, unlink } from '../../support/namespace/namespace-ops.ts';
 
 async function reversedTree(shape: readonly number[], files: number): Promise<ColdTree> {
@@ -92,11 +92,15 @@ describe('rmdir of a directory with entries', () => {
   });
 });
 
-it('directories are asked for again if a request has brought nothing', async (t) => {
-  const tree = await ColdTree.of([150], 2);
+it('directories are asked for again if a request has brought nothing', async () => {
+  let refusals = 0;
+  const policy = policyWith((usual) => ({
+    grants: (session, occasion) =>
+      occasion.kind === 'traversal' && refusals-- > 0 ? [] : usual.grants(session, occasion),
+  }));
+  const tree = await ColdTree.of([150], 2, {}, policy);
   await tree.run(tree.walk(tree.top, async () => undefined));
-  const take = t.mock.method(GrantPolicy.prototype, 'take');
-  take.mock.mockImplementationOnce(() => undefined);
+  refusals = 1;
   const waited = await waitsOf(tree, tree.top, ({ attr }) =>
     tree.reader.commit([setAttr(attr.ino, { uid: 5 })]),
   );

@@ -3,18 +3,19 @@ import { test } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CHANGES_PER_BATCH_MAX, CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
-import { BATCHES_IN_FLIGHT_MAX, STAGING_MS } from '../../../src/client/limits.ts';
+import { BATCHES_IN_FLIGHT_MAX } from '../../../src/client/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { ChangeLog } from '../../../src/client/meta/write-behind/change-log.ts';
-import { Moves } from '../../../src/client/meta/write-behind/moves.ts';
+import { ChangeLog } from '../../../src/client/meta/write-behind/log/change-log.ts';
+import { STAGING_MS } from '../../../src/client/meta/write-behind/policy/default-policy.ts';
 import { isPacked } from '../../../src/core/namespace/extents.ts';
 import { RELATIVE_INO_MAX, RESERVED_INOS } from '../../../src/core/namespace/limits.ts';
 import { formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { SpaceAdmission } from '../../../src/server/meta/leader/space-admission.ts';
+import { SpaceAdmission } from '../../../src/server/meta/leader/block-nodes/space-admission.ts';
 import { withoutPacks } from '../../../src/server/meta/packed-content.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
-import { MetaCluster } from '../../support/meta/meta-cluster.ts';
+import { withoutRequests } from '../../support/meta/holder-mistakes.ts';
+import { type ClientChoices, MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { acl } from '../../support/namespace/acls.ts';
 import { collectGarbage } from '../../support/namespace/collect-garbage.ts';
 import {
@@ -36,8 +37,9 @@ import {
 /** A cluster with a client that has been given the root directory. */
 async function ahead(
   cluster = new MetaCluster(),
+  choices: ClientChoices = {},
 ): Promise<{ readonly cluster: MetaCluster; readonly client: MetaClient }> {
-  const client = await cluster.leased('a', { worksAhead: true });
+  const client = await cluster.leased('a', { worksAhead: true, ...choices });
   await cluster.timers.resolve(client.commit([mkfile(ROOT_INO, 'first')]));
   await cluster.timers.until(() => client.stats().delegations === 1, 1000, 'a delegation');
   await cluster.timers.resolve(client.readdir(ROOT_INO, bytes(''), 100, true));
@@ -453,23 +455,26 @@ for (const [what, size, op] of ONE_BYTE_MORE) {
   });
 }
 
-test('directories that are built in one place and moved to another end delegations only once', async (t) => {
+test('directories that are built in one place and moved to another end delegations only once', async () => {
+  let ends = 0;
+  class CountingLog extends ChangeLog {
+    override giveBack(inos: readonly number[] | 'all'): Promise<void> {
+      if (inos === 'all' || inos.includes(ROOT_INO)) ends++;
+      return super.giveBack(inos);
+    }
+  }
   // As if the leader kept the target from this client.
-  t.mock.method(Moves.prototype, 'want', () => undefined);
+  const parts = { ...withoutRequests('directory'), ChangeLog: CountingLog };
   const cluster = new MetaCluster();
   const target = await inoOf(cluster, await cluster.leased('b'), mkdir(ROOT_INO, 'target'));
-  const { client } = await ahead(cluster);
-  const giveBack = t.mock.method(ChangeLog.prototype, 'giveBack');
+  const { client } = await ahead(cluster, { parts });
   for (let i = 0; i < 10; i++) {
     await inoOf(cluster, client, mkfile(await inoOf(cluster, client, mkdir(ROOT_INO, 'new')), 'file'));
     await cluster.timers.resolve(client.lookup(target, bytes(`d${i}`)));
     await inoOf(cluster, client, rename(ROOT_INO, 'new', target, `d${i}`));
     await cluster.timers.advance(STAGING_MS / 4);
   }
-  const ends = giveBack.mock.calls.filter(
-    ({ arguments: [inos] }) => inos === 'all' || inos?.includes(ROOT_INO),
-  );
-  assert.equal(ends.length, 1);
+  assert.equal(ends, 1);
   await cluster.timers.advance(STAGING_MS);
   const { changesAhead } = client.stats();
   await inoOf(cluster, client, mkdir(ROOT_INO, 'stays'));

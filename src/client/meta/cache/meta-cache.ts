@@ -2,6 +2,7 @@ import { assert } from '../../../base/assert.ts';
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { fileType, isDirectory, isRegular, S_IFDIR } from '../../../base/posix.ts';
+import { RecentInodes } from '../../../base/recent-inodes.ts';
 import { type AnsweredChangeSet, hasNewData, isCreated } from '../../../core/namespace/change-set.ts';
 import type {
   DirEntry,
@@ -14,11 +15,10 @@ import type {
   RecalledInode,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, Chunk, Op } from '../../../gen/ringfs/v1/namespace.ts';
-import { CACHED_ATTRS_MAX } from '../../limits.ts';
+import { CACHED_ATTRS_MAX, CACHED_DROPS_MAX } from '../../limits.ts';
 import { ChunkCache } from './chunk-cache.ts';
 import { CommitsInFlight } from './commits-in-flight.ts';
 import { DirectoryCache } from './directory-cache.ts';
-import { DropLog } from './drop-log.ts';
 import type { CachedEntry } from './known-entries.ts';
 import { XattrCache, Xattrs } from './xattr-cache.ts';
 
@@ -72,7 +72,8 @@ export class MetaCache {
   #directories: DirectoryCache;
   #chunks: ChunkCache;
   #xattrs = new XattrCache();
-  readonly #drops = new DropLog();
+  /** A reply from before the drop of an inode may be outdated. */
+  readonly #drops = new RecentInodes(CACHED_DROPS_MAX);
   #recalls = 0;
   #epoch = 0;
   readonly #inFlight = new CommitsInFlight();
@@ -115,9 +116,7 @@ export class MetaCache {
   /** Whether the cache has not dropped any of these inodes since the token was taken. */
   hasKept(inos: Iterable<number>, token: CacheToken): boolean {
     if (!this.isCurrent(token)) return false;
-    if (token.drops === this.#drops.count) return true;
-    for (const ino of inos) if (this.#drops.hasSince(token.drops, ino)) return false;
-    return true;
+    return !this.#drops.since(token.drops, inos);
   }
 
   /** Moves all rows into another cache, which answers without a lease. */
@@ -470,7 +469,7 @@ export class MetaCache {
    * recalled since the request was sent.
    */
   #accepts(token: CacheToken, ino: number): boolean {
-    return this.isCurrent(token) && this.#leaseHeld() && !this.#drops.hasSince(token.drops, ino);
+    return this.isCurrent(token) && this.#leaseHeld() && !this.#drops.since(token.drops, [ino]);
   }
 
   // Own changes -----------------------------------------------------------------------------------

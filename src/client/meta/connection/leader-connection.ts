@@ -80,7 +80,6 @@ export class LeaderConnection {
   #closed = false;
   #changes = 0;
   #relayed = 0;
-  #absentSinceMs: number;
 
   constructor(
     components: SearchComponents,
@@ -89,7 +88,6 @@ export class LeaderConnection {
   ) {
     this.#c = components;
     this.#hooks = hooks;
-    this.#absentSinceMs = components.timers.nowMs();
     this.#relays = options.relays;
     this.servers = new KnownServers(options.addresses);
     this.rest = new Rest(components.timers, () => hooks.mayRest());
@@ -102,11 +100,6 @@ export class LeaderConnection {
   /** The leader, if it is connected now. */
   get link(): LeaderLink | undefined {
     return this.#link;
-  }
-
-  /** Time without a leader, in milliseconds. 0 while there is one. */
-  get absentMs(): number {
-    return this.#link === undefined ? this.#c.timers.nowMs() - this.#absentSinceMs : 0;
   }
 
   /** Why no server could be reached. Undefined if one was, or if it is not known. */
@@ -151,7 +144,6 @@ export class LeaderConnection {
   lost(link: LeaderLink, reason: string, hint?: NotLeader): void {
     if (this.#link !== link) return;
     this.#link = undefined;
-    this.#absentSinceMs = this.#c.timers.nowMs();
     this.#pinger?.stop();
     this.#pinger = undefined;
     this.#directTimer?.cancel();

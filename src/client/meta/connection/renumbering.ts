@@ -13,6 +13,7 @@ const INO_FIELDS: ReadonlySet<string> = new Set([
   'copy',
   'top',
   'aside',
+  'staging',
 ]);
 
 /** Messages about snapshots, which have the numbers of the cluster. */

@@ -2,6 +2,7 @@ import type { Random } from '../../../base/random.ts';
 import { followed, relationOf } from '../../../core/namespace/identity.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Mechanism } from '../mechanisms.ts';
 
 const NONCE_BYTES = 16;
 
@@ -25,6 +26,7 @@ export class Session {
   readonly #random: Random;
   readonly #clientName: string;
   readonly #worksAhead: boolean;
+  readonly #without: readonly Mechanism[];
   #clusterId: string;
   /** Undefined until a leader has sent a stamp. Its index is that of the last hello. */
   #known: KnownCluster | undefined;
@@ -38,12 +40,14 @@ export class Session {
       readonly clientName: string;
       readonly clusterId?: string | undefined;
       readonly worksAhead?: boolean;
+      readonly without?: readonly Mechanism[] | undefined;
       readonly resumes?: SessionTicket;
     },
   ) {
     this.#random = random;
     this.#clientName = options.clientName;
     this.#worksAhead = options.worksAhead ?? false;
+    this.#without = options.without ?? [];
     this.#clusterId = options.clusterId ?? '';
     this.#id = options.resumes?.id ?? 0;
     this.#nonce = options.resumes?.nonce ?? random.bytes(NONCE_BYTES);
@@ -57,10 +61,6 @@ export class Session {
   /** 0: no session is open. */
   get id(): number {
     return this.#id;
-  }
-
-  get clusterId(): string {
-    return this.#clusterId;
   }
 
   /** The highest log index of the present epoch that the cluster has told. */
@@ -87,6 +87,7 @@ export class Session {
    * session that was opened. `relay`: a follower is asked to carry the stream to the leader.
    */
   hello(relay: boolean): Hello {
+    const uses = (mechanism: Mechanism): boolean => this.#worksAhead && !this.#without.includes(mechanism);
     return {
       session: this.#id,
       nonce: this.#nonce,
@@ -95,10 +96,10 @@ export class Session {
       observer: false,
       relay,
       worksAhead: this.#worksAhead,
-      takesTurns: this.#worksAhead,
-      lends: this.#worksAhead,
-      lendsFiles: this.#worksAhead,
-      takesFiles: this.#worksAhead,
+      takesTurns: uses('time_slices'),
+      lends: uses('downgrades'),
+      lendsFiles: uses('downgrades') && uses('shared_files'),
+      takesFiles: uses('file_delegations'),
       takesCredit: true,
       known: this.known,
     };

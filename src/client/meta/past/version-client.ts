@@ -1,12 +1,14 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { FsError } from '../../../base/errno.ts';
+import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
 import { SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
+import type { Milestone } from '../../../gen/ringfs/v1/descent.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
   CountLinks,
   HoldTree,
+  HoldTreeReply,
   PathEvent,
   ReadVersions,
   ReadVersionsReply,
@@ -58,13 +60,8 @@ export class VersionClient implements VersionService {
   }
 
   async links(value: CountLinks, signal?: AbortSignal): Promise<readonly number[] | undefined> {
-    try {
-      return (await this.#ask([], { $case: 'links', value }, signal)).counts;
-    } catch (error) {
-      // A leader of version 0.2 sees a request without a question.
-      if (error instanceof FsError && error.code === 'EINVAL') return undefined;
-      throw error;
-    }
+    // A leader of version 0.2 sees a request without a question.
+    return (await this.#ask([], { $case: 'links', value }, signal).catch(unless('EINVAL')))?.counts;
   }
 
   async changed(
@@ -76,6 +73,12 @@ export class VersionClient implements VersionService {
     return known ? new Set(directories) : undefined;
   }
 
+  async setMilestone(signal?: AbortSignal): Promise<Milestone[]> {
+    const request = this.#random.bytes(SNAPSHOT_REQUEST_BYTES);
+    const { descent } = await this.#hold({ request, ino: 0, path: '', setMilestone: true }, signal);
+    return descent?.milestones ?? [];
+  }
+
   async holding<T>(
     directory: { readonly ino: Ino; readonly path: string },
     work: (snapshot: Snapshot) => Promise<T>,
@@ -83,7 +86,7 @@ export class VersionClient implements VersionService {
   ): Promise<T> {
     const request = this.#random.bytes(SNAPSHOT_REQUEST_BYTES);
     try {
-      const snapshot = await this.#hold({ ...directory, request }, signal);
+      const { snapshot } = await this.#hold({ ...directory, request }, signal);
       if (snapshot === undefined) throw new FsError('EIO', 'a reply has no snapshot');
       return await work(snapshot);
     } finally {
@@ -92,9 +95,9 @@ export class VersionClient implements VersionService {
     }
   }
 
-  async #hold(request: HoldTree, signal?: AbortSignal): Promise<Snapshot | undefined> {
+  async #hold(request: HoldTree, signal?: AbortSignal): Promise<HoldTreeReply> {
     const deadline = this.#state.deadline('clone', signal);
-    return (await this.#state.requests.ask('holdTree', request, deadline)).value.snapshot;
+    return (await this.#state.requests.ask('holdTree', request, deadline)).value;
   }
 
   async #ask<Q extends Question>(

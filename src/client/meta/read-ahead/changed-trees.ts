@@ -15,7 +15,7 @@ import type { TreeOrder } from './tree-order.ts';
 export const RUN_PAUSE_MS = 1_000;
 /** A right guess pays for so many others. Many directories of a tree have no files. */
 export const DIRECTORIES_PER_USE = 4;
-/** A miss costs a commit and a grant. So many more directories in a grant cost less. */
+/** Extra directories to request after each miss. They cost less than another commit and grant. */
 export const DIRECTORIES_PER_MISS = 12;
 /** Requests lead the program by at most so many directories. */
 const DIRECTORIES_AHEAD_MAX = 2 * DELEGATIONS_WANTED_MAX;
@@ -66,7 +66,7 @@ export class ChangedTrees {
   #earned = 0;
   /** Whether it has removed a name of a file that has names in several directories. */
   #hasLinks = false;
-  /** In a row. A setback is a miss in a directory that was changed before, and follows a recall. */
+  /** Number of consecutive setbacks: misses after a recall, in directories changed before. */
   #setbacks = 0;
   /** The recalls of the cache at the last miss. */
   #recalls = 0;

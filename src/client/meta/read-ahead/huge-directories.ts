@@ -57,7 +57,7 @@ export class HugeDirectories {
     if (visit !== undefined) visit.steps = 0;
   }
 
-  /** The page of a walk has come. The walk goes on if it has the missed name. Returns that. */
+  /** Returns whether the page contains the missed name. Only then does the traversal go on. */
   walked(directory: number, name: Uint8Array, entries: readonly DirEntry[]): boolean {
     const visit = this.#visits.peek(directory);
     if (visit === undefined) return false;

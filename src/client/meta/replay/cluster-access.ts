@@ -1,4 +1,4 @@
-import { asFsError, type ErrnoName, errnoName, FsError } from '../../../base/errno.ts';
+import { asFsError, type ErrnoName, errnoName, FsError, unless } from '../../../base/errno.ts';
 import type { MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type {
   Attr,
@@ -120,9 +120,7 @@ export class ClusterAccess {
     eiosMax?: number,
   ): Promise<MetaAnswer<Q>['value'] | undefined> {
     const answer = await patiently(this.port, () => this.port.ask(question, value), eiosMax).catch(
-      (error: unknown) => {
-        if (asFsError(error).code !== 'ESTALE') throw error;
-      },
+      unless('ESTALE'),
     );
     this.#checkEpoch();
     this.port.onProgress();

@@ -1,6 +1,6 @@
 import { unreachable } from '../../../base/assert.ts';
 import { equalBytes } from '../../../base/bytes.ts';
-import { asFsError, FsError } from '../../../base/errno.ts';
+import { asFsError, FsError, unless } from '../../../base/errno.ts';
 import { S_IFMT, withoutSuidSgid } from '../../../base/posix.ts';
 import { contentChangedBy } from '../../../core/namespace/operations.ts';
 import { hasSameContent, hasSameCtime } from '../../../core/rules/same-file.ts';
@@ -224,12 +224,7 @@ export class InodeSteps {
 
   /** Null: the inode has no such attribute. */
   async #xattr(ino: number, name: Uint8Array): Promise<Uint8Array | null> {
-    try {
-      return (await this.#tree.cluster.ask('getXattr', { ino, name }))?.value ?? null;
-    } catch (error) {
-      if (error instanceof FsError && error.code === 'ENODATA') return null;
-      throw error;
-    }
+    return (await this.#tree.cluster.ask('getXattr', { ino, name }).catch(unless('ENODATA')))?.value ?? null;
   }
 }
 

@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { entriesNamedBy, nodeMadeBy } from '../../../core/namespace/operations.ts';
 import { type ClusterAccess, EpochEnded } from './cluster-access.ts';
@@ -96,6 +97,8 @@ export class Replay {
       else for (const change of batch.changes) doubtful.add(change);
       changes.unshift(...batch.changes);
     }
+    const isPrefix = changes.slice(0, doubtful.size).every((change) => doubtful.has(change));
+    assert(isPrefix, 'no change in doubt follows a change that the cluster lacks');
     return { changes, doubtful };
   }
 

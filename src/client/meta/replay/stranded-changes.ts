@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { hasSubject } from '../../../core/namespace/operations.ts';
@@ -19,6 +20,7 @@ export class StrandedChanges {
   readonly #logger: Logger;
   /** Inodes whose next change fails, and why. */
   readonly #refusing = new LruMap<number, FsError>(REFUSING_INODES_MAX);
+  /** Defined while a replay runs. */
   #cluster: ClusterAccess | undefined;
   #isOldEpoch = false;
   /** Names of the inodes of the pending changes. They are noted before the cache is dropped. */
@@ -39,18 +41,22 @@ export class StrandedChanges {
 
   /** No change is pending any more. */
   idle(): void {
+    assert(this.#cluster === undefined, 'changes stay pending until their replay has ended');
     this.#isOldEpoch = false;
     this.places.clear();
   }
 
   /** Never rejects. */
   async replay(batches: readonly StrandedBatch[]): Promise<ReplayReport> {
+    assert(this.#cluster === undefined, 'replays run one at a time, so that changes keep their order');
     const changes = batches.flatMap((batch) => batch.changes);
     this.#logger.warn(
       { changes: changes.length },
       'a delegation has ended; its pending changes are replayed',
     );
     const report = await this.#run(batches, changes);
+    this.#cluster = undefined;
+    assert(report.losses.size <= report.replayed, 'a change that the cluster had is never lost');
     this.replayed += report.replayed - report.losses.size;
     this.conflicts += report.conflicts.length;
     for (const conflict of report.conflicts) this.#logConflict(conflict);

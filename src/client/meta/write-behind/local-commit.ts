@@ -17,8 +17,8 @@ import type { Xattrs } from '../cache/xattr-cache.ts';
 import { basesOf } from '../replay/footprints.ts';
 import type { Footprint } from '../replay/steps.ts';
 import { CachedRows } from './cached-rows.ts';
-import type { HeldDelegations } from './held-delegations.ts';
 import { leasedAncestry } from './leased-ancestry.ts';
+import type { HeldDelegations } from './rights/held-delegations.ts';
 
 /** The part of the tree that this client may change without the cluster. */
 export interface DelegatedTree {
@@ -32,7 +32,8 @@ export interface DelegatedTree {
 
 /** A commit that the state machine has applied to cached rows. The cache does not have it yet. */
 export interface LocalCommit {
-  /** With the numbers of the new inodes. */
+  readonly time: Time;
+  /** The operations, with the numbers of the new inodes. */
   readonly ops: readonly Op[];
   readonly changes: ChangeSet;
   /** The delegations of all inodes that were read. The result depends on each of them. */
@@ -107,7 +108,7 @@ export function commitLocally(
       .map((seen) => cache.attr(seen.ino) ?? seen)
       .filter(({ nlink }) => nlink > 0);
     const footprint = { attrs, entries, xattrs, bases, copied, ok, underLock, lockedFiles };
-    return { ops, changes, reliesOn, footprint };
+    return { time, ops, changes, reliesOn, footprint };
   } catch (error) {
     if (error instanceof RowNotLoaded) return undefined;
     throw error;

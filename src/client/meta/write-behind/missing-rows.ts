@@ -12,10 +12,11 @@ interface MissingRows {
   readonly xattrs: boolean;
 }
 
-/** The held file that `op` uses, if its attributes are not cached. A turn begins that way. */
+/** The delegated file that `op` uses, if its attributes are not cached, as in a new time slice. */
 export function missingFile({ cache, delegations }: DelegatedTree, op: Op): Ino | undefined {
+  const { files } = delegations.explicit;
   const ino = inodeUsedBy(op) as Ino | undefined;
-  return ino !== undefined && delegations.files.has(ino) && cache.attr(ino) === undefined ? ino : undefined;
+  return ino !== undefined && files.has(ino) && cache.attr(ino) === undefined ? ino : undefined;
 }
 
 /**

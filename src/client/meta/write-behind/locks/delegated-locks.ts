@@ -1,24 +1,24 @@
-import { assert } from '../../../base/assert.ts';
-import { LruMap } from '../../../base/lru-map.ts';
-import { F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
-import { executeOps } from '../../../core/namespace/commit.ts';
-import { CommitContext } from '../../../core/namespace/context.ts';
-import { lockKey } from '../../../core/namespace/keys.ts';
-import { entryOf, lockOf } from '../../../core/namespace/locks/inode-locks.ts';
+import { assert } from '../../../../base/assert.ts';
+import { LruMap } from '../../../../base/lru-map.ts';
+import { F_UNLCK, F_WRLCK } from '../../../../base/posix.ts';
+import { executeOps } from '../../../../core/namespace/commit.ts';
+import { CommitContext } from '../../../../core/namespace/context.ts';
+import { lockKey } from '../../../../core/namespace/keys.ts';
+import { entryOf, lockOf } from '../../../../core/namespace/locks/inode-locks.ts';
 import {
   conflicts,
   type Lock,
   rangeOf,
   withLock,
   withoutRange,
-} from '../../../core/namespace/locks/ranges.ts';
-import { lockBucket } from '../../../core/namespace/locks/session-locks.ts';
-import { hasSubject, nodeMadeBy } from '../../../core/namespace/operations.ts';
-import { conflictingLock, lockWanted, requestOf } from '../../../core/namespace/ops/lock.ts';
-import { LOCK } from '../../../core/namespace/rows.ts';
-import { type ChangeSet, RowNotLoaded } from '../../../core/namespace/types.ts';
-import { inodesOf } from '../../../core/rules/subtree.ts';
-import type { GetLockReply } from '../../../gen/ringfs/v1/meta.ts';
+} from '../../../../core/namespace/locks/ranges.ts';
+import { lockBucket } from '../../../../core/namespace/locks/session-locks.ts';
+import { hasSubject, nodeMadeBy } from '../../../../core/namespace/operations.ts';
+import { conflictingLock, lockWanted, requestOf } from '../../../../core/namespace/ops/lock.ts';
+import { LOCK } from '../../../../core/namespace/rows.ts';
+import { type ChangeSet, RowNotLoaded } from '../../../../core/namespace/types.ts';
+import { inodesOf } from '../../../../core/rules/subtree.ts';
+import type { GetLockReply } from '../../../../gen/ringfs/v1/meta.ts';
 import {
   type Attr,
   type CommitOk,
@@ -27,23 +27,23 @@ import {
   type Op,
   type SetLock,
   type Time,
-} from '../../../gen/ringfs/v1/namespace.ts';
-import type { TimerHandle, Timers } from '../../../ports/clock.ts';
-import type { Logger } from '../../../ports/logger.ts';
-import type { DisplacedLocks } from '../../../ports/meta-service.ts';
+} from '../../../../gen/ringfs/v1/namespace.ts';
+import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
+import type { Logger } from '../../../../ports/logger.ts';
+import type { DisplacedLocks } from '../../../../ports/meta-service.ts';
 import {
   DELEGATED_LOCK_FILES_MAX,
   DELEGATED_LOCKS_MAX,
   LOCK_REPORT_MS,
   LOCKS_SHARED_MS_MAX,
   LOCKS_SHARED_MS_MIN,
-} from '../../limits.ts';
-import { CachedRows } from './cached-rows.ts';
-import type { ChangeLog } from './change-log.ts';
-import type { HeldDelegations } from './held-delegations.ts';
-import { coverFor, isCovered } from './lock-covers.ts';
+} from '../../../limits.ts';
+import { CachedRows } from '../cached-rows.ts';
+import type { ChangeLog } from '../log/change-log.ts';
+import type { HeldDelegations } from '../rights/held-delegations.ts';
+import type { ClientTimeSlices } from '../rights/time-slices.ts';
+import { coverFor, isCovered } from './lock-escalation.ts';
 import { isSecured, isUnreported, type LockedFile, LockReports } from './lock-reports.ts';
-import type { TurnKeeper } from './turn-keeper.ts';
 
 interface SharedFile {
   readonly untilMs: number;
@@ -56,7 +56,7 @@ export interface DelegatedLocksComponents {
   readonly logger: Logger;
   readonly delegations: HeldDelegations;
   readonly log: ChangeLog;
-  readonly turns: Pick<TurnKeeper, 'isShared'>;
+  readonly slices: Pick<ClientTimeSlices, 'isContended'>;
   /** The current attributes of an inode that a delegation covers. Undefined: not known. */
   readonly ownAttr: (ino: number) => Attr | undefined;
 }
@@ -76,7 +76,7 @@ const isLeaving = (op: Op): boolean =>
  * Decides about locks in files that are delegated to this client, with the rules of the cluster. No
  * other client can lock such a file before the delegation is recalled. The cluster gets the locks
  * with the last changes before that, and every LOCK_REPORT_MS. A rival would take a lock as soon as
- * the delegation is revoked. So where one is likely, a lock needs a cover (`lock-covers.ts`).
+ * the delegation is revoked. So where one is likely, locks are escalated (`lock-escalation.ts`).
  *
  * The cluster decides about a request that has to wait. So it sees all waits of all clients, and
  * finds deadlocks.
@@ -121,8 +121,8 @@ export class DelegatedLocks {
     const { ino, type } = wanted;
     const file = this.#files.get(ino);
     if (file === undefined) {
-      // In a turn, a lock from the cluster is kept as the cover of the next ones.
-      const isWorthReading = type !== F_UNLCK || this.#isTurn(this.#delegationOf(ino)?.ino);
+      // In a time slice, a lock from the cluster is kept as the cover of the next ones.
+      const isWorthReading = type !== F_UNLCK || this.#isContended(this.#delegationOf(ino)?.ino);
       const reading = this.#reads.get(ino) ?? (isWorthReading ? this.#read(wanted) : undefined);
       return reading?.then(() => (this.#files.has(ino) ? this.prepare(wanted) : undefined));
     }
@@ -149,7 +149,7 @@ export class DelegatedLocks {
   /** The lock that the request would get, if it needs a cover and has none. Never throws. */
   #uncovered(file: LockedFile, wanted: SetLock): Lock | undefined {
     if (wanted.type >= F_UNLCK) return undefined;
-    const hasRival = this.#c.timers.nowMs() < file.rivalUntilMs || this.#isTurn(this.rootOf(file.ino));
+    const hasRival = this.#c.timers.nowMs() < file.rivalUntilMs || this.#isContended(this.rootOf(file.ino));
     if (!hasRival || rangeOf(wanted.range) === undefined) return undefined;
     const lock = lockWanted(wanted, 0);
     return isCovered(file.secured, lock) || file.held.some((other) => conflicts(other, lock))
@@ -157,8 +157,8 @@ export class DelegatedLocks {
       : lock;
   }
 
-  #isTurn(root: number | undefined): boolean {
-    return root !== undefined && this.#c.turns.isShared(root);
+  #isContended(root: number | undefined): boolean {
+    return root !== undefined && this.#c.slices.isContended(root);
   }
 
   /** Undefined: the cluster has to decide. `settled` must be called then. Throws FsError. */

@@ -1,25 +1,25 @@
-import { assert } from '../../../base/assert.ts';
-import { deferred, forEachLimited } from '../../../base/async.ts';
-import { count } from '../../../base/counts.ts';
-import { asFsError, errnoName, FsError } from '../../../base/errno.ts';
-import { coveringDirectory } from '../../../core/namespace/delegations.ts';
-import { isCostly } from '../../../core/rules/commit.ts';
-import type { CommitResult, Delegation, Op } from '../../../gen/ringfs/v1/namespace.ts';
-import type { TimerHandle, Timers } from '../../../ports/clock.ts';
-import type { Logger } from '../../../ports/logger.ts';
+import { assert } from '../../../../base/assert.ts';
+import { deferred, forEachLimited } from '../../../../base/async.ts';
+import { count } from '../../../../base/counts.ts';
+import { asFsError, errnoName, FsError } from '../../../../base/errno.ts';
+import { coveringDirectory } from '../../../../core/namespace/delegations.ts';
+import { isCostly } from '../../../../core/rules/commit.ts';
+import type { CommitResult, Delegation, Op } from '../../../../gen/ringfs/v1/namespace.ts';
+import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
+import type { Logger } from '../../../../ports/logger.ts';
 import {
   BATCH_BYTES_MAX,
   BATCH_DELAY_MS,
   BATCHES_IN_FLIGHT_MAX,
   KEPT_BLOCK_BYTES_MAX,
   UPLOADS_AGAIN_MAX,
-} from '../../limits.ts';
-import { type BatchBody, SessionEnded } from '../commits/commit-entry.ts';
-import { type ReplayPort, storePatiently } from '../replay/cluster-access.ts';
-import type { ReplayReport } from '../replay/replay.ts';
-import type { AnsweredChange } from '../replay/steps.ts';
-import { StrandedChanges } from '../replay/stranded-changes.ts';
-import { type Adoption, strandedBatches, toUnsent, type UnsentChanges } from '../replay/unsent.ts';
+} from '../../../limits.ts';
+import { type BatchBody, SessionEnded } from '../../commits/commit-entry.ts';
+import { type ReplayPort, storePatiently } from '../../replay/cluster-access.ts';
+import type { ReplayReport } from '../../replay/replay.ts';
+import type { AnsweredChange } from '../../replay/steps.ts';
+import { StrandedChanges } from '../../replay/stranded-changes.ts';
+import { type Adoption, strandedBatches, toUnsent, type UnsentChanges } from '../../replay/unsent.ts';
 import {
   bodyOf,
   bytesOf,
@@ -375,6 +375,7 @@ export class ChangeLog {
       while (this.#unanswered.size > 0);
       const batches = this.#stranded.splice(0).sort((a, b) => a.number - b.number);
       await Promise.all(batches.flatMap(({ uploads }) => uploads));
+      assert(!this.#open.changes.some(isTreeChange), 'all changes of the tree are sent before a replay');
       this.#isReplayBegun = true;
       await this.#replayBatches(batches);
       for (const { changes } of batches) for (const { onLost } of changes) onLost?.();

@@ -1,16 +1,16 @@
-import { FsError } from '../../../base/errno.ts';
-import { F_UNLCK } from '../../../base/posix.ts';
-import { entryOf } from '../../../core/namespace/locks/inode-locks.ts';
-import { type Lock, withLock, withoutRange } from '../../../core/namespace/locks/ranges.ts';
-import { releasesOf } from '../../../core/namespace/locks/releases.ts';
-import { lockRequestedBy } from '../../../core/namespace/operations.ts';
-import { requestOf } from '../../../core/namespace/ops/lock.ts';
-import { inodesOf } from '../../../core/rules/subtree.ts';
-import type { Delegation, Op, SetLock, Time } from '../../../gen/ringfs/v1/namespace.ts';
-import { DELEGATED_LOCKS_MAX } from '../../limits.ts';
-import type { ChangeLog } from './change-log.ts';
-import type { HeldDelegations } from './held-delegations.ts';
-import { isCovered } from './lock-covers.ts';
+import { FsError } from '../../../../base/errno.ts';
+import { F_UNLCK } from '../../../../base/posix.ts';
+import { entryOf } from '../../../../core/namespace/locks/inode-locks.ts';
+import { type Lock, withLock, withoutRange } from '../../../../core/namespace/locks/ranges.ts';
+import { releasesOf } from '../../../../core/namespace/locks/releases.ts';
+import { lockRequestedBy } from '../../../../core/namespace/operations.ts';
+import { requestOf } from '../../../../core/namespace/ops/lock.ts';
+import { inodesOf } from '../../../../core/rules/subtree.ts';
+import type { Delegation, Op, SetLock, Time } from '../../../../gen/ringfs/v1/namespace.ts';
+import { DELEGATED_LOCKS_MAX } from '../../../limits.ts';
+import type { ChangeLog } from '../log/change-log.ts';
+import type { HeldDelegations } from '../rights/held-delegations.ts';
+import { isCovered } from './lock-escalation.ts';
 
 /** A release that fails so often is at fault itself. Its lock ends with the session. */
 const RELEASE_TRIES_MAX = 8;

@@ -1,16 +1,17 @@
-import type { Delegation } from '../../../gen/ringfs/v1/namespace.ts';
-import { MOVED_IN_FILES_MAX } from '../../limits.ts';
+import { assert } from '../../../../base/assert.ts';
+import type { Delegation } from '../../../../gen/ringfs/v1/namespace.ts';
+import { MOVED_IN_FILES_MAX } from '../../../limits.ts';
 
-/** With so many covers, a client gives their delegations back. Each takes about 100 bytes. */
-export const COVERS_MAX = 131_072;
+/** At this number of implicit delegations, a client returns their roots. Each takes 100 bytes. */
+export const IMPLICIT_DELEGATIONS_MAX = 131_072;
 
 /**
- * Covers that end together. Each delegation has a group. A move or a link can make an inode
- * reachable through a second delegation, so it joins their groups.
+ * Implicit delegations that end together. Each explicit delegation has a group. A move or a link
+ * can make an inode reachable through a second delegation, so it joins their groups.
  */
-export class CoverGroup {
-  /** Another group that stands for this one. */
-  #joined: CoverGroup | undefined;
+export class ImplicitGroup {
+  /** The parent of this group in a union-find forest. */
+  #joined: ImplicitGroup | undefined;
   #ended = false;
 
   get ended(): boolean {
@@ -21,16 +22,17 @@ export class CoverGroup {
     this.#top().#ended = true;
   }
 
-  join(other: CoverGroup): void {
+  join(other: ImplicitGroup): void {
     const [mine, theirs] = [this.#top(), other.#top()];
+    assert(!mine.#ended && !theirs.#ended, 'a group that has ended is never joined');
     if (mine !== theirs) theirs.#joined = mine;
   }
 
-  endsWith(other: CoverGroup): boolean {
+  endsWith(other: ImplicitGroup): boolean {
     return this.#top() === other.#top();
   }
 
-  #top(): CoverGroup {
+  #top(): ImplicitGroup {
     let top = this.#joined ?? this;
     while (top.#joined !== undefined) top = top.#joined;
     if (top !== this) this.#joined = top;
@@ -42,14 +44,15 @@ export class CoverGroup {
  * The right to change a directory that this client has created under a delegation. The cluster has
  * no row for it. It lasts while every path to the directory passes a delegation of its group.
  */
-export class Cover {
-  /** The delegation under which the directory was created. */
+export class ImplicitDelegation {
+  /** The explicit delegation under which the directory was created. */
   readonly root: Delegation;
-  readonly group: CoverGroup;
+  readonly group: ImplicitGroup;
   /** Files with a name in the directory that other clients may reach in another way. */
   #exposed: Set<number> | undefined;
 
-  constructor(root: Delegation, group: CoverGroup) {
+  constructor(root: Delegation, group: ImplicitGroup) {
+    assert(!group.ended, 'an implicit delegation begins in a live group');
     this.root = root;
     this.group = group;
   }
@@ -59,7 +62,7 @@ export class Cover {
     if (this.#exposed.size < MOVED_IN_FILES_MAX) this.#exposed.add(file);
   }
 
-  /** Whether the cover extends to this file of the directory. */
+  /** Whether the delegation extends to this file of the directory. */
   includes(file: number): boolean {
     const exposed = this.#exposed;
     return exposed === undefined || (exposed.size < MOVED_IN_FILES_MAX && !exposed.has(file));

@@ -1,22 +1,22 @@
-import { assert } from '../../../base/assert.ts';
-import { raceAbort } from '../../../base/async.ts';
-import { EMPTY_BYTES, totalLength } from '../../../base/bytes.ts';
-import { INLINE_BYTES_MAX } from '../../../base/limits.ts';
-import { storePack } from '../../../content/block-upload.ts';
-import { WriteMemory } from '../../../content/write-memory.ts';
-import { extentsSentBy } from '../../../core/namespace/operations.ts';
-import type { Change, Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
-import type { BlockService } from '../../../ports/block-service.ts';
-import type { Timers } from '../../../ports/clock.ts';
-import type { Logger } from '../../../ports/logger.ts';
+import { assert } from '../../../../base/assert.ts';
+import { raceAbort } from '../../../../base/async.ts';
+import { EMPTY_BYTES, totalLength } from '../../../../base/bytes.ts';
+import { INLINE_BYTES_MAX } from '../../../../base/limits.ts';
+import { storePack } from '../../../../content/block-upload.ts';
+import { WriteMemory } from '../../../../content/write-memory.ts';
+import { extentsSentBy } from '../../../../core/namespace/operations.ts';
+import type { Change, Extent, Op } from '../../../../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../../../../ports/block-service.ts';
+import type { Timers } from '../../../../ports/clock.ts';
+import type { Logger } from '../../../../ports/logger.ts';
 import {
   BATCH_BYTES_MAX,
   PACK_BYTES_MAX,
   PACK_PAUSE_MS,
   PACK_PROMPT_MS,
   PACK_WAIT_MS,
-} from '../../limits.ts';
-import type { BatchBody } from '../commits/commit-entry.ts';
+} from '../../../limits.ts';
+import type { BatchBody } from '../../commits/commit-entry.ts';
 
 export interface PackerComponents {
   readonly blocks: BlockService;

@@ -4,11 +4,11 @@ import {
   type Lock,
   sameOwner,
   withoutRange,
-} from '../../../core/namespace/locks/ranges.ts';
+} from '../../../../core/namespace/locks/ranges.ts';
 
 /**
- * A cover is a lock in the cluster that includes the locks which a client gives to the same owner
- * by itself. It keeps other clients out, even if the delegation is revoked.
+ * Lock escalation takes a cover: a lock in the cluster that includes the locks which a client gives
+ * to the same owner by itself. It keeps other clients out, even if the delegation is revoked.
  */
 
 /** The conversion of a flock(2) lock releases it first. So only the same type covers it. */

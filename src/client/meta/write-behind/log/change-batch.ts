@@ -1,10 +1,14 @@
-import { CHANGES_PER_BATCH_MAX, COSTLY_OPS_PER_BATCH_MAX, OPS_PER_COMMIT_MAX } from '../../../base/limits.ts';
-import { extentsSentBy } from '../../../core/namespace/operations.ts';
-import type { Delegation, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
-import type { KeptBlocks } from '../../../ports/meta-service.ts';
-import { BATCH_BYTES_MAX, BATCH_KEPT_BYTES_MAX } from '../../limits.ts';
-import type { BatchBody } from '../commits/commit-entry.ts';
-import type { Footprint } from '../replay/steps.ts';
+import {
+  CHANGES_PER_BATCH_MAX,
+  COSTLY_OPS_PER_BATCH_MAX,
+  OPS_PER_COMMIT_MAX,
+} from '../../../../base/limits.ts';
+import { extentsSentBy } from '../../../../core/namespace/operations.ts';
+import type { Delegation, Op, Time } from '../../../../gen/ringfs/v1/namespace.ts';
+import type { KeptBlocks } from '../../../../ports/meta-service.ts';
+import { BATCH_BYTES_MAX, BATCH_KEPT_BYTES_MAX } from '../../../limits.ts';
+import type { BatchBody } from '../../commits/commit-entry.ts';
+import type { Footprint } from '../../replay/steps.ts';
 
 /** Room for the fields of an operation, and of an extent, that are not byte strings. */
 const OP_NUMBERS_BYTES = 100;
