@@ -3,12 +3,13 @@ import { it, type TestContext } from 'node:test';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
-import { HeldDelegations } from '../../src/client/meta/write-behind/held-delegations.ts';
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
-import { DelegationTable } from '../../src/server/meta/leader/delegation-table.ts';
 import { Reach } from '../../src/server/meta/reach.ts';
+import { searchSeed } from '../sim/harness/seed-search.ts';
 import { orLong } from '../support/long.ts';
-import { MetaCluster } from '../support/meta/meta-cluster.ts';
+import { HOLDER_MISTAKES } from '../support/meta/holder-mistakes.ts';
+import { type ClientChoices, MetaCluster } from '../support/meta/meta-cluster.ts';
+import { NO_IMPLICIT_DELEGATIONS, plantParts } from '../support/meta/planted-parts.ts';
 import {
   append,
   bytes,
@@ -63,10 +64,10 @@ class Run {
     this.#trace = [`seed ${seed}`];
   }
 
-  async play(): Promise<void> {
+  async play(choices?: ClientChoices): Promise<void> {
     const { timers } = this.#cluster;
-    const owner = await this.#cluster.leased('owner', { worksAhead: true });
-    const visitor = await this.#cluster.leased('visitor', { worksAhead: true });
+    const owner = await this.#cluster.leased('owner', { worksAhead: true, ...choices });
+    const visitor = await this.#cluster.leased('visitor', { worksAhead: true, ...choices });
     for (let step = 0; step < STEPS; step++) {
       const dice = this.#random.below(100);
       const found = this.#inodes.filter((inode) => this.#found.has(inode));
@@ -165,28 +166,34 @@ class Run {
   }
 }
 
-async function search(runs = RUNS_PER_MISTAKE_MAX): Promise<void> {
-  for (let seed = FIRST_SEED; seed < FIRST_SEED + runs; seed++) await new Run(seed).play();
+async function findsMistake(seed: number, choices?: ClientChoices): Promise<boolean> {
+  try {
+    await new Run(seed).play(choices);
+    return false;
+  } catch (error) {
+    if (error instanceof assert.AssertionError && error.message.startsWith('seed ')) return true;
+    throw error;
+  }
 }
 
-it('a client with open inodes sees all changes of one that moves trees ahead of the cluster', () =>
-  search(RUNS));
+it('a client with open inodes sees all changes of one that moves trees ahead of the cluster', async () => {
+  for (let seed = FIRST_SEED; seed < FIRST_SEED + RUNS; seed++) await new Run(seed).play();
+});
 
 it('finds a planted mistake: a new directory keeps its cover when it moves away', async (t) => {
-  t.mock.method(HeldDelegations.prototype, 'hasCover', () => false);
-  await assert.rejects(search(), { name: 'AssertionError', message: /^seed / });
+  await searchSeed(t, RUNS_PER_MISTAKE_MAX, (seed) => findsMistake(seed, HOLDER_MISTAKES['move-with-cover']));
 });
 
 it('finds a planted mistake: a file handle leads past the cover of a new directory', async (t) => {
-  t.mock.method(DelegationTable.prototype, 'mayBeCovered', () => false);
-  await assert.rejects(search(), { name: 'AssertionError', message: /^seed / });
+  plantParts(t.mock, NO_IMPLICIT_DELEGATIONS);
+  await searchSeed(t, RUNS_PER_MISTAKE_MAX, findsMistake);
 });
 
 /** The visitor keeps a file open while the owner moves it into a new directory. Both append. */
-async function appendToMovedFile(): Promise<void> {
+async function appendToMovedFile(choices: ClientChoices = {}): Promise<void> {
   const cluster = new MetaCluster();
   const { timers } = cluster;
-  const owner = await cluster.leased('owner', { worksAhead: true });
+  const owner = await cluster.leased('owner', { worksAhead: true, ...choices });
   const visitor = await cluster.leased('visitor');
   const commit = async (client: MetaClient, op: Op) =>
     (await timers.resolve(client.commit([op]))).results[0]!;
@@ -210,7 +217,7 @@ async function appendToMovedFile(): Promise<void> {
 
 /** A leader of RingFS 0.1.0 proposes a commit without a recall of the covers of its inodes. */
 function withOldLeader(t: TestContext): void {
-  t.mock.method(Reach.prototype, 'recallCovers', () => Promise.resolve());
+  t.mock.method(Reach.prototype, 'recallImplicit', () => Promise.resolve());
 }
 
 it('appends of two clients follow each other in a file that has moved into a new directory', async (t) => {
@@ -221,6 +228,8 @@ it('appends of two clients follow each other in a file that has moved into a new
 
 it('finds a planted mistake: a file gets the cover of the directory into which it moves', async (t) => {
   withOldLeader(t);
-  t.mock.method(HeldDelegations.prototype, 'expose', () => undefined);
-  await assert.rejects(appendToMovedFile(), { name: 'AssertionError', message: /^offsets/ });
+  await assert.rejects(appendToMovedFile(HOLDER_MISTAKES['hide-known-file']), {
+    name: 'AssertionError',
+    message: /^offsets/,
+  });
 });

@@ -2,11 +2,13 @@ import { asFsError, FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import type { WriteBehindParts } from '../../../src/client/meta/write-behind/write-behind.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { CommitOk, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { RpcConnector } from '../../../src/ports/rpc.ts';
 import type { FileCall, FileOutput } from '../../support/oracles/file-model.ts';
 import type { TreeInput, TreeOutput } from '../../support/oracles/tree-model.ts';
+import { drawHolder } from '../harness/holder-policies.ts';
 import { pick } from '../harness/pick.ts';
 import { SimLogger, SimProcess } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
@@ -38,6 +40,7 @@ export interface SimClientComponents {
   readonly checks: ClusterChecks;
   readonly histories: Histories;
   readonly connector: (name: string) => RpcConnector<MetaRequest, MetaReply>;
+  readonly parts: WriteBehindParts | undefined;
   readonly processes: Map<string, SimProcess>;
 }
 
@@ -90,12 +93,14 @@ export class SimClient {
     const rate = 1 + (this.#random.next() * 2 - 1) * drift;
     this.process = new SimProcess(world, name, { rate, wallMs: this.#random.below(1000) });
     processes.set(name, this.process);
+    const { parts, without } = drawHolder(world.random(`holder ${name}`), world.options);
     this.client = new MetaClient(
       {
         connector: components.connector(name),
         timers: this.process,
         random: world.random(`meta client ${name}`),
         logger: new SimLogger(this.process),
+        parts: { ...components.parts, ...parts },
       },
       {
         addresses: options.addresses,
@@ -103,6 +108,7 @@ export class SimClient {
         clusterId: options.clusterId,
         operationTimeoutMs: world.options.operationTimeoutMs,
         worksAhead: this.#random.next() < world.options.workingAhead,
+        without,
         cache: {
           ...(cached > 0 && { attrsMax: cached, dentriesMax: 6 * cached, extentsMax: 4 * cached }),
           ...(cachedNames > 0 && { dentriesPerDirectoryMax: cachedNames }),
@@ -299,7 +305,8 @@ export class SimClient {
     const open = histories.begin(part, who, input);
     const startMs = world.nowMs;
     // A new leader shows changes that are not answered yet, and that a cache under an old lease
-    // lacks (docs/internals/leases.md). No order explains that, so `#glance` checks the caches.
+    // lacks (docs/internals/coherence.md#leases). No order explains that, so `#glance` checks
+    // the caches.
     const end = (output: Output, hint?: number): void => {
       if (world.options.lateEnds > 0 && isRead(input) && world.nowMs === startMs) open.forget(output);
       else this.#answered(part, open.end(output, hint));

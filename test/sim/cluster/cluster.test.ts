@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { orLong } from '../../support/long.ts';
+import { DEFAULT_POLICIES } from '../harness/holder-policies.ts';
 import { findProfile } from '../harness/profiles.ts';
 import { addCounts } from '../harness/simulator.ts';
 import { noCounts, type SimCounts, type SimOptions } from './options.ts';
@@ -85,9 +86,11 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [940067658, 'refused', 'a commit that waited at the leader overtook the replay of a withdrawn batch'],
 ];
 
-async function run(seed: number, profile: string): Promise<SimCounts> {
-  const { violation, counts } = await runSimulation(seed, findProfile(profile).options(seed) as SimOptions);
-  const message = `npm run sim -- --seed ${seed} --profile ${profile}\n${violation?.message}`;
+async function run(seed: number, profile: string, policies = DEFAULT_POLICIES): Promise<SimCounts> {
+  const options = { ...findProfile(profile).options(seed), ...policies } as SimOptions;
+  const { violation, counts } = await runSimulation(seed, options);
+  const settings = Object.entries(policies).map(([name, value]) => `--set ${name}=${value}`);
+  const message = `npm run sim -- --seed ${seed} --profile ${profile} ${settings.join(' ')}\n${violation?.message}`;
   assert.equal(violation, undefined, message);
   return counts;
 }
@@ -121,6 +124,13 @@ describe('the simulated metadata cluster', () => {
       for (const name of Object.keys(total) as (keyof SimCounts)[]) {
         if (!rare.includes(name)) assert.ok(total[name] >= orLong(1, 5), `${name}: ${total[name]}`);
       }
+    });
+  }
+
+  for (const [at, profile] of ['lent', 'pools', 'queues', 'idle', 'rivals', 'huge'].entries()) {
+    it(`keeps its promises under random policies: ${profile}`, async () => {
+      const policies = { foolishLeaders: 1, foolishHolders: 0.5, mechanismsOff: 0.2 };
+      for (let i = 0; i < orLong(1, 10); i++) await run(10 * at + i, profile, policies);
     });
   }
 

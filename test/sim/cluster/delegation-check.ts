@@ -14,7 +14,8 @@ type Claims = (session: number, directory: number) => boolean;
 /**
  * A batch may change a directory only if its session holds the delegation of this directory, or one
  * under which it has made the directory. No command may change a file that another session holds.
- * None may change or delegate a directory that another session covers.
+ * None may change or delegate a directory that another session covers. A subtree-restricted session
+ * gets no delegation outside its subtree.
  */
 export class DelegationCheck {
   readonly #world: SimWorld;
@@ -25,6 +26,7 @@ export class DelegationCheck {
   /** For each session, the last index at which one of its delegations has ended. */
   readonly #givenBackAt = new Map<number, number>();
   readonly #claims: Claims[] = [];
+  #tenant: { readonly session: () => number; readonly inside: Set<number> } | undefined;
 
   constructor(world: SimWorld) {
     this.#world = world;
@@ -34,10 +36,27 @@ export class DelegationCheck {
     this.#claims.push(client);
   }
 
+  /** A client is restricted to the empty directory `root`. No inode may move out of it. */
+  restrict(session: () => number, root: number): void {
+    this.#tenant = { session, inside: new Set([root]) };
+  }
+
+  #checkSubtree(index: number, { changes, granted }: Applied['outcome']): void {
+    if (this.#tenant === undefined) return;
+    const { session, inside } = this.#tenant;
+    for (const { attr } of changes?.inodes ?? []) if (inside.has(attr.parent)) inside.add(attr.ino);
+    if (granted?.session !== session()) return;
+    const outside = [...granted.delegations, ...granted.files].find(({ ino }) => !inside.has(ino));
+    if (outside === undefined) return;
+    const message = `entry ${index} gave session ${granted.session} inode ${outside.ino} outside its subtree`;
+    this.#world.fail(new Violation('delegation', message));
+  }
+
   /** Must be called once for each entry, in the order of the log. */
   applied(index: number, outcome: Applied['outcome']): void {
     const { session, duplicate, result, changes, givenBack = [], granted } = outcome;
     if (duplicate) return;
+    this.#checkSubtree(index, outcome);
     const inodes = result.body?.$case === 'batch' ? (changes?.inodes ?? []) : [];
     const directories = inodes.filter(({ attr }) => isDirectory(attr));
     const made = directories.filter(({ previousVersion }) => previousVersion === 0);

@@ -1,9 +1,8 @@
-import { HeldFiles } from '../../../src/client/meta/write-behind/held-files.ts';
 import { CommitContext } from '../../../src/core/namespace/context.ts';
-import type { Granted } from '../../../src/core/namespace/types.ts';
-import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
 import { Reach } from '../../../src/server/meta/reach.ts';
 import { RelayOrder } from '../../../src/server/meta/relay-order.ts';
+import { plantParts } from '../../support/meta/planted-parts.ts';
 import type { Mutation } from './mutation.ts';
 
 /** Mistakes in the delegations of single files. */
@@ -12,13 +11,16 @@ export const FILE_MUTATIONS = {
   'read-past-files': {
     methods: (mock) => {
       const files = new Set<number>();
-      const { granted, holderOf } = DelegationTable.prototype;
-      mock.method(DelegationTable.prototype, 'granted', function (this: DelegationTable, grant: Granted) {
-        for (const { ino } of grant.files) files.add(ino);
-        granted.call(this, grant);
-      });
-      mock.method(DelegationTable.prototype, 'holderOf', function (this: DelegationTable, ino: number) {
-        return files.has(ino) ? undefined : holderOf.call(this, ino);
+      plantParts(mock, {
+        DelegationTable: class extends DelegationTable {
+          override granted(session: number, ino: number, isFile: boolean) {
+            if (isFile) files.add(ino);
+            return super.granted(session, ino, isFile);
+          }
+          override holderOf(ino: number) {
+            return files.has(ino) ? undefined : super.holderOf(ino);
+          }
+        },
       });
     },
   },
@@ -34,8 +36,6 @@ export const FILE_MUTATIONS = {
   },
   /** A file is lent to the holder of its directory. */
   'lend-to-rival': { methods: (mock) => void mock.method(Reach.prototype, 'rivalFor', () => undefined) },
-  /** A client goes on changing a file that it has given back. */
-  'keep-returned-file': { methods: (mock) => void mock.method(HeldFiles.prototype, 'end', () => undefined) },
   /** A relay forwards the answer to a batch before the grant that this batch has ended. */
   'reply-before-grant': {
     methods: (mock) => void mock.method(RelayOrder.prototype, 'reply', () => undefined),

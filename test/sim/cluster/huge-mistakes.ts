@@ -1,7 +1,6 @@
 import { BloomFilter } from 'bloomfilter';
 import { KnownEntries } from '../../../src/client/meta/cache/known-entries.ts';
-import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
-import { DirectoryRecalls } from '../../../src/server/meta/leader/directory-recalls.ts';
+import { DirectoryRecalls } from '../../../src/server/meta/leader/coherence/leases/directory-recalls.ts';
 import type { Mutation } from './mutation.ts';
 
 /** Mistakes in directories that exceed a cache or a recall. See MUTATIONS. */
@@ -13,16 +12,6 @@ export const HUGE_MUTATIONS = {
   /** The cache takes a reply from before an edit that it has displaced. */
   'accept-any-reply': {
     methods: (mock) => void mock.method(KnownEntries.prototype, 'accepts', () => true),
-  },
-  /** A program gets an answer that lacks the pending edits of its directory. */
-  'never-flush-entries': {
-    methods: (mock) => {
-      const { isAheadOf } = WriteBehind.prototype;
-      const hasty: typeof isAheadOf = function (this: WriteBehind, ino, about) {
-        return isAheadOf.call(this, ino, about === 'entries' ? 'unknown entries' : about);
-      };
-      mock.method(WriteBehind.prototype, 'isAheadOf', hasty);
-    },
   },
   /** The recall of a directory ends with its first part. */
   'recall-first-part': {

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { DEFAULT_POLICIES } from '../harness/holder-policies.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import type { Mutation } from './mutation.ts';
 import { MUTATIONS } from './mutations.ts';
@@ -20,6 +21,7 @@ interface Case {
 }
 
 const VARIED: Partial<SimOptions> = { variety: 0.4, seconds: 3 };
+const FOOLISH: Partial<SimOptions> = { ...NO_FAULTS, foolishLeaders: 1, servers: 1, seconds: 2 };
 /** Clients cache some of many directories, and are often slow to confirm a recall. */
 const WIDE: Partial<SimOptions> = {
   servers: 1,
@@ -104,11 +106,30 @@ const CASES: readonly Case[] = [
     options: { ...NO_FAULTS, drift: 0.015, slowReads: 0.05, servers: 1, seconds: 8, straying: 0.15 },
     finds: /tree|cover/,
   },
+  {
+    mistake: 'admit-outside-subtree',
+    checks: ['delegation'],
+    profile: 'trees',
+    options: FOOLISH,
+    finds: /subtree/,
+  },
+  {
+    mistake: 'admit-under-implicit',
+    checks: ['delegation'],
+    profile: 'trees',
+    options: FOOLISH,
+    finds: /got directory/,
+  },
   { mistake: 'handle-past-cover', checks: ['linearizability'], profile: 'trees', finds: /tree/ },
   { mistake: 'read-past-files', checks: ['linearizability'], profile: 'files' },
   { mistake: 'commit-past-files', checks: ['delegation'], profile: 'files', finds: /file/ },
   { mistake: 'lend-to-rival', checks: ['delegation'], profile: 'rivals', finds: /file/ },
-  { mistake: 'reply-before-grant', checks: ['returned-delegation'], profile: 'relayed' },
+  {
+    mistake: 'reply-before-grant',
+    checks: ['returned-delegation'],
+    profile: 'relayed',
+    options: { streamBreaks: 5, eagerGrants: 1 },
+  },
   { mistake: 'keep-returned-file', checks: ['linearizability'], profile: 'files' },
   { mistake: 'lend-unsent', checks: ['linearizability'], profile: 'looks', options: { seconds: 2 } },
   { mistake: 'reclaim-alone', checks: ['linearizability'], profile: 'looks', options: { seconds: 2 } },
@@ -173,7 +194,11 @@ describe('the checkers of the simulated cluster notice', () => {
       mutation.methods?.(t.mock);
       await searchSeed(t, SEEDS_MAX, async (seed) => {
         const run = { mutation, only: checks };
-        const { violation } = await runSimulation(seed, profileOptions(profile, options), run);
+        const { violation } = await runSimulation(
+          seed,
+          profileOptions(profile, { ...DEFAULT_POLICIES, ...options }),
+          run,
+        );
         if (violation === undefined) return false;
         assert.ok(checks.includes(violation.check));
         // A mistake can also do other harm first.
@@ -185,7 +210,7 @@ describe('the checkers of the simulated cluster notice', () => {
   it('find nothing in the schedule of figure 8 without a planted mistake', async () => {
     const lines: string[] = [];
     const run = { mutation: MUTATIONS['figure-8'], onTrace: (line: string) => void lines.push(line) };
-    const { violation } = await runSimulation(1, profileOptions('calm'), run);
+    const { violation } = await runSimulation(1, profileOptions('calm', DEFAULT_POLICIES), run);
     assert.equal(violation, undefined);
     assert.ok(lines.some((line) => line.includes('figure 8 is complete')));
   });

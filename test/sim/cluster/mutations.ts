@@ -3,7 +3,6 @@ import { F_UNLCK } from '../../../src/base/posix.ts';
 import { Entry } from '../../../src/client/meta/commits/commit-entry.ts';
 import { OwnVersions } from '../../../src/client/meta/replay/own-versions.ts';
 import { Replay } from '../../../src/client/meta/replay/replay.ts';
-import { HeldDelegations } from '../../../src/client/meta/write-behind/held-delegations.ts';
 import { TABLE } from '../../../src/core/namespace/keys.ts';
 import { RowView } from '../../../src/core/namespace/row-view.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
@@ -17,11 +16,10 @@ import {
 } from '../../../src/gen/ringfs/v1/raft.ts';
 import type { KvWrite } from '../../../src/ports/kv-store.ts';
 import type { RpcConnection } from '../../../src/ports/rpc.ts';
-import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
-import { GracePeriod } from '../../../src/server/meta/leader/grace-period.ts';
-import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
-import { Loans } from '../../../src/server/meta/leader/loans.ts';
-import { RecallWaits } from '../../../src/server/meta/leader/recall-waits.ts';
+import { Downgrades } from '../../../src/server/meta/leader/coherence/downgrades.ts';
+import { GracePeriod } from '../../../src/server/meta/leader/coherence/leases/grace-period.ts';
+import { LeaseTable } from '../../../src/server/meta/leader/coherence/leases/leases.ts';
+import { RecallWaits } from '../../../src/server/meta/leader/coherence/leases/recall-waits.ts';
 import { Backlog } from '../../../src/server/meta/raft/backlog.ts';
 import { RaftLogStore } from '../../../src/server/meta/raft/log-store.ts';
 import {
@@ -31,7 +29,10 @@ import {
   readRows,
 } from '../../../src/server/meta/raft/snapshot-stream.ts';
 import { type Applied, NotLeaderError, type Replica } from '../../../src/server/meta/replica.ts';
+import { HOLDER_MISTAKES } from '../../support/meta/holder-mistakes.ts';
+import { NO_IMPLICIT_DELEGATIONS, plantParts } from '../../support/meta/planted-parts.ts';
 import { SimProcess } from '../harness/world.ts';
+import { ADMISSION_MUTATIONS } from './admission-mistakes.ts';
 import type { SimDisk } from './disk.ts';
 import { figure8, ownEntriesLost } from './figure-8.ts';
 import { FILE_MUTATIONS } from './file-mistakes.ts';
@@ -252,6 +253,7 @@ function keepDelegations(replica: Replica): Replica {
 
 export const MUTATIONS = {
   ...FILE_MUTATIONS,
+  ...ADMISSION_MUTATIONS,
   ...MOVE_MUTATIONS,
   /** A change of members is stored without the commit index. */
   'postpone-commit-index': {
@@ -283,6 +285,7 @@ export const MUTATIONS = {
   ...LOAN_MUTATIONS,
   ...SHARING_MUTATIONS,
   ...HUGE_MUTATIONS,
+  ...HOLDER_MISTAKES,
   ...VARIETY_MUTATIONS,
   /** Every candidate gets every vote. */
   'vote-twice': { links: () => ({ outgoing: (message) => [accept(message)] }) },
@@ -395,21 +398,20 @@ export const MUTATIONS = {
         return instantOfMs(1_700_000_000_000 + Math.floor(this.nowMs()));
       }),
   },
-  /** A client does not note which of its reserved inode numbers it has used. */
-  'reuse-numbers': {
-    methods: (mock) => void mock.method(HeldDelegations.prototype, 'used', () => undefined),
-  },
   /** No delegation ends while its session lives. */
   'endless-recall': { replica: keepDelegations },
   /** The leader answers reads without a recall of delegations. */
   'read-past-delegations': {
-    methods: (mock) => mock.method(Loans.prototype, 'lend', () => true),
+    methods: (mock) =>
+      plantParts(mock, {
+        Downgrades: class extends Downgrades {
+          override share = () => true;
+        },
+      }),
   },
-  /** A new directory keeps its cover when it moves out of the delegation in which it was made. */
-  'move-with-cover': { methods: (mock) => mock.method(HeldDelegations.prototype, 'hasCover', () => false) },
   /** A file handle leads into a new directory without a recall of the delegation above it. */
   'handle-past-cover': {
-    methods: (mock) => mock.method(DelegationTable.prototype, 'mayBeCovered', () => false),
+    methods: (mock) => plantParts(mock, NO_IMPLICIT_DELEGATIONS),
   },
   /** A new leader answers changes while leases of the old one are in use. */
   'no-grace-period': { methods: (mock) => mock.method(GracePeriod.prototype, 'wait', () => undefined) },

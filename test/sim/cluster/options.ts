@@ -1,3 +1,5 @@
+import { HOLDER_DEFAULTS } from '../harness/holder-policies.ts';
+
 /**
  * The options of a run. Each is a number with a name for the command line. Rates are per simulated
  * second, for the whole cluster unless stated otherwise. A fault that begins at a rate ends by
@@ -20,7 +22,9 @@ export const DEFAULTS = {
   owning: 0,
   /** Share of operations outside the own group that only read. */
   looking: 0,
-  /** Share of commits after which a changed file or directory is delegated, whatever the policy. */
+  /** Share of the runs whose leaders follow a random policy, and not the default one. */
+  foolishLeaders: 0.6,
+  /** Share of commits after which a changed file or directory is delegated, without any pause. */
   eagerGrants: 0,
   /** If set, clients own one of two common files instead. This share goes to the other one. */
   trading: 0,
@@ -32,7 +36,7 @@ export const DEFAULTS = {
   cached: 0,
   /** If set, a client keeps so many names of a directory, and a recall has one of its files. */
   cachedNames: 0,
-  /** If set, it replaces FILES_PER_RECLAIM. The files of small directories then stay lent too. */
+  /** If set, it replaces FILES_PER_UPGRADE. The files of small directories then stay lent too. */
   filesPerReclaim: 0,
   /** A lent delegation that its holder does not use for this long is recalled. 0: the default. */
   loanIdleMs: 0,
@@ -51,6 +55,7 @@ export const DEFAULTS = {
   operationTimeoutMs: 3_000,
   /** Share of clients that answer changes before the cluster has them. */
   workingAhead: 0.6,
+  ...HOLDER_DEFAULTS,
   /** If set, the leader lets clients rest that are idle for so long. */
   restAfterMs: 0,
   /** A log with more entries is compacted to `logKept`. */

@@ -6,16 +6,20 @@ import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { RpcStreamHandler } from '../../../src/ports/rpc.ts';
+import { defaultPolicy } from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/server/meta/raft/errors.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
 import type { Replica } from '../../../src/server/meta/replica.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
+import { planted } from '../../support/meta/planted-parts.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
+import { drawPolicy, withEagerGrants } from '../harness/leader-policies.ts';
 import { SimLogger, SimProcess, Violation } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
 import { SimDisk } from './disk.ts';
 import type { RaftLinks } from './links.ts';
+import { principalOf } from './tenant.ts';
 import type { SimWorld } from './world.ts';
 
 export interface SimServerComponents {
@@ -123,8 +127,15 @@ export class SimServer {
       },
       {
         recalledFilesMax: world.options.cachedNames > 0 ? 1 : undefined,
-        filesPerReclaim: world.options.filesPerReclaim || undefined,
-        loanIdleMs: world.options.loanIdleMs || undefined,
+        parts: planted.parts(),
+        idleRootMs: world.options.loanIdleMs || undefined,
+        policy: drawPolicy(world, world.options.foolishLeaders, (view) =>
+          withEagerGrants(
+            defaultPolicy(view, world.options.filesPerReclaim || undefined),
+            world.random(`eager grants ${world.nowMs}`),
+            world.options.eagerGrants,
+          ),
+        ),
         resting:
           world.options.restAfterMs > 0 ? { awakeMax: 0, afterMs: world.options.restAfterMs } : undefined,
       },
@@ -132,7 +143,9 @@ export class SimServer {
     replica.onApplied((batch) => {
       if (process.alive) checks.onOutcomes(this.id, batch, this.disk, replica.status().term);
     });
-    network.listen(this.address, (peer) => this.#withRefusals(server.accept(peer)));
+    network.listen(this.address, (peer) =>
+      this.#withRefusals(server.accept(Object.assign(peer, { principal: principalOf(peer.remote) }))),
+    );
     server.start();
     this.#server = server;
     replica.start().then(

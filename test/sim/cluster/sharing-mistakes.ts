@@ -1,7 +1,6 @@
 import type { TestContext } from 'node:test';
 import { DirectoryCache } from '../../../src/client/meta/cache/directory-cache.ts';
-import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
-import { DirectoryRecalls } from '../../../src/server/meta/leader/directory-recalls.ts';
+import { DirectoryRecalls } from '../../../src/server/meta/leader/coherence/leases/directory-recalls.ts';
 import { EntryHistory } from '../../../src/server/meta/leader/entry-history.ts';
 
 type Mock = TestContext['mock'];
@@ -48,16 +47,6 @@ export const SHARING_MUTATIONS = {
         return recall.call(this, inos.slice(0, 4), session);
       };
       mock.method(DirectoryRecalls.prototype, 'recall', partial);
-    },
-  },
-  /** A client goes on working ahead after it has given its turn back. */
-  'outstay-turn': {
-    methods: (mock: Mock): void => {
-      const { recalled } = WriteBehind.prototype;
-      const outstaying: typeof recalled = function (this: WriteBehind, recall) {
-        return recall.holdMs === undefined ? recalled.call(this, recall) : this.log.giveBack(recall.inos);
-      };
-      mock.method(WriteBehind.prototype, 'recalled', outstaying);
     },
   },
 };

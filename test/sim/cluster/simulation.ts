@@ -8,11 +8,11 @@ import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
 import { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import type { FileCall } from '../../support/oracles/file-model.ts';
 import type { TreeInput } from '../../support/oracles/tree-model.ts';
+import { drawsPolicy } from '../harness/leader-policies.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import { SimProcess, Violation } from '../harness/world.ts';
 import { ClusterChecks } from './checks.ts';
 import { SimClient, type SimClientComponents } from './client.ts';
-import { grantEagerly } from './eager-grants.ts';
 import { type Breakable, Faults } from './faults.ts';
 import { directoryName, type Playground } from './file-user.ts';
 import { Histories } from './histories.ts';
@@ -20,6 +20,7 @@ import { RaftLinks } from './links.ts';
 import type { Mutation } from './mutation.ts';
 import type { SimCounts, SimOptions } from './options.ts';
 import { addressOf, SimServer, type SimServerComponents } from './server.ts';
+import { startTenant } from './tenant.ts';
 import { type SharedTree, TREE_NAMES } from './tree-user.ts';
 import { SimWorld } from './world.ts';
 
@@ -200,6 +201,9 @@ class Simulation implements Breakable {
       }
       if (this.world.options.nesting > 0) await this.#prepareTree(client, group);
     }
+    if (!drawsPolicy(this.world, this.world.options.foolishLeaders)) return;
+    const cluster = { admin: client, leader: () => this.leader()?.replica, addresses: this.#addresses() };
+    await startTenant(this.#clientComponents(), cluster);
   }
 
   /** Two roots, so that directories move from one delegation to another. */
@@ -398,8 +402,7 @@ class Simulation implements Breakable {
       links: this.#links,
       checks: this.#checks,
       processes: this.#processes,
-      wrapReplica: (replica) =>
-        grantEagerly(this.#mutation?.replica?.(replica, this.world) ?? replica, this.world),
+      wrapReplica: (replica) => this.#mutation?.replica?.(replica, this.world) ?? replica,
     };
     const server = new SimServer(components, { id, clusterId: CLUSTER_ID, founders });
     this.#mutation?.disk?.(server.disk, id);
@@ -407,27 +410,34 @@ class Simulation implements Breakable {
     return server;
   }
 
-  #makeClient(): SimClient {
-    this.#clientsEver += 1;
+  #clientComponents(): SimClientComponents {
     const connector = (name: string): RpcConnector<MetaRequest, MetaReply> => {
       const real = this.#network.connector(name);
       return this.#mutation?.connector?.(real) ?? real;
     };
-    const components: SimClientComponents = {
+    return {
       world: this.world,
       checks: this.#checks,
       histories: this.#histories,
       connector,
+      parts: this.#mutation?.parts,
       processes: this.#processes,
     };
-    const addresses = Array.from({ length: this.world.options.servers }, (_, i) => addressOf(`s${i + 1}`));
+  }
+
+  #addresses(): string[] {
+    return Array.from({ length: this.world.options.servers }, (_, i) => addressOf(`s${i + 1}`));
+  }
+
+  #makeClient(): SimClient {
+    this.#clientsEver += 1;
     const options = {
       name: `c${this.#clientsEver}`,
-      addresses,
+      addresses: this.#addresses(),
       clusterId: CLUSTER_ID,
       home: this.#clientsEver,
     };
-    const client = new SimClient(components, options, this.#playground);
+    const client = new SimClient(this.#clientComponents(), options, this.#playground);
     this.#clients.set(client.name, client);
     return client;
   }

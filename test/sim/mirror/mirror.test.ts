@@ -4,9 +4,10 @@ import { SetMap } from '../../../src/base/set-map.ts';
 import { MirrorClient } from '../../../src/client/meta/mirror-client.ts';
 import { MomentBaseline, NOTHING_CHANGED } from '../../../src/mirror/baseline.ts';
 import { DirectoryMover } from '../../../src/mirror/directory-mover.ts';
-import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
 import { MirrorState } from '../../../src/server/meta/mirror/mirror-state.ts';
 import { orLong } from '../../support/long.ts';
+import { plantParts } from '../../support/meta/planted-parts.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import { World } from '../harness/world.ts';
 import { SimSite } from './sim-site.ts';
@@ -47,8 +48,12 @@ const MISTAKES: Readonly<Record<string, (t: TestContext) => unknown>> = {
     );
   },
   'a switch leaves a mount its delegations': (t) => {
-    t.mock.method(DelegationTable.prototype, 'bySession', () => new SetMap());
-    t.mock.method(DelegationTable.prototype, 'recallAll', () => undefined);
+    plantParts(t.mock, {
+      DelegationTable: class extends DelegationTable {
+        override bySession = () => new SetMap<number, number>();
+        override recallAll = () => undefined;
+      },
+    });
   },
 };
 

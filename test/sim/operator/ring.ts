@@ -3,7 +3,7 @@ import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import type { BlockService } from '../../../src/ports/block-service.ts';
-import type { DeleteCopies } from '../../../src/server/meta/leader/garbage-collector.ts';
+import type { DeleteCopies } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import type { SimProcess } from '../harness/world.ts';
 import type { BlockMachine } from './block-machine.ts';
 import type { MetaDisk } from './meta-disk.ts';

@@ -4,7 +4,7 @@ import type { BlockId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { BlockLost, type BlockService } from '../../../src/ports/block-service.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
-import type { DeleteCopies } from '../../../src/server/meta/leader/garbage-collector.ts';
+import type { DeleteCopies } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { blockIdOf } from '../../support/blocks/test-blocks.ts';
 
 /** Longer than a mount waits for a pack, and than garbage collection needs to delete a block. */

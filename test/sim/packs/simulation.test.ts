@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { Packer } from '../../../src/client/meta/write-behind/packer.ts';
+import { Packer } from '../../../src/client/meta/write-behind/log/packer.ts';
 import { BlockUploads } from '../../../src/client/vfs/block-uploads.ts';
 import { BlocksAhead } from '../../../src/client/vfs/blocks-ahead.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { LeaseTable } from '../../../src/server/meta/leader/leases.ts';
-import { Repacker } from '../../../src/server/meta/leader/repacker.ts';
+import { LeaseTable } from '../../../src/server/meta/leader/coherence/leases/leases.ts';
+import { Repacker } from '../../../src/server/meta/leader/garbage/repacker.ts';
 import { orLong } from '../../support/long.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { searchSeed } from '../harness/seed-search.ts';
@@ -15,7 +15,7 @@ import { PACKS } from './simulation.ts';
 const SEEDS = orLong(10, 30);
 /** The search for a planted mistake ends at the first seed that shows it. */
 const SEARCH_SEEDS_MAX = 60;
-const run = (seed: number) => PACKS.run(seed, PACKS.defaults, {});
+const run = (seed: number, foolishLeaders = 0) => PACKS.run(seed, { ...PACKS.defaults, foolishLeaders }, {});
 
 /** Plants each mistake, by the check that has to find it. */
 const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: TestContext) => void])[] = [
@@ -81,7 +81,7 @@ describe('small files in a simulated cluster', () => {
   it('keep their content while their packs are rewritten and deleted', async () => {
     const total: Counts = {};
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { violation, counts } = await run(seed);
+      const { violation, counts } = await run(seed, 0.5);
       assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
       addCounts(total, counts);
     }

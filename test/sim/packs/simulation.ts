@@ -11,6 +11,7 @@ import type { BlockService } from '../../../src/ports/block-service.ts';
 import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import { drawPolicy } from '../harness/leader-policies.ts';
 import { play } from '../harness/play-scene.ts';
 import type { RunResult, Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
@@ -20,6 +21,8 @@ import { Operator } from './snapshots.ts';
 import { type ModelFile, User } from './user.ts';
 
 const DEFAULTS = {
+  /** Share of the runs whose leaders follow a random policy, and not the default one. */
+  foolishLeaders: 0.6,
   mounts: 2,
   events: 40,
   /** Shares of the puts that fail, and of those that take seconds. */
@@ -65,6 +68,7 @@ class PacksRun {
     const garbage = { graceMs: GRACE_MS, deleteCopies: ring.deleteCopies };
     this.#ring = ring;
     this.cluster = new MetaCluster({
+      server: { policy: drawPolicy(world, options.foolishLeaders) },
       seed: world.seed,
       ring: (replica) => ({ blocks: ring.client(() => replica.appliedIndex()), garbage }),
     });

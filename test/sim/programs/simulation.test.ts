@@ -4,13 +4,15 @@ import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { VfsCore } from '../../../src/client/vfs/core.ts';
 import { Tenures } from '../../../src/client/vfs/locks/tenures.ts';
 import type { CommitOutcome } from '../../../src/ports/meta-service.ts';
+import { DEFAULT_POLICIES } from '../harness/holder-policies.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { PROGRAM_KINDS } from './programs.ts';
 import { PROGRAMS } from './simulation.ts';
 
 const SEARCHED_SEEDS = 400;
-const run = (seed: number, program = 0) => PROGRAMS.run(seed, { ...PROGRAMS.defaults, program }, {});
+const run = (seed: number, program = 0) =>
+  PROGRAMS.run(seed, { ...PROGRAMS.defaults, program, ...(program !== 0 && DEFAULT_POLICIES) }, {});
 
 const everyDoubtEnds = (outcome: CommitOutcome) => (t: TestContext) => {
   const { commit } = MetaClient.prototype;

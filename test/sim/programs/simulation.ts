@@ -5,6 +5,8 @@ import { QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { readPath, SMALL, text } from '../../support/mount/vfs-fixture.ts';
+import { drawHolder, HOLDER_DEFAULTS } from '../harness/holder-policies.ts';
+import { drawPolicy } from '../harness/leader-policies.ts';
 import { pick } from '../harness/pick.ts';
 import { playScene } from '../harness/play-scene.ts';
 import { addCounts, type Simulator } from '../harness/simulator.ts';
@@ -13,6 +15,9 @@ import { Process, type Program } from './process.ts';
 import { PROGRAM_KINDS } from './programs.ts';
 
 const DEFAULTS = {
+  /** Share of the runs whose leaders follow a random policy, and not the default one. */
+  foolishLeaders: 0.6,
+  ...HOLDER_DEFAULTS,
   mounts: 3,
   /** They are spread over the mounts. */
   processes: 4,
@@ -62,7 +67,11 @@ class ProgramsRun {
     this.#options = options;
     this.#random = world.random('events');
     const network = world.random('network');
-    this.scene = new MountScene({ seed: world.seed, latencyMs: () => 1 + network.below(4) });
+    this.scene = new MountScene({
+      server: { policy: drawPolicy(world, options.foolishLeaders) },
+      seed: world.seed,
+      latencyMs: () => 1 + network.below(4),
+    });
     this.scene.delayProposals((id) => world.random(id));
   }
 
@@ -80,7 +89,9 @@ class ProgramsRun {
       beforePut: transfer('ENOSPC'),
       beforeGet: transfer('ETIMEDOUT'),
     });
-    return await this.scene.mount(name, { worksAhead: random.below(5) > 0, timeoutMs, blocks, vfs: SMALL });
+    const client = drawHolder(this.#world.random(`holder ${name}`), this.#options);
+    const worksAhead = random.below(5) > 0;
+    return await this.scene.mount(name, { worksAhead, client, timeoutMs, blocks, vfs: SMALL });
   }
 
   async run(): Promise<void> {

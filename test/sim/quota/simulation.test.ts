@@ -10,7 +10,7 @@ import { QUOTA } from './simulation.ts';
 
 const SEEDS = 3;
 const SEARCHED_SEEDS = 60;
-const run = (seed: number) => QUOTA.run(seed, QUOTA.defaults, {});
+const run = (seed: number, foolishLeaders = 0) => QUOTA.run(seed, { ...QUOTA.defaults, foolishLeaders }, {});
 
 /** Each mistake with the check that has to find it. */
 const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: TestContext) => void])[] = [
@@ -48,7 +48,7 @@ describe('usage and quotas in a simulation', () => {
   it('equal a recount, and keep their limits', async () => {
     const total: Counts = {};
     for (let seed = 1; seed <= SEEDS; seed++) {
-      const { violation, counts } = await run(seed);
+      const { violation, counts } = await run(seed, 0.5);
       assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
       addCounts(total, counts);
     }

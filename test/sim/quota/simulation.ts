@@ -7,6 +7,7 @@ import { DIMENSIONS } from '../../../src/server/meta/usage/account.ts';
 import type { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
+import { drawPolicy } from '../harness/leader-policies.ts';
 import { playScene } from '../harness/play-scene.ts';
 import type { Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
@@ -14,6 +15,8 @@ import { Recount } from './recount.ts';
 import { type Shared, UIDS, User, WRITE_BYTES_MAX } from './user.ts';
 
 const DEFAULTS = {
+  /** Share of the runs whose leaders follow a random policy, and not the default one. */
+  foolishLeaders: 0.6,
   mounts: 4,
   /** Of each mount, in each of the two phases. */
   steps: 30,
@@ -48,6 +51,7 @@ class QuotaRun {
     const network = world.random('network');
     this.counts.upgrades = Number(this.#random.next() < options.upgrades);
     this.scene = new MountScene({
+      server: { policy: drawPolicy(world, options.foolishLeaders) },
       seed: world.seed,
       level: this.counts.upgrades > 0 ? LEVEL.epochs : LEVEL.history,
       latencyMs: () => 1 + network.below(4),

@@ -11,10 +11,11 @@ import { HISTORY_KEY, TABLE } from '../../../src/core/namespace/keys.ts';
 import { RowView } from '../../../src/core/namespace/row-view.ts';
 import { GUARD, HISTORY } from '../../../src/core/namespace/rows.ts';
 import type { Rows } from '../../../src/core/namespace/types.ts';
-import { Loans } from '../../../src/server/meta/leader/loans.ts';
+import { Downgrades } from '../../../src/server/meta/leader/coherence/downgrades.ts';
 import { Expiry } from '../../../src/server/meta/snapshots/expiry.ts';
 import { Sweeper } from '../../../src/server/meta/snapshots/sweeper.ts';
 import { Ticker } from '../../../src/server/meta/snapshots/ticker.ts';
+import { plantParts } from '../../support/meta/planted-parts.ts';
 import { findProfile } from '../harness/profiles.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
@@ -135,7 +136,12 @@ const MISTAKES: readonly (readonly [
     'mounts are not asked for their changes',
     'snapshots',
     'past',
-    (t) => t.mock.method(Loans.prototype, 'flush', async () => true),
+    (t) =>
+      plantParts(t.mock, {
+        Downgrades: class extends Downgrades {
+          override flush = async () => true;
+        },
+      }),
   ],
   ['no block is held', 'snapshots', 'past', (t) => t.mock.method(keeper(), 'hold', () => false)],
   [

@@ -5,7 +5,7 @@ import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { momentAfter } from '../../../src/core/namespace/history/moments.ts';
 import type { BlockNodeInfo, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { DeleteCopies } from '../../../src/server/meta/leader/garbage-collector.ts';
+import type { DeleteCopies } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { DelegationTable } from '../../../src/server/meta/leader/delegation-table.ts';
+import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
 import { DiskRoom } from '../../../src/server/meta/raft/disk-room.ts';
 import { RaftLogStore } from '../../../src/server/meta/raft/log-store.ts';
+import { plantParts } from '../../support/meta/planted-parts.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import type { Options } from '../harness/simulator.ts';
 import { SPACE } from './simulation.ts';
@@ -20,7 +21,12 @@ const MISTAKES: readonly (readonly [name: string, check: string, plant: (t: Test
   [
     'mounts keep their delegations',
     'room',
-    (t) => t.mock.method(DelegationTable.prototype, 'recallAll', () => {}),
+    (t) =>
+      plantParts(t.mock, {
+        DelegationTable: class extends DelegationTable {
+          override recallAll = () => undefined;
+        },
+      }),
   ],
   [
     'entries after the last measurement do not count',

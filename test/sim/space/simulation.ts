@@ -7,6 +7,7 @@ import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { logLimitsOf } from '../../../src/server/meta/raft/compactor.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
+import { planted } from '../../support/meta/planted-parts.ts';
 import { bytes, mkdir, mkfile, setXattr, unlink } from '../../support/namespace/namespace-ops.ts';
 import { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import { MemoryMetaStorage } from '../../support/raft/memory-meta-storage.ts';
@@ -95,7 +96,10 @@ class SpaceRun {
     await this.cluster.startAll();
     for (const [id, replica] of replicas) {
       const random = this.#world.random(id);
-      const server = new MetaServer({ blocks: new MemoryBlockService(), replica, timers, random, logger });
+      const server = new MetaServer(
+        { blocks: new MemoryBlockService(), replica, timers, random, logger },
+        { parts: planted.parts() },
+      );
       server.start();
       this.#network.listen(`${id}:1`, server.accept);
     }

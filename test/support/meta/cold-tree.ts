@@ -4,6 +4,7 @@ import { isDirectory } from '../../../src/base/posix.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { type ListedEntry, listAll } from '../../../src/client/vfs/listing.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { PolicyFactory } from '../../../src/server/meta/leader/coherence/policy/policy.ts';
 import {
   bytes,
   inline,
@@ -22,7 +23,7 @@ const LABEL = bytes('user.label');
 
 /** A tree that one client has written, and a second client that has not seen it. */
 export class ColdTree {
-  readonly cluster = new MetaCluster({ members: 1 });
+  readonly cluster: MetaCluster;
   readonly files: Ino[] = [];
   writer!: MetaClient;
   reader!: MetaClient;
@@ -31,9 +32,18 @@ export class ColdTree {
   /** Whether `walk` begins with the last name. */
   isReversed = false;
 
+  constructor(policy?: PolicyFactory) {
+    this.cluster = new MetaCluster({ members: 1, server: { policy } });
+  }
+
   /** `shape` has the number of subdirectories at each level. A file contains its number. */
-  static async of(shape: readonly number[], files: number, cache = {}): Promise<ColdTree> {
-    const tree = new ColdTree();
+  static async of(
+    shape: readonly number[],
+    files: number,
+    cache = {},
+    policy?: PolicyFactory,
+  ): Promise<ColdTree> {
+    const tree = new ColdTree(policy);
     const { cluster } = tree;
     tree.writer = await cluster.leased('writer', { worksAhead: true });
     tree.top = (await tree.run(tree.#make([mkdir(ROOT_INO, 'top')])))[0]!;

@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { BUSY_MS } from '../../../src/client/meta/write-behind/lending.ts';
+import { BUSY_MS } from '../../../src/client/meta/write-behind/policy/default-policy.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { bytes, mkdir, mkfile, text } from '../namespace/namespace-ops.ts';
-import { MetaCluster } from './meta-cluster.ts';
+import { type ClientChoices, MetaCluster } from './meta-cluster.ts';
 
 /** A writer that holds the root directory, and a reader. */
 export class LendingScene {
@@ -16,11 +16,14 @@ export class LendingScene {
   writer!: MetaClient;
   reader!: MetaClient;
 
-  static async start(prepare?: (cluster: MetaCluster) => void): Promise<LendingScene> {
+  static async start(
+    prepare?: (cluster: MetaCluster) => void,
+    writer: ClientChoices = {},
+  ): Promise<LendingScene> {
     const scene = new LendingScene();
     const { cluster, timers } = scene;
     prepare?.(cluster);
-    scene.writer = await cluster.leased('a', { worksAhead: true });
+    scene.writer = await cluster.leased('a', { worksAhead: true, ...writer });
     scene.reader = await cluster.leased('b', { worksAhead: true });
     await scene.make(mkdir(ROOT_INO, 'first'));
     await timers.until(() => scene.writer.mayKeepNames(ROOT_INO), 1000, 'a delegation');

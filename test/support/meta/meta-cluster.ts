@@ -2,7 +2,7 @@ import { defined } from '../../../src/base/assert.ts';
 import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import type { MetaClientOptions } from '../../../src/client/meta/options.ts';
+import type { MetaClientComponents, MetaClientOptions } from '../../../src/client/meta/options.ts';
 import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockNodeInfo } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -14,6 +14,9 @@ import { NamespaceMachine } from '../namespace/namespace-machine.ts';
 import { MemoryNetwork } from '../net/memory-rpc.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 import { MemoryReplica } from './memory-replica.ts';
+import { planted } from './planted-parts.ts';
+
+export type ClientChoices = Partial<MetaClientOptions> & Pick<MetaClientComponents, 'parts'>;
 
 /** How a server reaches the blocks. */
 type RingOfServer = (replica: MemoryReplica) => Pick<MetaServerComponents, 'blocks' | 'garbage'>;
@@ -109,20 +112,21 @@ export class MetaCluster {
     this.network.listen(address, server.accept);
   }
 
-  client(name: string, options: Partial<MetaClientOptions> = {}): MetaClient {
+  client(name: string, { parts, ...options }: ClientChoices = {}): MetaClient {
     return new MetaClient(
       {
         connector: this.network.connector(name),
         timers: this.timers,
         random: seededRandom(this.#seed++),
         logger: this.logger,
+        parts,
       },
       { addresses: this.members.map((m) => m.address), clientName: name, ...options },
     );
   }
 
   /** A client that holds a lease. */
-  async leased(name: string, options: Partial<MetaClientOptions> = {}): Promise<MetaClient> {
+  async leased(name: string, options: ClientChoices = {}): Promise<MetaClient> {
     const client = this.client(name, options);
     await this.timers.until(() => client.stats().leaseHeld, 10_000, 'lease');
     return client;
@@ -182,7 +186,7 @@ export class MetaCluster {
         random: seededRandom(this.#seed++),
         logger: this.logger,
       },
-      this.#serverOptions,
+      { parts: planted.parts(), ...this.#serverOptions },
     );
     server.start();
     const address = `${id}:1`;

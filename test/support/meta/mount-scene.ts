@@ -13,7 +13,7 @@ import type { OpContext } from '../../../src/ports/file-system.ts';
 import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import { bytes } from '../namespace/namespace-ops.ts';
-import { MetaCluster } from './meta-cluster.ts';
+import { type ClientChoices, MetaCluster } from './meta-cluster.ts';
 
 const ROOT: OpContext = { caller: { uid: 0, gid: 0, pid: 1 } };
 
@@ -83,6 +83,7 @@ export class SceneMount {
 
 interface MountOptions {
   readonly worksAhead?: boolean;
+  readonly client?: ClientChoices;
   /** It knows no credit, as a mount of the last release. */
   readonly isOld?: boolean;
   readonly timeoutMs?: number;
@@ -123,9 +124,10 @@ export class MountScene {
 
   async mount(
     name: string,
-    { worksAhead = true, isOld = false, timeoutMs, ...rest }: MountOptions = {},
+    { worksAhead = true, isOld = false, timeoutMs, client, ...rest }: MountOptions = {},
   ): Promise<SceneMount> {
     const meta = this.cluster.client(name, {
+      ...client,
       worksAhead,
       followers: !isOld,
       ...(timeoutMs && { operationTimeoutMs: timeoutMs }),

@@ -5,6 +5,7 @@
  * Prints `ready` when mounted. Each line of standard input is a MountCommand; the answer is `done`.
  * Unmounts at the end of the input.
  */
+
 import { createInterface } from 'node:readline';
 import { DevfuseFrontEnd } from '../../../mount/devfuse/front-end.ts';
 import type { FrontEnd, FuseblkChoice } from '../../../mount/front-end.ts';
@@ -13,6 +14,7 @@ import { ownUid } from '../../../mount/user-folder.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
+import { openEventLoopReader } from '../../../src/io/unstable/event-loop-reader.ts';
 import type { FileHandle, OpContext } from '../../../src/ports/file-system.ts';
 import { lineLogger } from '../output/mount-logger.ts';
 import { MemoryFileSystem } from './memory-file-system.ts';
@@ -67,7 +69,7 @@ const fileSystem = new StallingFileSystem({ clock: timers });
 const frontEnd: FrontEnd =
   kind === 'devfuse'
     ? new DevfuseFrontEnd(
-        { fileSystem, logger, timers },
+        { fileSystem, logger, timers, pollDevice: openEventLoopReader },
         { directory, attrTimeoutMs: 3_600_000, fuseblk: fuseblk as FuseblkChoice },
       )
     : new FuseNativeFrontEnd({ fileSystem, logger, timers }, { directory });

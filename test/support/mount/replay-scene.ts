@@ -1,8 +1,10 @@
 /** Two mounts, and what they do to the same files while one is cut off. */
+
 import assert from 'node:assert/strict';
 import { RENAME_EXCHANGE } from '../../../src/base/posix.ts';
 import type { CommitRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { PolicyFactory } from '../../../src/server/meta/leader/coherence/policy/policy.ts';
 import type { BlockMap } from '../blocks/memory-block-service.ts';
 import { MetaCluster } from '../meta/meta-cluster.ts';
 import { ClusterMount } from './cluster-mount.ts';
@@ -16,10 +18,16 @@ export const START: Tree = { 'd/f': 'old', 'd/g': 'other' };
 
 /** Mount `a` has the directory `d` to itself, and has its files in the cache. */
 export class Scene {
-  readonly cluster = new MetaCluster({ members: 1 });
+  readonly cluster: MetaCluster;
   readonly blocks: BlockMap = new Map();
-  readonly a = this.mount('a', true);
-  readonly b = this.mount('b', false);
+  readonly a: ClusterMount;
+  readonly b: ClusterMount;
+
+  constructor(policy?: PolicyFactory) {
+    this.cluster = new MetaCluster({ members: 1, server: { policy } });
+    this.a = this.mount('a', true);
+    this.b = this.mount('b', false);
+  }
 
   static async begin(): Promise<Scene> {
     const scene = new Scene();
