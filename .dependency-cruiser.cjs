@@ -29,6 +29,8 @@ const downwards = ROOMS.slice(1).map((room, above) =>
   forbid('imports-go-down', '', { path: anyOf([room]) }, { path: anyOf(ROOMS.slice(0, above + 1)) }),
 );
 
+const POLICY = 'src/(server/meta/leader/coherence|client/meta/write-behind)/policy/';
+
 module.exports = {
   forbidden: [
     ...downwards,
@@ -64,6 +66,18 @@ module.exports = {
       'The metadata server and the block node meet only through ports.',
       { path: '^src/server/([^/]+)/' },
       { path: '^src/server/', pathNot: '^src/server/$1/' },
+    ),
+    forbid(
+      'policy-only-advises',
+      'A policy sees only LeaderView or HolderFacts, so it cannot change the state of the protocol.',
+      { path: `^${POLICY}` },
+      { pathNot: `^(${POLICY}|src/(base/|gen/|core/namespace/|ports/clock|(server/meta|client)/limits))` },
+    ),
+    forbid(
+      'policy-is-replaceable',
+      'The protocol knows only the interface, so it cannot rely on a heuristic.',
+      { path: '^src/', pathNot: `^${POLICY}` },
+      { path: `^${POLICY}`, pathNot: `^${POLICY}(default-)?policy\\.ts$` },
     ),
     forbid(
       'files-know-no-wire',

@@ -146,3 +146,11 @@ export function asFsError(thrown: unknown): FsError {
   const detail = thrown instanceof Error ? thrown.message : String(thrown);
   return new FsError('EIO', detail, { cause: thrown });
 }
+
+/** For `catch`: these errors become undefined, and all others are thrown again. */
+export const unless =
+  (...codes: readonly ErrnoName[]) =>
+  (error: unknown): undefined => {
+    if (error instanceof FsError && codes.includes(error.code)) return undefined;
+    throw error;
+  };

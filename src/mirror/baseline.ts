@@ -1,4 +1,4 @@
-import { FsError } from '../base/errno.ts';
+import { unless } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { momentName } from '../core/namespace/history/moments.ts';
 import type { Attr, Snapshot } from '../gen/ringfs/v1/namespace.ts';
@@ -28,10 +28,7 @@ export const ALL_CHANGED: Baseline = {
 
 /** Undefined if the past does not have it. */
 export function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
-  return work.catch((error: unknown) => {
-    if (error instanceof FsError && ['ENOENT', 'ESTALE', 'ENOTDIR'].includes(error.code)) return undefined;
-    throw error;
-  });
+  return work.catch(unless('ENOENT', 'ESTALE', 'ENOTDIR'));
 }
 
 /** Versions count the changes of an inode, and the journal names the directories above them. */

@@ -1,4 +1,5 @@
 import { unreachable } from '../base/assert.ts';
+import { getOrInsert } from '../base/get-or-insert.ts';
 import { isGitObject, repositoryOf } from './git.ts';
 import type { Step } from './plan.ts';
 
@@ -27,9 +28,7 @@ export function inOrder(steps: Iterable<Step>, repositories: ReadonlySet<string>
   const groups = new Map<number, Step[]>();
   for (const step of steps) {
     const rank = rankOf(step, repositories);
-    const group = groups.get(rank);
-    if (group === undefined) groups.set(rank, [step]);
-    else group.push(step);
+    getOrInsert(groups, rank, () => []).push(step);
   }
   return [...groups].sort(([a], [b]) => a - b).map(([, group]) => group);
 }

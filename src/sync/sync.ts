@@ -1,4 +1,4 @@
-import { FsError } from '../base/errno.ts';
+import { unless } from '../base/errno.ts';
 import type { Files } from '../client/files/files.ts';
 import type { Clock } from '../ports/clock.ts';
 import type { LocalFolder, SkippedName } from '../ports/local-folder.ts';
@@ -78,10 +78,7 @@ export class FolderSync {
 
   /** What the first round of `run` would do now. Changes nothing. */
   async compare(): Promise<Pick<SyncResult, 'steps' | 'problems'>> {
-    const remote = await this.#remote().catch((thrown: unknown) => {
-      if (thrown instanceof FsError && thrown.code === 'ENOENT') return undefined;
-      throw thrown;
-    });
+    const remote = await this.#remote().catch(unless('ENOENT'));
     const trees = await this.#scan(remote, this.#c.history.continues() ? this.#c.index.entries : new Map());
     const { steps, problems } = plan(trees);
     return { steps: inOrder(steps, trees.repositories).flat(), problems: [...trees.skipped, ...problems] };

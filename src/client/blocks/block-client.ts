@@ -1,5 +1,6 @@
 import { fromHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import {
   BLOCK_LEAVES_MAX,
@@ -350,17 +351,14 @@ export class BlockClient implements BlockService {
    * keeps the result.
    */
   #fetchShared(id: BlockId, awaited = true): Flight {
-    let flight = this.#flights.get(id);
-    if (flight === undefined) {
+    return getOrInsert(this.#flights, id, () => {
       const memory = new BlockMemory(this.#c.free);
       const content = this.#fetchWhole(id, memory).finally(() => {
         this.#flights.delete(id);
         memory.release();
       });
-      flight = { content, memory, awaited };
-      this.#flights.set(id, flight);
-    }
-    return flight;
+      return { content, memory, awaited };
+    });
   }
 
   async #fetchWhole(id: BlockId, memory: BlockMemory): Promise<Uint8Array> {

@@ -1,4 +1,5 @@
 import { EMPTY_BYTES, fromHex } from '../../base/bytes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
 import { hashBlock, matchesLeaves, provesBlock } from '../../content/block-hash.ts';
@@ -51,14 +52,11 @@ export class PartialReads {
   /** Concurrent reads of the same leaves share one fetch. */
   #fetchShared(id: BlockId, span: LeafSpan, known: PartialBlock | undefined): Promise<PartialBlock> {
     const key = `${id}/${span.first}/${span.count}`;
-    let flight = this.#flights.get(key);
-    if (flight === undefined) {
-      flight = this.#fetch(id, span, known).finally(() => {
+    return getOrInsert(this.#flights, key, () =>
+      this.#fetch(id, span, known).finally(() => {
         this.#flights.delete(key);
-      });
-      this.#flights.set(key, flight);
-    }
-    return flight;
+      }),
+    );
   }
 
   async #fetch(id: BlockId, span: LeafSpan, known: PartialBlock | undefined): Promise<PartialBlock> {

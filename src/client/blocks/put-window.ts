@@ -22,10 +22,6 @@ export class PutWindow {
     this.#timers = timers;
   }
 
-  get bytes(): number {
-    return this.#bytes;
-  }
-
   /**
    * Runs `store` when the window has room for `bytes`. Throws EINTR or ETIMEDOUT of the deadline,
    * and the errors of `store`.

@@ -13,14 +13,6 @@ export class TransferSemaphore {
     this.#semaphore = new Semaphore(capacity);
   }
 
-  get used(): number {
-    return this.#semaphore.used;
-  }
-
-  get waiting(): number {
-    return this.#semaphore.waiting;
-  }
-
   resize(capacity: number): void {
     this.#semaphore.resize(capacity);
   }

@@ -1,6 +1,6 @@
 import { raceAbort } from '../../base/async.ts';
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.ts';
-import { FsError } from '../../base/errno.ts';
+import { FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
 import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE } from '../../base/posix.ts';
@@ -277,13 +277,7 @@ export class Files {
 
   /** Whether a path leads to anything. A symbolic link to nothing does not exist. */
   async exists(path: FilePath, options: CallOptions = {}): Promise<boolean> {
-    try {
-      await this.stat(path, options);
-      return true;
-    } catch (thrown) {
-      if (thrown instanceof FsError && (thrown.code === 'ENOENT' || thrown.code === 'ENOTDIR')) return false;
-      throw thrown;
-    }
+    return (await this.stat(path, options).catch(unless('ENOENT', 'ENOTDIR'))) !== undefined;
   }
 
   /** Opens an existing file. With `write`, its content can be changed in place. */

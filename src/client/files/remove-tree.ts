@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
+import { asFsError, type ErrnoName, FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { S_IFDIR } from '../../base/posix.ts';
 import type { OpContext } from '../../ports/file-system.ts';
@@ -66,13 +66,8 @@ async function hasItsName(
   { parent, name, ino }: Entry & { readonly ino: Ino },
   signal: AbortSignal | undefined,
 ): Promise<boolean> {
-  try {
-    return (await meta.lookup(parent, name, signal))?.ino === ino;
-  } catch (thrown) {
-    // The parent is gone too.
-    if (asFsError(thrown).code === 'ESTALE') return false;
-    throw thrown;
-  }
+  // ESTALE: the parent is gone too.
+  return (await meta.lookup(parent, name, signal).catch(unless('ESTALE')))?.ino === ino;
 }
 
 /** Returns true if the entry is gone. Changes by other clients are no failure. */

@@ -1,4 +1,4 @@
-import { FsError } from '../../base/errno.ts';
+import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import type { Caller, OpContext } from '../../ports/file-system.ts';
 import type { CallOptions } from './call-options.ts';
@@ -26,13 +26,9 @@ export class Xattrs {
   /** Undefined if there is no such attribute. */
   async get(path: FilePath, name: string, { signal }: CallOptions = {}): Promise<Uint8Array | undefined> {
     return await this.#at(path, signal, async (ctx, ino) => {
-      try {
-        // A copy, because the caller may change it.
-        return new Uint8Array(await this.#tree.files.getxattr(ctx, ino, encoder.encode(name)));
-      } catch (thrown) {
-        if (thrown instanceof FsError && thrown.code === 'ENODATA') return undefined;
-        throw thrown;
-      }
+      const value = await this.#tree.files.getxattr(ctx, ino, encoder.encode(name)).catch(unless('ENODATA'));
+      // A copy, because the caller may change it.
+      return value && new Uint8Array(value);
     });
   }
 

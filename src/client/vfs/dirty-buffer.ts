@@ -1,4 +1,5 @@
 import { assert } from '../../base/assert.ts';
+import { firstIndexWhere } from '../../base/bisect.ts';
 import type { Piece } from '../../content/extents.ts';
 import type { WriteMemory } from '../../content/write-memory.ts';
 
@@ -214,15 +215,7 @@ function windowOf(runs: Run[]): Window {
 
 /** Index of the first run that ends after `offset`. */
 function firstEndingAfter(runs: readonly Run[], offset: number): number {
-  let low = 0;
-  let high = runs.length;
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    const run = runs[middle]!;
-    if (run.offset + run.length > offset) high = middle;
-    else low = middle + 1;
-  }
-  return low;
+  return firstIndexWhere(runs, (run) => run.offset + run.length > offset);
 }
 
 function writeRun(window: Window, offset: number, data: Uint8Array, room: Room): void {

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
-import { asFsError, FsError } from '../../base/errno.ts';
+import { asFsError, FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { fileType } from '../../base/posix.ts';
@@ -81,10 +81,7 @@ export async function completeEntries(
   return (await Promise.all(entries.map(complete))).flat();
 }
 
-function ignoreStale(thrown: unknown): undefined {
-  if (asFsError(thrown).code !== 'ESTALE') throw thrown;
-  return undefined;
-}
+const ignoreStale = unless('ESTALE');
 
 /** `completeEntries` for a caller that cannot show a gap. Without `onGap`, one gives ENODATA. */
 export async function withAttributes(

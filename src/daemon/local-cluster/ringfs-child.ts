@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fchmodSync, fstatSync, mkdirSync, openSync, readSync } from 'node:fs';
 import path from 'node:path';
-import { NO_SHRINK_FLAG } from '../../io/os/heap-growth.ts';
+import { NO_SHRINK_FLAG } from '../../io/unstable/heap-growth.ts';
 import { CliError } from '../../text/cli-error.ts';
 
 /** Ringfs processes that are started by another one. They report over IPC when they are ready. */

@@ -1,6 +1,7 @@
 import { toHex } from '../../base/bytes.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import type { Random } from '../../base/random.ts';
+import { SetMap } from '../../base/set-map.ts';
 import { CURSORS_MAX, CURSORS_PER_CONNECTION } from './limits.ts';
 
 /** JavaScript clients keep a cursor in a number, which has 53 bits. */
@@ -19,7 +20,7 @@ export class Cursors {
   readonly #random: Random;
   /** Cursors that were not used yet: one for each scan. Oldest first. */
   readonly #open = new LruMap<string, Open>();
-  readonly #byConnection = new Map<number, Set<string>>();
+  readonly #byConnection = new SetMap<number, string>();
   /** A client may repeat a step whose reply it has lost. */
   readonly #used = new LruMap<string, Uint8Array>(CURSORS_MAX);
 
@@ -44,7 +45,7 @@ export class Cursors {
     const cursor = String(Number.parseInt(toHex(this.#random.bytes(CURSOR_BYTES)), 16) + 1);
     const id = `${database}:${cursor}`;
     this.#open.set(id, { position, connection });
-    this.#byConnection.set(connection, (this.#byConnection.get(connection) ?? new Set<string>()).add(id));
+    this.#byConnection.add(connection, id);
     return cursor;
   }
 
@@ -53,8 +54,6 @@ export class Cursors {
     if (open === undefined) return;
     this.#open.delete(id);
     this.#used.set(id, open.position);
-    const own = this.#byConnection.get(open.connection);
-    own?.delete(id);
-    if (own?.size === 0) this.#byConnection.delete(open.connection);
+    this.#byConnection.remove(open.connection, id);
   }
 }

@@ -1,5 +1,5 @@
 import { FsError } from '../../base/errno.ts';
-import { failureOf, type GatewayCode, GatewayError } from '../http/errors.ts';
+import { type Failure, failureOf, type GatewayCode, GatewayError } from '../http/errors.ts';
 
 /** The codes of the S3 API that this gateway answers, with their status. */
 const STATUS_BY_CODE = {
@@ -47,13 +47,6 @@ const STATUS_BY_CODE = {
 
 export type S3Code = keyof typeof STATUS_BY_CODE;
 
-export interface S3Failure {
-  readonly status: number;
-  readonly code: string;
-  readonly message: string;
-  readonly headers: Readonly<Record<string, string>>;
-}
-
 /** A refused request. */
 export class S3Error extends Error {
   override readonly name = 'S3Error';
@@ -100,7 +93,7 @@ function codeOf(thrown: unknown, status: number): S3Code {
 }
 
 /** The answer to the client for any thrown value. */
-export function s3FailureOf(thrown: unknown): S3Failure {
+export function s3FailureOf(thrown: unknown): Failure {
   if (thrown instanceof S3Error) {
     const { code, message } = thrown;
     return { status: STATUS_BY_CODE[code], code, message, headers: {} };

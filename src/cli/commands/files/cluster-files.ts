@@ -1,4 +1,4 @@
-import { asFsError } from '../../../base/errno.ts';
+import { unless } from '../../../base/errno.ts';
 import type { SourceEntry } from '../../../client/files/copy-tree.ts';
 import { type FileInfo, textOf } from '../../../client/files/file-info.ts';
 import type { FilePath, Files } from '../../../client/files/files.ts';
@@ -38,12 +38,7 @@ export async function infoOrNothing(
   target: FilePath,
   followLinks: boolean,
 ): Promise<FileInfo | undefined> {
-  try {
-    return await files.stat(target, { followLinks });
-  } catch (thrown) {
-    if (asFsError(thrown).code === 'ENOENT') return undefined;
-    throw thrown;
-  }
+  return await files.stat(target, { followLinks }).catch(unless('ENOENT'));
 }
 
 /** False if nothing has this path. */

@@ -54,8 +54,8 @@ export const shortBytes = (n: number): string =>
     .replace('.0', '');
 
 /** On a terminal, control characters in a name could do harm. A program gets the exact bytes. */
-export function nameBytes(name: Uint8Array, terminal = process.stdout.isTTY): Uint8Array {
-  return terminal ? Buffer.from(printable(textOf(name))) : name;
+export function nameBytes(name: Uint8Array): Uint8Array {
+  return process.stdout.isTTY ? Buffer.from(printable(textOf(name))) : name;
 }
 
 /** The form of a file in the JSON output of all commands. */

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { FsError } from '../../../base/errno.ts';
+import { unless } from '../../../base/errno.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { describeMount, isOwnMount } from '../../local-mounts.ts';
@@ -37,10 +37,7 @@ async function checkSameTree({ client, files }: Session, found: MountPath): Prom
   const { mount, anchor } = found;
   const told = isOwnMount(mount) ? await describeMount(mount) : undefined;
   const ino = await inodeOfAnchor(found);
-  const own = await files.stat(anchor.path).catch((error: unknown) => {
-    if (error instanceof FsError && (error.code === 'ENOENT' || error.code === 'ENOTDIR')) return undefined;
-    throw error;
-  });
+  const own = await files.stat(anchor.path).catch(unless('ENOENT', 'ENOTDIR'));
   const isOfCluster = (told?.clusterId ?? client.clusterId) === client.clusterId;
   // libfuse gives 32 bits of the number.
   if (isOfCluster && own !== undefined && (ino === undefined || own.ino >>> 0 === ino >>> 0)) return;

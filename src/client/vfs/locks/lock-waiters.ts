@@ -49,10 +49,7 @@ export class LockWaiters {
    * `queued` must be called when the answer says that the request has to wait.
    */
   add(ino: Ino, ticket: number): { readonly ended: Promise<WaitEnd>; readonly queued: () => void } {
-    let end: (how: WaitEnd) => void = () => undefined;
-    const ended = new Promise<WaitEnd>((resolve) => {
-      end = resolve;
-    });
+    const { promise: ended, resolve: end } = deferred<WaitEnd>();
     const waiter: Waiter = { ino, ticket, end, queued: false, answered: deferred(), pollTimer: undefined };
     this.#waiters.set(ticket, waiter);
     const since = this.#reconnections;

@@ -1,6 +1,6 @@
 /**
  * Numbers for the lock owners of one session. The last one that was given back is used first, so
- * the cover of a released lock serves the next one (`lock-covers.ts`).
+ * the cover of a released lock serves the next one (`lock-escalation.ts`).
  */
 export class OwnerNumbers {
   #free: number[] = [];

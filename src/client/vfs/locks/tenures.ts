@@ -14,7 +14,7 @@ type Components = VfsComponents & { readonly handles: HandleTable; readonly inod
 /**
  * A lock often protects other files in its directory, such as the journal of a database. So each
  * change remembers the exclusive locks that its process had there. It is not stored if one of them
- * was lost, and another program has taken over. See docs/internals/lost-locks.md.
+ * was lost, and another program has taken over. See docs/internals/coherence.md#lost-locks.
  */
 export class Tenures {
   readonly #c: Components;

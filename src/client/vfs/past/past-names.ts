@@ -1,5 +1,5 @@
 import { DAY, HOUR } from '../../../base/duration.ts';
-import { asFsError } from '../../../base/errno.ts';
+import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { utcText } from '../../../base/instant.ts';
 import { LruMap } from '../../../base/lru-map.ts';
@@ -108,7 +108,4 @@ export class PastNames {
   }
 }
 
-function ignoreExpired(error: unknown): undefined {
-  if (asFsError(error).code !== 'ENOENT') throw error;
-  return undefined;
-}
+const ignoreExpired = unless('ENOENT');

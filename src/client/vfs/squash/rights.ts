@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { toBinary } from '../../../base/bytes.ts';
-import { FsError } from '../../../base/errno.ts';
+import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import {
   fileType,
@@ -182,11 +182,3 @@ export class Rights {
     return permits(this.#user, attr, list && parseAcl(list), wanted);
   }
 }
-
-/** For `catch`: these errors become undefined, and all others are thrown again. */
-export const unless =
-  (...codes: readonly FsError['code'][]) =>
-  (error: unknown): undefined => {
-    if (error instanceof FsError && codes.includes(error.code)) return undefined;
-    throw error;
-  };

@@ -1,4 +1,4 @@
-import { FsError } from '../../../base/errno.ts';
+import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, O_TRUNC, withoutSuidSgid } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -6,7 +6,7 @@ import type { FileSystem, OpContext, WholeFileSystem } from '../../../ports/file
 import { type GroupsOf, type Squash, squashed } from './identity.ts';
 import { KnownDirectories } from './known-directories.ts';
 import { R_OK, W_OK, X_OK } from './permission.ts';
-import { isTrustedXattr, Rights, unless } from './rights.ts';
+import { isTrustedXattr, Rights } from './rights.ts';
 
 /** An operation whose `ctx` has the mapped caller. Without `rights`, nothing is left to check. */
 type Checked<Args extends unknown[], Result> = (

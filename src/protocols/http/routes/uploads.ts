@@ -1,4 +1,4 @@
-import { asFsError } from '../../../base/errno.ts';
+import { asFsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
@@ -152,12 +152,7 @@ export async function dropUpload(context: GatewayContext, id: string): Promise<v
 
 /** The directory of all uploads exists only while there are some. */
 async function removeEmptyDirectory({ tree, ctx }: Work): Promise<void> {
-  try {
-    await tree.files.rmdir(ctx, clientRoot(tree.meta), UPLOADS);
-  } catch (thrown) {
-    const { code } = asFsError(thrown);
-    if (code !== 'ENOTEMPTY' && code !== 'ENOENT') throw thrown;
-  }
+  await tree.files.rmdir(ctx, clientRoot(tree.meta), UPLOADS).catch(unless('ENOTEMPTY', 'ENOENT'));
 }
 
 /** Removes uploads that have had no new part for a week. Returns their number. */

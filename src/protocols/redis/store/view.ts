@@ -1,4 +1,5 @@
 import { asFsError } from '../../../base/errno.ts';
+import { getOrInsert } from '../../../base/get-or-insert.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { msOfInstant } from '../../../base/instant.ts';
 import { isRegular } from '../../../base/posix.ts';
@@ -89,21 +90,11 @@ export class View {
   async state(database: number, key: Uint8Array): Promise<KeyState> {
     const name = nameOfKey(key);
     const id = idOfName(database, name);
-    let state = this.#loading.get(id);
-    if (state === undefined) {
-      state = this.#load(id, database, name);
-      this.#loading.set(id, state);
-    }
-    return await state;
+    return await getOrInsert(this.#loading, id, () => this.#load(id, database, name));
   }
 
   directory(database: number): Promise<Directory | undefined> {
-    let directory = this.#directories.get(database);
-    if (directory === undefined) {
-      directory = this.#c.databases.find(database, this.#reads);
-      this.#directories.set(database, directory);
-    }
-    return directory;
+    return getOrInsert(this.#directories, database, () => this.#c.databases.find(database, this.#reads));
   }
 
   async #load(id: string, database: number, name: Uint8Array): Promise<KeyState> {

@@ -1,4 +1,4 @@
-import { asFsError } from '../../../base/errno.ts';
+import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
@@ -20,12 +20,8 @@ export async function readXattr(
   signal?: AbortSignal,
 ): Promise<string | undefined> {
   if (!attr.hasXattrs) return undefined;
-  try {
-    return Buffer.from(await meta.getxattr(attr.ino as Ino, Buffer.from(name), signal)).toString('latin1');
-  } catch (thrown) {
-    if (asFsError(thrown).code === 'ENODATA') return undefined;
-    throw thrown;
-  }
+  const value = await meta.getxattr(attr.ino as Ino, Buffer.from(name), signal).catch(unless('ENODATA'));
+  return value && Buffer.from(value).toString('latin1');
 }
 
 /** The attributes whose names are `wanted`. */
@@ -55,11 +51,7 @@ export async function removeXattrs(
   names: readonly string[],
 ): Promise<void> {
   await Promise.all(
-    names.map((name) =>
-      tree.files.removexattr(ctx, ino as Ino, Buffer.from(name)).catch((thrown: unknown) => {
-        if (asFsError(thrown).code !== 'ENODATA') throw thrown;
-      }),
-    ),
+    names.map((name) => tree.files.removexattr(ctx, ino as Ino, Buffer.from(name)).catch(unless('ENODATA'))),
   );
 }
 
