@@ -43,7 +43,7 @@ RUN ln -s /opt/ringfs/ringfs /usr/local/bin/ringfs
 
 # A single layer: files that a later layer deletes would still be part of the image.
 FROM scratch
-ARG VERSION=0.2.0
+ARG VERSION=0.3.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="RingFS" \
       org.opencontainers.image.description="A distributed filesystem that you mount as a local directory" \

@@ -1,6 +1,7 @@
 #!/bin/sh
 # Adds the binary of the RocksDB binding to an installation, if npm has skipped it. It runs on
 # Node.js 20, but its package requires 22. npm runs this script after each installation of RingFS.
+# A failure does not fail the installation, because the library needs no RocksDB.
 # usage: scripts/rocksdb-binary.sh [FOLDER]      the folder of RingFS; default: that of this script
 set -eu
 cd "${1:-$(dirname "$0")/..}"
@@ -18,6 +19,15 @@ stage=$(mktemp -d "$modules/@harperfast/.binary-XXXXXX")
 trap 'rm -rf "$stage"' EXIT
 # Not `npm install`: it would change the tree that the calling npm is still building.
 npm pack --global=false --dry-run=false --loglevel=error --pack-destination "$stage" "$name@$version" >/dev/null
+# A clone has a lock file with the hash of the archive. An installed package has no lock file.
+[ ! -f package-lock.json ] || node -e '
+  const [name, version, archive] = process.argv.slice(1);
+  const locked = require("./package-lock.json").packages["node_modules/" + name];
+  const actual = "sha512-" + require("node:crypto").hash("sha512", fs.readFileSync(archive), "base64");
+  if (locked?.version === version && locked.integrity !== actual) {
+    console.error(name + " does not have the hash that package-lock.json names");
+    process.exit(1);
+  }' "$name" "$version" "$stage"/*.tgz
 tar -xzf "$stage"/*.tgz --no-same-owner -C "$stage"
 chmod -R a+rX "$stage/package"
 rm -rf "${modules:?}/$name"

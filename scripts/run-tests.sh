@@ -1,21 +1,15 @@
 #!/bin/sh
-# Runs the compiled tests of the given layers, which are folders of test/. Fails if there are none.
-# The last line is "N passed, N failed". With RINGFS_TALLY=FILE, the two numbers are also appended
-# to FILE. Files whose path matches the regular expression EXCEPT are left out. JOBS files run at
-# a time; by default two. The files of the layers without clusters share a few processes, unless
-# ISOLATE is set. The files that took longest are listed. Each process has a sandbox, and each
-# failure goes to standard error when it happens.
+# Runs the compiled tests that list-tests.sh selects. Fails if there are none. Each process has a
+# sandbox. Progress and failures go to standard error at once. The last line is "N passed, N failed".
+# usage: scripts/run-tests.sh LAYER|FOLDER|FILE...      paths below dist/test
+#   JOBS=N              processes at a time; default: 2
+#   ISOLATE=1           each file gets a process, also in the layers without clusters
+#   VERBOSE=1           prints the tests that have passed too
+#   TIMES=FILE          appends the seconds and the CPU seconds of each test file to FILE
+#   RINGFS_TALLY=FILE   appends the two numbers of the last line to FILE
 set -u
 cd "$(dirname "$0")/.."
-files=""
-for layer in "$@"; do
-  found=$(find "dist/test/$layer" -name '*.test.js' 2>/dev/null | grep -Ev "${EXCEPT:-^$}" | sort)
-  # dist/ may have tests whose sources were deleted.
-  for file in $found; do
-    source="${file#dist/}"
-    [ -f "${source%.js}.ts" ] && files="$files $file"
-  done
-done
+files=$(sh scripts/list-tests.sh "$@")
 if [ -z "$files" ]; then
   echo "no tests in: $*"
   echo '0 passed, 1 failed'
@@ -29,28 +23,32 @@ chmod 755 "$scratch"
 trap 'find "$scratch" -mindepth 1 -maxdepth 1 -type d -exec node dist/test/support/sandbox/remove.js {} + && rm -rf "$scratch"' EXIT
 trap 'exit 130' HUP INT TERM
 output=$scratch/output
-entries=""
+groups=""
 for file in $files; do
   case "${ISOLATE:+alone}$file" in
-    dist/test/unit/*/*) folder=${file#dist/test/unit/} && entry=$scratch/unit-${folder%%/*}.mjs ;;
-    dist/test/contract/*) entry=$scratch/contract.mjs ;;
-    dist/test/model/*) entry=$scratch/model.mjs ;;
-    dist/test/sim/cluster/*) entry=$scratch/sim-cluster.mjs ;;
-    dist/test/sim/block/* | dist/test/sim/chord/* | dist/test/sim/operator/* | dist/test/sim/raft/*) entry=$scratch/sim-blocks.mjs ;;
-    dist/test/sim/*) entry=$scratch/sim.mjs ;;
-    *) entry=$scratch/$(echo "${file%.test.js}" | tr / -).mjs ;;
+    dist/test/unit/*/*) folder=${file#dist/test/unit/} && group=unit-${folder%%/*} ;;
+    dist/test/contract/*) group=contract ;;
+    dist/test/model/*) group=model ;;
+    dist/test/sim/cluster/*) group=sim-cluster ;;
+    dist/test/sim/block/* | dist/test/sim/chord/* | dist/test/sim/operator/* | dist/test/sim/raft/*) group=sim-blocks ;;
+    dist/test/sim/*) group=sim ;;
+    *) group=$(echo "${file%.test.js}" | tr / -) ;;
   esac
-  [ -f "$entry.files" ] || entries="$entries $entry"
-  echo "'$file'," >>"$entry.files"
+  [ -f "$scratch/$group.files" ] || groups="$groups $group"
+  echo "'$file'," >>"$scratch/$group.files"
 done
-for entry in $entries; do
-  cat >"$entry" <<END
+# Node.js sorts its files by name. The numbers keep the order of the arguments.
+number=1000
+for group in $groups; do
+  number=$((number + 1))
+  cat >"$scratch/$number-$group.mjs" <<END
 const { runFiles } = await import(process.cwd() + '/dist/test/support/one-process.js');
-await runFiles(import.meta.dirname, [$(cat "$entry.files")]);
+await runFiles(import.meta.dirname, [$(cat "$scratch/$group.files")]);
 END
 done
-# Tests start processes without the `ringfs` script, which explains these settings.
-export UV_THREADPOOL_SIZE=16 MALLOC_TRIM_THRESHOLD_=33554432 MALLOC_MMAP_THRESHOLD_=33554432 MALLOC_TOP_PAD_=8388608
+# Tests start processes without the `ringfs` script, which explains this setting.
+export UV_THREADPOOL_SIZE=16
+# The default folder of the cache is in TMPDIR, which is new in each sandbox.
 export NODE_COMPILE_CACHE="$PWD/dist/test/.compile-cache"
 # A test process collects its garbage seldom, optimizes little, and keeps its compiled code.
 # Node.js refuses unknown options.
@@ -62,13 +60,18 @@ for flag in min-semi-space-size=16 initial-old-space-size=256 external-memory-ac
   name=${flag#no-}
   case "$known" in *" --${name%%=*} "*) flags="$flags --$flag" ;; esac
 done
+export RINGFS_TEST_LABEL="$*" RINGFS_TEST_FILES="$(echo "$files" | wc -l)"
 # The timeout only ends files that hang, so that the others still run.
 node $flags --enable-source-maps --test --test-timeout=1500000 --test-concurrency="${JOBS:-2}" \
   --test-reporter=spec --test-reporter-destination=stdout \
-  --test-reporter=./dist/test/support/output/reporter.js --test-reporter-destination="$scratch/slow" \
-  $entries >"$output"
+  --test-reporter=./dist/test/support/output/reporter.js --test-reporter-destination=stderr \
+  "$scratch"/*.mjs >"$output"
 status=$?
-if [ "$status" -ne 0 ] || [ -n "${VERBOSE:-}" ]; then cat "$output"; fi
+if [ -n "${VERBOSE:-}" ]; then
+  cat "$output"
+elif [ "$status" -ne 0 ]; then
+  grep -aEv '^ *(✔|▶) ' "$output"
+fi
 count() { sed -n "s/^ℹ $1 \([0-9][0-9]*\)$/\1/p" "$output" | tail -n 1; }
 passed=$(count pass)
 failed=$(count fail)
@@ -83,9 +86,9 @@ if [ "${skipped:-0}" -ne 0 ]; then
   grep '﹣' "$output"
 fi
 awk '/ℹ seed .* in vain$/ { n += $5 } END { if (n) print "seeds tried in vain: " n " (npm run sim:seeds)" }' "$output"
-if [ -s "$scratch/slow" ]; then
-  echo 'longest files:'
-  cat "$scratch/slow"
+if [ -f "$scratch/times" ]; then
+  sort -rn "$scratch/times" | tee -a "${TIMES:-/dev/null}" |
+    awk 'NR <= 5 && $1 >= 10 { if (NR == 1) print " seconds      CPU  longest files"; print }'
 fi
 [ -n "${RINGFS_TALLY:-}" ] && echo "$passed $failed" >>"$RINGFS_TALLY"
 echo "$passed passed, $failed failed"

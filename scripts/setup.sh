@@ -8,7 +8,7 @@ say() { printf 'setup: %s\n' "$*" >&2; }
 
 major=$(node -p 'process.versions.node.split(".")[0]' 2>/dev/null || echo 0)
 if [ "$major" -lt 20 ]; then
-  say "Node.js 22, 24 or 26 is needed (found: $(node --version 2>/dev/null || echo none)); see https://nodejs.org"
+  say "Node.js 20, 22, 24 or 26 is needed (found: $(node --version 2>/dev/null || echo none)); see https://nodejs.org"
   exit 1
 fi
 

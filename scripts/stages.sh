@@ -1,4 +1,4 @@
-# The set-up and the stages that `npm test` and `npm run quick` share. Read it with `.`.
+# The set-up and the stages that test.sh and quick.sh share. Read it with `.`.
 
 # Programs that tests run on the mount, and the browser for the web page.
 extra=""
@@ -10,15 +10,14 @@ sh scripts/node-version.sh 24 >/dev/null 2>&1 &
 RINGFS_SETUP_EXTRA="$extra" sh scripts/setup.sh || { echo '0 passed, 1 failed'; exit 1; }
 wait
 
-# The tests take a third less time on Node.js 24 than on 20. test.sh has a stage for the other versions.
+# The tests take a third less time on Node.js 24 than on 20. The matrix has the other versions.
 if node=$(sh scripts/node-version.sh 24); then PATH="$(dirname "$node"):$PATH"; fi
 echo "Node.js $(node --version)"
 
 . scripts/checks.sh
 
 # Runs a function of stages in the background, at a lower priority. `join_background` prints its
-# output. With this priority, the background of `npm test` lasts about as long as its foreground.
-# Failures go to standard error, which is not held back.
+# output. Progress and failures go to standard error, which is not held back.
 in_background() {
   background_log=$(mktemp)
   (

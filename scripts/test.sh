@@ -1,37 +1,63 @@
 #!/bin/sh
-# npm test: all checks and tests that a change must pass. The last line is "N passed, N failed".
+# The checks that a change must pass, in two parts: `main` is npm test, and `matrix` is
+# npm run test:matrix. The last line is "N passed, N failed".
+# usage: scripts/test.sh [main] [matrix]
 set -u
 cd "$(dirname "$0")/.."
+case "$*" in
+  main | matrix | 'main matrix') ;;
+  *) echo 'usage: scripts/test.sh [main] [matrix]; scripts/run-tests.sh runs single layers and files' >&2 && exit 2 ;;
+esac
 . scripts/stages.sh
-unset EXCEPT ISOLATE JOBS RINGFS_IMAGE
+unset EXCEPT ISOLATE JOBS PART RINGFS_IMAGE
 # npm run test:long has these too: the POSIX cases on the local disk, and rings that change under load.
-long_only='posix/local-disk|integration/(churn|drain)'
+long_only='/(posix/local-disk|integration/(churn|drain))\.test'
 [ -n "${RINGFS_LONG:-}" ] || export EXCEPT="$long_only"
 # The factor for the time that a rig holds a fault.
 if [ -n "${RINGFS_LONG:-}" ]; then holds=1; else holds=0.3; fi
 
-# Building the images mostly waits for downloads. The stage that needs them reports a failure.
-sh docker/rig-image.sh >/dev/null 2>&1 &
-images=$!
-linters
+# Both parts run these two functions, and test/matrix.txt divides the files between the parts. The
+# layers with the longest processes come first, so that no core is idle at the end.
+with_clusters() (
+  export PART="$part" JOBS="$1"
+  tests posix integration
+)
 
-# Tests without clusters only compute. They use the time in which real processes wait for timers and
-# disks. The simulations are three long processes. The short ones come last, to keep all cores busy.
-without_clusters() {
-  (export JOBS=3 && tests sim)
-  tests unit contract model
+# These tests only compute. They use the time in which real processes wait for timers and disks.
+without_clusters() (
+  export PART="$part" JOBS=3
+  tests sim unit model contract
+)
+
+main() {
+  linters
+  in_background without_clusters
+  with_clusters 2
+  join_background
 }
-in_background without_clusters
 
-# Long files and the rigs leave a core idle, so they come while there is work in the background.
-tests posix
-stage 'tests: other versions of Node.js'
-sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
-[ -z "${RINGFS_LONG:-}" ] || check 'rig: a mount is killed' node dist/test/rig/main.js kill-mount
-wait "$images"
-check 'rig in containers: a mount is cut off from the leader' node dist/test/rig/main.js --scale "$holds" --docker partition-mount
-[ -z "${RINGFS_LONG:-}" ] || check 'compose files: the leader is killed' sh docker/smoke.sh
-tests integration
-join_background
+matrix() {
+  # Building the images mostly waits for downloads. The stage that needs them reports a failure.
+  sh docker/rig-image.sh >/dev/null 2>&1 &
+  images=$!
+  check 'compilation' $tsc -b
+  in_background without_clusters
+  stage 'tests: other versions of Node.js'
+  sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
+  # These files often wait for timeouts, and the background ends before them.
+  with_clusters 3
+  [ -z "${RINGFS_LONG:-}" ] || check 'rig: a mount is killed' node dist/test/rig/main.js kill-mount
+  stage 'images of the containers'
+  wait "$images"
+  check 'rig in containers: a mount is cut off from the leader' node dist/test/rig/main.js --scale "$holds" --docker partition-mount
+  [ -z "${RINGFS_LONG:-}" ] || check 'compose files: the leader is killed' sh docker/smoke.sh
+  join_background
+}
 
+for part; do
+  export TIMES="dist/times-$part.txt"
+  printf '%8s %8s  %s\n' seconds CPU file >"$TIMES"
+  "$part"
+  echo "the time of each file is in $TIMES"
+done
 finish

@@ -16,9 +16,12 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { fileURLToPath } from 'node:url';
+import { useCommandThread } from '../support/processes/command-thread.ts';
 import { type Finished, ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 const AT_TERMINAL = fileURLToPath(new URL('../support/processes/at-terminal.js', import.meta.url));
+
+useCommandThread();
 
 describe('the commands for files', () => {
   let cluster: TestCluster;

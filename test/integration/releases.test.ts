@@ -1,14 +1,17 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readFileSync, rmSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
-import { describe, it, type TestContext } from 'node:test';
+import { after, before, describe, it, type TestContext } from 'node:test';
 import { whileLocked } from '../../src/cli/migrate/old-directory.ts';
-import { ownClusters } from '../../src/io/os/own-clusters.ts';
+import { LEVEL, LEVEL_MAX } from '../../src/core/namespace/level.ts';
+import { ownClusters, ownKeyFile } from '../../src/io/os/own-clusters.ts';
 import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { connect } from '../../src/library/index.ts';
 import { cliError } from '../support/cli/cli-errors.ts';
+import { useCommandThread } from '../support/processes/command-thread.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { ServerHandle } from '../support/processes/server-group.ts';
 import {
   environment,
   isAlive,
@@ -23,6 +26,7 @@ import {
   type Release,
   ReleaseData,
   recordedInterface,
+  type Tree,
 } from '../support/releases/fixtures.ts';
 import {
   fieldsOf,
@@ -32,6 +36,7 @@ import {
 } from '../support/releases/running-interface.ts';
 
 useDefaultRing();
+useCommandThread();
 
 function dataOf(release: Release, t: TestContext): ReleaseData {
   const old = new ReleaseData(release);
@@ -48,18 +53,50 @@ function json(...args: string[]): unknown {
   return JSON.parse(stdout.replace(/^ready /, ''));
 }
 
+const serverWith = (flags: object): ServerHandle =>
+  new ServerHandle(
+    Object.entries(flags).map(([name, value]) => `--${name}=${value}`),
+    {},
+  );
+
+function treeIn(directory: string): Tree {
+  const args = [path.join(FIXTURES, 'sample-tree.py'), 'list', directory];
+  return JSON.parse(execFileSync('python3', args, { encoding: 'utf8' })) as Tree;
+}
+
 function assertMountShowsAll(old: ReleaseData): void {
-  const args = [path.join(FIXTURES, 'sample-tree.py'), 'list', path.join(old.data, 'mnt')];
-  assert.deepEqual(JSON.parse(execFileSync('python3', args, { encoding: 'utf8' })), old.tree('data'));
+  assert.deepEqual(treeIn(path.join(old.data, 'mnt')), old.tree('data'));
+}
+
+/** Some fields and metrics appear only with these. */
+async function addHistoryAndStandby(old: ReleaseData): Promise<void> {
+  const [listen, key] = [`127.0.0.1:${await freePorts(1)}`, ownKeyFile(old.data)];
+  const standby = serverWith({
+    id: 's1',
+    listen,
+    peers: `s1=${listen}`,
+    replicas: 1,
+    key,
+    data: old.path('standby'),
+  });
+  try {
+    json('retention', 'set', '/', '1d', '--data', old.data);
+    await standby.ready();
+    json('mirror', '--once', '--data', old.data, '--to', listen, `--to-key=${key}`);
+  } finally {
+    standby.child.kill('SIGKILL');
+    await standby.ended;
+  }
 }
 
 describe('a cluster that a release has left behind in a crash', () => {
-  it('of bfeb8cb6 has all files after a migration, and scripts of both releases work with it', async (t) => {
+  it('of bfeb8cb6 has all files after a migration, and scripts of all releases work with it', async (t) => {
     const old = dataOf('bfeb8cb6', t);
     const { flags, ...addresses } = portsFrom(await freePorts(11));
     json('migrate', '--data', old.data);
     const today = fieldsOf('json up ', json('up', '--detach', '--data', old.data, ...flags));
     assertMountShowsAll(old);
+    await addHistoryAndStandby(old);
 
     await until('the gateway has seen a comparison of the replicas', async () => {
       return (await (await fetch(`http://${addresses.gateway}/v1/activity`)).text()).includes('"agreed":["');
@@ -108,5 +145,85 @@ describe('a cluster that a release has left behind in a crash', () => {
     const { stopped } = json('down', '--data', old.data) as { stopped: number[] };
     assert.deepEqual(stopped.sort(), pids.sort());
     assert.deepEqual(pids.filter(isAlive), []);
+  });
+});
+
+describe('the servers of a24003d2 after a crash', () => {
+  let old: ReleaseData;
+  let source: string;
+  let standby: string;
+  const servers: ServerHandle[] = [];
+  const text = (name: string): string => readFileSync(old.path(name), 'utf8').trim();
+  const ask = (...args: string[]) => json(...args, '--servers', source) as Record<string, unknown>;
+  /** The past has inode numbers of its own. */
+  const ofThePast = (tree: Tree) => Object.entries(tree).map(([name, entry]) => ({ ...entry, name, ino: 0 }));
+
+  /** The release rounded times down, so that they named the state before the snapshot. */
+  const roundedUp = (field: string, value: string): unknown =>
+    field === 'taken' ? new Date(Date.parse(value) + 1).toISOString() : value;
+
+  /** Unlike `ringfs up`, it does not raise the level. Returns the addresses. */
+  async function start(data: string, count: number): Promise<string> {
+    const { clusterId, replicas } = JSON.parse(text(`${data}/cluster.json`));
+    const base = await freePorts(count);
+    const addresses = Array.from({ length: count }, (_, at) => `127.0.0.1:${base + at}`);
+    const peers = addresses.map((address, at) => `s${at + 1}=${address}`).join();
+    for (const [at, listen] of addresses.entries()) {
+      const id = `s${at + 1}`;
+      const flags = { id, listen, peers, replicas, 'cluster-id': clusterId, data: old.path(data, id) };
+      servers.push(serverWith(flags));
+    }
+    return addresses.join();
+  }
+
+  function assertWhole(): void {
+    const present = Object.entries(treeIn(old.path('mnt'))).filter(([name]) => !name.startsWith('/kept'));
+    assert.deepEqual(Object.fromEntries(present), old.tree('data'));
+    assert.deepEqual(readFileSync(old.path('mnt/kept/last')), readFileSync(old.path('mnt/first/random')));
+    for (const name of ['first', text('moment')]) {
+      assert.deepEqual(
+        ofThePast(treeIn(old.path('mnt/.snapshots', name))),
+        ofThePast(old.tree('dump')),
+        name,
+      );
+    }
+    for (const kind of ['quota', 'retention', 'snapshot']) {
+      const recorded = JSON.parse(text(`${kind}.json`), roundedUp)[`${kind}s`];
+      assert.ok(recorded.length > 0);
+      assert.deepEqual(ask(kind, 'list')[`${kind}s`], recorded);
+    }
+    ask('mirror', '--once', '--to', standby);
+    ask('mirror', 'verify', '--to', standby);
+  }
+
+  before(async () => {
+    old = new ReleaseData('a24003d2');
+    writeFileSync(old.path('key'), ringfs('key', 'new').stdout, { mode: 0o600 });
+    Object.assign(process.env, { RINGFS_KEY_FILE: old.path('key'), RINGFS_UNSENT_DIR: old.path('unsent') });
+    [source, standby] = [await start('data', 4), await start('standby', 1)];
+    for (const server of servers) await server.ready();
+    mkdirSync(old.path('mnt'));
+    assert.equal(readdirSync(old.path('unsent')).length, 1);
+    ask('mount', old.path('mnt'), '-o', `nosuid,nodev,log=${old.path('log')}`);
+  });
+  after(async () => {
+    ringfs('umount', old.path('mnt'));
+    for (const { child } of servers) child.kill('SIGKILL');
+    for (const { ended } of servers) await ended;
+    old.remove();
+  });
+
+  it('have their files, past, quotas and standby, and take the unsent changes of a mount', () => {
+    assertWhole();
+    assert.deepEqual(readdirSync(old.path('unsent')), []);
+  });
+
+  it('have all that at the level of this release too', () => {
+    for (const each of [standby, source]) {
+      const raised = json('cluster', 'upgrade', '--servers', each) as { before: number; level: number };
+      assert.deepEqual([raised.before, raised.level], [LEVEL.tiers, LEVEL_MAX]);
+    }
+    writeFileSync(old.path('mnt/kept/new'), 'for the next delta');
+    assertWhole();
   });
 });

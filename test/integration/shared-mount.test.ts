@@ -72,6 +72,7 @@ describe('several mounts of a cluster on one machine', () => {
       refused.stderr,
       /mounted on .* with allow_other,locks=cluster,durable=fsync; use the same options, or read about nosharecache/,
     );
+    assert.match(mount('b', 'time_slices=off').stderr, /durable=fsync; use the same options/);
     mounted('b', 'noallow_other,nosharecache');
     assert.notEqual(statSync(at('b')).dev, statSync(at('a')).dev);
     unmounted('a');

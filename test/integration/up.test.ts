@@ -3,7 +3,7 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
-import { NO_SHRINK_FLAG } from '../../src/io/os/heap-growth.ts';
+import { NO_SHRINK_FLAG } from '../../src/io/unstable/heap-growth.ts';
 import { isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 describe('ringfs up', () => {

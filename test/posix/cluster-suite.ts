@@ -1,8 +1,5 @@
 import assert from 'node:assert/strict';
-import { readFileSync } from 'node:fs';
-import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { reasonNotToYield } from '../support/processes/scheduling.ts';
 import { sh, TestCluster } from '../support/processes/test-cluster.ts';
 import { FUSE_NATIVE_LACKS } from './posix-case.ts';
 import { definePosixSuite, defineToolSuite } from './posix-suite.ts';
@@ -22,12 +19,6 @@ export function defineClusterSuite(driver: 'devfuse' | 'fuse-native'): void {
     };
     definePosixSuite(target);
     defineToolSuite(target);
-
-    if (driver === 'devfuse') {
-      it('has had handoff on for all of that', { skip: reasonNotToYield() }, () => {
-        assert.match(readFileSync(path.join(cluster.data, 'logs', 'mount.log'), 'utf8'), /"handoff is on"/);
-      });
-    }
 
     it('has logged no error for all of that, and for an unmount right after changes', async () => {
       sh('mkdir -p last/d && echo x > last/d/f && cat last/d/f', cluster.mount);

@@ -14,8 +14,7 @@ import { ringfs, until } from '../support/processes/test-cluster.ts';
 import { appendFromAll, contend, crossMountCases } from './cross-mount-cases.ts';
 import { MountedThrice } from './cross-mounts.ts';
 import { MOVED_BELOW_OVERLAY } from './moved-directories.ts';
-import { execute, FUSE_NATIVE_LACKS, pattern, python, shell } from './posix-case.ts';
-import { reasonToSkip } from './posix-suite.ts';
+import { execute, pattern, python, shell } from './posix-case.ts';
 import { withPrelude } from './python-case.ts';
 
 const CACHED_ATTRIBUTES = join(import.meta.dirname, '../../../test/posix/programs/cached-attributes.py');
@@ -158,18 +157,3 @@ async function sizeOf(path: string): Promise<number> {
   const { size } = (await stat(path).catch(() => undefined)) ?? { size: -1 };
   return size;
 }
-
-describe('three mounts of a cluster through fuse-native', () => {
-  let mounted: MountedThrice;
-  before(async () => {
-    mounted = await MountedThrice.start('fuse-native');
-  });
-  after(() => mounted.remove());
-
-  crossMountCases(SCALE, { wholeReads: false }).forEach((crossCase, index) => {
-    const { name, run } = crossCase;
-    it(name, { skip: reasonToSkip(crossCase, FUSE_NATIVE_LACKS) ?? false }, () =>
-      mounted.inDirectory(`case-${index}`, run),
-    );
-  });
-});

@@ -1,4 +1,4 @@
-/** Keeps the list of skipped cases in LIMITS.md complete. */
+/** Keeps the list of skipped cases complete. */
 import assert from 'node:assert/strict';
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
@@ -8,24 +8,10 @@ import { crossMountCases } from './cross-mount-cases.ts';
 import { FUSE_NATIVE_LACKS } from './posix-case.ts';
 import { toolCases } from './tools.ts';
 
-const HEADING = '## Cases that fuse-native cannot express';
+const LIST = path.resolve(import.meta.dirname, '../../../test/posix/fuse-native-skips.txt');
 
-it('LIMITS.md lists exactly the cases that fuse-native skips', () => {
-  const text = readFileSync(
-    path.resolve(import.meta.dirname, '../../../mount/fuse-native/LIMITS.md'),
-    'utf8',
-  );
-  const start = text.indexOf(HEADING);
-  assert.notEqual(start, -1, `LIMITS.md has no heading "${HEADING}"`);
-  const end = text.indexOf('\n#', start + HEADING.length);
-  const section = text.slice(start, end === -1 ? undefined : end);
-  const listed = [...section.matchAll(/^- `([a-z0-9-]+)` \([^)]+\): (.*(?:\n {2}.*)*)/gm)].flatMap(
-    ([, capability, names]) =>
-      names!
-        .replace(/\s+/g, ' ')
-        .split(' · ')
-        .map((name) => `${capability}: ${name}`),
-  );
+it('fuse-native-skips.txt lists exactly the cases that fuse-native skips', () => {
+  const listed = readFileSync(LIST, 'utf8').match(/^[^#\n].*/gm) ?? [];
   const skipped = [...POSIX_CASES, ...toolCases, ...crossMountCases(1, { wholeReads: false })].flatMap(
     ({ name, needs }) => {
       const lacking = needs?.find((need) => FUSE_NATIVE_LACKS.has(need));

@@ -1,10 +1,11 @@
 import type { ChildProcess } from 'node:child_process';
 import type { Machine } from './cluster.ts';
+import type { Released } from './released-build.ts';
 
 /**
- * The RingFS build on a machine: this clone, the same with a higher version, or the last release.
+ * The RingFS build on a machine: this clone, the same with a higher version, or a release.
  */
-export type Build = 'this' | 'next' | 'released';
+export type Build = 'this' | 'next' | Released;
 
 /** The key of the cluster, below the root of its backend. */
 export const KEY_FILE = 'cluster.key';

@@ -1,3 +1,5 @@
+import type { Released } from './released-build.ts';
+
 /** The cluster that a scenario needs. */
 export interface ClusterSpec {
   /** Number of servers with metadata and blocks: s1, s2, ... */
@@ -14,8 +16,8 @@ export interface ClusterSpec {
   readonly volumeMegabytes: number | undefined;
   /** Whether the clocks of the servers can be set. */
   readonly clocks: boolean;
-  /** Machines that begin with the last release. */
-  readonly released: readonly string[];
+  /** Machines that begin with an earlier release. */
+  readonly released: Readonly<Record<string, Released>>;
 }
 
 export const CLUSTER_DEFAULT: ClusterSpec = {
@@ -26,7 +28,7 @@ export const CLUSTER_DEFAULT: ClusterSpec = {
   serverFlags: [],
   volumeMegabytes: undefined,
   clocks: false,
-  released: [],
+  released: {},
 };
 
 export const PORT = 7400;

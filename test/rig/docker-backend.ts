@@ -73,8 +73,8 @@ export class DockerBackend implements Backend {
     args: readonly string[],
     { build, env }: { readonly build: Build; readonly env: Readonly<Record<string, string>> },
   ): Promise<void> {
-    if (build === 'released') {
-      throw new Error('the last release has no image: run this scenario without --docker');
+    if (build !== 'this' && build !== 'next') {
+      throw new Error('an earlier release has no image: run this scenario without --docker');
     }
     await this.#remove(machine);
     const forMount = [

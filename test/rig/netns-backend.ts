@@ -117,9 +117,9 @@ export class NetnsBackend implements Backend {
   }
 
   async #folderOf(build: Build): Promise<string> {
-    if (build !== 'released') return build === 'this' ? CLONE : this.#nextBuild();
-    const folder = path.join(this.root, 'released');
-    await buildReleased(CLONE, folder);
+    if (build === 'this' || build === 'next') return build === 'this' ? CLONE : this.#nextBuild();
+    const folder = path.join(this.root, build);
+    await buildReleased(CLONE, build, folder);
     return folder;
   }
 

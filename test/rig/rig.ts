@@ -214,7 +214,7 @@ export class Rig {
     const machine = this.#machine(node);
     if ((await this.#backend.pid(machine)) !== undefined) throw new Error(`${node} is already running`);
     await this.#backend.run(machine, this.#argsOf(machine), {
-      build: this.#builds.get(node) ?? (this.spec.released.includes(node) ? 'released' : 'this'),
+      build: this.#builds.get(node) ?? this.spec.released[node] ?? 'this',
       env: this.#environmentOf(machine),
     });
     for (const cut of this.#cuts.values()) if (cut.to === machine) await this.#drop(cut);

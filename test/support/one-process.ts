@@ -4,9 +4,11 @@
  * Many small test files share a process. Loading the product's modules takes longer than the tests
  * of most files, and simulations share the code that V8 has optimized.
  */
+import path from 'node:path';
 import { describe, it, mock } from 'node:test';
 import { pathToFileURL } from 'node:url';
 import { setProcessKeys } from '../../src/io/tls/process-keys.ts';
+import { recordTimes } from './output/file-times.ts';
 import { endLeftovers, removeSandbox } from './sandbox/leftovers.ts';
 import { enterSandbox } from './sandbox/sandbox.ts';
 
@@ -17,7 +19,8 @@ const LINGER_MS_MAX = 60_000;
 
 /**
  * Runs the files in a new sandbox below `parent`. Afterwards the process ends with its servers and
- * mounts, also if a hook has failed before it could stop them.
+ * mounts, also if a hook has failed before it could stop them. The file `times` in `parent` gets a
+ * line for each test file.
  */
 export async function runFiles(parent: string, files: readonly string[]): Promise<void> {
   const urls = new Map(files.map((file) => [file, pathToFileURL(file)]));
@@ -25,7 +28,8 @@ export async function runFiles(parent: string, files: readonly string[]): Promis
   process.once('exit', () => removeSandbox(sandbox));
   // See useDefaultRing().
   process.env['RINGFS_VIRTUAL_NODES'] = '2';
-  for (const [file, url] of urls) await runFile(file, url);
+  const times = path.join(parent, 'times');
+  for (const [file, url] of urls) await recordTimes(times, file, () => runFile(file, url));
   setTimeout(() => endLeftovers(sandbox), CHILDREN_MS_MAX).unref();
   setTimeout(() => {
     process.stderr.write(`still open after the last test: ${process.getActiveResourcesInfo().join(' ')}\n`);

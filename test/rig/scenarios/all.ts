@@ -28,7 +28,7 @@ import { forcedRecovery, restoreDump } from './recoveries.ts';
 import { rollingRestart } from './rolling-restart.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import { slowNode } from './slow-node.ts';
-import { upgradeFromRelease } from './upgrade-from-release.ts';
+import { upgradeFromOlderRelease, upgradeFromRelease } from './upgrade-from-release.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
   killLeader,
@@ -50,6 +50,7 @@ export const SCENARIOS: readonly Scenario[] = [
   rollingRestart,
   rollingUpgrade,
   upgradeFromRelease,
+  upgradeFromOlderRelease,
   changeMetas,
   changeBlockNodes,
   loseBlockVolume,

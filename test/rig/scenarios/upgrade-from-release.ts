@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { LEVEL, LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import type { Build } from '../backend.ts';
 import { until } from '../commands.ts';
-import { RELEASED_COMMIT } from '../released-build.ts';
+import type { Released } from '../released-build.ts';
 import type { Scenario, Stage } from '../scenario.ts';
 
 const REFUSED_MS = 60_000;
@@ -12,7 +12,7 @@ async function replace(stage: Stage, server: string, build: Build): Promise<void
   stage.rig.install(server, build);
   await stage.rig.start(server);
   await stage.whole();
-  stage.note(`${server} runs ${build === 'this' ? 'this release' : RELEASED_COMMIT}`);
+  stage.note(`${server} runs ${build === 'this' ? 'this release' : build}`);
 }
 
 async function lead(stage: Stage, server: string): Promise<void> {
@@ -21,11 +21,11 @@ async function lead(stage: Stage, server: string): Promise<void> {
   stage.note(`both mounts work while ${server} leads`);
 }
 
-export const upgradeFromRelease: Scenario = {
-  name: 'upgrade-from-release',
-  summary: `the servers go from release ${RELEASED_COMMIT} to this one, one goes back, and the level is raised`,
+const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenario => ({
+  name,
+  summary: `the servers go from release ${release} to this one, one goes back, and the level is raised`,
   // m1 stays old to the end. m2 is new from the start.
-  cluster: { released: ['s1', 's2', 's3', 'm1'] },
+  cluster: { released: { s1: release, s2: release, s3: release, m1: release } },
   async run(stage) {
     const { rig } = stage;
     const upgrade = () => rig.operate(rig.metas, 'cluster', 'upgrade', '--json');
@@ -33,21 +33,28 @@ export const upgradeFromRelease: Scenario = {
     await lead(stage, 's1');
     await assert.rejects(upgrade(), /unknown to the RingFS on s2, s3/);
     stage.note('cluster upgrade is refused');
-    await replace(stage, 's1', 'released');
+    await replace(stage, 's1', release);
     await lead(stage, 's1');
     for (const server of ['s2', 's3', 's1']) await replace(stage, server, 'this');
     const { before, level } = JSON.parse(await upgrade()) as { before: number; level: number };
-    assert.deepEqual([before, level], [LEVEL.base, LEVEL_MAX]);
+    assert.deepEqual([before, level], [itsLevel, LEVEL_MAX]);
     stage.note(`raised the cluster to level ${level}`);
     await lead(stage, 's2');
     await rig.stop('s3');
-    rig.install('s3', 'released');
+    rig.install('s3', release);
     await rig.start('s3');
     // The log has version 2 once it has moved to its files. Otherwise the rows have a later one.
     await until('the old release refuses the data', REFUSED_MS, async () =>
       /has format version \d/.test(await rig.log('s3')),
     );
-    stage.note(`${RELEASED_COMMIT} refuses the data of s3`);
+    stage.note(`${release} refuses the data of s3`);
     await replace(stage, 's3', 'this');
   },
-};
+});
+
+export const upgradeFromRelease: Scenario = upgradeFrom('upgrade-from-release', 'a24003d2', LEVEL.tiers);
+export const upgradeFromOlderRelease: Scenario = upgradeFrom(
+  'upgrade-from-older-release',
+  'd28b2845',
+  LEVEL.base,
+);

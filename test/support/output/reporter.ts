@@ -1,31 +1,33 @@
 /**
- * A reporter for node:test. It prints each failure to standard error when it happens. Its output is
- * that of slowFiles(), because the runner warns of a leak if it has three reporters.
+ * A reporter for node:test. It reports each failure when it happens. It also prints the progress
+ * to standard error, by a timer, so that a file that hangs is named.
  */
 import type { TestEvent } from 'node:test/reporters';
 import { inspect } from 'node:util';
-import slowFiles from './slow-files.ts';
+import { Progress } from './progress.ts';
 
+const PROGRESS_INTERVAL_MS = 20_000;
 /** These only follow from another failure. */
 const CONSEQUENCE = /^(subtestsFailed|cancelledByParent)$/;
 
-function printFailure({ type, data }: TestEvent): void {
+function failureOf({ type, data }: TestEvent): string | undefined {
   // The runner holds `test:fail` back until all earlier files have ended.
-  if (type !== 'test:complete' || data.details.error === undefined) return;
+  if (type !== 'test:complete' || data.details.error === undefined) return undefined;
   const { error } = data.details;
-  if ('failureType' in error && CONSEQUENCE.test(String(error.failureType))) return;
-  process.stderr.write(
-    `FAILED: ${data.name} (${data.file}:${data.line})\n${inspect(error.cause ?? error)}\n`,
-  );
-}
-
-async function* printingFailures(events: AsyncIterable<TestEvent>): AsyncGenerator<TestEvent> {
-  for await (const event of events) {
-    printFailure(event);
-    yield event;
-  }
+  if ('failureType' in error && CONSEQUENCE.test(String(error.failureType))) return undefined;
+  return `FAILED: ${data.name} (${data.file}:${data.line})\n${inspect(error.cause ?? error)}\n`;
 }
 
 export default async function* report(events: AsyncIterable<TestEvent>): AsyncGenerator<string> {
-  yield* slowFiles(printingFailures(events));
+  // scripts/run-tests.sh sets both variables.
+  const { RINGFS_TEST_LABEL: label = '', RINGFS_TEST_FILES: files } = process.env;
+  const progress = new Progress(label, Number(files));
+  const print = (): void => void process.stderr.write(progress.line(process.uptime()));
+  const timer = files === undefined ? undefined : setInterval(print, PROGRESS_INTERVAL_MS).unref();
+  for await (const event of events) {
+    progress.note(event);
+    const failure = failureOf(event);
+    if (failure !== undefined) yield failure;
+  }
+  clearInterval(timer);
 }

@@ -9,7 +9,7 @@ import { fieldsOf, portsFrom, runningInterface } from './running-interface.ts';
 /** record-interface.js CLONE RELEASE [BASE_PORT]: writes RELEASE.interface.txt. */
 
 /** What lies below these fields depends on the moment. */
-const PASSING = /(lastPass\.|findings\[\]|events\[\]|points\[\]|rates\.)/;
+const PASSING = /(lastPass\.|findings\[\]|events\[\]|points\[\]|risks\[\]|silentClients\[\]|rates\.)/;
 
 const [root, release, port = '7400'] = process.argv.slice(2) as [string, Release, string?];
 const old = new ReleaseData(release);

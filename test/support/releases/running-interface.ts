@@ -52,7 +52,7 @@ async function commandLines({ ringfs, env, folder, servers }: RunningCluster): P
     new Promise((resolve) => {
       const args = [...ringfs.slice(1), ...line.replace('SERVERS', servers).split(' '), '--json'];
       execFile(ringfs[0]!, args, { env, cwd: folder }, (error, stdout) => {
-        const name = /^((cluster|node|meta|client) )?\S+/.exec(line)![0];
+        const name = /^((cluster|node|meta|client|snapshot|quota|retention) )?\S+/.exec(line)![0];
         resolve(error === null ? jsonIn(stdout).flatMap((json) => fieldsOf(`json ${name} `, json)) : []);
       });
     });
@@ -89,7 +89,15 @@ async function commandLines({ ringfs, env, folder, servers }: RunningCluster): P
       'sync synced /made',
     ),
   ];
-  return (await Promise.all(chains.map((chain) => inTurn(...chain)))).flat();
+  // These come last, because they would change the fields that the others show.
+  const last = asking(
+    'snapshot create /first scripted',
+    'quota set /first --bytes 1000G --files 1000',
+    'restore /first/deep --at scripted --replace',
+    'diff /first --from scripted',
+    'retention list',
+  );
+  return [...(await Promise.all(chains.map((chain) => inTurn(...chain)))).flat(), ...(await inTurn(...last))];
 }
 
 /** One document, or one on each line. */

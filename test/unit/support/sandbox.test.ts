@@ -47,7 +47,12 @@ it('a test sees nothing of the user, and a failed set-up is printed at once and 
   const settings = { RINGFS_KEY_FILE: at('key'), RINGFS_CONFIG: at('config'), XDG_CONFIG_HOME: user };
   const runner = spawn(
     process.execPath,
-    ['--test', `--test-reporter=${support('output/reporter.js')}`, 'entry.mjs'],
+    [
+      '--test',
+      `--test-reporter=${support('output/reporter.js')}`,
+      '--test-reporter-destination=stderr',
+      'entry.mjs',
+    ],
     {
       cwd: user,
       env: { PATH: process.env['PATH'], HOME: user, TMPDIR: user, RINGFS_LONG: '1', ...settings },
@@ -58,6 +63,7 @@ it('a test sees nothing of the user, and a failed set-up is printed at once and 
   writeFileSync(at('printed'), '');
   assert.deepEqual(await closed, [1, null]);
 
+  assert.match(readFileSync(at('times'), 'utf8'), /^ +\d+\.\d +\d+\.\d {2}file\.mjs\n$/);
   const { pid, env, hasCluster } = JSON.parse(readFileSync(at('seen'), 'utf8')) as Seen;
   await until('the daemon has ended', () => !isAlive(pid));
   assert.equal(hasCluster, false);

@@ -239,21 +239,24 @@ describe('data of commit bfeb8cb', () => {
   });
 });
 
-describe('data of commit d28b2845', () => {
-  it('needs no migration, and its directories and dumps are whole', async (t) => {
-    const old = new ReleaseData('d28b2845');
-    t.after(() => old.remove());
-    assert.equal((await migrate(old.data)).outcome, 'current');
-    const blocks = await blocksOf(old.servers);
-    const dumped = await rowsOfDump(readDumpFile(old.dump));
-    assert.ok(
-      dumped.some(([key, value]) => key[0] === TABLE.block && BLOCK.decode(value).pack),
-      'it has packs',
-    );
-    assert.deepEqual(treeOf(dumped, blocks, old.tree('dump')), old.tree('dump'));
-    const trees = await Promise.all(
-      old.servers.map(async (dir) => treeOf(await rowsOfServer(dir), blocks, old.tree('data'))),
-    );
-    assert.ok(trees.some((tree) => isDeepStrictEqual(tree, old.tree('data'))));
-  });
+describe('data of later releases', () => {
+  for (const release of ['d28b2845', 'a24003d2'] as const) {
+    it(`of ${release} needs no migration, and its directories and dumps are whole`, async (t) => {
+      const old = new ReleaseData(release);
+      t.after(() => old.remove());
+      assert.equal((await migrate(old.data)).outcome, 'current');
+      const blocks = await blocksOf(old.servers);
+      const dumped = await rowsOfDump(readDumpFile(old.dump));
+      assert.ok(
+        dumped.some(([key, value]) => key[0] === TABLE.block && BLOCK.decode(value).pack),
+        'it has packs',
+      );
+      assert.deepEqual(treeOf(dumped, blocks, old.tree('dump')), old.tree('dump'));
+      const trees = await Promise.all(
+        old.servers.map(async (dir) => treeOf(await rowsOfServer(dir), blocks, old.tree('data'))),
+      );
+      // The directory for the unsent changes was made after the listing.
+      assert.ok(trees.some(({ '/kept': _, ...tree }) => isDeepStrictEqual(tree, old.tree('data'))));
+    });
+  }
 });

@@ -128,10 +128,14 @@ test('GetObjectTagging has the tags of an object that is replaced meanwhile', as
 });
 
 test('a part is copied from a source that is replaced meanwhile', async (t) => {
-  const { object, replace } = await replaceable();
-  const { UploadId } = await s3.createMultipartUpload(object);
-  overtake(t, fixture.http.own.vfs, 'open', replace);
-  await s3.uploadPartCopy({ ...object, UploadId, PartNumber: 1, CopySource: `${object.Bucket}/state` });
+  const { object } = await replaceable();
+  const copy = { ...object, Key: 'copy' };
+  const upload = { ...copy, UploadId: (await s3.createMultipartUpload(copy)).UploadId };
+  overtake(t, fixture.http.own.vfs, 'open', () => s3.putObject({ ...object, Body: 'new and longer' }));
+  const part = await s3.uploadPartCopy({ ...upload, PartNumber: 1, CopySource: `${object.Bucket}/state` });
+  const Parts = [{ PartNumber: 1, ETag: part.CopyPartResult?.ETag }];
+  await s3.completeMultipartUpload({ ...upload, MultipartUpload: { Parts } });
+  assert.equal(await fixture.http.otherReads(`${object.Bucket}/copy`), 'new and longer');
 });
 
 test('an object that is replaced again and again is not said to be missing', async (t) => {
