@@ -1,0 +1,149 @@
+import { assert } from '../../../../base/assert.ts';
+import { raceAbort } from '../../../../base/async.ts';
+import { EMPTY_BYTES, totalLength } from '../../../../base/bytes.ts';
+import { INLINE_BYTES_MAX } from '../../../../base/limits.ts';
+import { storePack } from '../../../../content/block-upload.ts';
+import { WriteMemory } from '../../../../content/write-memory.ts';
+import { extentsSentBy } from '../../../../core/namespace/operations.ts';
+import type { Change, Extent, Op } from '../../../../gen/ringfs/v1/namespace.ts';
+import type { BlockService } from '../../../../ports/block-service.ts';
+import type { Timers } from '../../../../ports/clock.ts';
+import type { Logger } from '../../../../ports/logger.ts';
+import {
+  BATCH_BYTES_MAX,
+  PACK_BYTES_MAX,
+  PACK_PAUSE_MS,
+  PACK_PROMPT_MS,
+  PACK_WAIT_MS,
+} from '../../../limits.ts';
+import type { BatchBody } from '../../commits/commit-entry.ts';
+
+export interface PackerComponents {
+  readonly blocks: BlockService;
+  readonly timers: Timers;
+  readonly logger: Logger;
+  /** See `MetaService.seenIndex`. */
+  readonly seenIndex: () => number;
+  /** See `MetaService.sparesMetadata`. */
+  readonly sparesMetadata: () => boolean;
+}
+
+/**
+ * Moves the content of the small files of some batches into one block. Each batch is also valid as
+ * it is, with inline content. So a pack that cannot be stored loses nothing.
+ */
+export class Packer {
+  readonly #c: PackerComponents;
+  readonly #memory = new WriteMemory();
+  #pausedUntilMs = 0;
+  #bytesMax = BATCH_BYTES_MAX;
+
+  constructor(components: PackerComponents) {
+    this.#c = components;
+  }
+
+  /** False for a while after a pack could not be stored. */
+  get ready(): boolean {
+    return this.#c.timers.nowMs() >= this.#pausedUntilMs;
+  }
+
+  /** The size of a pack that the link and the ring can probably take in time. */
+  get bytesMax(): number {
+    return this.#bytesMax;
+  }
+
+  /** The batches to send in place of these. Undefined if no pack pays. Never rejects. */
+  pack(batches: readonly BatchBody[]): Promise<BatchBody[]> | undefined {
+    const changes = batches.flatMap((batch) => batch.changes);
+    const extents = changes.flatMap(({ ops }) => ops.flatMap(packableExtents));
+    const bytes = totalLength(extents);
+    if (bytes <= (this.#c.sparesMetadata() ? 0 : INLINE_BYTES_MAX) || !this.ready) return undefined;
+    return this.#pack(changes, this.#join(extents, bytes)).then((packed) =>
+      batches.map((batch) => ({ ...batch, changes: packed.splice(0, batch.changes.length) })),
+    );
+  }
+
+  #join(extents: readonly Extent[], bytes: number): Uint8Array {
+    const data = this.#memory.take(bytes);
+    let end = 0;
+    for (const { inline } of extents) {
+      data.set(inline, end);
+      end += inline.length;
+    }
+    assert(end === bytes, 'no old content stays in a pack');
+    return data;
+  }
+
+  async #pack(changes: Change[], data: Uint8Array): Promise<Change[]> {
+    const { blocks, timers, logger, seenIndex } = this.#c;
+    const late = new AbortController();
+    const timer = timers.after(PACK_WAIT_MS, () =>
+      late.abort(new Error(`not stored within ${PACK_WAIT_MS} ms`)),
+    );
+    const startMs = timers.nowMs();
+    try {
+      const stored = storePack({ meta: { seenIndex }, blocks }, data, late.signal);
+      const pack = await raceAbort(stored, late.signal);
+      this.#memory.give(data);
+      const next = timers.nowMs() - startMs <= PACK_PROMPT_MS ? Math.max(this.#bytesMax, 3 * data.length) : 0;
+      this.#bytesMax = Math.min(PACK_BYTES_MAX, Math.max(BATCH_BYTES_MAX, next));
+      return referringTo(changes, pack);
+    } catch (error) {
+      this.#bytesMax = BATCH_BYTES_MAX;
+      this.#pausedUntilMs = timers.nowMs() + PACK_PAUSE_MS;
+      logger.warn(
+        { err: error, bytes: data.length },
+        'a pack was not stored; its files go to the metadata servers',
+      );
+      return changes;
+    } finally {
+      timer.cancel();
+    }
+  }
+}
+
+const isWaiting = ({ packable, inline }: Extent): boolean => packable === true && inline.length > 0;
+
+const packableExtents = (op: Op): Extent[] => extentsSentBy(op).filter(isWaiting);
+
+export function packableBytesOf(ops: readonly Op[]): number {
+  let bytes = 0;
+  for (const op of ops) for (const extent of extentsSentBy(op)) if (isWaiting(extent)) bytes += extent.length;
+  return bytes;
+}
+
+/** The same changes with references to a pack, which has their packable extents in order. */
+function referringTo(
+  changes: readonly Change[],
+  pack: { readonly blockId: Uint8Array; readonly blockLength: number; readonly uploadedAt: number },
+): Change[] {
+  const { blockId, blockLength } = pack;
+  let end = 0;
+  const refer = (extent: Extent): Extent => {
+    if (!isWaiting(extent)) return extent;
+    const { offset, length } = extent;
+    end += length;
+    return {
+      offset,
+      length,
+      blockId,
+      blockOffset: end - length,
+      blockLength,
+      inline: EMPTY_BYTES,
+      packable: true,
+    };
+  };
+  const packed = changes.map((change) => {
+    const start = end;
+    const ops = change.ops.map((op): Op => {
+      const { body } = op;
+      if (body === undefined || !extentsSentBy(op).some(isWaiting)) return op;
+      assert('extents' in body.value, 'an operation carries its extents in the field `extents`');
+      return { body: { ...body, value: { ...body.value, extents: body.value.extents.map(refer) } } } as Op;
+    });
+    // Other blocks of the change were uploaded before the pack.
+    return end === start ? change : { ...change, ops, uploadedAt: change.uploadedAt ?? pack.uploadedAt };
+  });
+  assert(end === blockLength, 'the extents fill the pack');
+  return packed;
+}

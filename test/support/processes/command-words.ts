@@ -1,0 +1,24 @@
+import { leadingOptions } from '../../../src/base/leading-options.ts';
+
+/** Commands that only have subcommands. */
+const GROUPS: readonly string[] = [
+  'backup',
+  'client',
+  'cluster',
+  'disk',
+  'key',
+  'meta',
+  'mirror',
+  'node',
+  'quota',
+  'retention',
+  'snapshot',
+  'tier',
+];
+
+/** The words that name the command of `args`, such as `meta check`, or '' if there are none. */
+export function commandWords(args: readonly string[]): string {
+  const [word = '', ...rest] = args.slice(leadingOptions(args));
+  if (!/^[a-z-]+$/.test(word) || word.startsWith('-')) return '';
+  return GROUPS.includes(word) ? `${word} ${commandWords(rest)}`.trimEnd() : word;
+}
