@@ -1,15 +1,14 @@
 import assert from 'node:assert/strict';
-import { it, type TestContext } from 'node:test';
+import { it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
 import { type Random, seededRandom } from '../../src/base/random.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
 import type { Op } from '../../src/gen/ringfs/v1/namespace.ts';
-import { Reach } from '../../src/server/meta/reach.ts';
 import { searchSeed } from '../sim/harness/seed-search.ts';
 import { orLong } from '../support/long.ts';
 import { HOLDER_MISTAKES } from '../support/meta/holder-mistakes.ts';
 import { type ClientChoices, MetaCluster } from '../support/meta/meta-cluster.ts';
-import { NO_IMPLICIT_DELEGATIONS, plantParts } from '../support/meta/planted-parts.ts';
+import { NO_IMPLICIT_DELEGATIONS, NO_RECALL_OF_ROOTS, plantParts } from '../support/meta/planted-parts.ts';
 import {
   append,
   bytes,
@@ -215,19 +214,14 @@ async function appendToMovedFile(choices: ClientChoices = {}): Promise<void> {
   await timers.resolve(Promise.all([owner.close(), visitor.close()]));
 }
 
-/** A leader of RingFS 0.1.0 proposes a commit without a recall of the covers of its inodes. */
-function withOldLeader(t: TestContext): void {
-  t.mock.method(Reach.prototype, 'recallImplicit', () => Promise.resolve());
-}
-
 it('appends of two clients follow each other in a file that has moved into a new directory', async (t) => {
   await appendToMovedFile();
-  withOldLeader(t);
+  plantParts(t.mock, NO_RECALL_OF_ROOTS);
   await appendToMovedFile();
 });
 
 it('finds a planted mistake: a file gets the cover of the directory into which it moves', async (t) => {
-  withOldLeader(t);
+  plantParts(t.mock, NO_RECALL_OF_ROOTS);
   await assert.rejects(appendToMovedFile(HOLDER_MISTAKES['hide-known-file']), {
     name: 'AssertionError',
     message: /^offsets/,

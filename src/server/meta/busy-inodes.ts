@@ -1,6 +1,5 @@
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
-import { Reach } from './reach.ts';
 
 /**
  * The `extras` whose read would need a downgrade, a recall or another try. The request has named
@@ -16,7 +15,7 @@ export async function busyAmong(
   if (ctx.session === undefined || extras.length === 0) return new Set();
   const { delegations } = ctx.lead.coherence;
   if (!delegations.mayAffect(ctx.session.id, mark)) return new Set();
-  const reach = new Reach(ctx);
+  const reach = ctx.lead.coherence.reach(ctx.session.id);
   await reach.learn([named, ...extras]);
   const hasEnded = (attr: Attr): boolean => delegations.ends.since(mark, reach.rootsOf([attr]));
   return new Set(extras.filter((attr) => !reach.canShare(attr) || hasEnded(attr)));

@@ -3,8 +3,8 @@ import { findAttrs } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
 import { allowsDowngrades, type Obstacle } from './leader/coherence/downgrades.ts';
+import type { Reach } from './leader/coherence/reach.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
-import { creatorsOf, Reach } from './reach.ts';
 
 /** The reply to a read, and the attributes of all inodes that it depends on. */
 export interface ReadResult<T> {
@@ -40,12 +40,12 @@ const EXTRAS_WAIT_MS = 250;
 export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T>): Promise<ReadResult<T>> {
   const { lead } = ctx;
   const { delegations, downgrades } = lead.coherence;
-  const creators = await creatorsOf(ctx, request.inos);
+  const reach = lead.coherence.reach(ctx.session.id);
+  const creators = await reach.creatorsOf(request.inos);
   if (creators.length > 0) {
     await ((await mayDowngrade(ctx)) ? downgrades.catchUp(creators) : delegations.recall(creators));
   }
   lead.check();
-  const reach = new Reach(ctx);
   const releases: (() => void)[] = [];
   const release = (): void => {
     for (const each of releases.splice(0)) each();

@@ -1,6 +1,6 @@
 import { CommitContext } from '../../../src/core/namespace/context.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
-import { Reach } from '../../../src/server/meta/reach.ts';
+import { Reach } from '../../../src/server/meta/leader/coherence/reach.ts';
 import { RelayOrder } from '../../../src/server/meta/relay-order.ts';
 import { plantParts } from '../../support/meta/planted-parts.ts';
 import type { Mutation } from './mutation.ts';
@@ -35,7 +35,15 @@ export const FILE_MUTATIONS = {
     },
   },
   /** A file is lent to the holder of its directory. */
-  'lend-to-rival': { methods: (mock) => void mock.method(Reach.prototype, 'rivalFor', () => undefined) },
+  'lend-to-rival': {
+    methods: (mock) => {
+      plantParts(mock, {
+        Reach: class extends Reach {
+          override rivalFor = () => undefined;
+        },
+      });
+    },
+  },
   /** A relay forwards the answer to a batch before the grant that this batch has ended. */
   'reply-before-grant': {
     methods: (mock) => void mock.method(RelayOrder.prototype, 'reply', () => undefined),

@@ -1,6 +1,7 @@
 import { BloomFilter } from 'bloomfilter';
 import { KnownEntries } from '../../../src/client/meta/cache/known-entries.ts';
 import { DirectoryRecalls } from '../../../src/server/meta/leader/coherence/leases/directory-recalls.ts';
+import { plantParts } from '../../support/meta/planted-parts.ts';
 import type { Mutation } from './mutation.ts';
 
 /** Mistakes in directories that exceed a cache or a recall. See MUTATIONS. */
@@ -16,11 +17,13 @@ export const HUGE_MUTATIONS = {
   /** The recall of a directory ends with its first part. */
   'recall-first-part': {
     methods: (mock) => {
-      const { sharedFiles } = DirectoryRecalls.prototype;
-      const first: typeof sharedFiles = function (this: DirectoryRecalls, directory, session) {
-        return sharedFiles.call(this, directory, session, 1);
-      };
-      mock.method(DirectoryRecalls.prototype, 'sharedFiles', first);
+      plantParts(mock, {
+        DirectoryRecalls: class extends DirectoryRecalls {
+          override sharedFiles(directory: number, session: number) {
+            return super.sharedFiles(directory, session, 1);
+          }
+        },
+      });
     },
   },
 } as const satisfies Readonly<Record<string, Mutation>>;

@@ -3,8 +3,7 @@ import { HolderAccess, type Need } from '../../../src/server/meta/leader/coheren
 import { DirectoryRecalls } from '../../../src/server/meta/leader/coherence/leases/directory-recalls.ts';
 import { LeasedFiles } from '../../../src/server/meta/leader/coherence/leases/leased-files.ts';
 import { SharedFiles } from '../../../src/server/meta/leader/coherence/shared-files.ts';
-import { Reach } from '../../../src/server/meta/reach.ts';
-import { plantParts } from '../../support/meta/planted-parts.ts';
+import { NO_RECALL_OF_ROOTS, plantParts } from '../../support/meta/planted-parts.ts';
 import type { Mutation } from './mutation.ts';
 
 /** Mistakes in the lending of delegated directories to readers. */
@@ -51,12 +50,12 @@ export const LOAN_MUTATIONS = {
   /** The leader gives a holder the files of its reclaim, and does not recall them. */
   'free-unrecalled': {
     methods: (mock) => {
-      const { recall } = DirectoryRecalls.prototype;
-      const partial: typeof recall = function (this: DirectoryRecalls, inos, session, single) {
-        return recall.call(this, inos, session, single && { ...single, files: [] });
-      };
-      mock.method(DirectoryRecalls.prototype, 'recall', partial);
       plantParts(mock, {
+        DirectoryRecalls: class extends DirectoryRecalls {
+          override recall(...[inos, session, single]: Parameters<DirectoryRecalls['recall']>) {
+            return super.recall(inos, session, single && { ...single, files: [] });
+          }
+        },
         SharedFiles: class extends SharedFiles {
           override exclusiveAmong = (_holder: number, files: readonly number[]) => [...files];
         },
@@ -65,6 +64,6 @@ export const LOAN_MUTATIONS = {
   },
   /** A reader changes a new directory that was lent to it, and the delegation above it stays. */
   'commit-past-cover': {
-    methods: (mock) => void mock.method(Reach.prototype, 'recallImplicit', () => Promise.resolve()),
+    methods: (mock) => plantParts(mock, NO_RECALL_OF_ROOTS),
   },
 } as const satisfies Readonly<Record<string, Mutation>>;

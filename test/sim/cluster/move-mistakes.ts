@@ -1,6 +1,6 @@
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { GrantAdmission } from '../../../src/server/meta/leader/coherence/grant-admission.ts';
-import { Reach } from '../../../src/server/meta/reach.ts';
+import { Reach } from '../../../src/server/meta/leader/coherence/reach.ts';
 import { plantParts, UNNOTICED_MOVES } from '../../support/meta/planted-parts.ts';
 import type { Mutation } from './mutation.ts';
 
@@ -17,10 +17,11 @@ export const MOVE_MUTATIONS = {
         GrantAdmission: class extends GrantAdmission {
           override mayHave = async () => true;
         },
-      });
-      const { foreignRootsOf } = Reach.prototype;
-      mock.method(Reach.prototype, 'foreignRootsOf', function (this: Reach, attr: Attr) {
-        return foreignRootsOf.call(this, attr).filter((root) => root === attr.ino);
+        Reach: class extends Reach {
+          override foreignRootsOf(attr: Attr) {
+            return super.foreignRootsOf(attr).filter((root) => root === attr.ino);
+          }
+        },
       });
     },
   },

@@ -2,6 +2,7 @@ import type { TestContext } from 'node:test';
 import { DirectoryCache } from '../../../src/client/meta/cache/directory-cache.ts';
 import { DirectoryRecalls } from '../../../src/server/meta/leader/coherence/leases/directory-recalls.ts';
 import { EntryHistory } from '../../../src/server/meta/leader/entry-history.ts';
+import { plantParts } from '../../support/meta/planted-parts.ts';
 
 type Mock = TestContext['mock'];
 
@@ -42,11 +43,13 @@ export const SHARING_MUTATIONS = {
   /** The grant of a pool recalls the leases in its first four directories only. */
   'recall-part-of-pool': {
     methods: (mock: Mock): void => {
-      const { recall } = DirectoryRecalls.prototype;
-      const partial: typeof recall = function (this: DirectoryRecalls, inos, session) {
-        return recall.call(this, inos.slice(0, 4), session);
-      };
-      mock.method(DirectoryRecalls.prototype, 'recall', partial);
+      plantParts(mock, {
+        DirectoryRecalls: class extends DirectoryRecalls {
+          override recall(inos: readonly number[], session: number) {
+            return super.recall(inos.slice(0, 4), session);
+          }
+        },
+      });
     },
   },
 };

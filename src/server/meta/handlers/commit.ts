@@ -26,7 +26,6 @@ import {
 import type { SessionContext } from '../context.ts';
 import { checkImports } from '../mirror/check-imports.ts';
 import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
-import { Reach } from '../reach.ts';
 import type { Applied } from '../replica.ts';
 import { proposeWithinQuotas } from '../usage/commit-gate.ts';
 
@@ -64,11 +63,8 @@ async function commitAdmitted(
   }
   const ops = decoded.$case === 'commit' ? decoded.value.ops : [];
   const inode = decoded.$case === 'commit' ? await soleInodeOf(ctx, ops) : undefined;
-  const units = policy.unitsOf(
-    session.id,
-    ops,
-    inode && admission.acceptsFiles(session.id) ? inode : undefined,
-  );
+  const delegable = inode && admission.acceptsFiles(session.id) ? inode : undefined;
+  const units = policy.unitsOf(session.id, ops, delegable);
   if (decoded.$case === 'commit' && (await clearWay(ctx, decoded.value, units))) {
     first = await permitted(ctx, decoded, command);
   }
@@ -100,16 +96,17 @@ async function clearWay(
 ): Promise<boolean> {
   const { lead, session } = ctx;
   const { delegations, slices, returns } = lead.coherence;
+  const reach = lead.coherence.reach(session.id);
   const ends = delegations.ends.count;
   if (delegations.ready() !== undefined || delegations.mayAffect(session.id, ends)) {
-    await new Reach(ctx).recallImplicit([...inodesOf(ops, preconditions)]);
+    await reach.recallImplicit([...inodesOf(ops, preconditions)]);
+    lead.check();
   }
   // A commit after the batch that ends a slice belongs to the next slice.
   await returns.underway(session.id, (inos) => inos.some((ino) => slices.isAwaited(ino)));
   const lockers = await lockersOf(ctx, ops);
   const slice =
-    slices.beforeCommit(session.id, units, lockers) ??
-    new Reach(ctx).recallEntries(ops.flatMap(entriesNamedBy));
+    slices.beforeCommit(session.id, units, lockers) ?? reach.recallEntries(ops.flatMap(entriesNamedBy));
   if (slice === undefined) return delegations.ends.count !== ends;
   await slice;
   lead.check();
@@ -135,20 +132,17 @@ async function lockersOf({ lead, replica }: SessionContext, [op]: readonly Op[])
 
 /** The command for the log. It may also delegate the files that it makes, except in a replay. */
 function withFileGrants(
-  { lead }: SessionContext,
+  { lead, session }: SessionContext,
   request: CommitRequest,
   { $case, value }: Changes,
 ): Uint8Array {
   if ($case !== 'commit' || request.answered === true) return request.command;
   const makesFile = value.ops.map(nodeMadeBy).some((made) => made && isRegular(made) && !made.unnamed);
-  if (
-    !makesFile ||
-    !lead.coherence.admission.acceptsFiles(value.session) ||
-    !lead.coherence.policy.delegatesNewFiles(value.session)
-  ) {
-    return request.command;
-  }
-  return Command.encode({ body: { $case, value: { ...value, delegatesFiles: true } } }).finish();
+  const { admission, policy } = lead.coherence;
+  const delegatesFiles =
+    makesFile && admission.acceptsFiles(session.id) && policy.delegatesNewFiles(session.id);
+  if (!delegatesFiles) return request.command;
+  return Command.encode({ body: { $case, value: { ...value, delegatesFiles } } }).finish();
 }
 
 /** A batch, a replay and a commit with credit were answered already, so no quota refuses them. */

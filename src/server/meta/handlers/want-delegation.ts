@@ -2,7 +2,6 @@ import { isDirectory } from '../../../base/posix.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import type { WantDelegation, WantDelegationReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
-import { Reach } from '../reach.ts';
 
 /** Delegates directories if the policy allows it. */
 export async function wantDelegation(
@@ -65,10 +64,9 @@ interface Survey {
 }
 
 /** Sorts the directories among `inos`. Another session may hold one implicitly. */
-async function survey(ctx: SessionContext, inos: readonly number[]): Promise<Survey> {
-  const { lead, replica } = ctx;
+async function survey({ lead, replica, session }: SessionContext, inos: readonly number[]): Promise<Survey> {
   const attrs = (await findAttrs(replica.state, inos)).filter(isDirectory);
-  const reach = new Reach(ctx);
+  const reach = lead.coherence.reach(session.id);
   await reach.learn(attrs);
   lead.check();
   const found: Survey = { unheld: [], held: [] };

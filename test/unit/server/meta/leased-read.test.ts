@@ -26,7 +26,11 @@ for (const [what, named] of [
     const [holder, mover] = [1, 2].map((id) => leases.open(id, { recall() {}, close() {} }));
     for (const each of [holder!, mover!]) leases.grant(each);
     const delegations = { ready() {}, ends: {}, mayAffect: () => false };
-    const coherence = { delegations, downgrades: {}, implicit: { possibleCreator() {} } };
+    const coherence = {
+      delegations,
+      downgrades: {},
+      reach: () => ({ creatorsOf: () => [], share: () => [] }),
+    };
     const ctx = {
       lead: { leases, coherence, check() {} },
       session: { id: 1, holder },

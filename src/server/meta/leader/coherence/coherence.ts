@@ -22,12 +22,22 @@ import type { LeaseTable } from './leases/leases.ts';
 import { defaultPolicy } from './policy/default-policy.ts';
 import type { CoherencePolicy, GrantOccasion, PolicyFactory } from './policy/policy.ts';
 import { policyView } from './policy-view.ts';
+import { Reach } from './reach.ts';
 import { ReservedInos } from './reserved-inos.ts';
 import { Returns } from './returns.ts';
 import { SharedFiles } from './shared-files.ts';
 import { TimeSlices } from './time-slices.ts';
 
-const PARTS = { DelegationTable, ImplicitDelegations, GrantAdmission, SharedFiles, HolderAccess, Downgrades };
+const PARTS = {
+  DelegationTable,
+  ImplicitDelegations,
+  GrantAdmission,
+  DirectoryRecalls,
+  SharedFiles,
+  HolderAccess,
+  Downgrades,
+  Reach,
+};
 
 /** Replacements for the classes that Coherence is made of. Tests plant their mistakes with them. */
 export type CoherenceParts = Partial<typeof PARTS>;
@@ -67,6 +77,8 @@ export class Coherence {
   readonly recalls: DirectoryRecalls;
   readonly downgrades: Downgrades;
   readonly slices: TimeSlices;
+  /** Makes the Reach for one request of a session. */
+  readonly reach: (session: number) => Reach;
   readonly #c: CoherenceComponents;
   readonly #reserved = new ReservedInos();
   readonly #fileLevel: FileLevel;
@@ -89,7 +101,7 @@ export class Coherence {
     this.implicit = new parts.ImplicitDelegations(replica.state, this.#reserved);
     this.admission = new parts.GrantAdmission({ ...base, implicit: this.implicit });
     const holderOf = (file: number): number | undefined => this.delegations.holderOf(file);
-    this.recalls = new DirectoryRecalls({ ...base, holderOf }, options.recalledFilesMax);
+    this.recalls = new parts.DirectoryRecalls({ ...base, holderOf }, options.recalledFilesMax);
     this.#files = new parts.SharedFiles({ ...base, recalls: this.recalls });
     const newAccess: DowngradesComponents['newAccess'] = (stream) =>
       new parts.HolderAccess(
@@ -97,6 +109,8 @@ export class Coherence {
         options.idleRootMs,
       );
     this.downgrades = new parts.Downgrades({ ...base, returns, newAccess });
+    const reached = { ...base, implicit: this.implicit, downgrades: this.downgrades };
+    this.reach = (session) => new parts.Reach(reached, session);
     this.slices = new TimeSlices({
       ...base,
       admission: this.admission,

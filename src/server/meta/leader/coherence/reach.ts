@@ -1,22 +1,31 @@
-import { coveringDirectory } from '../../core/namespace/delegations.ts';
-import { findAttrs, lookup } from '../../core/namespace/read.ts';
-import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { SessionContext } from './context.ts';
-import type { Obstacle } from './leader/coherence/downgrades.ts';
+import { coveringDirectory } from '../../../../core/namespace/delegations.ts';
+import { findAttrs, lookup } from '../../../../core/namespace/read.ts';
+import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
+import type { Replica } from '../../replica.ts';
+import type { DelegationTable } from './delegation-table.ts';
+import type { Downgrades, Obstacle } from './downgrades.ts';
+import type { ImplicitDelegations } from './implicit-delegations.ts';
 
-type Context = Pick<SessionContext, 'lead' | 'session' | 'replica'>;
+interface Components {
+  readonly replica: Pick<Replica, 'state'>;
+  readonly delegations: DelegationTable;
+  readonly implicit: ImplicitDelegations;
+  readonly downgrades: Downgrades;
+}
 
 /**
  * The delegations of other sessions that one request meets. That includes the roots of implicit
  * delegations. What was learned about those stays true, or becomes too cautious.
  */
 export class Reach {
-  readonly #ctx: Context;
+  readonly #c: Components;
+  readonly #session: number;
   /** For each known directory: itself, and the directories whose delegations may include it. */
   readonly #roots = new Map<number, readonly number[]>([[0, []]]);
 
-  constructor(ctx: Context) {
-    this.#ctx = ctx;
+  constructor(components: Components, session: number) {
+    this.#c = components;
+    this.#session = session;
   }
 
   /**
@@ -30,14 +39,10 @@ export class Reach {
       if (this.#roots.has(directory)) continue;
       const above = directory === attr.ino && attr.parent !== 0 ? this.#roots.get(attr.parent) : undefined;
       hasAsked ||= above === undefined;
-      this.#roots.set(directory, [directory, ...(above ?? (await this.#rootsOver(directory)))]);
+      const roots = above ?? (await this.#c.implicit.rootsOver(this.#session, directory));
+      this.#roots.set(directory, [directory, ...roots]);
     }
     return hasAsked;
-  }
-
-  #rootsOver(directory: number): Promise<number[]> {
-    const { lead, session } = this.#ctx;
-    return lead.coherence.implicit.rootsOver(session.id, directory);
   }
 
   /** The inodes whose delegations may include these. `learn` must have been given them. */
@@ -50,8 +55,7 @@ export class Reach {
 
   /** The delegations of other sessions that may include it. `learn` must have been given it. */
   foreignRootsOf(attr: Attr): number[] {
-    const { lead, session } = this.#ctx;
-    return lead.coherence.delegations.heldByOthers(session.id, [...this.rootsOf([attr])]);
+    return this.#c.delegations.heldByOthers(this.#session, [...this.rootsOf([attr])]);
   }
 
   /**
@@ -59,24 +63,20 @@ export class Reach {
    * Shared from now on. `learn` must have been given them. Their rows were read after `flushes`.
    */
   share(attrs: Iterable<Attr>, flushes: number): Obstacle[] {
-    return this.obstacles(attrs, (obstacle) => this.#ctx.lead.coherence.downgrades.share(obstacle, flushes));
+    return this.obstacles(attrs, (obstacle) => this.#c.downgrades.share(obstacle, flushes));
   }
 
   /** Whether `share` would find no obstacle for rows that are read now. It changes no state. */
   canShare(attr: Attr): boolean {
-    return (
-      this.obstacles([attr], (obstacle) => this.#ctx.lead.coherence.downgrades.canShare(obstacle)).length ===
-      0
-    );
+    return this.obstacles([attr], (obstacle) => this.#c.downgrades.canShare(obstacle)).length === 0;
   }
 
   /** The delegations of other sessions over these inodes, except where `isShared` holds. */
   obstacles(attrs: Iterable<Attr>, isShared?: (obstacle: Obstacle) => boolean): Obstacle[] {
-    const { lead, session } = this.#ctx;
     const obstacles: Obstacle[] = [];
     const check = (root: number, directory: number): void => {
-      const holder = lead.coherence.delegations.holderOf(root) ?? session.id;
-      if (holder === session.id) return;
+      const holder = this.#c.delegations.holderOf(root) ?? this.#session;
+      if (holder === this.#session) return;
       const obstacle = { holder, root, directory };
       if (isShared?.(obstacle) !== true) obstacles.push(obstacle);
     };
@@ -98,10 +98,10 @@ export class Reach {
    * because a client changes all cached files of its directories.
    */
   rivalFor(attr: Attr): number | undefined {
-    const { lead, session } = this.#ctx;
-    const holder = lead.coherence.delegations.holderOf(attr.ino);
+    const { delegations } = this.#c;
+    const holder = delegations.holderOf(attr.ino);
     const isRival =
-      holder !== session.id && lead.coherence.delegations.holderOf(coveringDirectory(attr)) === session.id;
+      holder !== this.#session && delegations.holderOf(coveringDirectory(attr)) === this.#session;
     return isRival ? holder : undefined;
   }
 
@@ -110,14 +110,13 @@ export class Reach {
    * commit for them, and a client may know such an inode from a downgrade or from a file handle.
    */
   async recallImplicit(inos: readonly number[]): Promise<void> {
-    const { lead, session, replica } = this.#ctx;
-    await lead.coherence.delegations.recall(await creatorsOf(this.#ctx, inos));
+    const { replica, delegations, implicit } = this.#c;
+    await delegations.recall(await this.creatorsOf(inos));
     const roots: number[] = [];
     for (const directory of new Set((await findAttrs(replica.state, inos)).map(coveringDirectory))) {
-      roots.push(...(await this.#rootsOver(directory)));
+      roots.push(...(await implicit.rootsOver(this.#session, directory)));
     }
-    await lead.coherence.delegations.recall(lead.coherence.delegations.heldByOthers(session.id, roots));
-    lead.check();
+    await delegations.recall(delegations.heldByOthers(this.#session, roots));
   }
 
   /**
@@ -125,33 +124,31 @@ export class Reach {
    * would refuse a commit for one after the other. Undefined: no other session holds a directory.
    */
   recallEntries(entries: readonly { parent: number; name: Uint8Array }[]): Promise<void> | undefined {
-    const { lead, session, replica } = this.#ctx;
-    const { delegations } = lead.coherence;
-    const foreign = entries.filter(({ parent }) => delegations.heldByOthers(session.id, [parent]).length > 0);
+    const { replica, delegations } = this.#c;
+    const foreign = entries.filter(
+      ({ parent }) => delegations.heldByOthers(this.#session, [parent]).length > 0,
+    );
     if (foreign.length === 0) return undefined;
     const found = foreign.map(async ({ parent, name }) => {
       const answer = await lookup(replica.state, parent, name).catch(() => undefined);
       return [parent, answer?.attr?.ino ?? parent];
     });
     return Promise.all(found).then((inos) =>
-      delegations.recall(delegations.heldByOthers(session.id, [...new Set(inos.flat())])),
+      delegations.recall(delegations.heldByOthers(this.#session, [...new Set(inos.flat())])),
     );
   }
-}
 
-/**
- * The holder of a delegation can create inodes that the cluster does not have yet. Returns the
- * delegations under which an inode of `inos` may be one of them. It first waits until the
- * delegations of former leaders are loaded.
- */
-export async function creatorsOf(
-  { lead, session, replica }: Context,
-  inos: readonly number[],
-): Promise<number[]> {
-  const { delegations, implicit } = lead.coherence;
-  await delegations.ready();
-  const suspects = inos.filter((ino) => implicit.possibleCreator(session.id, ino) !== undefined);
-  if (suspects.length === 0) return [];
-  const known = new Set((await findAttrs(replica.state, suspects)).map(({ ino }) => ino));
-  return suspects.flatMap((ino) => (known.has(ino) ? [] : implicit.rootsOfCreator(session.id, ino)));
+  /**
+   * The holder of a delegation can create inodes that the cluster does not have yet. Returns the
+   * delegations under which an inode of `inos` may be one of them. It first waits until the
+   * delegations of former leaders are loaded.
+   */
+  async creatorsOf(inos: readonly number[]): Promise<number[]> {
+    const { replica, delegations, implicit } = this.#c;
+    await delegations.ready();
+    const suspects = inos.filter((ino) => implicit.possibleCreator(this.#session, ino) !== undefined);
+    if (suspects.length === 0) return [];
+    const known = new Set((await findAttrs(replica.state, suspects)).map(({ ino }) => ino));
+    return suspects.flatMap((ino) => (known.has(ino) ? [] : implicit.rootsOfCreator(this.#session, ino)));
+  }
 }
