@@ -27,9 +27,9 @@ export interface CurrentRead<T> {
   readonly onRead?: (result: ReadResult<T>) => void;
 }
 
-/** A read that has lost its downgrades this often recalls the delegations. */
+/** Number of lost downgrades after which a read recalls the delegations. */
 const DOWNGRADES_PER_READ_MAX = 6;
-/** A read waits this long for the holders of its extras. A busy one answers sooner. */
+/** The longest wait of a read for the holders of its extras. A busy holder answers sooner. */
 const EXTRAS_WAIT_MS = 250;
 
 /**

@@ -10,7 +10,7 @@ import type { MetaCache } from '../cache/meta-cache.ts';
  * ancestors need not be delegated. Another client can make `moved` an ancestor of the target only
  * by a move whose own check reads `moved`, and that waits for the pending changes of this client.
  *
- * The walk ends at the first directory above `moved`. So it stays inside the path of a client.
+ * The search ends at the first directory above `moved`. So it stays inside a client's subtree.
  */
 export function leasedAncestry(cache: Pick<MetaCache, 'attr'>): Ancestry {
   let known: { readonly moved: Attr; readonly above: ReadonlySet<number> } | undefined;

@@ -24,7 +24,7 @@ import type { HeldDelegations } from './rights/held-delegations.ts';
 export interface DelegatedTree {
   readonly cache: MetaCache;
   readonly delegations: HeldDelegations;
-  /** The current attributes of an inode that a delegation covers. Undefined: not known. */
+  /** The current attributes of a delegated inode. Undefined: not known. */
   readonly ownAttr: (ino: number) => Attr | undefined;
   /** The cluster has at least this level. */
   readonly level: () => number;
@@ -96,7 +96,7 @@ export function commitLocally(
         attrs.some(({ ino }) => ino === attr.ino) || ops.some((op) => nodeMadeBy(op)?.ino === attr.ino);
       assert(isOwn, 'a changed inode is delegated, or is new and has a reserved number');
       if (attr.names?.home === undefined) continue;
-      // The file may have got another home, which the change has not read.
+      // The file may have got another primary parent, which the change has not read.
       const delegation = delegations.delegationOf(delegations.unitOf(attr));
       if (delegation === undefined) return undefined;
       reliesOn.push(delegation);
@@ -146,7 +146,7 @@ function numbered(ops: readonly Op[], first: number | undefined): readonly Op[] 
 
 /**
  * A copy of the operation, with its own names and values. A front end uses their memory again as
- * soon as the change is answered. Content is not copied, because the file system never changes it.
+ * soon as the change is acknowledged. Content is not copied: the file system never changes it.
  */
 function ownBytes(op: Op): Op {
   const { body } = op;

@@ -20,8 +20,8 @@ export function missingFile({ cache, delegations }: DelegatedTree, op: Op): Ino 
 }
 
 /**
- * Guesses the rows that a local commit of `op` will lack. The answer to a commit does not bring
- * them. So without one read, each change would wait for the cluster. A wrong guess costs only time.
+ * Predicts the rows that a local commit of `op` will lack. The answer to a commit does not bring
+ * them. So without one read, each change would wait for the cluster. A mistake costs only time.
  */
 export function missingRows({ cache, ownAttr }: DelegatedTree, op: Op): MissingRows | undefined {
   const lacksXattrs = (ino: number, isRead = false): boolean => isRead && cache.xattrs(ino) === undefined;

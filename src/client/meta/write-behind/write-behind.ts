@@ -108,7 +108,7 @@ export class WriteBehind {
   /** Further directories to return with recalled ones. */
   yieldedWith: (recalled: readonly number[]) => readonly number[] = () => [];
   recalls = 0;
-  /** Commits that the cluster decides while a program waits. */
+  /** Number of commits that the cluster decides while a program waits. */
   awaitedCommits = 0;
   /** The session has had an earlier connection. */
   #wasConnected = false;
@@ -127,7 +127,7 @@ export class WriteBehind {
     const { delegations, log, slices } = this;
     const ownAttr = (ino: number): Attr | undefined => {
       const attr = cache.attr(ino);
-      return attr !== undefined && delegations.covers(attr) ? attr : undefined;
+      return attr !== undefined && delegations.includes(attr) ? attr : undefined;
     };
     this.#policy = parts.policy({ timers, log, explicit: delegations.explicit });
     this.#tree = { cache, delegations, ownAttr, level: () => hooks.level() };
@@ -289,7 +289,7 @@ export class WriteBehind {
 
   /** Whether other clients need a recall to change the inode. They may be able to read it. */
   owns(attr: Attr): boolean {
-    return this.delegations.covers(attr);
+    return this.delegations.includes(attr);
   }
 
   /** Whether the inode is delegated to this client, and no other client can have a lease on it. */

@@ -130,7 +130,7 @@ async function lockersOf({ lead, replica }: SessionContext, [op]: readonly Op[])
   return [...new Set([...held, ...waiting].map(({ session }) => session))];
 }
 
-/** The command for the log. It may also delegate the files that it makes, except in a replay. */
+/** The command for the log. It may also delegate its new files, except in a reintegration. */
 function withFileGrants(
   { lead, session }: SessionContext,
   request: CommitRequest,
@@ -145,7 +145,7 @@ function withFileGrants(
   return Command.encode({ body: { $case, value: { ...value, delegatesFiles } } }).finish();
 }
 
-/** A batch, a replay and a commit with credit were answered already, so no quota refuses them. */
+/** No quota refuses a batch, a reintegration, or a commit that a quota grant has paid for. */
 function propose(
   ctx: SessionContext,
   { answered, credited }: CommitRequest,
@@ -182,7 +182,7 @@ async function decideUndelegated(
   }
 }
 
-/** A mount looks a name up before it changes it. So these errors mean that another was faster. */
+/** A mount looks a name up before it changes it. So these errors mean that a rival was faster. */
 function hasLostRace({ outcome: { result } }: Applied): boolean {
   return (
     result.body?.$case === 'rejected' && ['ENOENT', 'EEXIST'].includes(errnoName(result.body.value.errno))

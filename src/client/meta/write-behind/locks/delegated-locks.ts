@@ -42,7 +42,7 @@ import { CachedRows } from '../cached-rows.ts';
 import type { ChangeLog } from '../log/change-log.ts';
 import type { HeldDelegations } from '../rights/held-delegations.ts';
 import type { ClientTimeSlices } from '../rights/time-slices.ts';
-import { coverFor, isCovered } from './lock-escalation.ts';
+import { escalationFor, isWithin } from './lock-escalation.ts';
 import { isSecured, isUnreported, type LockedFile, LockReports } from './lock-reports.ts';
 
 interface SharedFile {
@@ -57,7 +57,7 @@ export interface DelegatedLocksComponents {
   readonly delegations: HeldDelegations;
   readonly log: ChangeLog;
   readonly slices: Pick<ClientTimeSlices, 'isContended'>;
-  /** The current attributes of an inode that a delegation covers. Undefined: not known. */
+  /** The current attributes of a delegated inode. Undefined: not known. */
   readonly ownAttr: (ino: number) => Attr | undefined;
 }
 
@@ -68,7 +68,7 @@ export interface DelegatedLocksHooks {
   onLocksLost(ino: number): void;
 }
 
-/** Whether an operation is about locks, or a delegation may not cover a file after it. */
+/** Whether an operation is about locks, or may take a file out of its delegation. */
 const isLeaving = (op: Op): boolean =>
   hasSubject(op.body, 'locks') || (hasSubject(op.body, 'names') && nodeMadeBy(op) === undefined);
 
@@ -86,16 +86,16 @@ export class DelegatedLocks {
   readonly #c: DelegatedLocksComponents;
   readonly #hooks: DelegatedLocksHooks;
   readonly #files = new Map<number, LockedFile>();
-  /** Reads of `readLocks` under way, by inode. */
+  /** Calls of `readLocks` under way, by inode. */
   readonly #reads = new Map<number, Promise<void>>();
   /** Number of requests by inode that the cluster has to decide, and has not answered. */
   readonly #asked = new Map<number, number>();
-  /** Inodes in which other clients had locks. They are read again later, or after a new grant. */
+  /** Inodes in which other clients had locks. A pause or a new grant precedes the next read. */
   readonly #shared = new LruMap<number, SharedFile>(DELEGATED_LOCK_FILES_MAX);
-  /** Covers under way, by inode. */
-  readonly #covering = new Map<number, Promise<void>>();
+  /** Escalations under way, by inode. */
+  readonly #escalating = new Map<number, Promise<void>>();
   #timer: TimerHandle | undefined;
-  /** Requests that were decided here. */
+  /** Number of requests that were decided locally. */
   decided = 0;
 
   constructor(components: DelegatedLocksComponents, hooks: DelegatedLocksHooks) {
@@ -114,45 +114,47 @@ export class DelegatedLocks {
   // Requests --------------------------------------------------------------------------------------
 
   /**
-   * Must be called, and awaited, before `decide`. What was written under an exclusive lock is
-   * durable before the lock is given back. Never rejects.
+   * Must be called, and awaited, before `decide`. Data that was written under an exclusive lock is
+   * durable before the lock is released. Never rejects.
    */
   prepare(wanted: SetLock): Promise<void> | undefined {
     const { ino, type } = wanted;
     const file = this.#files.get(ino);
     if (file === undefined) {
-      // In a time slice, a lock from the cluster is kept as the cover of the next ones.
+      // In a time slice, a lock from the cluster is kept as the escalation for the next ones.
       const isWorthReading = type !== F_UNLCK || this.#isContended(this.#delegationOf(ino)?.ino);
       const reading = this.#reads.get(ino) ?? (isWorthReading ? this.#read(wanted) : undefined);
       return reading?.then(() => (this.#files.has(ino) ? this.prepare(wanted) : undefined));
     }
     const { log } = this.#c;
-    return this.#cover(file, wanted) ?? (log.touches(ino) && weakens(file, wanted) ? log.flush() : undefined);
+    return (
+      this.#escalate(file, wanted) ?? (log.touches(ino) && weakens(file, wanted) ? log.flush() : undefined)
+    );
   }
 
-  /** Takes a cover for the request, if it needs one. That flushes the log. Never rejects. */
-  #cover(file: LockedFile, wanted: SetLock): Promise<void> | undefined {
+  /** Takes an escalation if the request needs one. That flushes the log. Never rejects. */
+  #escalate(file: LockedFile, wanted: SetLock): Promise<void> | undefined {
     const { ino } = file;
-    const lock = this.#uncovered(file, wanted);
+    const lock = this.#unescalated(file, wanted);
     if (lock === undefined) return undefined;
-    const earlier = this.#covering.get(ino);
+    const earlier = this.#escalating.get(ino);
     if (earlier !== undefined) return earlier.then(() => this.prepare(wanted));
-    const cover = coverFor(file.held, lock);
-    if (cover === undefined) return undefined;
+    const escalation = escalationFor(file.held, lock);
+    if (escalation === undefined) return undefined;
     this.#makeRoom(file);
-    const covering = this.reports.cover(file, cover).finally(() => this.#covering.delete(ino));
-    this.#covering.set(ino, covering);
+    const escalating = this.reports.escalate(file, escalation).finally(() => this.#escalating.delete(ino));
+    this.#escalating.set(ino, escalating);
     this.#arm();
-    return covering;
+    return escalating;
   }
 
-  /** The lock that the request would get, if it needs a cover and has none. Never throws. */
-  #uncovered(file: LockedFile, wanted: SetLock): Lock | undefined {
+  /** The lock that the request would get, if it lacks a necessary escalation. Never throws. */
+  #unescalated(file: LockedFile, wanted: SetLock): Lock | undefined {
     if (wanted.type >= F_UNLCK) return undefined;
     const hasRival = this.#c.timers.nowMs() < file.rivalUntilMs || this.#isContended(this.rootOf(file.ino));
     if (!hasRival || rangeOf(wanted.range) === undefined) return undefined;
     const lock = lockWanted(wanted, 0);
-    return isCovered(file.secured, lock) || file.held.some((other) => conflicts(other, lock))
+    return isWithin(file.secured, lock) || file.held.some((other) => conflicts(other, lock))
       ? undefined
       : lock;
   }
@@ -172,7 +174,7 @@ export class DelegatedLocks {
 
   #decide(wanted: SetLock): CommitOk | undefined {
     const file = this.#files.get(wanted.ino);
-    if (file === undefined || this.#uncovered(file, wanted) !== undefined) return undefined;
+    if (file === undefined || this.#unescalated(file, wanted) !== undefined) return undefined;
     if (file.held.length >= DELEGATED_LOCKS_MAX && mayAddRange(file, wanted)) return undefined;
     const ok = this.#grantPlain(file, wanted) ?? this.#runStateMachine(file, wanted);
     if (isUnreported(file)) this.#arm();
@@ -247,7 +249,7 @@ export class DelegatedLocks {
     return false;
   }
 
-  /** Number of files about whose locks the cluster does not have the latest yet. */
+  /** Number of files whose latest locks the cluster does not have yet. */
   get unreported(): number {
     return [...this.#files.values()].filter(isUnreported).length;
   }

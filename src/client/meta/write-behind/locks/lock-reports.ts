@@ -10,9 +10,9 @@ import type { Delegation, Op, SetLock, Time } from '../../../../gen/ringfs/v1/na
 import { DELEGATED_LOCKS_MAX } from '../../../limits.ts';
 import type { ChangeLog } from '../log/change-log.ts';
 import type { HeldDelegations } from '../rights/held-delegations.ts';
-import { isCovered } from './lock-escalation.ts';
+import { isWithin } from './lock-escalation.ts';
 
-/** A release that fails so often is at fault itself. Its lock ends with the session. */
+/** Number of failures after which a release is given up. Its lock then ends with the session. */
 const RELEASE_TRIES_MAX = 8;
 
 /** A file in which no other client has locks. */
@@ -50,17 +50,17 @@ export function isUnreported({ held, reported }: LockedFile): boolean {
 }
 
 export const isSecured = ({ held, secured }: LockedFile): boolean =>
-  held.every((lock) => isCovered(secured, lock));
+  held.every((lock) => isWithin(secured, lock));
 
 /**
  * Brings the locks that this client has decided into its log of changes. The cluster refuses those
- * changes if the delegation has ended. The locks are lost then, unless they have covers.
+ * changes if the delegation has ended. The locks are lost then, unless they are escalated.
  */
 export class LockReports {
   readonly #log: ChangeLog;
   readonly #delegations: HeldDelegations;
   readonly #hooks: LockReportsHooks;
-  /** Inodes whose locks are among the pending changes. With the number of the last report. */
+  /** The number of the last report, for each inode whose locks are among the pending changes. */
   readonly #reporting = new Map<number, number>();
   #lastLoss: Loss = {};
   #reports = 0;
@@ -134,21 +134,21 @@ export class LockReports {
     const { ino, held, reported } = file;
     const releases = releasesOf(ino, [...reported, ...held]);
     const lost = (): void => this.#lost(ino, releases);
-    const hasCovers = isSecured(file);
+    const isEscalated = isSecured(file);
     file.reported = held;
-    file.secured = hasCovers ? held : [];
-    if (hasCovers) this.#narrow(file, reported, lost);
+    file.secured = isEscalated ? held : [];
+    if (isEscalated) this.#narrow(file, reported, lost);
     else this.#append(ino, [...releases, ...held.map((lock) => lockOp(ino, lock))], this.#over(file), lost);
   }
 
-  /** Takes a cover. It is among the `secured` locks afterwards, if all went well. Never rejects. */
-  async cover(file: LockedFile, cover: Lock): Promise<void> {
-    const areShared = [...file.reported, cover].every((lock) => !lock.exclusive);
+  /** Takes an escalation. On success, it is among the `secured` locks. Never rejects. */
+  async escalate(file: LockedFile, escalation: Lock): Promise<void> {
+    const areShared = [...file.reported, escalation].every((lock) => !lock.exclusive);
     if (!areShared || !isSecured(file) || file.reported.length >= DELEGATED_LOCKS_MAX) this.report(file);
-    const reported = withLock(file.reported, cover);
+    const reported = withLock(file.reported, escalation);
     file.reported = reported;
     let isRefused = false;
-    this.#append(file.ino, [lockOp(file.ino, cover)], this.#over(file), () => {
+    this.#append(file.ino, [lockOp(file.ino, escalation)], this.#over(file), () => {
       isRefused = true;
     });
     await this.#log.flush();
@@ -156,16 +156,16 @@ export class LockReports {
   }
 
   /**
-   * Cuts covers down to the held locks. It frees no held byte in between, because a waiter would
-   * get it.
+   * Cuts escalations down to the held locks. It frees no held byte in between, because a waiter
+   * would get that byte.
    *
    * If the delegation has ended, only the releases are sent again. The cluster takes those even in
-   * another client's delegation. A shared lock within an exclusive cover then stays exclusive.
+   * another client's delegation. A shared lock in an exclusive escalation then stays exclusive.
    */
-  #narrow(file: LockedFile, covers: readonly Lock[], lost: () => void): void {
+  #narrow(file: LockedFile, escalations: readonly Lock[], lost: () => void): void {
     const { ino } = file;
     const sessionsLost = this.#sessionsLost;
-    const unused = (): Op[] => file.held.reduce(withoutRange, covers).map((lock) => unlockOp(ino, lock));
+    const unused = (): Op[] => file.held.reduce(withoutRange, escalations).map((lock) => unlockOp(ino, lock));
     this.#append(ino, [...unused(), ...file.held.map((lock) => lockOp(ino, lock))], this.#over(file), () => {
       const releases = unused();
       if (sessionsLost !== this.#sessionsLost || this.#hooks.decides(file) || !isSecured(file)) lost();
@@ -183,7 +183,7 @@ export class LockReports {
     this.#hooks.onLost(ino);
   }
 
-  /** The releases need no delegation, but their batch can be stranded all the same. */
+  /** The releases need no delegation, but their batch can still be rejected. */
   #release(ino: number, releases: readonly Op[], tries: number): void {
     const sessionsLost = this.#sessionsLost;
     this.#append(ino, releases, [], () => {

@@ -14,7 +14,7 @@ import type { Footprint } from '../../replay/steps.ts';
 const OP_NUMBERS_BYTES = 100;
 const EXTENT_NUMBERS_BYTES = 70;
 
-/** A change that this client has answered and that the cluster does not have yet. */
+/** A change that this client has acknowledged, and that the cluster does not have yet. */
 export interface PendingChange {
   readonly time: Time;
   ops: readonly Op[];
@@ -24,11 +24,11 @@ export interface PendingChange {
   /** To be called when the content of `blocks` is not needed any more. */
   unpin?: (() => void) | undefined;
   readonly inos: readonly number[];
-  /** Directories whose entries it has changed. */
+  /** Directories whose entries the change has edited. */
   readonly directories: readonly number[];
-  /** Absent for locks, which are never replayed. */
+  /** Absent for locks, which are never reintegrated. */
   readonly footprint?: Footprint;
-  /** For locks. Called if the cluster does not get them with their batch. */
+  /** Set for locks. Called if the cluster does not get the locks with their batch. */
   readonly onLost?: (() => void) | undefined;
 }
 

@@ -37,7 +37,7 @@ type TreeChange = PendingChange & AnsweredChange;
 
 const isTreeChange = (change: PendingChange): change is TreeChange => change.footprint !== undefined;
 
-interface Stranded {
+interface Rejected {
   readonly number: number;
   readonly changes: readonly PendingChange[];
   readonly uploads: ChangeBatch['uploads'];
@@ -52,22 +52,22 @@ export interface ChangeLogHooks {
    */
   send(batch: BatchBody | Promise<BatchBody>, uploadAgain: () => Promise<BatchBody>): Promise<CommitResult>;
   readonly replay: ReplayPort;
-  /** A replay of changes of these inodes begins or ends. Their versions may differ afterwards. */
+  /** A reintegration in these inodes begins or ends. Their versions may differ afterwards. */
   onReplay(inos: readonly number[]): void;
-  /** A stranded batch is not pending any more. */
+  /** A rejected batch is not pending any more. */
   onReplayed(): void;
-  /** Changes of these inodes were acknowledged to programs, and did not take effect as answered. */
+  /** Changes of these inodes were acknowledged to programs, and did not take effect that way. */
   onLost(inos: readonly number[], error: FsError): void;
 }
 
 /**
- * The changes that this client has answered before the cluster has them, in order. They are sent in
- * batches, each at the latest BATCH_DELAY_MS after its first change. fsync(2) waits for `flush`.
+ * The changes that this client has acknowledged locally, in order. They are sent in batches, each
+ * at the latest BATCH_DELAY_MS after its first change. fsync(2) waits for `flush`.
  *
  * Batches that are full of small files wait for each other, and share a pack. They are a group.
  *
- * A batch whose delegations or whose session have ended is stranded. It stays pending until it is
- * replayed.
+ * A batch whose delegations or whose session have ended is rejected. It stays pending until
+ * `../../replay` has reintegrated its changes.
  */
 export class ChangeLog {
   readonly #timers: Timers;
@@ -78,14 +78,14 @@ export class ChangeLog {
   #group = [this.#open];
   #groupsInFlight = 0;
   #timer: TimerHandle | undefined;
-  /** Each resolves when its batch is applied or replayed, or has failed. */
+  /** Each resolves when its batch is applied or reintegrated, or has failed. */
   readonly #inFlight = new Map<Promise<void>, ChangeBatch>();
   /** The same batches, until the cluster has answered them or their session has ended. */
   readonly #unanswered = new Set<Promise<unknown>>();
-  readonly #stranded: Stranded[] = [];
-  #replay: Promise<void> | undefined;
-  /** The replay has begun to commit. Before, it may wait for answers and for blocks. */
-  #isReplayBegun = false;
+  readonly #rejected: Rejected[] = [];
+  #reintegration: Promise<void> | undefined;
+  /** The reintegration has begun to commit. Before, it may wait for answers and for blocks. */
+  #hasBegunCommits = false;
   readonly replays: StrandedChanges;
   /** Number of pending changes for each inode. */
   readonly #pendingByIno = new Map<number, number>();
@@ -113,12 +113,12 @@ export class ChangeLog {
     this.replays = new StrandedChanges(hooks.replay, components.logger);
   }
 
-  /** Nothing may be answered or read ahead until `flush` resolves. */
+  /** Whether a reintegration runs. Write-behind and prefetch then wait until `flush` resolves. */
   get replaying(): boolean {
-    return this.#replay !== undefined;
+    return this.#reintegration !== undefined;
   }
 
-  /** Changes that the cluster does not have yet. */
+  /** Number of changes that the cluster does not have yet. */
   get pending(): number {
     return this.#pending;
   }
@@ -160,12 +160,12 @@ export class ChangeLog {
     return this.#pendingEntries.has(directory);
   }
 
-  /** Adds a change that was applied to the cache. `reliesOn` are the delegations that cover it. */
+  /** Adds a change that was applied to the cache. `reliesOn` are the delegations that allow it. */
   append(change: PendingChange, reliesOn: readonly Delegation[]): void {
     const { ops, blocks, inos, directories, footprint } = change;
     if (footprint !== undefined) {
-      assert(reliesOn.length > 0, 'a delegation covers each change of the tree');
-      assert(!this.replaying, 'no change is answered during a replay');
+      assert(reliesOn.length > 0, 'each change of the tree relies on a delegation');
+      assert(!this.replaying, 'no change is acknowledged during a reintegration');
     }
     const costlyOps = ops.filter(isCostly).length;
     const bytes = bytesOf(ops);
@@ -230,7 +230,7 @@ export class ChangeLog {
 
   /**
    * Waits for the pending changes of an inode. Returns whether its present version has then become
-   * that of the cluster. After a replay or a loss, that number may stand for another change.
+   * that of the cluster. After a reintegration or a loss, that number may stand for another change.
    */
   async confirmsVersion(ino: number): Promise<boolean> {
     if (!this.touches(ino)) return true;
@@ -248,7 +248,7 @@ export class ChangeLog {
     await Promise.race(this.#inFlight.keys());
   }
 
-  /** Undefined if no change is pending, or if a replay has applied an unknown part of them. */
+  /** Undefined if no change is pending, or if a reintegration has applied an unknown part. */
   unsent(): UnsentChanges | undefined {
     const batches = this.#unsentBatches();
     return batches.length === 0 ? undefined : toUnsent(batches, this.replays.places);
@@ -259,7 +259,7 @@ export class ChangeLog {
   }
 
   #unsentBatches(): AnsweredChange[][] {
-    if (this.#isReplayBegun) return [];
+    if (this.#hasBegunCommits) return [];
     return this.#batches
       .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
       .filter((changes) => changes.length > 0);
@@ -270,7 +270,7 @@ export class ChangeLog {
     this.#isAbandoned = true;
   }
 
-  /** Replays the changes of a client that has ended. This one has made none. Throws FsError. */
+  /** Reintegrates the changes of an ended client, before any own change. Throws FsError. */
   async adopt(unsent: UnsentChanges, adoption: Adoption): Promise<ReplayReport> {
     assert(this.changes === 0, 'a client adopts changes before it makes any');
     const { replays } = this;
@@ -336,17 +336,17 @@ export class ChangeLog {
       .send(body, uploadAgain)
       .then((result) => this.#answered(batch, result))
       .catch((error: unknown) => this.#failed(batch, error))
-      .then((stranded) => {
+      .then((rejected) => {
         this.#unanswered.delete(answer);
-        if (stranded === undefined) return false;
-        this.#stranded.push({ number, changes: batch.changes, uploads: batch.uploads, ...stranded });
-        this.#replay ??= this.#replayStranded();
+        if (rejected === undefined) return false;
+        this.#rejected.push({ number, changes: batch.changes, uploads: batch.uploads, ...rejected });
+        this.#reintegration ??= this.#reintegrateRejected();
         return true;
       });
     this.#unanswered.add(answer);
-    const isStranded = await answer;
+    const isRejected = await answer;
     this.answerMs = this.#timers.nowMs() - startMs;
-    if (isStranded) await this.#replay;
+    if (isRejected) await this.#reintegration;
     this.#inFlight.delete(done.promise);
     if (endsGroup) this.#groupsInFlight--;
     this.#pending -= batch.changes.length;
@@ -362,30 +362,30 @@ export class ChangeLog {
       assert(counted === 0, 'only pending changes are counted');
       this.replays.idle();
     }
-    if (isStranded) this.#hooks.onReplayed();
+    if (isRejected) this.#hooks.onReplayed();
     done.resolve();
   }
 
   /** Never rejects. */
-  async #replayStranded(): Promise<void> {
+  async #reintegrateRejected(): Promise<void> {
     do {
       // Later batches rely on the same delegations. Those in doubt are judged together.
       this.seal();
       do await Promise.all(this.#unanswered);
       while (this.#unanswered.size > 0);
-      const batches = this.#stranded.splice(0).sort((a, b) => a.number - b.number);
+      const batches = this.#rejected.splice(0).sort((a, b) => a.number - b.number);
       await Promise.all(batches.flatMap(({ uploads }) => uploads));
-      assert(!this.#open.changes.some(isTreeChange), 'all changes of the tree are sent before a replay');
-      this.#isReplayBegun = true;
-      await this.#replayBatches(batches);
+      assert(!this.#open.changes.some(isTreeChange), 'a reintegration leaves no change unsent');
+      this.#hasBegunCommits = true;
+      await this.#reintegrate(batches);
       for (const { changes } of batches) for (const { onLost } of changes) onLost?.();
-    } while (this.#stranded.length > 0);
-    this.#replay = undefined;
-    this.#isReplayBegun = false;
+    } while (this.#rejected.length > 0);
+    this.#reintegration = undefined;
+    this.#hasBegunCommits = false;
   }
 
-  async #replayBatches(stranded: readonly Stranded[]): Promise<void> {
-    const batches = stranded.map((batch) => ({ ...batch, changes: batch.changes.filter(isTreeChange) }));
+  async #reintegrate(rejected: readonly Rejected[]): Promise<void> {
+    const batches = rejected.map((batch) => ({ ...batch, changes: batch.changes.filter(isTreeChange) }));
     const changes = batches.flatMap((batch) => batch.changes);
     if (changes.length === 0) return;
     const inos = [...new Set(changes.flatMap((change) => change.inos))];
@@ -423,8 +423,8 @@ export class ChangeLog {
     }
   }
 
-  /** Returns undefined unless the batch is stranded. So does `#failed`. */
-  #answered(batch: ChangeBatch, { body }: CommitResult): Pick<Stranded, 'maybeApplied'> | undefined {
+  /** Returns undefined unless the batch is rejected. So does `#failed`. */
+  #answered(batch: ChangeBatch, { body }: CommitResult): Pick<Rejected, 'maybeApplied'> | undefined {
     if (body?.$case !== 'batch') {
       throw new FsError('EIO', `a batch was answered with ${body?.$case ?? 'nothing'}`);
     }
@@ -437,7 +437,7 @@ export class ChangeLog {
     return undefined;
   }
 
-  #failed(batch: ChangeBatch, cause: unknown): Pick<Stranded, 'maybeApplied'> | undefined {
+  #failed(batch: ChangeBatch, cause: unknown): Pick<Rejected, 'maybeApplied'> | undefined {
     if (cause instanceof SessionEnded) return { maybeApplied: cause.maybeApplied };
     const isKnown = cause instanceof FsError;
     this.#lost(

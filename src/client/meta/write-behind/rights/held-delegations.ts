@@ -56,7 +56,7 @@ export class HeldDelegations {
   }
 
   /**
-   * The inode whose delegation would cover this one: a delegated file itself, or else a directory.
+   * The inode whose delegation would include this one: a delegated file itself, or a directory.
    * The cluster may delete a file without a name at any time, so such a file has no write-behind.
    */
   unitOf(attr: Attr): number {
@@ -103,7 +103,7 @@ export class HeldDelegations {
     return [grant?.group, this.#implicitOf(directory)?.group].filter((group) => group !== undefined);
   }
 
-  covers(attr: Attr): boolean {
+  includes(attr: Attr): boolean {
     const unit = this.unitOf(attr);
     if (this.delegationOf(unit) === undefined) return false;
     return unit === attr.ino || this.explicit.directories.has(unit) || this.isHidden(attr);

@@ -2,7 +2,7 @@ import { LruMap } from '../../../../base/lru-map.ts';
 import type { Inodes } from '../../../../gen/ringfs/v1/meta.ts';
 
 /** An exclusive file that is forgotten costs one upgrade. */
-const OWN_FILES_MAX = 4096;
+const EXCLUSIVE_FILES_MAX = 4096;
 
 /**
  * The directories whose files stay Shared after an upgrade, and the exclusive files in them.
@@ -11,7 +11,7 @@ const OWN_FILES_MAX = 4096;
  */
 export class ClientSharedFiles {
   #directories: readonly number[] = [];
-  readonly #exclusive = new LruMap<number, true>(OWN_FILES_MAX);
+  readonly #exclusive = new LruMap<number, true>(EXCLUSIVE_FILES_MAX);
 
   get isEmpty(): boolean {
     return this.#directories.length === 0;

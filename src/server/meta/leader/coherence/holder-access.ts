@@ -18,9 +18,9 @@ import { IdleRoots } from './idle-roots.ts';
 import type { DowngradePolicy } from './policy/policy.ts';
 import type { SharedFiles } from './shared-files.ts';
 
-/** Downgraded directories of one holder. Each answer to an upgrade lists them. */
+/** Number of downgraded directories of one holder. Each answer to an upgrade lists them. */
 export const DOWNGRADES_MAX = 16_384;
-/** Directories that one flush callback names. The holder offers all that are not busy anyway. */
+/** Number of directories in one flush callback. The holder offers all idle ones anyway. */
 export const CALLBACK_DIRECTORIES_MAX = 1024;
 /** A holder that does not answer a flush callback within this time has its delegations recalled. */
 export const CALLBACK_PATIENCE_MS = 2_000;

@@ -1,6 +1,6 @@
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 
-/** Longer than the pauses of a program that still works in a tree. */
+/** Time without use after which a root is idle. It exceeds the pauses of a working program. */
 export const IDLE_ROOT_MS = 60_000;
 
 export interface IdleRootsComponents {

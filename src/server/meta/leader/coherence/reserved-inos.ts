@@ -2,11 +2,11 @@ import { RESERVED_INO_RANGES_MAX } from '../../../../base/limits.ts';
 import type { InoRange } from '../../../../gen/ringfs/v1/namespace.ts';
 
 /**
- * The inode numbers that are reserved for each session. They tell which session may have made an
- * inode ahead of the cluster. So a session is forgotten only when it ends.
+ * The inode numbers that are reserved for each session. They show which session may have made an
+ * inode by write-behind. So a session is forgotten only when it ends.
  */
 export class ReservedInos {
-  /** Ascending. */
+  /** The ranges of each session, in ascending order. */
   readonly #ranges = new Map<number, readonly InoRange[]>();
   /** The lowest number that the next new inode of each session can have. */
   readonly #next = new Map<number, number>();

@@ -14,7 +14,7 @@ import type { DirectoryRecalls } from './leases/directory-recalls.ts';
 import type { LeaseTable } from './leases/leases.ts';
 import type { CoherencePolicy } from './policy/policy.ts';
 
-/** Directories of one holder whose files stay shared. Each grant and each upgrade lists them. */
+/** Number of directories of one holder whose files stay shared. Grants and upgrades list them. */
 export const SHARED_FILES_DIRECTORIES_MAX = 256;
 
 export interface SharedFilesComponents {

@@ -14,7 +14,7 @@ export interface TimeSlicesComponents {
   readonly counters: CoherenceCounters;
   /** Whether the client of the session knows `hold_ms`. */
   readonly takesSlices: (session: number) => boolean;
-  /** The directory whose delegation covers a file, if that is known. */
+  /** The directory whose delegation includes a file, if that is known. */
   readonly directoryOf: (file: number) => number | undefined;
   readonly admission: Pick<GrantAdmission, 'accepts' | 'admitGrant'>;
   readonly delegations: Pick<
@@ -23,7 +23,7 @@ export interface TimeSlicesComponents {
   >;
 }
 
-/** A session waits for its slice, or is about to be told of it. */
+/** A session waits for its slice, or for the message that grants the slice. */
 interface Request {
   readonly session: number;
   readonly units: number[];
@@ -32,13 +32,13 @@ interface Request {
   /** The slice before it is over, although its holder may still have some of the units. */
   isDue: boolean;
   hasBegun: boolean;
-  /** Resolves when the session was told. The next request may recall the units. */
+  /** Resolves when the grant was sent to the session. The next request may recall the units. */
   readonly told: Promise<void>;
 }
 
 interface LastSlice {
   readonly toldMs: number;
-  /** From the end of the slice before it until `toldMs`. */
+  /** The time from the end of the previous slice until `toldMs`. */
   readonly handOverMs: number;
 }
 
@@ -52,7 +52,7 @@ interface LastSlice {
  */
 export class TimeSlices {
   readonly #c: TimeSlicesComponents;
-  /** By unit, in the order of service. A session has one request for a unit at most. */
+  /** The requests for each unit, in the order of service. A session has at most one of them. */
   readonly #queues = new Map<number, Request[]>();
   readonly #lastSlices = new LruMap<number, LastSlice>(DELEGATION_MEMORY_MAX);
 
@@ -106,7 +106,7 @@ export class TimeSlices {
 
   /**
    * `take` for a read. Its answer comes after the grant. So the change that follows the read is
-   * answered locally, and no late commit of the last holder recalls the answer.
+   * acknowledged locally, and no late commit of the last holder recalls the answer.
    */
   takeForRead(session: number, units: readonly number[]): Promise<void> | undefined {
     return this.#requestFor(session, units)?.told;
@@ -131,7 +131,7 @@ export class TimeSlices {
     return [...new Set(units)].filter((unit) => this.#queued(session, unit) === undefined);
   }
 
-  /** Whether others wait for a unit of the session. It must not wait for them then. */
+  /** Whether other sessions wait for a unit of this session. It must not wait for them then. */
   #isAwaitedHolder(session: number): boolean {
     const isWaiting = (request: Request): boolean => request.session !== session && !request.isDue;
     return [...this.#queues].some(

@@ -174,7 +174,7 @@ export class LeaseTable {
 
   /**
    * Registers a read of `inos`. Call it before the rows are read. It leases nothing: a read may
-   * wait for a look or a turn, and the client would have to confirm recalls of what it never had.
+   * wait for a downgrade, and the client would have to confirm recalls of inodes that it never had.
    */
   begin(lease: LeaseHolder | undefined, inos: Iterable<number>): ReadTicket {
     const ticket = new ReadTicket(lease);
@@ -266,7 +266,7 @@ export class LeaseTable {
     for (const attr of attrs) if (this.#byIno.has(attr.ino)) this.#files.note(attr);
   }
 
-  /** The directory whose delegation would cover a leased file. */
+  /** The directory whose delegation would include a leased file. */
   directoryOf(file: number): number | undefined {
     return this.#files.directoryOf(file);
   }

@@ -39,7 +39,7 @@ interface Group {
 /** What a session has done lately. */
 interface Trail {
   changedMs: number;
-  /** The directories of its last crossings in a row, other than with members of its group. */
+  /** The directories of its last consecutive crossings, other than with members of its group. */
   readonly crossed: LruMap<number, Directory>;
   crossedMs: number;
 }
@@ -50,7 +50,7 @@ interface Trail {
  * the whole group.
  *
  * A crossing is a change of a directory that another session has changed last. Sessions with many
- * crossings in a row roam, and become members. Each crossing between members adds its directory.
+ * consecutive crossings roam, and become members. Each crossing between members adds its directory.
  *
  * Invariant: a session or a directory is in one group at most.
  */

@@ -19,7 +19,7 @@ const COMMIT_MS_DECAY = 0.75;
  * These commits cost about as much as the recall before its next change.
  */
 export const WRITER_COMMITS = 8;
-/** The units that one slice brings, beside those of a group. */
+/** Number of units that one slice brings, beside those of a group. */
 const UNITS_PER_SLICE_MAX = 8;
 /**
  * With more writers, a log entry counts as thrashing once for each of its units. Many writers
@@ -34,7 +34,7 @@ interface Writer {
   askedMs: number;
   /** The value of `commits` of the unit at its last change. */
   lastCommit: number;
-  /** When its last slice began, or it got a lock. The wait for that was no pause of the program. */
+  /** When the writer last got a slice or a lock. The wait for that was no pause of the program. */
   resumedMs: number;
   /** How long its commits have lately waited for their answers. */
   commitMs: number;
@@ -178,7 +178,7 @@ export class Contention {
 
   /**
    * The commit of the session has met that of another writer, so both are busy. Each would need
-   * long for enough changes in a row, and the loser of a race for names would hardly have them.
+   * long for enough consecutive changes. The loser of a race for names would hardly get them.
    */
   #raced(session: number, ino: number): void {
     const writers = this.#ungrouped(ino)?.writers;

@@ -61,7 +61,7 @@ export class DowngradePace implements DowngradePolicy {
   #sliceMs = READERS_SLICE_MS_MIN;
   #promptMs = PROMPT_RETURN_MS;
   #vainWaits = 0;
-  /** Prompt returns of readers, less the late ones. */
+  /** Number of prompt returns of readers, less the late returns. */
   #returns = 0;
   #hasReturned = true;
   /** Resolved when the holder pauses in its slice. */
@@ -101,7 +101,7 @@ export class DowngradePace implements DowngradePolicy {
     if (readers > 0) return true;
     // The readers have only had a pause of the holder, whose slice goes on.
     if (this.#hasPaused && startMs < this.#owedUntilMs) return false;
-    // A reader that has asked for long has got much, and works from its cache for longer.
+    // After many reads, a reader has a larger cache, and works from it for longer.
     const pauseMs = Math.max(this.#pauseMs, Math.min(usedMs - this.#flushedMs, STEADY_READER_PAUSE_MS_MAX));
     // A holder that asks only after the last read may be what the reader waits for.
     const doublings = usedMs > startMs ? Math.max(0, this.#returns - RETURNS_MIN) : 0;
