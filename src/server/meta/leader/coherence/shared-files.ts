@@ -12,7 +12,7 @@ import type { Session } from '../sessions/sessions.ts';
 import type { FileLevel } from './file-level.ts';
 import type { DirectoryRecalls } from './leases/directory-recalls.ts';
 import type { LeaseTable } from './leases/leases.ts';
-import type { CoherencePolicy } from './policy/policy.ts';
+import type { CoherencePolicy, SharedFilesCause } from './policy/policy.ts';
 
 /** Number of directories of one holder whose files stay shared. Grants and upgrades list them. */
 export const SHARED_FILES_DIRECTORIES_MAX = 256;
@@ -119,12 +119,7 @@ export class SharedFiles {
   }
 
   /** The policy is asked only if the holder understands `files_lent_in`, and that list has room. */
-  #decide(
-    holder: number,
-    ino: number,
-    roots: Iterable<number>,
-    cause: 'grant' | 'upgrade' | 'file',
-  ): Decision {
+  #decide(holder: number, ino: number, roots: Iterable<number>, cause: SharedFilesCause): Decision {
     const { sessions, fileLevel, policy } = this.#c;
     const record = this.#recordOf(holder, ino);
     for (const root of roots) record.roots.add(root);

@@ -1,4 +1,5 @@
 import { assert } from '../../../../../base/assert.ts';
+import { getOrInsert } from '../../../../../base/get-or-insert.ts';
 import { LruMap } from '../../../../../base/lru-map.ts';
 import { isDirectory } from '../../../../../base/posix.ts';
 import { hasNewData } from '../../../../../core/namespace/change-set.ts';
@@ -169,8 +170,7 @@ export class ContentionGroups {
   #crossed(group: Group, { ino, parent }: Directory): void {
     if (group.directories.has(ino)) group.directories.set(ino, this.#view.timers.nowMs());
     if (!this.#add(group, ino)) return;
-    const siblings = (group.parents.get(parent) ?? new Set<number>()).add(ino);
-    group.parents.set(parent, siblings);
+    const siblings = getOrInsert(group.parents, parent, () => new Set()).add(ino);
     if (siblings.size < CROSSED_SIBLINGS_MIN) return;
     siblings.clear();
     void this.#view.subdirectories(parent, GROUP_DIRECTORIES_MAX).then((found) => {
@@ -205,11 +205,8 @@ export class ContentionGroups {
   }
 
   #trailOf(session: number): Trail {
-    const known = this.#trails.get(session);
-    if (known !== undefined) return known;
-    const trail: Trail = { changedMs: 0, crossed: new LruMap(CROSSED_DIRECTORIES_MIN), crossedMs: 0 };
-    this.#trails.set(session, trail);
-    return trail;
+    const blank = (): Trail => ({ changedMs: 0, crossed: new LruMap(CROSSED_DIRECTORIES_MIN), crossedMs: 0 });
+    return getOrInsert(this.#trails, session, blank);
   }
 
   #groupOfMember(session: number): Group | undefined {

@@ -1,3 +1,4 @@
+import { getOrInsert } from '../../../../../base/get-or-insert.ts';
 import { LruMap } from '../../../../../base/lru-map.ts';
 import type { ChangeSet } from '../../../../../core/namespace/types.ts';
 import { DELEGATION_MEMORY_MAX } from '../../../limits.ts';
@@ -304,9 +305,7 @@ export class Contention {
   }
 
   #recentOf(session: number): LruMap<number, true> {
-    const recent = this.#recent.get(session) ?? new LruMap<number, true>(UNITS_PER_SLICE_MAX);
-    this.#recent.set(session, recent);
-    return recent;
+    return getOrInsert(this.#recent, session, () => new LruMap(UNITS_PER_SLICE_MAX));
   }
 
   #add(ino: number): Unit {
