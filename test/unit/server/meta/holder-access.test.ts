@@ -25,6 +25,21 @@ class Holder {
   readonly endedRoots = new Set<number>();
   readonly flushes = { count: 0 };
   recall: Promise<void> | undefined;
+  lendsFiles = false;
+  readonly files = new SharedFiles({
+    policy: { keepsFilesShared: () => true },
+    fileLevel: { isReached: true },
+    onTransition: () => {},
+    leases: { directoryOf: () => undefined },
+    sessions: { get: () => ({ lendsFiles: this.lendsFiles }) },
+    recalls: {
+      isShared: () => false,
+      recall: (directories) => {
+        this.recalled.push(...directories);
+        return this.recall;
+      },
+    },
+  });
   readonly access = new HolderAccess({
     timers: this.timers,
     link: {
@@ -37,20 +52,7 @@ class Holder {
     onTransition: () => {},
     delegations: { holderOf: (root) => (this.endedRoots.has(root) ? undefined : 1) },
     session: 1,
-    files: new SharedFiles({
-      policy: defaultPolicy(idleLeader()),
-      fileLevel: { isReached: true },
-      onTransition: () => {},
-      leases: { directoryOf: () => undefined },
-      sessions: new Map(),
-      recalls: {
-        isShared: () => false,
-        recall: (directories) => {
-          this.recalled.push(...directories);
-          return this.recall;
-        },
-      },
-    }),
+    files: this.files,
   });
 
   /** Resolves when the callback has arrived. Its result answers it. */
@@ -196,4 +198,20 @@ test('a callback that has waited past the end of a delegation begins no downgrad
   assert.deepEqual([await alone, await answer()], [true, true]);
   await holder.timers.resolve(holder.access.requestUpgrade([9]));
   assert.deepEqual(holder.answers, [[2]]);
+});
+
+test('an upgrade that has waited past the end of its stream leaves no shared files behind', async () => {
+  const holder = new Holder();
+  holder.lendsFiles = true;
+  await (await holder.look([1, 2]))();
+  const recall = deferred();
+  holder.recall = recall.promise;
+  const upgrades = [1, 2].map((ino) => holder.access.requestUpgrade([ino]));
+  await holder.timers.advance(100);
+  // After a reconnect, the ends of the delegations reach only the access of the new stream.
+  holder.access.close();
+  for (const root of [1, 2]) holder.files.ended(1, root);
+  recall.resolve();
+  await Promise.all(upgrades);
+  assert.equal(holder.files.directoriesOf(1), undefined);
 });

@@ -279,6 +279,8 @@ export class HolderAccess {
     requestedMs?: number,
   ): Promise<void> {
     while (this.#upgradeDone !== undefined) await this.#upgradeDone;
+    // After a reconnect, `ended` is not called any more. Nothing would end the shared files.
+    if (this.#closed) return;
     const done = deferred();
     this.#upgradeDone = done.promise;
     this.#offer = undefined;
