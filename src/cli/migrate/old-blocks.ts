@@ -24,7 +24,7 @@ import { withoutChecksum } from './crc32c.ts';
 import type { BlockName } from './survey.ts';
 import { ALL_KEYS } from './workspace.ts';
 
-/** Segments of version 1 (FORMAT.md, "Formats of 0.1.0"). They are only read. */
+/** Segments of version 1 (FORMAT.md, "Formats of commit bfeb8cb"). They are only read. */
 
 const SEGMENT_VERSION = 1;
 /** No old name is out of ALL_KEYS with this byte in front. */
