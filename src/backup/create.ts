@@ -14,7 +14,16 @@ import { BlockSender } from './block-sender.ts';
 import { Catalog } from './catalog.ts';
 import { DamageCheck } from './damage.ts';
 import { Lock, type LockComponents } from './lock.ts';
-import { type Backup, knows, MANIFESTS, objectNames, orderAfter, readManifests } from './manifests.ts';
+import {
+  type Backup,
+  knows,
+  MANIFESTS,
+  type Origin,
+  objectNames,
+  orderAfter,
+  readManifests,
+  type Source,
+} from './manifests.ts';
 import { checkOwner, claim, type Marker } from './marker.ts';
 import { putNamed } from './named-objects.ts';
 import { reachOf } from './reach.ts';
@@ -47,6 +56,8 @@ interface Directory {
   /** As snapshots number it. */
   readonly ino: Ino;
   readonly path: string;
+  /** As in BackupManifest. */
+  readonly subtree: string;
 }
 
 /** Undefined if history does not have the moment. */
@@ -57,6 +68,14 @@ function unlessGone<T>(work: Promise<T>): Promise<T | undefined> {
     }
     throw error;
   });
+}
+
+/** Sets a milestone, so it must follow the reading of the manifests. Throws FsError. */
+export async function originOf(
+  { cluster, addresses, versions, signal }: CreateComponents,
+  { ino: root, ...paths }: Directory,
+): Promise<Origin & Source> {
+  return { ...cluster, ...paths, root, addresses, milestones: await versions.setMilestone(signal) };
 }
 
 /**
@@ -73,8 +92,8 @@ export async function createBackup(
   await claim(store, marker, adopts);
   return await Lock.holding(c, 'create', async (lock) => {
     const { backups } = await readManifests(store);
-    const origin = { ...c.cluster, addresses: c.addresses, milestones: await versions.setMilestone(signal) };
-    if (!adopts) checkOwner(backups, origin, directory.path);
+    const origin = await originOf(c, directory);
+    if (!adopts) checkOwner(backups, origin);
     const repository = await Repository.open(store, marker, c.key);
     const last = backups.findLast((each) => knows(origin, each) && each.root === directory.ino);
     const whole = await wholeBase(repository, last, signal);
@@ -97,6 +116,7 @@ export async function createBackup(
         orderMs: orderAfter(backups, directory.path, msOfInstant(time)),
         path: directory.path,
         root: directory.ino,
+        subtree: directory.subtree,
         identity: marker.identity,
         epoch,
         addresses: c.addresses,

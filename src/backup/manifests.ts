@@ -21,6 +21,13 @@ export type Origin = Pick<BackupManifest, 'identity' | 'epoch' | 'addresses' | '
 export const knows = (origin: Origin, backup: Backup): boolean =>
   origin.identity === backup.identity && descendsFrom(origin, backup);
 
+/** The directory of a backup. */
+export type Source = Pick<BackupManifest, 'path' | 'root' | 'subtree'>;
+
+/** Each subtree-restricted client has paths of its own. RingFS 0.2.0 has recorded no subtrees. */
+export const isSameSource = (a: Source, b: Source): boolean =>
+  a.path === b.path && (a.subtree === b.subtree || a.root === b.root);
+
 export interface Manifests {
   /** Those of one directory are in the order in which they were made. */
   readonly backups: readonly Backup[];

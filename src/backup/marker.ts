@@ -3,7 +3,7 @@ import { type Standing, standingOf } from '../core/namespace/cluster-copies.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';
 import { HASHED_NAME } from './catalog.ts';
-import { type Backup, MANIFESTS, type Origin } from './manifests.ts';
+import { type Backup, isSameSource, knows, MANIFESTS, type Origin, type Source } from './manifests.ts';
 import { decoded } from './named-objects.ts';
 
 const MARKER = 'ringfs-backup.json';
@@ -65,10 +65,19 @@ const REASONS: Readonly<Record<Exclude<Standing, 'owner'>, string>> = {
  * The stale backup of a copy would pass for the newest one of its original. So the maker of the
  * last backup owns a directory of the place, until another cluster adopts it. Throws BackupError.
  */
-export function checkOwner(backups: readonly Backup[], own: Origin, path: string): void {
+export function checkOwner(backups: readonly Backup[], own: Origin & Source): void {
   const related = backups.filter(({ identity }) => identity === own.identity);
-  const last = related.findLast((each) => each.path === path) ?? related.at(-1);
-  const standing = last === undefined ? 'owner' : standingOf(own, last);
+  const last = related.findLast(({ path }) => path === own.path) ?? related.at(-1);
+  if (last === undefined) return;
+  if (last.path === own.path && !isSameSource(own, last)) {
+    throw new BackupError(
+      `the key of the last backup of ${own.path} was for ${last.subtree || 'the whole tree'}, and this one is not`,
+      'name another place; to keep the backups of both keys here, add --adopt',
+    );
+  }
+  // A backup of another directory can show that the history has forked since the last one.
+  const fork = related.find((each) => knows(each, last) && !knows(own, each));
+  const standing = standingOf(own, fork ?? last);
   if (standing === 'owner') return;
   throw new BackupError(
     REASONS[standing],

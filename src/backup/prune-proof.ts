@@ -5,6 +5,7 @@ import { listBundles } from './block-index.ts';
 import { DamageCheck } from './damage.ts';
 import { type Backup, MANIFESTS, readManifests, shortName } from './manifests.ts';
 import { reachOf } from './reach.ts';
+import { missingBackups } from './receipts.ts';
 import type { Repository } from './repository.ts';
 
 /** What a prune must know before it deletes. The functions throw BackupError, ObjectStoreError. */
@@ -34,7 +35,12 @@ export async function allBackups(store: ObjectStore, force: boolean): Promise<re
       'if no backup was ever finished, add --force',
     );
   }
-  return backups;
+  const [missing] = await missingBackups(store, { backups });
+  if (missing === undefined) return backups;
+  throw new BackupError(
+    `the backup ${shortName(missing)} is missing, so nothing was deleted`,
+    `put ${MANIFESTS}/${missing} back, or give it up with: ringfs backup repair`,
+  );
 }
 
 export interface Plan {

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { BackupManifest } from '../gen/ringfs/v1/backup.ts';
-import { type Backup, isEmpty, knows, type Origin, orderOf } from './manifests.ts';
+import { type Backup, isEmpty, isSameSource, knows, type Origin, orderOf, type Source } from './manifests.ts';
 
 export interface Keeping {
   /** So many of each directory stay. At least 1. */
@@ -27,7 +27,7 @@ export class Retention {
 
   /** Transitive. A backup of a new, copied, emptied or damaged cluster replaces no good one. */
   replaces(later: Backup, earlier: Backup): boolean {
-    if (later.path !== earlier.path) return false;
+    if (!isSameSource(later, earlier)) return false;
     return (
       this.#keeping.force === true ||
       (knows(later, earlier) &&
@@ -49,7 +49,7 @@ export class Retention {
   }
 
   /** The backups that would go after one more that is whole and has files. */
-  removedAfter(oldestFirst: readonly Backup[], next: Origin & Pick<Backup, 'path'>): Backup[] {
+  removedAfter(oldestFirst: readonly Backup[], next: Origin & Source): Backup[] {
     const sums = { files: 1, directories: 1, bytes: 0 };
     const planned = { ...BackupManifest.decode(EMPTY_BYTES), ...next, id: '', orderMs: this.#nowMs, sums };
     return [...this.removedOf([...oldestFirst, planned]).keys()];

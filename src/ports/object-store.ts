@@ -33,7 +33,7 @@ export interface ObjectStore {
    * It ends only where the store says that the listing ends, and throws if the listing breaks off.
    */
   list(prefix: string, after?: string): AsyncIterable<string>;
-  /** Settings of the store that would keep or delete objects by themselves, for people. */
+  /** Settings of the store that would keep, delete or hide objects, for people. */
   warnings?(): Promise<string[]>;
   close(): void;
 }

@@ -30,6 +30,14 @@ describe('objects in a folder', () => {
     await assert.rejects(listing, { name: 'ObjectStoreError' });
   });
 
+  it('warn a user who does not own the folder', async (t) => {
+    const store = new FolderStore(root);
+    assert.deepEqual(await store.warnings(), []);
+    const uid = process.getuid!();
+    t.mock.method(process as { getuid(): number }, 'getuid', () => uid + 1);
+    assert.match((await store.warnings()).join(), new RegExp(`belongs to the user ${uid}`));
+  });
+
   it('are not written where the folder above is missing', async () => {
     const store = new FolderStore(path.join(root, 'unmounted/store'));
     await assert.rejects(store.put('a/b', Uint8Array.of(1)), { name: 'ObjectStoreError' });

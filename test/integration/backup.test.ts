@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { readdirSync, rmSync } from 'node:fs';
+import { readdirSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { EVERY_KIND_OF_FILE, rsyncDifferences, SECRET } from '../support/mount/sample-tree.ts';
@@ -99,6 +99,17 @@ describe('backups of a cluster', () => {
     await fails(new RegExp(`1 backup is missing: ${name}`), 'backup', 'verify', place);
     assert.match(await succeeds('backup', 'repair', place), /gave up the missing backup/);
     await succeeds('backup', 'verify', place);
+  });
+
+  it('of the whole tree are not replaced by those of a subtree-restricted client', async () => {
+    const [place, key] = [local('keys'), local('bob.key')];
+    const added = await succeeds('client', 'add', 'bob', '--path', '/one', '--data', cluster.data);
+    writeFileSync(key, added, { mode: 0o600 });
+    await json('create', place);
+    const asBob = ['create', place, '--keep', '1', '--key', key];
+    await fails(/the last backup of \/ was for the whole tree/, ...backup(...asBob));
+    assert.deepEqual((await json(...asBob, '--adopt')).removed, []);
+    assert.equal((await json(...asBob)).removed.length, 1);
   });
 
   it('refuse a place whose disk of the last time is not mounted', async () => {

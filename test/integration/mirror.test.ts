@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { closeSync, existsSync, openSync, readFileSync, readSync } from 'node:fs';
+import { closeSync, existsSync, openSync, readFileSync, readSync, writeFileSync } from 'node:fs';
 import { after, before, describe, it } from 'node:test';
 import { EVERY_KIND_OF_FILE, rsyncDifferences } from '../support/mount/sample-tree.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
@@ -59,6 +59,14 @@ describe('a mirror of two clusters with keys of their own', () => {
     assert.match(await succeeds('mirror', 'verify', ...both()), /^7\d equal, 0 different/);
     assert.match(await succeeds('status', '--data', a!.data), /mirror: the standby .* is \d+ s behind/);
     await fails(/was alive \d+ s ago/, 'mirror', 'promote', '--data', b!.data);
+  });
+
+  it('has a standby that a client saves only on request, because its key cannot see the lag', async () => {
+    const key = `${b!.data}/saver.key`;
+    writeFileSync(key, await succeeds('client', 'add', 'saver', '--data', b!.data), { mode: 0o600 });
+    const create = ['backup', 'create', `${b!.data}/place`, '--dry-run', '--data', b!.data, '--key', key];
+    await fails(/cannot see how far behind it is/, ...create);
+    assert.match(await succeeds(...create, '--allow-stale'), /would make a backup/);
   });
 
   it('gives a file that stays open its new content, although size and time are the same', async (t) => {

@@ -130,6 +130,13 @@ export class FolderStore implements ObjectStore {
     if (Date.now() - mtimeMs > DRAFT_AGE_MS_MAX) await rm(draft, { force: true }).catch(() => undefined);
   }
 
+  /** Objects are private, so the owner of the folder cannot read those of another user. */
+  async warnings(): Promise<string[]> {
+    const owner = (await stat(this.#root).catch(() => undefined))?.uid;
+    if (owner === undefined || owner === process.getuid?.()) return [];
+    return [`${this.#root} belongs to the user ${owner}, who cannot read what this user writes there`];
+  }
+
   close(): void {
     this.#made.clear();
   }

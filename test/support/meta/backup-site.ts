@@ -74,12 +74,9 @@ export class BackupSite {
     };
   }
 
-  async create(more: Partial<CreateComponents> = {}, adopts = false) {
-    return await createBackup(
-      this.components(more),
-      { ino: await this.site.ino('/src'), path: '/src' },
-      adopts,
-    );
+  async create(more: Partial<CreateComponents> = {}, adopts = false, { path = '/src', subtree = '' } = {}) {
+    const ino = await this.site.ino(`${subtree}${path}`);
+    return await createBackup(this.components(more), { ino, path, subtree }, adopts);
   }
 
   /** A cluster from a disk image of this moment, whose log has grown far. It shares the tree. */

@@ -25,6 +25,19 @@ describe('a cloned disk image', () => {
     await assert.rejects(backups.create(), /may be a copy/);
   });
 
+  test('is refused for each directory once its original has saved any', async (backups, site) => {
+    await site.make('/other/', '/third/');
+    await backups.create();
+    const clone = await backups.clone();
+    await backups.create({}, false, { path: '/other' });
+    for (const path of ['/src', '/other', '/third']) {
+      await assert.rejects(backups.create(clone, false, { path }), /lacks the last backup/);
+    }
+    await backups.create();
+    await backups.create(clone, true);
+    await backups.create(clone);
+  });
+
   test('replaces no backup that its original makes at the same time', async (backups) => {
     await backups.create();
     const self = { holder: 'another', process: '', hasEnded: () => false };

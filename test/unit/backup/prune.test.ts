@@ -22,14 +22,41 @@ describe('a prune', () => {
     assert.deepEqual(named(backups, 'data/'), bundles);
   });
 
+  test('deletes nothing while the manifest of another directory is missing', async (backups, site) => {
+    await backups.create();
+    const [name] = named(backups, 'backups/');
+    const manifest = backups.store.objects.get(name!)!;
+    await backups.store.delete([name!]);
+    await site.make('/other/');
+    for (const _ of [1, 2]) await backups.create({}, false, { path: '/other' });
+    await assert.rejects(backups.prune(1), /is missing, so nothing was deleted/);
+    await backups.store.put(name!, manifest);
+    assert.equal((await backups.prune(1)).kept, 2);
+    assert.equal((await backups.verify()).damagedBlocks, 0);
+  });
+
+  test('tells the paths of a subtree-restricted client from those of the cluster', async (backups, site) => {
+    await site.make('/bob/', '/bob/src/', '/bob/src/f');
+    const { backup: first } = await backups.create();
+    const asBob = (adopts: boolean) => backups.create({}, adopts, { subtree: '/bob' });
+    await assert.rejects(asBob(false), /the last backup of \/src was for the whole tree/);
+    await asBob(true);
+    const { backup: last } = await asBob(false);
+    await backups.prune(1, {}, { force: true });
+    assert.deepEqual(
+      (await backups.backups()).map(({ id }) => id),
+      [first.id, last.id],
+    );
+  });
+
   test('hides no missing backup, and feigns none if it or a backup is killed', async (backups) => {
     const { backup } = await backups.create();
     await backups.store.delete(named(backups, 'backups/'));
-    for (const run of [() => backups.create(), () => backups.prune(1)]) {
+    for (const run of [() => backups.create(), () => backups.prune(1, {}, { force: true })]) {
       for (let [writes, isDone] = [0, false]; !isDone; writes++) {
         backups.writesLeft = Number.POSITIVE_INFINITY;
         await backups.create();
-        await backups.prune(2);
+        await backups.prune(2, {}, { force: true });
         backups.writesLeft = writes;
         isDone = (await run().catch((error: Error) => assert.equal(error.message, 'killed'))) !== undefined;
         assert.deepEqual(await missingBackups(backups.store, await readManifests(backups.store)), [
@@ -41,7 +68,8 @@ describe('a prune', () => {
 
   test('keeps a whole backup after a wrong bit in a block that no backup had at the last verify', async (backups) => {
     await backups.create();
-    await backups.store.delete(named(backups, 'backups/'));
+    // This leaves what a run leaves that is killed before its manifest.
+    await backups.store.delete([...named(backups, 'receipts/'), ...named(backups, 'backups/')]);
     for (const name of named(backups, 'data/')) {
       const bytes = backups.store.objects.get(name)!;
       bytes[bytes.length >> 1]! ^= 1;

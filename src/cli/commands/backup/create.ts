@@ -1,5 +1,5 @@
 import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.ts';
-import { createBackup } from '../../../backup/create.ts';
+import { createBackup, originOf } from '../../../backup/create.ts';
 import { readManifests, timeOf } from '../../../backup/manifests.ts';
 import { checkClaim, checkOwner, readMarker } from '../../../backup/marker.ts';
 import { type Pruned, prune } from '../../../backup/prune.ts';
@@ -67,7 +67,7 @@ async function checkPlace(
   for (const warning of (await store.warnings?.()) ?? []) warn(warning);
 }
 
-/** Undefined unless the cluster is a standby. Throws CliError if it is far behind its source. */
+/** Undefined unless the cluster is a standby. Throws CliError if it may be far behind. */
 async function sourceTimeOf({ meta, rights }: TreeClient, allowStale = false): Promise<number | undefined> {
   // Only an administrator may ask, and only from the cluster level of mirrors on.
   const state =
@@ -80,8 +80,11 @@ async function sourceTimeOf({ meta, rights }: TreeClient, allowStale = false): P
           throw error;
         });
   if (state === undefined) {
-    if (meta.isReadOnly) warn('the cluster may be a standby, and this key cannot see how far behind it is');
-    return undefined;
+    if (!meta.isReadOnly || allowStale) return undefined;
+    throw new CliError(
+      'no backup was made: the cluster may be a standby, and this key cannot see how far behind it is',
+      'use the key of the cluster; to save whatever the standby shows, add --allow-stale',
+    );
   }
   const mirror = mirrorReport(state);
   if (mirror.source === null) return undefined;
@@ -96,13 +99,13 @@ async function sourceTimeOf({ meta, rights }: TreeClient, allowStale = false): P
 
 async function showPlan(place: Place, client: TreeClient, flags: CreateFlags): Promise<void> {
   const { path, keep = Number.POSITIVE_INFINITY, force } = flags;
-  const [{ cluster, addresses, versions }, , adopts] = await prepare(place, client, flags);
-  await checkClaim(place.store, cluster, adopts);
+  const [components, directory, adopts] = await prepare(place, client, flags);
+  await checkClaim(place.store, components.cluster, adopts);
   const { backups } = await readManifests(place.store);
-  const origin = { ...cluster, addresses, milestones: await versions.setMilestone(place.signal) };
-  if (!adopts) checkOwner(backups, origin, path);
+  const origin = await originOf(components, directory);
+  if (!adopts) checkOwner(backups, origin);
   const retention = new Retention({ newest: keep, onlyPath: path, onlyOrigin: origin, force }, Date.now());
-  const removed = retention.removedAfter(backups, { ...origin, path });
+  const removed = retention.removedAfter(backups, origin);
   report(flags, { path, removed: removed.map(jsonOf), dryRun: true }, [
     ...removed.map((backup) => `  ${textOf(backup)}`),
     `would make a backup of ${path}, and delete ${numbered(removed.length, 'backup')}`,
@@ -175,7 +178,7 @@ async function prepare(
       onProgress: ({ files, bytes }, sent) =>
         place.bar.show(0, 0, `${numbered(files, 'file')}, ${formatBytes(bytes)}; sent ${formatBytes(sent)}`),
     },
-    { ino: meta.snapshots.numberOf(attr.ino as Ino), path },
+    { ino: meta.snapshots.numberOf(attr.ino as Ino), path, subtree: client.rights?.subtree?.path ?? '' },
     adopt === true,
   ];
 }

@@ -35,7 +35,7 @@ export const prunedLines = ({ removed, kept, spared, bytes }: Pruned, verb = 'de
 ];
 
 export const missingText = (ids: readonly string[]): string =>
-  `${numbered(ids.length, 'backup is', 'backups are')} missing: ${ids.map(shortName).join(', ')}\n  put the files of backups/ back before the next prune, or accept the loss with: ringfs backup repair`;
+  `${numbered(ids.length, 'backup is', 'backups are')} missing: ${ids.map(shortName).join(', ')}\n  put the files of backups/ back, or accept the loss with: ringfs backup repair`;
 
 export const OMITTED = 'the backup lacks files that were unreadable or purged when it was made';
 

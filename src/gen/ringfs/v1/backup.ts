@@ -39,6 +39,8 @@ export interface BackupManifest {
   milestones: Milestone[];
   /** of the metadata servers */
   addresses: string[];
+  /** the directory of the client's key, which `path` calls /; empty: the whole tree */
+  subtree: string;
 }
 
 export interface BackupSums {
@@ -124,6 +126,7 @@ function createBaseBackupManifest(): BackupManifest {
     unreadableFiles: 0,
     milestones: [],
     addresses: [],
+    subtree: "",
   };
 }
 
@@ -170,6 +173,9 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     }
     for (const v of message.addresses) {
       writer.uint32(114).string(v!);
+    }
+    if (message.subtree !== "") {
+      writer.uint32(122).string(message.subtree);
     }
     return writer;
   },
@@ -297,6 +303,14 @@ export const BackupManifest: MessageFns<BackupManifest> = {
             }
 
             message.addresses.push(reader.string());
+            continue;
+          }
+          case 15: {
+            if (tag !== 122) {
+              break;
+            }
+
+            message.subtree = reader.string();
             continue;
           }
         }
