@@ -153,6 +153,16 @@ export class BlockIndex {
     return byBundle(Array.from(ids, (id) => [id, this.#best.get(id)] as const));
   }
 
+  /** Like `bundlesOf`, for all good locations except the best ones of `used`. */
+  unusedBy(used: ReadonlySet<BlockId>): Bundle[] {
+    const copies = this.ids().flatMap((id) =>
+      this.locationsOf(id)
+        .slice(used.has(id) ? 1 : 0)
+        .map((location) => [id, location] as const),
+    );
+    return byBundle(copies.filter(([, { state }]) => state === 'good'));
+  }
+
   /** Stores the list in as many objects as it needs, and at least one. */
   async write(bundles: readonly Bundle[], { damaged = false } = {}): Promise<string[]> {
     const parts: Bundle[][] = [[]];

@@ -41,6 +41,14 @@ export class DamageCheck {
     return this.#lacking([...ids], BUNDLES_IN_FLIGHT_MAX, (bundle) => this.#read(bundle));
   }
 
+  /** Compares each listed block with its hash. */
+  async readBundles(bundles: readonly Bundle[]): Promise<void> {
+    await forEachLimited(bundles, BUNDLES_IN_FLIGHT_MAX, (bundle) => {
+      this.#options.signal?.throwIfAborted();
+      return this.#read(bundle);
+    });
+  }
+
   /** Whether the store gives back a bundle as it was written. */
   async isWhole({ name, blocks }: Bundle): Promise<boolean> {
     const bytes = await readObject(this.#repository.store, name);

@@ -10,7 +10,7 @@ import type { Repository } from './repository.ts';
 export interface VerifyOptions {
   /** Only looks whether each bundle has its last byte. Pages are read anyway. */
   readonly fast: boolean;
-  /** Also reads the indexed blocks that these backups lack. The next backup may build on them. */
+  /** Also reads the indexed copies that these backups do not use. A later one may build on them. */
   readonly withUnused?: boolean;
   readonly signal?: AbortSignal | undefined;
   readonly onProgress: (bytes: number, total: number) => void;
@@ -53,8 +53,7 @@ export async function verify(
     ...(await (options.fast ? check.probe(blocks) : check.read(blocks))),
   ]);
   if (options.withUnused === true && !options.fast) {
-    const unused = index.ids().filter((id) => !blocks.has(id));
-    await new DamageCheck(repository, { signal: options.signal }).read(unused);
+    await new DamageCheck(repository, { signal: options.signal }).readBundles(index.unusedBy(blocks));
   }
   const affected = [];
   for (const backup of damaged.size === 0 ? [] : backups) {

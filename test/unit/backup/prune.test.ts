@@ -80,6 +80,21 @@ describe('a prune', () => {
     assert.equal((await backups.verify()).damagedBlocks, 0);
   });
 
+  for (const rotten of [0, 1]) {
+    test(`keeps a whole backup after a wrong bit in copy ${rotten} of a block, and the loss of the other`, async (backups) => {
+      const self = { holder: 'another', process: '', hasEnded: () => false };
+      await Promise.all([backups.create({ self }), backups.create({ self })]);
+      const bundles = named(backups, 'data/');
+      assert.equal(bundles.length, 2);
+      backups.store.objects.get(bundles[rotten]!)![50]! ^= 1;
+      await backups.verify();
+      await backups.store.delete([bundles[1 - rotten]!]);
+      await backups.create();
+      await backups.prune(1);
+      assert.equal((await backups.verify()).damagedBlocks, 0);
+    });
+  }
+
   test('keeps the bundles whose copies the store has spoilt', async (backups, site) => {
     await backups.create();
     await site.remove('/src/a');
