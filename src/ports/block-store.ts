@@ -27,6 +27,8 @@ export interface BlockStoreStats {
   readonly availableBytes: number;
   /** Room for blocks on the disk, whatever the capacity. Undefined: the store has no disk. */
   readonly diskAvailableBytes?: number;
+  /** Bytes that must be freed before `availableBytes` rises above 0. */
+  readonly lackingBytes?: number;
   /** Damaged files that were set aside. The other figures do not include them. */
   readonly quarantinedSegments: number;
   readonly quarantinedBytes: number;

@@ -224,6 +224,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     drain: optional(drainProgress),
     startId: free,
     refusedPuts: free,
+    lackingBytes: free,
     clientsVersion: optional(logIndex),
     registry: free,
     known,

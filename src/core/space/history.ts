@@ -25,6 +25,8 @@ const REPORT_DELAY_MS = 5_000;
 export interface NodeSpace {
   readonly capacityBytes: number;
   readonly leftBytes: number;
+  /** Bytes that must be freed before `leftBytes` rises above 0. */
+  readonly lackingBytes: number;
   readonly demand: WriteDemand;
 }
 
@@ -37,13 +39,14 @@ export interface Claim {
   readonly keepMs: number;
 }
 
-export function claimsOf({ capacityBytes, leftBytes, demand }: NodeSpace, nowMs: number): Claim[] {
+export function claimsOf(node: NodeSpace, nowMs: number): Claim[] {
+  const { capacityBytes, leftBytes, lackingBytes, demand } = node;
   const [shortBytes, veryShortBytes] = [SHORT_PART * capacityBytes, VERY_SHORT_PART * capacityBytes];
   if (leftBytes >= shortBytes) return [];
   const putBytes = Math.min(BLOCK_SIZE_BYTES_MAX, veryShortBytes);
-  const worthwhileBytes = Math.max(WORTHWHILE_PART * leftBytes, putBytes - leftBytes);
+  const worthwhileBytes = Math.max(WORTHWHILE_PART * leftBytes, putBytes - leftBytes) + lackingBytes;
   const claim = (freeBytes: number, keepMs: number): Claim => ({
-    bytes: freeBytes - leftBytes,
+    bytes: freeBytes - leftBytes + lackingBytes,
     worthwhileBytes,
     keepMs,
   });
@@ -57,7 +60,7 @@ export function claimsOf({ capacityBytes, leftBytes, demand }: NodeSpace, nowMs:
   const { refusedMs } = demand;
   const refuses = refusedMs === undefined ? leftBytes <= putBytes : nowMs - refusedMs < WRITER_PATIENCE_MS;
   if (refuses) claims.push(claim(Math.max(veryShortBytes, leftBytes + putBytes), 0));
-  return claims.filter(({ bytes }) => bytes > 0);
+  return claims.filter(({ bytes }) => bytes > lackingBytes);
 }
 
 export interface RowSpace {

@@ -13,6 +13,8 @@ interface NodeReport {
 
 /** The space that writes have lately asked of one block node, as its reports show it. */
 export class WriteDemand {
+  /** The sum of all decreases of the used bytes. */
+  freedBytes = 0;
   /** Oldest first. */
   readonly #growth: { readonly atMs: number; bytes: number }[] = [];
   #last: NodeReport | undefined;
@@ -29,6 +31,7 @@ export class WriteDemand {
     if ((report.refusedPuts ?? 0) > (last.refusedPuts ?? 0)) this.#refusedMs = nowMs;
     while ((this.#growth[0]?.atMs ?? nowMs) < nowMs - DEMAND_WINDOW_MS) this.#growth.shift();
     const bytes = report.usedBytes - last.usedBytes;
+    this.freedBytes += Math.max(0, -bytes);
     if (bytes <= 0) return;
     const newest = this.#growth.at(-1);
     if (newest !== undefined && nowMs - newest.atMs < SAMPLE_MS) newest.bytes += bytes;

@@ -278,6 +278,7 @@ export class BlockRole {
         ...this.#pin.claim(blocks),
         levelMax: LEVEL_MAX,
         disk,
+        lackingBytes: stats.lackingBytes,
         startId: this.#startId,
         clientsVersion: this.#clients?.list.version,
       },

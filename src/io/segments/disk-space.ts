@@ -60,6 +60,11 @@ export class DiskSpace {
     return Math.max(0, this.#onDisk(this.#putsLeave()) - this.#options.headroomBytes);
   }
 
+  /** After `available`: the bytes by which other files have grown into what puts must leave. */
+  get lacking(): number {
+    return Math.max(0, -this.#forPuts());
+  }
+
   /** Bytes that compaction may write. */
   async forCompaction(): Promise<number> {
     await this.#refresh(0);

@@ -366,6 +366,7 @@ class SegmentStore implements BlockStore {
         capacityBytes: this.#space.capacityBytes,
         availableBytes,
         diskAvailableBytes: this.#space.availableOnDisk,
+        lackingBytes: this.#space.lacking,
         quarantinedSegments: quarantined.length,
         quarantinedBytes: quarantined.reduce((sum, { bytes }) => sum + bytes, 0),
       };

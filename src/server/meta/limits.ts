@@ -292,7 +292,7 @@ export const EXPIRY_CHECK_MS = 2_000;
 /** Moments stay so much longer than their retention at most, so that many go together. */
 export const EXPIRY_SLACK_MS_MAX = 60_000;
 export const MOMENTS_PER_DROP_MAX = 1_024;
-/** A block node has freed the space of deleted garbage, and reported that, within this time. */
-export const GARBAGE_SETTLING_MS = 15_000;
+/** A block node has freed the space of marked garbage, and reported that, within this time. */
+export const GARBAGE_SETTLING_MS = 45_000;
 /** Guess for a row of the past that the sweeper has not seen yet. */
 export const PAST_ROW_BYTES = 256;

@@ -4,7 +4,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../../../src/client/meta/options.ts';
 import { ReadPoints } from '../../../src/client/meta/read-points.ts';
-import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
+import { type BlockNodeReport, MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockNodeInfo } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { MetaServerComponents } from '../../../src/server/meta/context.ts';
 import { MetaServer, type MetaServerOptions } from '../../../src/server/meta/meta-server.ts';
@@ -133,13 +133,13 @@ export class MetaCluster {
   }
 
   /** A block node that only reports to the leader, every two seconds. The test may change it. */
-  addBlockNode(details: { refusedPuts?: number } = {}): BlockNodeInfo {
+  addBlockNode(details: Partial<BlockNodeReport> = {}): BlockNodeInfo {
     const node = { id: 'ring', address: 'ring:1', capacityBytes: 2 ** 40, usedBytes: 0, virtualNodes: 1 };
     void this.#report(node, details);
     return node;
   }
 
-  async #report(node: BlockNodeInfo, details: { refusedPuts?: number }): Promise<void> {
+  async #report(node: BlockNodeInfo, details: Partial<BlockNodeReport>): Promise<void> {
     const hello = { session: 0, nonce: EMPTY_BYTES, client: node.id, clusterId: '', observer: true };
     for (;;) {
       try {

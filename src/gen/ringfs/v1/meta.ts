@@ -667,7 +667,11 @@ export interface BlockNodeReport {
     | KnownCluster
     | undefined;
   /** for lack of space, since the start of the node */
-  refusedPuts?: number | undefined;
+  refusedPuts?:
+    | number
+    | undefined;
+  /** that must be freed before node.available_bytes rises above 0 */
+  lackingBytes?: number | undefined;
   holdsBlocks?:
     | boolean
     | undefined;
@@ -5470,6 +5474,7 @@ function createBaseBlockNodeReport(): BlockNodeReport {
     startId: undefined,
     known: undefined,
     refusedPuts: undefined,
+    lackingBytes: undefined,
     holdsBlocks: undefined,
     levelMax: undefined,
     registry: undefined,
@@ -5501,6 +5506,9 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     }
     if (message.refusedPuts !== undefined) {
       writer.uint32(168).uint64(message.refusedPuts);
+    }
+    if (message.lackingBytes !== undefined) {
+      writer.uint32(176).uint64(message.lackingBytes);
     }
     if (message.holdsBlocks !== undefined) {
       writer.uint32(328).bool(message.holdsBlocks);
@@ -5589,6 +5597,14 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
             }
 
             message.refusedPuts = longToNumber(reader.uint64());
+            continue;
+          }
+          case 22: {
+            if (tag !== 176) {
+              break;
+            }
+
+            message.lackingBytes = longToNumber(reader.uint64());
             continue;
           }
           case 41: {

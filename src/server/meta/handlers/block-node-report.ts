@@ -10,7 +10,7 @@ export async function blockNodeReport(
   ctx: LeaderContext,
   report: BlockNodeReport,
 ): Promise<BlockNodeReportReply> {
-  const { node, placedAt, drain, disk, startId, refusedPuts, clientsVersion } = report;
+  const { node, placedAt, drain, disk, startId, refusedPuts, lackingBytes, clientsVersion } = report;
   if (node === undefined) throw new FsError('EINVAL', 'no block node');
   const cluster = await ctx.cluster();
   const stamp = cluster && (await ctx.lead.nodeGate.admit(node.id, report, cluster));
@@ -21,6 +21,7 @@ export async function blockNodeReport(
     disk,
     startId,
     refusedPuts,
+    lackingBytes,
   });
   const { id, address } = node;
   if (isNew) ctx.noteDone?.({ action: 'node.register', target: id, details: { address } });

@@ -27,7 +27,7 @@ export interface BlockShortageComponents extends ChoreComponents {
 export class BlockShortage {
   readonly #c: BlockShortageComponents;
   /** The recent maximum of the garbage. Its nodes report the free space a little later. */
-  #garbage = { bytes: 0, untilMs: 0 };
+  #garbage = { bytes: 0, freedBytes: 0, untilMs: 0 };
   #nextSearchMs = 0;
 
   constructor(components: BlockShortageComponents) {
@@ -78,28 +78,34 @@ export class BlockShortage {
         keepMs,
       }))
       .filter(({ worthwhileBytes }) => worthwhileBytes <= heldBytes);
-    const garbageBytes = await this.#garbageBytes(Math.max(0, ...claims.map(({ bytes }) => bytes)));
+    const freedBytes = nodes.reduce((sum, { demand }) => sum + demand.freedBytes, 0) / (share * nodes.length);
+    const garbageBytes = await this.#garbageBytes(
+      Math.max(0, ...claims.map(({ bytes }) => bytes)),
+      freedBytes,
+    );
     return claims
       .map((claim) => ({ ...claim, bytes: claim.bytes - garbageBytes }))
       .filter(({ bytes }) => bytes > 0);
   }
 
-  /** It stops counting at `enoughBytes`. */
-  async #garbageBytes(enoughBytes: number): Promise<number> {
+  /** The garbage whose space the nodes have not freed yet. It stops counting at `enoughBytes`. */
+  async #garbageBytes(enoughBytes: number, freedBytes: number): Promise<number> {
     const { replica, timers, signal } = this.#c;
     let bytes = 0;
     for (let after: Condemned | undefined; bytes < enoughBytes; ) {
       const page = await listCondemned(replica.state, after, SWEEP_PAGE_ROWS);
-      for (const { length } of page) bytes += length;
+      // The row of a marked block outlives its copies.
+      for (const { length, markedAt } of page) if (markedAt === 0) bytes += length;
       if (page.length < SWEEP_PAGE_ROWS) break;
       after = page.at(-1);
       await timers.sleep(0, signal);
     }
     const nowMs = timers.nowMs();
-    if (bytes >= this.#garbage.bytes || nowMs > this.#garbage.untilMs) {
-      this.#garbage = { bytes, untilMs: nowMs + GARBAGE_SETTLING_MS };
-    }
-    return this.#garbage.bytes;
+    const recent = this.#garbage;
+    const restBytes = recent.bytes - Math.max(0, freedBytes - recent.freedBytes);
+    if (bytes < restBytes && nowMs <= recent.untilMs) return restBytes;
+    this.#garbage = { bytes, freedBytes, untilMs: nowMs + GARBAGE_SETTLING_MS };
+    return bytes;
   }
 
   async #freeable(): Promise<Freeable> {

@@ -14,6 +14,7 @@ import { TABLE, tableRange } from '../../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { SWEEP_CHECK_MS } from '../../../../src/server/meta/limits.ts';
+import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
 import { namespaceFindings } from '../../../support/namespace/namespace-findings.ts';
@@ -35,8 +36,8 @@ class Site {
     this.admin = this.cluster.client('admin');
   }
 
-  static async run(test: (site: Site) => Promise<void>, level?: number): Promise<void> {
-    const site = new Site({ members: 2, ...(level && { level }) });
+  static async run(test: (site: Site) => Promise<void>, level?: number, more = {}): Promise<void> {
+    const site = new Site({ members: 2, ...more, ...(level && { level }) });
     const begun = level === undefined ? site.retain('/', DAY) : Promise.resolve();
     await site.cluster.timers.resolve(
       begun.then(() => test(site)),
@@ -273,8 +274,7 @@ describe('history, when space is short,', () => {
         node.usedBytes += writtenMiB * MIB;
         Object.assign(node, { capacityBytes: capacityMiB * MIB, availableBytes: leftMiB * MIB });
         await site.later(MINUTE_MS / 2);
-        const found = await Promise.allSettled(times.map((time) => site.at(time)));
-        return found.filter(({ status }) => status === 'fulfilled').length;
+        return await countKept(site, times);
       };
       assert.equal(await kept(100, 0), 6, 'no write needs the space');
       assert.equal(await kept(100, 8, 0.25), 6, 'the writes fit for a long time');
@@ -291,6 +291,46 @@ describe('history, when space is short,', () => {
       assert.deepEqual([hasGivenWay, heldBytes], [true, MIB]);
       assert.notEqual(await (await site.at('s')).lookup(ROOT_INO, op.bytes('f')), undefined);
     }));
+
+  const countKept = async (site: Site, times: string[]) =>
+    (await Promise.allSettled(times.map((time) => site.at(time)))).filter(
+      ({ status }) => status === 'fulfilled',
+    ).length;
+
+  it('also frees what other files have taken of the reserve, or nothing if it has too little', () =>
+    Site.run(async (site) => {
+      const times = await deleteSlowly(site);
+      const details = { refusedPuts: 0, lackingBytes: 2 * MIB };
+      Object.assign(site.cluster.addBlockNode(details), { capacityBytes: 10 * MIB, availableBytes: 0 });
+      await site.later(MINUTE_MS);
+      assert.equal(await countKept(site, times), 6, 'no write needs the space');
+      Object.assign(details, { refusedPuts: 1, lackingBytes: 50 * MIB });
+      await site.later(MINUTE_MS / 2);
+      assert.equal(await countKept(site, times), 6, 'all of history would not help');
+      details.lackingBytes = 2 * MIB;
+      await site.later(MINUTE_MS / 2);
+      assert.equal(await countKept(site, times), 2);
+    }));
+
+  it('counts garbage as free until its node has freed it, and no longer', () => {
+    const garbage = { graceMs: MINUTE_MS, deleteCopies: async () => undefined };
+    const ring = () => ({ blocks: new MemoryBlockService(), garbage });
+    const test = async (site: Site) => {
+      const times = await deleteSlowly(site);
+      const details = { refusedPuts: 0 };
+      const node = site.cluster.addBlockNode(details);
+      Object.assign(node, { capacityBytes: 10 * MIB, usedBytes: 10 * MIB, availableBytes: 0 });
+      await site.later(5_000);
+      details.refusedPuts++;
+      await site.later(25_000);
+      assert.equal(await countKept(site, times), 4);
+      // Other files take the freed space.
+      node.usedBytes -= MIB;
+      await site.later(6_000);
+      assert.equal(await countKept(site, times), 3);
+    };
+    return Site.run(test, undefined, { ring });
+  });
 
   it('gives way to a full node that does not count its refused puts', () =>
     Site.run(async (site) => {

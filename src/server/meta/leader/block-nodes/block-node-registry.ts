@@ -52,6 +52,7 @@ export interface ReportDetails {
   readonly drain: DrainProgress | undefined;
   readonly startId?: number | undefined;
   readonly refusedPuts?: number | undefined;
+  readonly lackingBytes?: number | undefined;
   readonly disk?: BlockNodeDisk | undefined;
 }
 
@@ -178,8 +179,8 @@ export class BlockNodeRegistry {
   async spaces(): Promise<NodeSpace[]> {
     return (await this.states()).filter(takesBlocks).flatMap(({ info, alive }) => {
       if (!alive || info === undefined) return [];
-      const { demand } = this.#reports.get(info.id)!;
-      return [{ capacityBytes: info.capacityBytes, leftBytes: availableBytes(info), demand }];
+      const { demand, lackingBytes = 0 } = this.#reports.get(info.id)!;
+      return [{ capacityBytes: info.capacityBytes, leftBytes: availableBytes(info), lackingBytes, demand }];
     });
   }
 
