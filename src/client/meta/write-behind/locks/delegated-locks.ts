@@ -86,7 +86,7 @@ export class DelegatedLocks {
   readonly #c: DelegatedLocksComponents;
   readonly #hooks: DelegatedLocksHooks;
   readonly #files = new Map<number, LockedFile>();
-  /** Calls of `readLocks` under way, by inode. */
+  /** Calls of `readLocks` under way, by inode. The answer to a removed one is not used. */
   readonly #reads = new Map<number, Promise<void>>();
   /** Number of requests by inode that the cluster has to decide, and has not answered. */
   readonly #asked = new Map<number, number>();
@@ -167,8 +167,11 @@ export class DelegatedLocks {
   decide(wanted: SetLock): CommitOk | undefined {
     const { ino } = wanted;
     const ok = this.#decide(wanted);
-    if (ok === undefined) this.#asked.set(ino, (this.#asked.get(ino) ?? 0) + 1);
-    else this.decided++;
+    if (ok === undefined) {
+      this.#asked.set(ino, (this.#asked.get(ino) ?? 0) + 1);
+      // A read under way may lack the lock that the cluster is about to grant.
+      this.#reads.delete(ino);
+    } else this.decided++;
     return ok;
   }
 
@@ -269,6 +272,7 @@ export class DelegatedLocks {
       try {
         await this.reports.done(ino);
         const { alone, rivalMs = 0 } = await this.#hooks.readLocks(wanted);
+        if (this.#reads.get(ino) !== reading) return;
         const locks = alone?.locks;
         const attr = this.#c.ownAttr(ino);
         const after = this.#delegationOf(ino);
@@ -284,7 +288,7 @@ export class DelegatedLocks {
       } catch (error) {
         logger.debug({ err: error, ino }, 'the locks of a file could not be read');
       } finally {
-        this.#reads.delete(ino);
+        if (this.#reads.get(ino) === reading) this.#reads.delete(ino);
       }
     };
     const reading = read();
