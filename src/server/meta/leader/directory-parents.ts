@@ -20,6 +20,7 @@ export class DirectoryParents {
 
   /** Whether an inode is in the subtree of `root`. */
   async isInside(attr: Attr, root: number): Promise<boolean> {
+    this.#trim();
     for (;;) {
       const inside = isInside(attr, root, this.#parents);
       if (typeof inside === 'boolean') return inside;
@@ -29,11 +30,17 @@ export class DirectoryParents {
 
   /** 0: there is no such directory. */
   async parentOf(directory: number): Promise<number> {
+    this.#trim();
     for (;;) {
       const parent = this.#parents.get(directory);
       if (parent !== undefined) return parent;
       await this.#load(directory);
     }
+  }
+
+  /** Runs only before a question. `isInside` needs a whole path, which may exceed the limit. */
+  #trim(): void {
+    if (this.#parents.size >= DIRECTORY_PARENTS_MAX) this.#parents.clear();
   }
 
   /** Reads the parent of a directory. It is known afterwards, unless the directory has changed. */
@@ -44,7 +51,6 @@ export class DirectoryParents {
       (attr) => {
         if (this.#reads.get(directory) !== read) return;
         this.#reads.delete(directory);
-        if (this.#parents.size >= DIRECTORY_PARENTS_MAX) this.#parents.clear();
         this.#parents.set(directory, attr?.parent ?? 0);
       },
       (error: unknown) => {
