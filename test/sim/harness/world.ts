@@ -104,6 +104,7 @@ export class SimProcess implements Timers {
   #wallMs: number;
   #pausedUntilMs = 0;
   #sleptMs = 0;
+  #wakesMs = 0;
   alive = true;
 
   constructor(world: World, name: string, clock: { readonly rate: number; readonly wallMs: number }) {
@@ -124,6 +125,7 @@ export class SimProcess implements Timers {
     if (this.paused) return;
     this.pause(ms);
     this.#sleptMs += ms;
+    this.#wakesMs = this.world.nowMs + ms;
     this.#wallMs += ms * this.#rate;
   }
 
@@ -143,12 +145,17 @@ export class SimProcess implements Timers {
     else action();
   }
 
+  /** Stands still during a sleep, in which a check may read it. */
   nowMs(): number {
-    return 1_000 + (this.world.nowMs - this.#bornMs - this.#sleptMs) * this.#rate;
+    return this.#monotonicAt(Math.max(this.world.nowMs, this.#wakesMs));
+  }
+
+  #monotonicAt(worldMs: number): number {
+    return 1_000 + (worldMs - this.#bornMs - this.#sleptMs) * this.#rate;
   }
 
   wallTime(): Instant {
-    const ms = 1_700_000_000_000 + this.#wallMs + this.nowMs();
+    const ms = 1_700_000_000_000 + this.#wallMs + this.#monotonicAt(this.world.nowMs);
     const sec = Math.floor(ms / 1000);
     return { sec, nsec: Math.floor((ms - sec * 1000) * 1e6) };
   }
