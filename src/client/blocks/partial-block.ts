@@ -34,9 +34,17 @@ export class PartialBlock {
     return this.#fetchedBytes + this.leafHashes.length;
   }
 
-  /** True once the parts have cost as much as the whole block would have. */
+  get isComplete(): boolean {
+    return this.#fetchedBytes >= this.length;
+  }
+
+  /**
+   * True once small parts have cost as much as the whole block would have. Large parts cost little
+   * more than their bytes, which the whole block would bring a second time.
+   */
   get isHot(): boolean {
-    return this.#fetchedBytes + this.#fetches * PARTIAL_FETCH_COST_BYTES >= this.length;
+    const requestBytes = this.#fetches * PARTIAL_FETCH_COST_BYTES;
+    return this.#fetchedBytes + requestBytes >= this.length && this.#fetchedBytes < requestBytes;
   }
 
   /** The leaves from the first to the last missing one. Undefined if none is missing. */

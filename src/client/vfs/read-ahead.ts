@@ -4,20 +4,36 @@ import type { Range } from './overlay.ts';
 
 /** Chunks whose reads are counted for one handle: 16 GiB. */
 const CHUNKS_MAX = 256;
+/** Sequential runs of one handle. Threads share a descriptor or a mapping, each with its own run. */
+const RUNS_MAX = 8;
+/** A run that has skipped a larger part of its range is not sequential. */
+const SKIPPED_PART_MAX = 1 / 4;
+/**
+ * A run that begins inside a file probably ends inside it, as a column or a tensor does. So its
+ * window is at most this part of what it has read. Until that is a block, it gets no window.
+ */
+const INNER_WINDOW_PART = 1 / 2;
+
+/** Reads that follow each other. */
+interface Run {
+  from: number;
+  to: number;
+  requests: number;
+  /** Bytes of these requests. */
+  bytes: number;
+  windowBlocks: number;
+  fetchedTo: number;
+}
 
 /**
- * Detects whether a handle is read sequentially, and decides how much to fetch ahead. The window
- * grows, in units of blocks.
+ * Detects the sequential runs among the reads of a handle, and decides how much to fetch ahead of
+ * each. Their windows grow, in units of blocks.
  */
 export class ReadAhead {
   readonly #blockSizeBytes: number;
   readonly #blocksMax: number;
-  #expected = 0;
-  #requests = 0;
-  /** Bytes of these requests. */
-  #runBytes = 0;
-  #windowBlocks = 0;
-  #fetchedTo = 0;
+  /** The most recent one is the first. */
+  readonly #runs: Run[] = [];
   /** Reads by chunk. Most handles never read, and have none. */
   #chunkReads: LruMap<number, number> | undefined;
 
@@ -36,29 +52,45 @@ export class ReadAhead {
 
   /** Records a read. Returns the range to fetch ahead, if any. */
   observe(offset: number, length: number): Range | undefined {
-    const end = offset + length;
-    const slack = Math.min(VFS_READ_AHEAD_SLACK_BYTES, this.#blockSizeBytes);
-    if (offset > this.#expected + slack || end < this.#expected - slack) {
-      this.#expected = end;
-      this.#requests = 1;
-      this.#runBytes = length;
-      this.#windowBlocks = 0;
-      this.#fetchedTo = end;
+    const run = this.#runOf(offset, offset + length);
+    run.from = Math.min(run.from, offset);
+    run.to = Math.max(run.to, offset + length);
+    run.requests++;
+    run.bytes += length;
+    const blocksMax = this.#windowBlocksMax(run);
+    if (blocksMax === 0) return undefined;
+    if (run.windowBlocks > 0 && run.fetchedTo - run.to > (run.windowBlocks * this.#blockSizeBytes) / 2) {
       return undefined;
     }
-    this.#expected = Math.max(this.#expected, end);
-    this.#requests++;
-    this.#runBytes += length;
-    // A single request may only inspect a header. Small ones may be close by chance.
-    const runBytesMin = this.#blockSizeBytes * VFS_READ_AHEAD_RUN_BLOCKS_MIN;
-    if (this.#requests < 2 || this.#runBytes < runBytesMin || this.#blocksMax === 0) return undefined;
-    const ahead = this.#fetchedTo - this.#expected;
-    if (this.#windowBlocks > 0 && ahead > (this.#windowBlocks * this.#blockSizeBytes) / 2) return undefined;
-    this.#windowBlocks = Math.min(this.#blocksMax, Math.max(2, this.#windowBlocks * 2));
-    const from = Math.max(this.#fetchedTo, this.#expected);
-    const to = this.#expected + this.#windowBlocks * this.#blockSizeBytes;
+    run.windowBlocks = Math.min(blocksMax, Math.max(2, run.windowBlocks * 2));
+    const from = Math.max(run.fetchedTo, run.to);
+    const to = run.to + run.windowBlocks * this.#blockSizeBytes;
     if (to <= from) return undefined;
-    this.#fetchedTo = to;
+    run.fetchedTo = to;
     return { from, to };
+  }
+
+  /** The run that this read continues, or a new one. */
+  #runOf(from: number, to: number): Run {
+    const slack = Math.min(VFS_READ_AHEAD_SLACK_BYTES, this.#blockSizeBytes);
+    const at = this.#runs.findIndex((run) => {
+      const range = Math.max(run.to, to) - Math.min(run.from, from);
+      const skipped = range - run.bytes - (to - from);
+      const isNear = from <= run.to + slack && to >= run.to - slack;
+      return isNear && skipped <= Math.max(slack, range * SKIPPED_PART_MAX);
+    });
+    if (at === 0) return this.#runs[0]!;
+    const [known] = at > 0 ? this.#runs.splice(at, 1) : [];
+    const run = known ?? { from, to, requests: 0, bytes: 0, windowBlocks: 0, fetchedTo: 0 };
+    if (this.#runs.unshift(run) > RUNS_MAX) this.#runs.pop();
+    return run;
+  }
+
+  #windowBlocksMax({ from, to, requests, bytes }: Run): number {
+    // A single request may only inspect a header. Small ones may be close by chance.
+    if (requests < 2 || bytes < this.#blockSizeBytes * VFS_READ_AHEAD_RUN_BLOCKS_MIN) return 0;
+    if (to - from - bytes > (to - from) * SKIPPED_PART_MAX) return 0;
+    if (from === 0) return this.#blocksMax;
+    return Math.min(this.#blocksMax, Math.floor(((to - from) * INNER_WINDOW_PART) / this.#blockSizeBytes));
   }
 }

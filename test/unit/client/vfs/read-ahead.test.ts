@@ -1,5 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { MIB } from '../../../../src/base/limits.ts';
+import { seededRandom } from '../../../../src/base/random.ts';
 import { ReadAhead } from '../../../../src/client/vfs/read-ahead.ts';
 
 const BLOCK = 100;
@@ -25,11 +27,35 @@ describe('ReadAhead', () => {
     assert.ok(fetchedTo >= 5000);
   });
 
-  it('stops at a random access and starts small again', () => {
+  it('fetches at most half as much ahead as a run inside a file has read', () => {
     const readAhead = new ReadAhead(BLOCK, 8);
     for (let at = 0; at < 1000; at += 20) readAhead.observe(at, 20);
-    assert.equal(readAhead.observe(100_000, 20), undefined);
-    assert.deepEqual(readAhead.observe(100_020, 20), { from: 100_040, to: 100_040 + 2 * BLOCK });
+    let widest = 0;
+    for (let read = 20; read < 5000; read += 20) {
+      const ahead = (readAhead.observe(100_000 + read - 20, 20)?.to ?? 0) - 100_000 - read;
+      assert.ok(ahead <= read / 2, `${ahead} ahead of ${read}`);
+      widest = Math.max(widest, ahead);
+    }
+    assert.equal(widest, 8 * BLOCK);
+  });
+
+  it('follows each of several threads that share a handle', () => {
+    const readAhead = new ReadAhead(BLOCK, 8);
+    const starts = [0, 10_000, 20_000, 30_000];
+    const fetchedTo = [...starts];
+    for (let at = 0; at < 3000; at += 20) {
+      for (const [i, start] of starts.entries()) {
+        fetchedTo[i] = readAhead.observe(start + at, 20)?.to ?? fetchedTo[i]!;
+      }
+    }
+    for (const [i, start] of starts.entries()) assert.ok(fetchedTo[i]! > start + 3000 + 3 * BLOCK);
+  });
+
+  it('ignores a reader that skips half of a file, until it stops skipping', () => {
+    const readAhead = new ReadAhead(BLOCK, 8);
+    for (let at = 0; at < 50_000; at += 40) assert.equal(readAhead.observe(at, 20), undefined);
+    const ranges = Array.from({ length: 30 }, (_, i) => readAhead.observe(50_000 + 20 * i, 20));
+    assert.ok(ranges.some((range) => range !== undefined));
   });
 
   it('treats reordered requests as sequential', () => {
@@ -38,13 +64,14 @@ describe('ReadAhead', () => {
     assert.ok(readAhead.observe(0, 20));
   });
 
-  it('does not take small random reads that are close by chance for a sequential reader', () => {
-    const mib = 1024 * 1024;
-    const readAhead = new ReadAhead(4 * mib, 8);
-    for (const at of [0, 1, 0.5, 1.5, 2, 0.2]) assert.equal(readAhead.observe(at * mib, 4096), undefined);
-    assert.equal(readAhead.observe(50 * mib, 128 * 1024), undefined);
-    assert.ok(readAhead.observe(50 * mib + 128 * 1024, 128 * 1024));
-  });
+  for (const bytes of [4096, 65_536, 262_144]) {
+    it(`does not take random reads of ${bytes} bytes that are close by chance for a run`, () => {
+      const [readAhead, random] = [new ReadAhead(4 * MIB, 8), seededRandom(bytes)];
+      for (let i = 0; i < 2000; i++) {
+        assert.equal(readAhead.observe((1 + random.below((256 * MIB) / bytes)) * bytes, bytes), undefined);
+      }
+    });
+  }
 
   it('does nothing with a window of zero blocks', () => {
     const readAhead = new ReadAhead(BLOCK, 0);
