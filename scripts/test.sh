@@ -10,8 +10,8 @@ case "$*" in
 esac
 . scripts/stages.sh
 unset EXCEPT ISOLATE JOBS PART RINGFS_IMAGE
-# npm run test:long has these too: the POSIX cases on the local disk, and rings that change under load.
-long_only='/(posix/local-disk|integration/(churn|drain))\.test'
+# npm run test:long has these too: the POSIX cases on the local disk, rings that change under load, and large streams.
+long_only='/(posix/local-disk|integration/(churn|drain|stream-memory))\.test'
 [ -n "${RINGFS_LONG:-}" ] || export EXCEPT="$long_only"
 # The factor for the time that a rig holds a fault.
 if [ -n "${RINGFS_LONG:-}" ]; then holds=1; else holds=0.3; fi

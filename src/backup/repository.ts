@@ -1,10 +1,10 @@
 import { toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../base/limits.ts';
-import { ContentCipher } from '../client/blocks/content-cipher.ts';
 import { blockOfForm } from '../content/block-form.ts';
 import { hashBlock } from '../content/block-hash.ts';
 import { withCompressed } from '../content/compressed-block.ts';
+import { ContentCipher } from '../content/content-cipher.ts';
 import { type BackupEntry, type BackupManifest, BackupPage } from '../gen/ringfs/v1/backup.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { HashedBlock } from '../ports/block-store.ts';

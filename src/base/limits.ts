@@ -48,6 +48,8 @@ export const READ_AHEAD_ENTRIES_MAX = 32_768;
  */
 export const BLOCK_LEAF_BYTES = 64 * KIB;
 export const BLOCK_LEAVES_MAX = BLOCK_SIZE_BYTES_MAX / BLOCK_LEAF_BYTES;
+/** Threads for blocks that an operator may give one process. */
+export const BLOCK_THREADS_MAX = 64;
 /** Keeps every offset and size an exact JavaScript integer, with room for sums. */
 export const FILE_SIZE_BYTES_MAX = 2 ** 50;
 /** A window of 4 MiB with more extents than this is rewritten as one block once writes pause. */

@@ -36,7 +36,8 @@ export function useLeafHasher(hasher: LeafHasher | undefined): void {
   leafHasher = hasher;
 }
 
-function hashLeaves(data: Uint8Array): Uint8Array {
+/** The SHA-256 of each leaf of `data`, one after another. */
+export function hashLeaves(data: Uint8Array): Uint8Array {
   const leaves = Math.ceil(data.length / BLOCK_LEAF_BYTES);
   const hashes = new Uint8Array(leaves * HASH_BYTES);
   for (let leaf = leaves > 1 ? (leafHasher?.(data, hashes) ?? 0) : 0; leaf < leaves; leaf++) {
@@ -54,13 +55,15 @@ function identify(length: number, leafHashes: Uint8Array): BlockId {
 }
 
 /** Hashes every byte of `data`, without copying them. */
-export function hashBlock(data: Uint8Array): HashedBlock {
+export const hashBlock = (data: Uint8Array): HashedBlock =>
+  blockWith(data, data.length <= BLOCK_LEAF_BYTES ? sha256(data) : hashLeaves(data));
+
+/** The block whose leaves have these hashes. */
+export function blockWith(data: Uint8Array, hashes: Uint8Array): HashedBlock {
   const { length } = data;
-  if (length <= BLOCK_LEAF_BYTES) {
-    return { id: identify(length, sha256(data)), data, leafHashes: new Uint8Array(0) };
-  }
-  const leafHashes = hashLeaves(data);
-  return { id: identify(length, leafHashes), data, leafHashes };
+  // An empty block has one empty leaf.
+  const id = identify(length, length === 0 ? sha256(data) : hashes);
+  return { id, data, leafHashes: length <= BLOCK_LEAF_BYTES ? new Uint8Array(0) : hashes };
 }
 
 /** Whether these are the leaf hashes of the block, which has several leaves. */
@@ -68,8 +71,11 @@ export function provesBlock(id: BlockId, length: number, leafHashes: Uint8Array)
   return leafHashes.length === leafHashesBytes(length) && identify(length, leafHashes) === id;
 }
 
-/** Whether `data` begins with leaf number `first`, and has no byte that differs from its leaf. */
-export function matchesLeaves(leafHashes: Uint8Array, first: number, data: Uint8Array): boolean {
-  const hashes = hashLeaves(data);
+/** Whether `hashes` are those of the block's leaves from number `first` on. */
+export function matchesHashes(leafHashes: Uint8Array, first: number, hashes: Uint8Array): boolean {
   return equalBytes(hashes, leafHashes.subarray(first * HASH_BYTES, first * HASH_BYTES + hashes.length));
 }
+
+/** Whether `data` begins with leaf number `first`, and has no byte that differs from its leaf. */
+export const matchesLeaves = (leafHashes: Uint8Array, first: number, data: Uint8Array): boolean =>
+  matchesHashes(leafHashes, first, hashLeaves(data));

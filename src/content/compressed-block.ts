@@ -1,7 +1,8 @@
 import { compressSync, uncompressSync } from 'snappy';
+import { defined } from '../base/assert.ts';
 import { concatBytes } from '../base/bytes.ts';
-import { BLOCK_LEAF_BYTES } from '../base/limits.ts';
-import type { PutBlock } from '../gen/ringfs/v1/block.ts';
+import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../base/limits.ts';
+import type { GetBlock, PutBlock } from '../gen/ringfs/v1/block.ts';
 import type { HashedBlock, StoredContent } from '../ports/block-store.ts';
 import { hashBlock, leafOf } from './block-hash.ts';
 
@@ -15,7 +16,7 @@ import { hashBlock, leafOf } from './block-hash.ts';
  */
 
 /** The content of a block, with its compressed form if there is one. */
-export type Content = Pick<HashedBlock, 'data' | 'compressed'>;
+type Content = Pick<HashedBlock, 'data' | 'compressed'>;
 
 const END_BYTES = 4;
 /** Blocks that keep a larger part of their length are not compressed. */
@@ -54,20 +55,32 @@ export function withCompressed(data: Uint8Array): Content {
 
 /** A put of this content, for a node that may be too old to take the compressed form. */
 export function putRequest(
-  { data, compressed }: Content,
+  stored: StoredContent,
   rest: Omit<PutBlock, 'data' | 'length'>,
 ): (takesCompressed: boolean) => { readonly $case: 'put'; readonly value: PutBlock } {
   return (takesCompressed) => {
-    const short = takesCompressed ? compressed : undefined;
-    const content = short === undefined ? { data } : { data: short, length: data.length };
+    const { bytes, length } = stored;
+    const content =
+      takesCompressed && bytes.length < length
+        ? { data: bytes, length }
+        : { data: defined(decompressed(stored), 'the content of a checked block') };
     return { $case: 'put', value: { ...rest, ...content } };
   };
 }
 
+/** The most content that the reply can have. */
+export const bytesAskedFor = ({ leaves }: GetBlock): number =>
+  Math.min(BLOCK_SIZE_BYTES_MAX, (leaves?.count ?? Number.POSITIVE_INFINITY) * BLOCK_LEAF_BYTES);
+
+/** The content of a request or a reply. */
+export const receivedContent = ({ data, length }: Pick<PutBlock, 'data' | 'length'>): StoredContent => ({
+  bytes: data,
+  length: length ?? data.length,
+});
+
 /** The block with the content of a request or a reply. Undefined if the content is damaged. */
-export function receivedBlock({ data, length }: Pick<PutBlock, 'data' | 'length'>): HashedBlock | undefined {
-  return blockOf({ bytes: data, length: length ?? data.length });
-}
+export const receivedBlock = (message: Pick<PutBlock, 'data' | 'length'>): HashedBlock | undefined =>
+  blockOf(receivedContent(message));
 
 /** The content in its original form. Undefined if it is damaged. */
 export function decompressed({ bytes, length }: StoredContent): Uint8Array | undefined {

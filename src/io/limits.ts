@@ -4,12 +4,21 @@ import { KIB, MIB } from '../base/limits.ts';
 /** Size of a gRPC message: a block, its envelope, and room. gRPC refuses larger ones. */
 export const MESSAGE_BYTES_MAX = 8 * MIB;
 /**
- * HTTP/2 flow control window of each stream and connection. It bounds the bytes in flight, and so
+ * First HTTP/2 flow control window of each stream and connection. It bounds the bytes in flight, and so
  * the time that a small message waits behind them. The receiver sends an update after half a
  * window, which shows the sender that a slow receiver makes progress. The default of 64 KiB would
  * halve the throughput.
  */
 export const FLOW_CONTROL_WINDOW_BYTES = 1 * MIB;
+/** `ReceiveWindow` grows up to this size, which is 800 MiB/s at a round trip of 10 ms. */
+export const FLOW_CONTROL_WINDOW_BYTES_MAX = 16 * MIB;
+/**
+ * A stream encrypts and writes at most so many bytes in one turn of the event loop. So Raft's
+ * messages pass between the parts of a block, and each part stays in the processor's cache.
+ */
+export const WRITE_BYTES_MAX = 256 * KIB;
+/** Blocks that a node has read for one stream, and not sent yet. Further gets wait. */
+export const STREAM_RESERVED_BYTES_MAX = 16 * MIB;
 /** Interval of HTTP/2 pings. Both sides send them. */
 export const CONNECTION_PING_INTERVAL_MS = 4_000;
 /** A connection ends if the peer has sent no byte for this long: two pings. */

@@ -1,20 +1,20 @@
 import { VERSION } from '../base/version.ts';
 import { blockAddresses } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
-import { ContentCipher } from '../client/blocks/content-cipher.ts';
 import { type PathStep, stepsTo } from '../client/files/subdirectory.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../client/meta/options.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
+import { ContentCipher } from '../content/content-cipher.ts';
 import type { ClientCounts, Topology } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts';
 import { blockConnector, metaConnector } from '../io/grpc/connectors.ts';
-import { HASH_THREAD } from '../io/os/hash-thread.ts';
 import { lineageOf } from '../io/os/lineage.ts';
 import { freeBuffer } from '../io/os/own-buffer.ts';
 import { jitterRandom, systemRandom } from '../io/os/system-random.ts';
 import { openStoreFiles } from '../io/segments/open-store-files.ts';
+import { ThreadWorkers } from '../io/threads/thread-workers.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import { processKeys } from '../io/tls/process-keys.ts';
 import { hashInLanes } from '../io/unstable/sha256-lanes.ts';
@@ -188,7 +188,7 @@ export class TreeClient {
         leafCache,
         cipher,
         openStoreFiles: isEnabled('local-reads') ? openStoreFiles : undefined,
-        hash: (data) => HASH_THREAD.hash(data),
+        workers: new ThreadWorkers(keys),
         free: freeBuffer,
       },
       { clientName, clusterId, replicas, cacheBytes, operationTimeoutMs: timeoutMs },

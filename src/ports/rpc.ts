@@ -37,6 +37,8 @@ export interface RpcCallOptions {
   readonly onProgress?: () => void;
   /** Called synchronously when the reply arrives, in order with the pushes. */
   readonly onReply?: () => void;
+  /** The connection may take the buffer of the request's block away, in place of a copy. */
+  readonly givesBuffer?: boolean;
 }
 
 export interface RpcConnection<Req extends RpcMessage, Res extends RpcMessage> {
@@ -84,6 +86,18 @@ export interface RpcPeer<Res extends RpcMessage> {
   close(): void;
 }
 
+/** Bounds and frees the memory of a large reply. */
+export interface ReplyMemory {
+  /**
+   * Calls `make` when the unsent replies of the stream leave room for one of up to `bytes`. So a
+   * client that reads slowly costs little memory. `make` must wait for no other server. Its result
+   * must become the reply.
+   */
+  produce<T>(bytes: number, make: () => Promise<T>): Promise<T>;
+  /** `free` is called once the reply is sent. It is not called if the stream ends first. */
+  afterSent(free: () => void): void;
+}
+
 export interface RpcStreamHandler<Req extends RpcMessage, Res extends RpcMessage> {
   /**
    * Answers one request. Undefined: there is no reply. A rejection ends the stream, so expected
@@ -95,6 +109,7 @@ export interface RpcStreamHandler<Req extends RpcMessage, Res extends RpcMessage
   onRequest(
     body: NonNullable<BodyOf<Req>>,
     progress?: () => void,
+    memory?: ReplyMemory,
   ): Promise<NonNullable<BodyOf<Res>> | undefined>;
   onClose(): void;
 }

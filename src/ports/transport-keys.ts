@@ -18,15 +18,19 @@ export interface ContentKey {
   readonly secret: Uint8Array;
 }
 
-/** The keys of a process. They can change while it runs, by renewal or rotation. */
-export interface TransportKeys {
+/** The keys of connections. They can change while a process runs, by renewal or rotation. */
+export interface TlsKeys {
+  /** The same object until the keys change. */
+  identity(): TlsIdentity;
+  /** Calls `listener` after each change. Returns a function that ends this. */
+  onChange(listener: () => void): () => void;
+}
+
+/** The keys of a process. */
+export interface TransportKeys extends TlsKeys {
   readonly principal: Principal;
   /** Names the key of the cluster without revealing it. */
   readonly fingerprint: string;
   /** Undefined: the key file has none. */
   readonly contentKey: ContentKey | undefined;
-  /** The same object until the keys change. */
-  identity(): TlsIdentity;
-  /** Calls `listener` after each change. Returns a function that ends this. */
-  onChange(listener: () => void): () => void;
 }

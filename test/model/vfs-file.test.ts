@@ -6,7 +6,7 @@ import { FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { O_RDWR, O_TRUNC } from '../../src/base/posix.ts';
 import { seededRandom } from '../../src/base/random.ts';
-import { ContentCipher } from '../../src/client/blocks/content-cipher.ts';
+import { ContentCipher } from '../../src/content/content-cipher.ts';
 import { TABLE, tableRange } from '../../src/core/namespace/keys.ts';
 import { CHUNK } from '../../src/core/namespace/rows.ts';
 import {

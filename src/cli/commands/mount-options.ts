@@ -2,7 +2,7 @@ import path from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import type { FuseblkChoice } from '../../../mount/front-end.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
-import { NAME_BYTES_MAX } from '../../base/limits.ts';
+import { BLOCK_THREADS_MAX, NAME_BYTES_MAX } from '../../base/limits.ts';
 import { MECHANISMS, type MechanismSwitches } from '../../client/meta/mechanisms.ts';
 import type { Squash } from '../../client/vfs/squash/identity.ts';
 import type { LogFormat, LogLevel } from '../../io/log/pino-logger.ts';
@@ -12,6 +12,7 @@ import { parseLocalPath } from '../../text/local-path.ts';
 import { adviceFor, spelledAs } from '../../text/spelling.ts';
 import {
   type DriverChoice,
+  integer,
   oneOf,
   parseAddress,
   parseDriver,
@@ -28,6 +29,7 @@ export interface ParsedOptions extends MechanismSwitches {
   /** Folder of the cache on disk. */
   cacheDirectory: string | undefined;
   cacheDirectoryBytes: number;
+  blockThreads: number | undefined;
   timeoutMs: number;
   allowOther: boolean;
   readOnly: boolean;
@@ -147,6 +149,7 @@ const VALUES: ReadonlyMap<string, (text: string) => Partial<ParsedOptions>> = ne
   ['cache', (text) => ({ cacheBytes: space('cache')(text) })],
   ['cache-dir', (text) => ({ cacheDirectory: path.resolve(parseLocalPath(text)) })],
   ['cache-size', (text) => ({ cacheDirectoryBytes: space('cache-size')(text) })],
+  ['block-threads', (text) => ({ blockThreads: integer(0, BLOCK_THREADS_MAX)(text) })],
   ['timeout', (text) => ({ timeoutMs: duration(1, DAY_SECONDS)(text) * 1000 })],
   ['locks', (text) => ({ locks: oneOf(['cluster', 'local'])(text) })],
   ['followers', (text) => ({ followers: oneOf(['on', 'off'])(text) })],
@@ -170,6 +173,7 @@ const DEFAULTS: ParsedOptions = {
   cacheBytes: 256 * 2 ** 20,
   cacheDirectory: undefined,
   cacheDirectoryBytes: 20 * 2 ** 30,
+  blockThreads: undefined,
   timeoutMs: 30_000,
   allowOther: ownUid() === 0,
   readOnly: false,

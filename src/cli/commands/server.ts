@@ -18,6 +18,7 @@ import { ServerProcess } from '../../daemon/server/server-process.ts';
 import type { ServerValues } from '../../daemon/server/server-settings.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
+import { BLOCK_THREADS } from '../../io/threads/thread-pool.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
@@ -168,6 +169,7 @@ async function runRoles(named: NamedValues, version: string, stopSignal: Promise
     base: { server: id, pid: process.pid },
   });
   for (const note of named.notes) logger.warn({}, note);
+  BLOCK_THREADS.configure(logger, values.blockThreads);
   const auditLogger = auditLoggerOf(values, id);
   keys?.watch(new SystemTimers(), logger);
   if (keys !== undefined && gatewayOptions === undefined) warnOfContentKey(keys, logger);

@@ -12,6 +12,8 @@ Mount options:
   cache-dir=DIR        keep what was read on a local disk too; mounts can share the folder,
                        and ringfs warmup fills it
   cache-size=SIZE      limit of that folder (default: 20G)
+  block-threads=N      most threads that send, receive and hash large blocks; 0: none
+                       (default: one for each core, up to 8)
   timeout=SECONDS      time until an operation fails when no server answers (default: 30)
   locks=SCOPE          cluster: flock and fcntl locks exclude processes of all mounts;
                        local: only processes of this mount (default: cluster)

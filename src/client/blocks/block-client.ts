@@ -11,14 +11,16 @@ import {
 import type { Pins } from '../../base/pins.ts';
 import type { Random } from '../../base/random.ts';
 import { SetMap } from '../../base/set-map.ts';
-import { hashBlock } from '../../content/block-hash.ts';
-import { decompressed, receivedBlock } from '../../content/compressed-block.ts';
+import { type DecodedBlock, decodeBlock, NO_WORKERS } from '../../content/block-coding.ts';
+import { receivedContent, storedContent, withCompressed } from '../../content/compressed-block.ts';
+import { ContentCipher } from '../../content/content-cipher.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { BlockReply, BlockRequest, GetReply } from '../../gen/ringfs/v1/block.ts';
 import type { BlockRange, BlockService } from '../../ports/block-service.ts';
 import type { HashedBlock } from '../../ports/block-store.ts';
+import type { BlockCipher, BlockWorkers, EncodedBlock } from '../../ports/block-workers.ts';
 import type { Timers } from '../../ports/clock.ts';
-import type { CachedLeaves, LeafCache } from '../../ports/leaf-cache.ts';
+import type { LeafCache } from '../../ports/leaf-cache.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
 import { RunningTime } from '../../ports/running-time.ts';
@@ -36,14 +38,13 @@ import type { Refusal } from '../refusal.ts';
 import { BlockCache } from './block-cache.ts';
 import { BlockGet, type Fetched } from './block-get.ts';
 import { BlockMemory } from './block-memory.ts';
-import { BlockPut } from './block-put.ts';
-import { ContentCipher } from './content-cipher.ts';
+import { BlockPut, OutgoingBlock } from './block-put.ts';
 import { CopyRepairs } from './copy-repairs.ts';
 import { LocalCopies } from './local-copies.ts';
 import { NodeList } from './node-list.ts';
 import { PartialReads } from './partial-reads.ts';
 import { PutWindow } from './put-window.ts';
-import type { Question } from './question.ts';
+import type { CheckedLeaves, Question } from './question.ts';
 import { RingCache } from './ring-cache.ts';
 import { TransferSemaphore } from './transfer-semaphore.ts';
 
@@ -74,8 +75,8 @@ export interface BlockClientComponents {
   readonly leafCache?: LeafCache | undefined;
   /** Undefined: all blocks come through connections, even those of a node on this machine. */
   readonly openStoreFiles?: OpenStoreFiles | undefined;
-  /** Hashes a fetched block, and may empty all views of its buffer. Default: on the event loop. */
-  readonly hash?: ((data: Uint8Array) => Promise<HashedBlock>) | undefined;
+  /** Default: the event loop does all work. */
+  readonly workers?: BlockWorkers | undefined;
   /** Frees a fetched block that is not needed any more. Default: it becomes garbage. */
   readonly free?: ((data: Uint8Array) => void) | undefined;
 }
@@ -115,21 +116,13 @@ function contentOf({ content, memory }: Flight, pins?: Pins): Promise<Uint8Array
   return content;
 }
 
-/** Undefined if the content is damaged. */
-async function hashedBy(
-  hash: (data: Uint8Array) => Promise<HashedBlock>,
-  { data, length = data.length }: GetReply,
-): Promise<HashedBlock | undefined> {
-  const content = decompressed({ bytes: data, length });
-  return content && (await hash(content));
-}
-
 /**
  * Client of the block nodes. A put ends when a majority of the owners has the block durably. A read
  * checks the hashes, caches the content and repairs bad copies.
  */
 export class BlockClient implements BlockService {
   readonly #c: BlockClientComponents;
+  readonly #workers: BlockWorkers;
   readonly #timeoutMs: number;
   readonly #runningTime: RunningTime;
   readonly #pool: BlockNodePool;
@@ -155,6 +148,7 @@ export class BlockClient implements BlockService {
   constructor(components: BlockClientComponents, options: BlockClientOptions) {
     const { timers, random, logger, seenIndex } = components;
     this.#c = components;
+    this.#workers = components.workers ?? NO_WORKERS;
     this.#runningTime = new RunningTime(components.timers);
     this.#timeoutMs = options.operationTimeoutMs ?? CLIENT_OPERATION_TIMEOUT_MS_DEFAULT;
     this.#pool = new BlockNodePool(components, {
@@ -196,7 +190,7 @@ export class BlockClient implements BlockService {
     this.encryptedLength = cipher && ((length) => ContentCipher.lengthOf(length));
     this.#partial = new PartialReads({
       cache: this.#cache,
-      decrypt: (first, leaves) => cipher?.decrypt(first, leaves) ?? leaves,
+      decode: (leaves) => this.#workers.decode(leaves, cipher),
       fetch: (question) => this.#fetchPart(question),
       onHot: (id) => void this.#fetchAhead(id, false),
     });
@@ -205,10 +199,11 @@ export class BlockClient implements BlockService {
   async put(data: Uint8Array, signal?: AbortSignal, onNamed?: (id: BlockId) => void): Promise<BlockId> {
     const deadline = this.#deadline('storing a block', signal);
     deadline.check();
+    const encode = (): Promise<EncodedBlock> => this.#workers.encode(data, this.#c.cipher);
     const id = await this.#window.run(data.length, deadline, async () => {
-      const block = hashBlock(this.#c.cipher?.encrypt(data) ?? data);
+      const block = new OutgoingBlock(await encode(), encode);
       onNamed?.(block.id);
-      await this.#put.store(block.id, fromHex(block.id), block.data, deadline);
+      await this.#put.store(block, deadline);
       return block.id;
     });
     this.#counts.puts++;
@@ -221,18 +216,18 @@ export class BlockClient implements BlockService {
   /** `put` for a block as the nodes have it, so it is not encrypted again. */
   async putStored({ id, data }: HashedBlock): Promise<void> {
     const deadline = this.#deadline('storing a block');
-    await this.#window.run(data.length, deadline, () => this.#put.store(id, fromHex(id), data, deadline));
+    const block = { id, ...storedContent(withCompressed(data)), ownsBytes: false };
+    const outgoing = new OutgoingBlock(block, async () => block);
+    await this.#window.run(data.length, deadline, () => this.#put.store(outgoing, deadline));
   }
 
   /** The block as the nodes have it, past the caches. Throws as `read` does. */
   async getStored(id: BlockId): Promise<HashedBlock> {
-    const checked = (block: HashedBlock | undefined): HashedBlock | undefined =>
-      block?.id === id ? block : undefined;
     const { content, bad } = await this.#get.fetch(
       {
         id,
         request: { blockId: fromHex(id), compressed: true },
-        check: (reply) => checked(receivedBlock(reply)),
+        check: (reply) => this.#checked(id, reply, undefined),
       },
       this.#deadline('reading a block'),
     );
@@ -297,6 +292,7 @@ export class BlockClient implements BlockService {
     const flight = this.#flights.get(id);
     if (flight !== undefined) flight.awaited ||= awaited;
     if (this.#closed || this.#cache.has(id) || flight !== undefined) return;
+    if (this.#cache.partial(id)?.isComplete === true) return;
     if (this.#prefetching >= PREFETCHES_IN_FLIGHT_MAX) {
       this.#prefetchesDropped++;
       return;
@@ -362,31 +358,37 @@ export class BlockClient implements BlockService {
   }
 
   async #fetchWhole(id: BlockId, memory: BlockMemory): Promise<Uint8Array> {
-    const { cipher, hash, leafCache } = this.#c;
-    const checked = (block: HashedBlock | undefined): CachedLeaves | undefined =>
-      block?.id === id ? { ...block, first: 0, length: block.data.length } : undefined;
-    const { content, bad } = await this.#fetch({
-      id,
-      request: { blockId: fromHex(id), compressed: true },
-      check: (reply) => checked(receivedBlock(reply)),
-      checkOwn: hash && (async (reply) => checked(await hashedBy(hash, reply))),
-    });
-    const data = cipher?.decrypt(0, content.data) ?? content.data;
-    // A repair and the cache on disk use the content for an unknown time.
-    if (bad.length === 0 && leafCache === undefined) memory.own(data);
-    if (!this.#closed) this.#cache.put(id, data, memory);
-    if (bad.length > 0) void this.#repairs.replace(id, bad, content.data);
-    return data;
+    const { cipher, leafCache, free } = this.#c;
+    const check = async (reply: GetReply): Promise<CheckedLeaves | undefined> => {
+      const block = await this.#checked(id, reply, cipher);
+      if (block?.compressed !== undefined) free?.(block.compressed);
+      return block && { ...block, first: 0, length: block.data.length };
+    };
+    const fetched = await this.#fetch({ id, request: { blockId: fromHex(id), compressed: true }, check });
+    const { data, content } = fetched.content;
+    // A repair and the cache on disk use `data` for an unknown time.
+    if (fetched.bad.length === 0 && leafCache === undefined) {
+      memory.own(content);
+      if (data !== content) free?.(data);
+    }
+    if (!this.#closed) this.#cache.put(id, content, memory);
+    if (fetched.bad.length > 0) void this.#repairs.replace(id, fetched.bad, data);
+    return content;
   }
 
-  async #fetchPart(question: Question<CachedLeaves>): Promise<CachedLeaves> {
+  async #checked(id: BlockId, reply: GetReply, cipher?: BlockCipher): Promise<DecodedBlock | undefined> {
+    const block = await decodeBlock(this.#workers, receivedContent(reply), cipher);
+    return block?.id === id ? block : undefined;
+  }
+
+  async #fetchPart(question: Question<CheckedLeaves>): Promise<CheckedLeaves> {
     const { content, bad } = await this.#fetch(question);
     if (bad.length > 0) void this.#repairWhole(question.id, bad);
     return content;
   }
 
   /** From the cache on disk, or else from the nodes. */
-  async #fetch(question: Question<CachedLeaves>): Promise<Fetched<CachedLeaves>> {
+  async #fetch(question: Question<CheckedLeaves>): Promise<Fetched<CheckedLeaves>> {
     const cached = this.#c.leafCache && (await this.#fromDisk(question));
     if (cached !== undefined) return { content: cached, bad: [] };
     const deadline = this.#deadline('reading a block');
@@ -410,11 +412,12 @@ export class BlockClient implements BlockService {
     }
   }
 
-  async #fromDisk({ id, request, check }: Question<CachedLeaves>): Promise<CachedLeaves | undefined> {
+  async #fromDisk({ id, request, check }: Question<CheckedLeaves>): Promise<CheckedLeaves | undefined> {
     const { first, count } = request.leaves ?? { first: 0, count: BLOCK_LEAVES_MAX };
     const leaves = await this.#c.leafCache?.read(id, first, count);
     if (leaves === undefined) return undefined;
-    const checked = check(leaves);
+    // After the death of a worker, the block is fetched again too.
+    const checked = await check(leaves).catch(() => undefined);
     if (checked === undefined) this.#c.leafCache?.drop(id);
     return checked;
   }

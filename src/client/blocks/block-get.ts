@@ -2,6 +2,7 @@ import { Backoff } from '../../base/backoff.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { CALL_SILENCE_MS } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
+import { bytesAskedFor } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { BlockErrorCode, type GetBlock } from '../../gen/ringfs/v1/block.ts';
 import { BlockLost } from '../../ports/block-service.ts';
@@ -184,7 +185,8 @@ export class BlockGet {
     return new Promise((resolve) => {
       const finish = (good: T | undefined): void => {
         hedge.cancel();
-        abort.abort();
+        // An abort costs an exception with its stack.
+        if (running > 0) abort.abort();
         resolve({ good, bad, failed, cause });
       };
       const settled = (copy: Copy<T>): void => {
@@ -226,9 +228,14 @@ export class BlockGet {
   }
 
   async #ask<T>(question: Question<T>, address: string, options: RpcCallOptions): Promise<Copy<T>> {
-    const { id, request, check, checkOwn = check } = question;
+    const { id, request, check } = question;
     const { local, pool } = this.#c;
-    const ask = (value: GetBlock) => pool.call(address, { $case: 'get', value }, options);
+    const ask = (value: GetBlock) =>
+      pool.call(
+        address,
+        { $case: 'get', value },
+        { ...options, blockBytes: value.place ? 0 : bytesAskedFor(value) },
+      );
     let reply = await ask(local.isLocal(address) ? { ...request, place: true } : request);
     if (reply.$case === 'get' && reply.value.place !== undefined) {
       const content = await local.read(address, reply.value.place, question);
@@ -237,7 +244,7 @@ export class BlockGet {
       reply = await ask(request);
     }
     if (reply.$case === 'get') {
-      const content = await checkOwn(reply.value);
+      const content = await check(reply.value);
       if (content !== undefined) return { type: 'good', address, content };
       this.corrupt++;
       this.#c.logger.error({ block: id, address }, 'a node sent a corrupt copy of a block');

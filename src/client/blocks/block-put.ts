@@ -1,11 +1,14 @@
+import { assert } from '../../base/assert.ts';
 import { Backoff } from '../../base/backoff.ts';
+import { fromHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { CALL_SILENCE_MS } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
-import { type Content, putRequest, withCompressed } from '../../content/compressed-block.ts';
+import { putRequest, storedContent, withCompressed } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
+import type { EncodedBlock } from '../../ports/block-workers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
@@ -26,6 +29,26 @@ type Attempt =
   | { readonly type: 'stored' }
   | { readonly type: 'moved' | 'full' | 'failed'; readonly cause: unknown };
 
+/** The block of one put. An attempt may give its bytes to a worker. The next one encodes it again. */
+export class OutgoingBlock {
+  readonly id: BlockId;
+  readonly #encode: () => Promise<EncodedBlock>;
+  #block: EncodedBlock;
+
+  constructor(block: EncodedBlock, encode: () => Promise<EncodedBlock>) {
+    this.id = block.id;
+    this.#block = block;
+    this.#encode = encode;
+  }
+
+  async forAttempt(): Promise<EncodedBlock> {
+    const isGivenAway = this.#block.bytes.length === 0 && this.#block.length > 0;
+    if (isGivenAway) this.#block = await this.#encode();
+    assert(this.#block.id === this.id, 'the content of a put does not change');
+    return this.#block;
+  }
+}
+
 /** Stores blocks. One owner takes the block and forwards it to the others. */
 export class BlockPut {
   readonly #c: BlockPutComponents;
@@ -39,15 +62,15 @@ export class BlockPut {
    * Resolves when a majority of the owners has the block durably. Throws FsError ENOSPC, EIO,
    * EINTR, ETIMEDOUT.
    */
-  async store(id: BlockId, key: Uint8Array, data: Uint8Array, deadline: Deadline): Promise<void> {
-    const content = withCompressed(data);
+  async store(block: OutgoingBlock, deadline: Deadline): Promise<void> {
+    const { id } = block;
     const backoff = new Backoff(this.#c.random, {
       minMs: CLIENT_BACKOFF_MS_MIN,
       maxMs: CLIENT_BACKOFF_MS_MAX,
     });
     // Ends at the deadline.
     for (;;) {
-      const attempt = await this.#storeAtOwners(id, key, content, deadline);
+      const attempt = await this.#storeAtOwners(block, deadline);
       if (attempt.type === 'stored') return;
       if (attempt.type === 'full') {
         throw new FsError('ENOSPC', 'block nodes are full', { cause: attempt.cause });
@@ -64,7 +87,7 @@ export class BlockPut {
     // A file refers to the block now. With the current index, the copy survives all deletions that
     // were decided before.
     const rest = { blockId: key, replicate: false, uploadedAt: this.#c.seenIndex() };
-    const reply = await this.#c.pool.call(address, putRequest(withCompressed(data), rest));
+    const reply = await this.#c.pool.call(address, putRequest(storedContent(withCompressed(data)), rest));
     if (reply.$case === 'put') return;
     throw new FsError('EIO', reply.$case === 'error' ? reply.value.message : `answered with ${reply.$case}`);
   }
@@ -72,10 +95,11 @@ export class BlockPut {
   /**
    * Tries the owners in turn, the living ones first. Returns `full` only if all owners are full.
    */
-  async #storeAtOwners(id: BlockId, key: Uint8Array, content: Content, deadline: Deadline): Promise<Attempt> {
+  async #storeAtOwners(block: OutgoingBlock, deadline: Deadline): Promise<Attempt> {
+    const key = fromHex(block.id);
     let owners: readonly string[];
     try {
-      owners = await this.#c.ring.owners(id, key, deadline);
+      owners = await this.#c.ring.owners(block.id, key, deadline);
     } catch (error) {
       if (error instanceof RpcError) return { type: 'failed', cause: error };
       throw error;
@@ -86,7 +110,7 @@ export class BlockPut {
     let full: Attempt | undefined;
     for (const owner of [...up, ...down]) {
       deadline.check(last.cause);
-      const attempt = await this.#storeAt(owner, key, content, deadline);
+      const attempt = await this.#storeAt(owner, key, await block.forAttempt(), deadline);
       if (attempt.type === 'stored' || attempt.type === 'moved') return attempt;
       if (attempt.type === 'full') full = attempt;
       else last = attempt;
@@ -94,14 +118,14 @@ export class BlockPut {
     return last.cause === undefined && full !== undefined ? full : last;
   }
 
-  async #storeAt(owner: string, key: Uint8Array, content: Content, deadline: Deadline): Promise<Attempt> {
+  async #storeAt(owner: string, key: Uint8Array, block: EncodedBlock, deadline: Deadline): Promise<Attempt> {
     const rest = { blockId: key, replicate: true, uploadedAt: this.#c.seenIndex() };
     try {
-      const reply = await this.#c.pool.call(
-        owner,
-        putRequest(content, rest),
-        deadline.callOptions(CALL_SILENCE_MS),
-      );
+      const reply = await this.#c.pool.call(owner, putRequest(block, rest), {
+        ...deadline.callOptions(CALL_SILENCE_MS),
+        blockBytes: block.bytes.length,
+        givesBuffer: block.ownsBytes,
+      });
       if (reply.$case === 'put') return { type: 'stored' };
       if (reply.$case !== 'error') throw new FsError('EIO', `a put answered with ${reply.$case}`);
       return refusal(owner, reply.value.code, reply.value.message);

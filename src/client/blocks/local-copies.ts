@@ -144,14 +144,14 @@ export class LocalCopies {
   }
 
   async #read<T>({ reader, place }: LocalCopy, question: Question<T>): Promise<T | undefined> {
-    const { id, request, check, checkOwn = check } = question;
+    const { id, request, check } = question;
     const { leaves } = request;
     try {
       const reply: GetReply = leaves
         ? await reader.getLeaves(id, place, leaves)
         : await reader.get(id, place).then(({ bytes, length }) => ({ data: bytes, length }));
       this.bytes += reply.data.length;
-      return await checkOwn(reply);
+      return await check(reply);
     } catch (error) {
       if (error instanceof BlockStoreError) return undefined;
       throw error;

@@ -2,20 +2,20 @@ import { EMPTY_BYTES, fromHex } from '../../base/bytes.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
-import { hashBlock, matchesLeaves, provesBlock } from '../../content/block-hash.ts';
+import { blockWith, matchesHashes, provesBlock } from '../../content/block-hash.ts';
 import type { GetReply } from '../../gen/ringfs/v1/block.ts';
 import type { BlockRange } from '../../ports/block-service.ts';
-import type { CachedLeaves } from '../../ports/leaf-cache.ts';
+import type { DecodedLeaves, ReceivedLeaves } from '../../ports/block-workers.ts';
 import type { BlockCache } from './block-cache.ts';
 import { type LeafSpan, leavesOf, PartialBlock } from './partial-block.ts';
-import type { Question } from './question.ts';
+import type { CheckedLeaves, Question } from './question.ts';
 
 export interface PartialReadsComponents {
   readonly cache: BlockCache;
   /** Throws FsError EIO, ETIMEDOUT. */
-  readonly fetch: (question: Question<CachedLeaves>) => Promise<CachedLeaves>;
-  /** The content of checked leaves, from number `first` on. */
-  readonly decrypt: (first: number, leaves: Uint8Array) => Uint8Array;
+  readonly fetch: (question: Question<CheckedLeaves>) => Promise<CheckedLeaves>;
+  /** See `BlockWorkers.decode`. */
+  readonly decode: (leaves: ReceivedLeaves) => Promise<DecodedLeaves | undefined>;
   /** Called for a block of which so much is read that it should be fetched whole. */
   readonly onHot: (id: BlockId) => void;
 }
@@ -60,14 +60,13 @@ export class PartialReads {
   }
 
   async #fetch(id: BlockId, span: LeafSpan, known: PartialBlock | undefined): Promise<PartialBlock> {
-    const { cache, decrypt, fetch, onHot } = this.#c;
+    const { cache, fetch, onHot } = this.#c;
     const leaves = await fetch({
       id,
       request: { blockId: fromHex(id), leaves: { ...span, withHashes: known === undefined } },
-      check: (reply) => checked(id, span, reply, known),
+      check: (reply) => this.#checked(id, span, reply, known),
     });
-    const { length, leafHashes } = leaves;
-    const data = decrypt(span.first, leaves.data);
+    const { length, leafHashes, content: data } = leaves;
     // Another fetch may have brought other leaves in the meantime.
     const block = known ?? cache.partial(id) ?? new PartialBlock(length, leafHashes);
     block.add(span.first, data);
@@ -76,24 +75,31 @@ export class PartialReads {
     if (block.isHot && !cache.has(id)) onHot(id);
     return block;
   }
-}
 
-/** Undefined if the answer does not have exactly these leaves of this block. */
-function checked(
-  id: BlockId,
-  { first, count }: LeafSpan,
-  { data, length = 0, leafHashes = EMPTY_BYTES }: GetReply,
-  known: PartialBlock | undefined,
-): CachedLeaves | undefined {
-  const proof = known ?? { length, leafHashes };
-  if (proof.length <= BLOCK_LEAF_BYTES) {
-    return hashBlock(data).id === id
-      ? { first, length: data.length, leafHashes: EMPTY_BYTES, data }
+  /** Undefined if the answer does not have exactly these leaves of this block. */
+  async #checked(
+    id: BlockId,
+    { first, count }: LeafSpan,
+    reply: GetReply,
+    known: PartialBlock | undefined,
+  ): Promise<CheckedLeaves | undefined> {
+    // The hashes are copied, because they share the buffer that `decode` may take away.
+    const { length, leafHashes } = known ?? {
+      length: reply.length ?? 0,
+      leafHashes: new Uint8Array(reply.leafHashes ?? EMPTY_BYTES),
+    };
+    const decoded = await this.#c.decode({ bytes: reply.data, length: reply.data.length, first });
+    if (decoded === undefined) return undefined;
+    const { data, hashes, content } = decoded;
+    if (length <= BLOCK_LEAF_BYTES) {
+      const isWhole = blockWith(data, hashes).id === id;
+      return isWhole ? { first, length: data.length, leafHashes: EMPTY_BYTES, data, content } : undefined;
+    }
+    if (known === undefined && !provesBlock(id, length, leafHashes)) return undefined;
+    const end = Math.min(length, (first + count) * BLOCK_LEAF_BYTES);
+    if (data.length !== end - first * BLOCK_LEAF_BYTES) return undefined;
+    return matchesHashes(leafHashes, first, hashes)
+      ? { first, length, leafHashes, data, content }
       : undefined;
   }
-  if (known === undefined && !provesBlock(id, length, leafHashes)) return undefined;
-  const end = Math.min(proof.length, (first + count) * BLOCK_LEAF_BYTES);
-  if (data.length !== end - first * BLOCK_LEAF_BYTES) return undefined;
-  if (!matchesLeaves(proof.leafHashes, first, data)) return undefined;
-  return { first, length: proof.length, leafHashes: proof.leafHashes, data };
 }

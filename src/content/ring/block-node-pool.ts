@@ -1,5 +1,6 @@
 import { Backoff } from '../../base/backoff.ts';
 import { FsError } from '../../base/errno.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import { SMALL_RING_NODES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import {
@@ -10,6 +11,7 @@ import {
   type NodeOrigin,
 } from '../../gen/ringfs/v1/block.ts';
 import type { StoreFiles } from '../../ports/block-store.ts';
+import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
@@ -29,12 +31,15 @@ import {
 import { SilenceWatch } from './silence-watch.ts';
 
 type Connection = RpcConnection<BlockRequest, BlockReply>;
+type Connector = RpcConnector<BlockRequest, BlockReply>;
 type RequestBody = NonNullable<BodyOf<BlockRequest>>;
 type ReplyBody = NonNullable<BodyOf<BlockReply>>;
 
 const CONNECT_TIMEOUT_MS = 1_000;
 const HELLO_TIMEOUT_MS = 2_000;
 const PROBE_HELLO_TIMEOUT_MS = 1_000;
+/** After a worker has failed to connect, the lanes carry the blocks of that node for this long. */
+const WORKER_RETRY_MS = 5_000;
 
 /**
  * Each lane has a connection of its own. Block nodes send blocks to each other on the lane `data`.
@@ -42,8 +47,16 @@ const PROBE_HELLO_TIMEOUT_MS = 1_000;
  */
 type Lane = 'control' | 'data';
 
+export interface NodeCallOptions extends RpcCallOptions {
+  /** Default: `control`. */
+  readonly lane?: Lane;
+  /** Size of the block in the request or its reply, at most. A worker may carry such a call. */
+  readonly blockBytes?: number;
+}
+
 export interface BlockNodePoolComponents {
-  readonly connector: RpcConnector<BlockRequest, BlockReply>;
+  readonly connector: Connector;
+  readonly workers?: Pick<BlockWorkers, 'connector'> | undefined;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -65,12 +78,15 @@ export interface BlockNodePoolOptions {
   readonly onUp?: (nodeId: string) => void;
 }
 
+type Opened = { readonly connection: Connection } & BlockHelloReply;
+
 class Node {
   readonly address: string;
   readonly backoff: Backoff;
   readonly watch: SilenceWatch;
-  readonly connections = new Map<Lane, Connection>();
-  readonly connecting = new Map<Lane, Promise<Connection>>();
+  /** By lane, or by the connector of a worker. */
+  readonly connections = new Map<Lane | Connector, Connection>();
+  readonly connecting = new Map<Lane | Connector, Promise<Connection>>();
   /** Id of the node that answered the last hello on the control lane. */
   nodeId: string | undefined;
   /** The node takes compressed blocks. Older ones do not. */
@@ -87,12 +103,21 @@ class Node {
   stalled = false;
   /** No new connection is opened before this time. */
   retryAtMs = 0;
+  /** No worker opens a connection before this time. */
+  workersRetryAtMs = 0;
   refused: FsError | undefined;
 
   constructor(address: string, backoff: Backoff, watch: SilenceWatch) {
     this.address = address;
     this.backoff = backoff;
     this.watch = watch;
+  }
+
+  add(key: Lane | Connector, opened: Opened): void {
+    this.connections.set(key, opened.connection);
+    this.takesCompressed = opened.compressed === true;
+    this.files = opened.files;
+    this.locates = opened.locates === true;
   }
 }
 
@@ -158,14 +183,16 @@ export class BlockNodePool {
   async call(
     address: string,
     body: RequestBody | ((takesCompressed: boolean) => RequestBody),
-    { lane = 'control', ...options }: RpcCallOptions & { readonly lane?: Lane } = {},
+    { lane = 'control', blockBytes = 0, ...options }: NodeCallOptions = {},
   ): Promise<ReplyBody> {
     const node = this.#node(address);
     node.outstanding++;
     node.wasCalled = true;
     this.#closeIdleLater();
     try {
-      const connection = await this.#connection(node, lane);
+      const worker = this.#c.workers?.connector(blockBytes);
+      const connection =
+        (worker && (await this.#workerConnection(node, worker))) ?? (await this.#connection(node, lane));
       if (options.signal?.aborted) throw new RpcError('cancelled', 'the call was aborted');
       const onProgress = (): void => {
         node.watch.heard();
@@ -263,7 +290,12 @@ export class BlockNodePool {
    */
   async #isAlive(address: string): Promise<boolean> {
     try {
-      const { connection } = await this.#open(address, () => undefined, PROBE_HELLO_TIMEOUT_MS);
+      const { connection } = await this.#open(
+        this.#c.connector,
+        address,
+        () => undefined,
+        PROBE_HELLO_TIMEOUT_MS,
+      );
       connection.close();
       return true;
     } catch {
@@ -305,11 +337,9 @@ export class BlockNodePool {
   async #connect(node: Node, lane: Lane): Promise<Connection> {
     node.connections.delete(lane);
     try {
-      const opened = await this.#open(node.address, () => this.#onClose(node, lane), HELLO_TIMEOUT_MS);
-      node.connections.set(lane, opened.connection);
-      node.takesCompressed = opened.compressed === true;
-      node.files = opened.files;
-      node.locates = opened.locates === true;
+      const onClose = (): void => this.#onClose(node, lane);
+      const opened = await this.#open(this.#c.connector, node.address, onClose, HELLO_TIMEOUT_MS);
+      node.add(lane, opened);
       this.heardFrom(node.address);
       if (lane === 'control') {
         node.nodeId = opened.nodeId;
@@ -320,6 +350,34 @@ export class BlockNodePool {
       node.refused = error instanceof FsError ? error : undefined;
       this.#lost(node);
       throw error;
+    }
+  }
+
+  /**
+   * Undefined if the worker has no connection to the node. That may be the worker's fault, so only
+   * the lanes tell whether a node lives.
+   */
+  async #workerConnection(node: Node, worker: Connector): Promise<Connection | undefined> {
+    const { timers, logger } = this.#c;
+    const existing = node.connections.get(worker);
+    if (existing?.open === true) return existing;
+    if (this.#closed || timers.nowMs() < Math.max(node.retryAtMs, node.workersRetryAtMs)) return undefined;
+    const connect = async (): Promise<Connection> => {
+      const onClose = (): void => {
+        if (node.connections.get(worker)?.open === false) node.connections.delete(worker);
+      };
+      const opened = await this.#open(worker, node.address, onClose, HELLO_TIMEOUT_MS);
+      node.add(worker, opened);
+      return opened.connection;
+    };
+    try {
+      return await getOrInsert(node.connecting, worker, () =>
+        connect().finally(() => node.connecting.delete(worker)),
+      );
+    } catch (error) {
+      node.workersRetryAtMs = timers.nowMs() + WORKER_RETRY_MS;
+      logger.debug({ err: error, address: node.address }, 'a worker could not connect to a block node');
+      return undefined;
     }
   }
 
@@ -337,12 +395,13 @@ export class BlockNodePool {
   }
 
   async #open(
+    connector: Connector,
     address: string,
     onClose: () => void,
     helloTimeoutMs: number,
-  ): Promise<{ readonly connection: Connection } & BlockHelloReply> {
+  ): Promise<Opened> {
     if (address === '') throw new RpcError('unavailable', 'a block node has not reported since the recovery');
-    const connection = await this.#c.connector.connect(address, {
+    const connection = await connector.connect(address, {
       connectTimeoutMs: CONNECT_TIMEOUT_MS,
       onClose,
     });

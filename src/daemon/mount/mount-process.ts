@@ -29,6 +29,7 @@ import { metaConnector } from '../../io/grpc/connectors.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { unsentFolder } from '../../io/os/unsent-folder.ts';
+import { BLOCK_THREADS } from '../../io/threads/thread-pool.ts';
 import { openEventLoopReader } from '../../io/unstable/event-loop-reader.ts';
 import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
 import { logSwitches } from '../../io/unstable/switches.ts';
@@ -63,6 +64,8 @@ export interface MountOptions extends MountFlags, MechanismSwitches {
   /** Keep what was read in this folder too, up to the given size. */
   readonly cacheDirectory?: string | undefined;
   readonly cacheDirectoryBytes?: number;
+  /** Undefined: the number follows the cores. */
+  readonly blockThreads?: number | undefined;
   /** Time limit of an operation while no server answers. */
   readonly timeoutMs: number;
   readonly allowOther: boolean;
@@ -327,6 +330,7 @@ async function connect(
 ): Promise<TreeClient> {
   logSwitches(components.logger);
   limitHeapGrowth('client');
+  BLOCK_THREADS.configure(components.logger, mount.blockThreads);
   const { addresses, timeoutMs, cacheBytes, followers, durable } = mount;
   const options = {
     addresses,

@@ -12,6 +12,7 @@ import { freeBuffer } from '../../io/os/own-buffer.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { QUARANTINE_FOLDER } from '../../io/segments/files.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
+import { ThreadWorkers } from '../../io/threads/thread-workers.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
 import { BlockServer } from '../../server/block/block-server.ts';
@@ -212,6 +213,7 @@ export class BlockRole {
       {
         store: this.#store,
         connector: blockConnector(),
+        workers: new ThreadWorkers(),
         free: freeBuffer,
         reconcile,
         tiers: this.#tierDisk.adapters((request) => this.#formReader.forms(request)),

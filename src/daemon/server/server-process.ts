@@ -159,7 +159,7 @@ export class ServerProcess implements MetricsSource {
     this.#grpc.addBlock(({ principal, remote }) =>
       afterHello(
         clusterId,
-        (body, progress) => block.server.serve(body, progress),
+        (...request) => block.server.serve(...request),
         (body) => {
           const reason = blockRefusal(body, principal, block.clients);
           if (reason !== undefined) {

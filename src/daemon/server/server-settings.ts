@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import {
+  BLOCK_THREADS_MAX,
   GC_GRACE_MS_DEFAULT,
   REBUILD_DELAY_MS_DEFAULT,
   REPAIR_BYTES_PER_SECOND_DEFAULT,
@@ -174,6 +175,11 @@ export const SERVER_SETTINGS = {
     '--tier-cache <size>',
     'disk space for what was read from a bucket (default: a tenth of the capacity)',
     space('tier-cache'),
+  ),
+  blockThreads: setting(
+    '--block-threads <n>',
+    'most threads that hash and send large blocks; 0: none (default: one for each core, up to 8)',
+    integer(0, BLOCK_THREADS_MAX),
   ),
   scrubRate: withDefault(
     setting('--scrub-rate <size>', 'bytes per second that the scrubber reads', parseRate),

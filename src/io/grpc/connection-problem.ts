@@ -1,7 +1,7 @@
 import { X509Certificate } from 'node:crypto';
 import { connect } from 'node:tls';
 import { type ServiceError, status } from '@grpc/grpc-js';
-import type { TransportKeys } from '../../ports/transport-keys.ts';
+import type { TlsKeys } from '../../ports/transport-keys.ts';
 import { splitAddress } from '../http/split-address.ts';
 import { principalOfName } from '../tls/client-key.ts';
 import { BACKDATED_MS } from '../tls/cluster-key.ts';
@@ -21,7 +21,7 @@ const PROBE_TIMEOUT_MS = 2_000;
 
 /** What a failed connection has seen. */
 export interface Attempt {
-  readonly keys: TransportKeys | undefined;
+  readonly keys: TlsKeys | undefined;
   /** `ip:port` that has accepted a TCP connection. */
   readonly reached: string | undefined;
   /** Start of the server's certificate, if this side has accepted it. Unix time. */
@@ -70,7 +70,7 @@ function handshakeProblem(details: string): string | undefined {
  * certificate bounds its time, because it is renewed after RENEWAL_AGE_MS. Undefined: the
  * certificate of this side is valid throughout these bounds.
  */
-function ownCertificateProblem(keys: TransportKeys, serverValidFromMs: number): string | undefined {
+function ownCertificateProblem(keys: TlsKeys, serverValidFromMs: number): string | undefined {
   const { certificates, expiresMs } = keys.identity();
   const validFromMs = Date.parse(new X509Certificate(certificates).validFrom);
   const earliestMs = serverValidFromMs + BACKDATED_MS;

@@ -1,13 +1,13 @@
 import { createSecureContext, type PeerCertificate, type SecureContext } from 'node:tls';
 import { ChannelCredentials, experimental, ServerCredentials } from '@grpc/grpc-js';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import type { TlsIdentity, TransportKeys } from '../../ports/transport-keys.ts';
+import type { TlsIdentity, TlsKeys } from '../../ports/transport-keys.ts';
 import { principalOfName } from '../tls/client-key.ts';
 
 const contexts = new WeakMap<TlsIdentity, SecureContext>();
 
 /** Credentials of a new connection to a server. Without keys, it is not encrypted. */
-export function channelCredentials(keys: TransportKeys | undefined): ChannelCredentials {
+export function channelCredentials(keys: TlsKeys | undefined): ChannelCredentials {
   if (keys === undefined) return ChannelCredentials.createInsecure();
   const identity = keys.identity();
   const context = getOrInsert(contexts, identity, () => {
@@ -18,7 +18,7 @@ export function channelCredentials(keys: TransportKeys | undefined): ChannelCred
 }
 
 /** Like `channelCredentials`, for a client that may connect again after a change of the keys. */
-export function followingCredentials(keys: TransportKeys | undefined): ChannelCredentials {
+export function followingCredentials(keys: TlsKeys | undefined): ChannelCredentials {
   if (keys === undefined) return ChannelCredentials.createInsecure();
   const provider = providerOf(keys);
   return experimental.createCertificateProviderChannelCredentials(provider, provider, {
@@ -38,13 +38,13 @@ function checkServerIdentity(_host: string, { subjectaltname }: PeerCertificate)
  * Credentials of a server that asks every client for a certificate. New connections see changes of
  * the keys, old ones go on.
  */
-export function serverCredentials(keys: TransportKeys | undefined): ServerCredentials {
+export function serverCredentials(keys: TlsKeys | undefined): ServerCredentials {
   if (keys === undefined) return ServerCredentials.createInsecure();
   const provider = providerOf(keys);
   return experimental.createCertificateProviderServerCredentials(provider, provider, true);
 }
 
-function providerOf(keys: TransportKeys): experimental.CertificateProvider {
+function providerOf(keys: TlsKeys): experimental.CertificateProvider {
   const endings = new Map<object, () => void>();
   const follow = <Update>(
     listener: (update: Update) => void,

@@ -1,18 +1,20 @@
-import { KIB } from '../../base/limits.ts';
+import { WRITE_BYTES_MAX } from '../limits.ts';
 import type { Frame } from './frames.ts';
 import type { MessageStream } from './message-stream.ts';
 
-/** Frames are written together up to this size. A larger frame is written alone. */
-const WRITE_BYTES_MAX = 256 * KIB;
+interface QueuedFrame extends Frame {
+  /** Called once. Without `isSent`, the connection may still refer to the bytes. */
+  readonly onEnd?: ((isSent: boolean) => void) | undefined;
+}
 
 /**
- * Writes frames to a stream, in order. The frames of one tick are written together. Later frames
- * wait here, because the queue of the stream cannot be dropped.
+ * Writes frames to a stream, in order. The frames of one tick are written together, up to
+ * WRITE_BYTES_MAX. Later frames wait here, because the queue of the stream cannot be dropped.
  */
 export class FrameWriter {
   readonly #stream: MessageStream;
   readonly #onSent: (frames: number) => void;
-  #queue: Frame[] = [];
+  readonly #queue: QueuedFrame[] = [];
   /** A write is scheduled or in progress. */
   #writing = false;
   #unsentBytes = 0;
@@ -32,7 +34,7 @@ export class FrameWriter {
     return this.#unsentFrames;
   }
 
-  write(frame: Frame): void {
+  write(frame: QueuedFrame): void {
     this.#queue.push(frame);
     this.#unsentBytes += frame.bytes;
     this.#unsentFrames++;
@@ -43,9 +45,7 @@ export class FrameWriter {
 
   /** Drops the frames that the stream has not got yet. */
   drop(): void {
-    for (const { bytes } of this.#queue) this.#unsentBytes -= bytes;
-    this.#unsentFrames -= this.#queue.length;
-    this.#queue = [];
+    this.#end(this.#queue.splice(0), false);
   }
 
   readonly #flush = (): void => {
@@ -64,13 +64,21 @@ export class FrameWriter {
     }
     // An error closes the stream, and gRPC reports that. Node.js can crash if a stream is closed
     // inside the callback of its write (nodejs/node#49147).
-    stream.write(this.#queue.splice(0, count), () => process.nextTick(this.#written, count, bytes));
+    const frames = this.#queue.splice(0, count);
+    stream.write(frames, () => process.nextTick(this.#written, frames));
   };
 
-  readonly #written = (count: number, bytes: number): void => {
-    this.#unsentBytes -= bytes;
-    this.#unsentFrames -= count;
+  readonly #written = (frames: readonly QueuedFrame[]): void => {
+    this.#end(frames, this.#stream.writable);
     this.#flush();
-    this.#onSent(count);
+    this.#onSent(frames.length);
   };
+
+  #end(frames: readonly QueuedFrame[], isSent: boolean): void {
+    this.#unsentFrames -= frames.length;
+    for (const { bytes, onEnd } of frames) {
+      this.#unsentBytes -= bytes;
+      onEnd?.(isSent);
+    }
+  }
 }

@@ -1,6 +1,7 @@
 import type { Socket } from 'node:net';
 import type { TLSSocket } from 'node:tls';
 import { Client } from '@grpc/grpc-js';
+import type { TlsKeys } from '../../ports/transport-keys.ts';
 import { processKeys } from '../tls/process-keys.ts';
 import { watchedCredentials } from '../unstable/grpc-client.ts';
 import { CLIENT_OPTIONS, pingTimeout } from './channel-options.ts';
@@ -30,7 +31,7 @@ export interface OpenClient {
  * closed. Each attempt would leave one more. grpc-js passes each socket through the credentials, so
  * these note it here.
  */
-export function openClient(target: string, keys = processKeys()): OpenClient {
+export function openClient(target: string, keys: TlsKeys | undefined = processKeys()): OpenClient {
   const sockets = new Set<Socket>();
   let destroyed = false;
   let reached: string | undefined;

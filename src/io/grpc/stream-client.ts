@@ -9,7 +9,7 @@ import type {
   RpcMessage,
 } from '../../ports/rpc.ts';
 import { RpcError, UnknownRequest } from '../../ports/rpc.ts';
-import type { TransportKeys } from '../../ports/transport-keys.ts';
+import type { TlsKeys } from '../../ports/transport-keys.ts';
 import { SystemTimers } from '../os/system-timers.ts';
 import type { MessageCodec } from './codec.ts';
 import type { CallStatus } from './connection-problem.ts';
@@ -21,7 +21,7 @@ import { openCall } from './open-call.ts';
 import { type OpenClient, openClient } from './open-client.ts';
 import { PendingCalls } from './pending-calls.ts';
 import { PROGRESS_HEADER } from './progress-header.ts';
-import { endpointsOf, targetOf } from './resolved-target.ts';
+import { type Endpoints, endpointsOf, targetOf } from './resolved-target.ts';
 
 const CONNECT_TIMEOUT_MS = 2_000;
 
@@ -126,6 +126,12 @@ class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
   }
 }
 
+/** Rejects with RpcError `unavailable`. */
+export const endpointsForCalls = (address: string): Promise<Endpoints> =>
+  endpointsOf(address).catch((error: unknown) => {
+    throw new RpcError('unavailable', `${address}: ${(error as Error).message}`, { cause: error });
+  });
+
 /** Connects to one stream method. The server's initial metadata shows that the stream is open. */
 export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
   implements RpcConnector<Req, Res>
@@ -134,9 +140,9 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
   readonly #request: MessageCodec<Req>;
   readonly #reply: MessageCodec<Res>;
   readonly #timers = new SystemTimers();
-  readonly #keys: TransportKeys | undefined;
+  readonly #keys: TlsKeys | undefined;
 
-  constructor(path: string, request: MessageCodec<Req>, reply: MessageCodec<Res>, keys?: TransportKeys) {
+  constructor(path: string, request: MessageCodec<Req>, reply: MessageCodec<Res>, keys?: TlsKeys) {
     this.#path = path;
     this.#keys = keys;
     this.#request = request;
@@ -145,9 +151,15 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
 
   /** The look-up of a host name does not count against the time limit of the connection. */
   async connect(address: string, options: RpcConnectOptions<Res> = {}): Promise<RpcConnection<Req, Res>> {
-    const endpoints = await endpointsOf(address).catch((error: unknown) => {
-      throw new RpcError('unavailable', `${address}: ${(error as Error).message}`, { cause: error });
-    });
+    return await this.connectTo(address, await endpointsForCalls(address), options);
+  }
+
+  /** `connect` for an address that is looked up already. */
+  async connectTo(
+    address: string,
+    endpoints: Endpoints,
+    options: RpcConnectOptions<Res>,
+  ): Promise<RpcConnection<Req, Res>> {
     const client = openClient(targetOf(endpoints), this.#keys);
     const headers = new Metadata();
     headers.set(PROGRESS_HEADER, '1');

@@ -1,15 +1,17 @@
 import { status } from '@grpc/grpc-js';
+import { Semaphore } from '../../base/async.ts';
 import { CALLS_IN_FLIGHT_MAX } from '../../base/limits.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { BodyOf, RpcAcceptor, RpcMessage, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
-import { STREAM_UNSENT_BYTES_MAX, STREAM_UNSENT_BYTES_PAUSE } from '../limits.ts';
+import { STREAM_RESERVED_BYTES_MAX, STREAM_UNSENT_BYTES_MAX, STREAM_UNSENT_BYTES_PAUSE } from '../limits.ts';
 import type { MessageCodec } from './codec.ts';
 import { FrameWriter } from './frame-writer.ts';
 import { frameOf } from './frames.ts';
 import type { MessageReader } from './message-reader.ts';
 import { acceptCall, type ServedCall } from './open-call.ts';
 import { type Identify, peerPrincipal } from './peer-principal.ts';
+import { PendingReply } from './pending-reply.ts';
 import { PROGRESS_HEADER } from './progress-header.ts';
 
 export type StreamMessage = RpcMessage & { body?: unknown };
@@ -73,6 +75,7 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
   readonly #limits: StreamLimits;
   readonly #handler: RpcStreamHandler<Req, Res>;
   readonly #reportsProgress: boolean;
+  readonly #replyRoom = new Semaphore(STREAM_RESERVED_BYTES_MAX);
   #inFlight = 0;
   /** The client has ended its side of the stream, and all its requests have started. */
   #requestsEnded = false;
@@ -150,24 +153,34 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     }
     this.#inFlight += 1;
     this.#regulate();
+    const { id } = request;
+    const memory = new PendingReply(this.#replyRoom);
+    const progress = (): void => {
+      if (this.#reportsProgress && id !== 0) this.#send({ id, progress: true });
+    };
+    let body: unknown;
     try {
-      const body = await this.#handler.onRequest(request.body as NonNullable<BodyOf<Req>>, () => {
-        if (this.#reportsProgress && request.id !== 0) this.#send({ id: request.id, progress: true });
-      });
-      if (body !== undefined && request.id !== 0) this.#send({ id: request.id, body });
+      body = await this.#handler.onRequest(request.body as NonNullable<BodyOf<Req>>, progress, memory);
     } catch (error) {
       this.#fail(error);
     }
+    if (body === undefined || id === 0) memory.end(false);
+    else this.#send({ id, body }, (isSent) => memory.end(isSent));
     this.#inFlight -= 1;
     if (this.#requestsEnded) this.#closeWhenAnswered();
     this.#regulate();
   }
 
-  #send(message: StreamMessage): void {
-    if (!this.#open) return;
+  #send(message: StreamMessage, onEnd?: (isSent: boolean) => void): void {
+    if (!this.#open) {
+      onEnd?.(false);
+      return;
+    }
     try {
-      this.#writer.write(frameOf(this.#codec, message as Res));
+      const { head, tail, bytes } = frameOf(this.#codec, message as Res);
+      this.#writer.write({ head, tail, bytes, onEnd });
     } catch (error) {
+      onEnd?.(false);
       this.#fail(error);
       return;
     }

@@ -5,6 +5,7 @@ import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricsSource } from '../../ports/metrics.ts';
 import { splitAddress } from '../http/split-address.ts';
 import { METRICS_CONNECTIONS_MAX, METRICS_REQUEST_TIMEOUT_MS } from '../limits.ts';
+import { BLOCK_THREADS } from '../threads/thread-pool.ts';
 import { PrometheusText } from './prometheus.ts';
 
 const STARTING: MetricsSource = {
@@ -71,7 +72,7 @@ export class MetricsServer {
   }
 
   async #render(): Promise<string> {
-    return await this.#text.render(await this.#source.metrics());
+    return await this.#text.render([...(await this.#source.metrics()), ...BLOCK_THREADS.metrics()]);
   }
 
   async #health(response: ServerResponse): Promise<void> {

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import { TLSSocket } from 'node:tls';
 import type { ChannelCredentials } from '@grpc/grpc-js';
-import type { TransportKeys } from '../../ports/transport-keys.ts';
+import type { TlsKeys } from '../../ports/transport-keys.ts';
 import { channelCredentials } from '../grpc/credentials.ts';
 import { isEnabled } from './switches.ts';
 
@@ -24,7 +24,7 @@ const closing = (socket: Socket): Promise<never> =>
  */
 export function watchedCredentials(
   { onSocket, onSecured }: SocketHooks,
-  keys: TransportKeys | undefined,
+  keys: TlsKeys | undefined,
 ): ChannelCredentials | undefined {
   if (!isEnabled('grpc-sockets')) return undefined;
   const credentials = channelCredentials(keys);

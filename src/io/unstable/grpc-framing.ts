@@ -1,16 +1,20 @@
+import type { Http2Stream } from 'node:http2';
 import type { Duplex } from 'node:stream';
+import { defined } from '../../base/assert.ts';
 import type { Frame } from '../grpc/frames.ts';
 import type { MessageStream } from '../grpc/message-stream.ts';
+import { ReceiveWindow } from '../grpc/receive-window.ts';
+import { WRITE_BYTES_MAX } from '../limits.ts';
 import { borrowChunks } from './borrowed-chunks.ts';
 import { FrameReader } from './frame-reader.ts';
 import { isEnabled } from './switches.ts';
 
 /** Private members of the calls of grpc-js. */
 interface ServerCallInternals {
-  call?: { stream?: Duplex; incomingEncoding?: string };
+  call?: { stream?: Http2Stream; incomingEncoding?: string };
 }
 interface ClientCallInternals {
-  call?: { call?: { child?: { underlyingCalls?: { call?: { child?: { http2Stream?: Duplex } } }[] } } };
+  call?: { call?: { child?: { underlyingCalls?: { call?: { child?: { http2Stream?: Http2Stream } } }[] } } };
 }
 
 /**
@@ -26,19 +30,22 @@ const REPLY_ENCODING = 'gzip';
 export class FramedStream implements MessageStream {
   readonly #stream: Duplex;
   readonly #frames: FrameReader;
+  readonly #window: ReceiveWindow | undefined;
   #discards = false;
   #hasTriedBorrowing = false;
   #afterResume: (() => void) | undefined;
 
   /** `encoding` is the value of the peer's header `grpc-encoding`. */
-  constructor(stream: Duplex, encoding?: string) {
+  constructor(stream: Duplex, encoding?: string, window?: ReceiveWindow) {
     this.#stream = stream;
+    this.#window = window;
     this.#frames = new FrameReader(encoding);
   }
 
   listen(onReadable: () => void): void {
     this.#stream.on('data', (chunk: Buffer) => {
       if (this.#discards) return;
+      this.#window?.received(chunk.length);
       this.#frames.add(chunk);
       onReadable();
       if (this.#hasTriedBorrowing || !this.#frames.awaitsLargeMessage || this.#stream.readableLength > 0) {
@@ -46,7 +53,9 @@ export class FramedStream implements MessageStream {
       }
       this.#hasTriedBorrowing = true;
       this.#afterResume = borrowChunks(this.#stream, (bytes, length) => {
-        if (!this.#discards && this.#frames.addCopy(bytes, length)) onReadable();
+        if (this.#discards) return;
+        this.#window?.received(length);
+        if (this.#frames.addCopy(bytes, length)) onReadable();
       });
     });
     this.#stream.resume();
@@ -80,23 +89,35 @@ export class FramedStream implements MessageStream {
 
   /** The frames share one write, and so a TLS record and a system call. */
   write(frames: readonly Frame[], onWritten: () => void): void {
-    const stream = this.#stream;
     const pieces: Uint8Array[] = [];
     for (const { head, tail } of frames) {
       pieces.push(head);
       if (tail !== undefined) pieces.push(tail);
     }
-    const last = pieces.pop();
+    this.#writeInParts(pieces, onWritten);
+  }
+
+  /** Only the last piece is cut, because a large frame is written alone. */
+  #writeInParts(pieces: Uint8Array[], onWritten: () => void): void {
+    const stream = this.#stream;
+    const last = defined(pieces.pop(), 'a frame');
     if (pieces.length > 0) stream.cork();
     for (const piece of pieces) stream.write(piece);
-    stream.write(last, onWritten);
+    if (last.length <= WRITE_BYTES_MAX) stream.write(last, onWritten);
+    else {
+      stream.write(last.subarray(0, WRITE_BYTES_MAX), () => {
+        if (stream.writable) this.#writeInParts([last.subarray(WRITE_BYTES_MAX)], onWritten);
+        else onWritten();
+      });
+    }
     if (pieces.length > 0) stream.uncork();
   }
 }
 
-function takeOver(stream: Duplex | undefined, encoding: string | undefined): FramedStream | undefined {
+function takeOver(stream: Http2Stream | undefined, encoding: string | undefined): FramedStream | undefined {
   if (stream === undefined || stream.readableDidRead) return undefined;
-  return new FramedStream(stream.removeAllListeners('data'), encoding);
+  const window = isEnabled('grpc-window') && stream.session ? new ReceiveWindow(stream.session) : undefined;
+  return new FramedStream(stream.removeAllListeners('data'), encoding, window);
 }
 
 /** Takes the stream of a call that has just arrived. Undefined: grpc-js keeps the messages. */

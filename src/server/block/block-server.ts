@@ -9,6 +9,7 @@ import {
 } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import { type RequestSnapshot, RequestStats } from '../../base/request-stats.ts';
+import { NO_WORKERS } from '../../content/block-coding.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { virtualPositions } from '../../content/ring/virtual-positions.ts';
 import type { Lineage } from '../../core/namespace/cluster-copies.ts';
@@ -23,9 +24,10 @@ import {
 import type { BlockNodeReportReply, BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode, type DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
+import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import type { RpcAcceptor, RpcConnector } from '../../ports/rpc.ts';
+import type { ReplyMemory, RpcAcceptor, RpcConnector } from '../../ports/rpc.ts';
 import type { BlockContext } from './context.ts';
 import { ExcessReplicas } from './excess-replicas.ts';
 import { afterHello } from './greeting.ts';
@@ -54,7 +56,9 @@ export interface BlockServerComponents {
   readonly connector: RpcConnector<BlockRequest, BlockReply>;
   /** Reports copies to the metadata leader, see Reconcile. Without it, unreferenced copies stay. */
   readonly reconcile?: ReconcileComponents['report'];
-  /** Frees the content of a put that is not needed any more. Default: it becomes garbage. */
+  /** Hash blocks, and send copies to other nodes. Default: the event loop does that. */
+  readonly workers?: BlockWorkers;
+  /** Frees the content of a put or a get that is not needed any more. Default: it becomes garbage. */
   readonly free?: BlockContext['free'];
   /** Without them, the node knows only copies. */
   readonly tiers?: TierAdapters | undefined;
@@ -108,13 +112,13 @@ export class BlockServer {
 
   constructor(components: BlockServerComponents, options: BlockServerOptions) {
     this.#components = components;
-    const { store, connector, timers, random, logger } = components;
+    const { store, connector, workers = NO_WORKERS, timers, random, logger } = components;
     const { nodeId, address, clusterId, domain, seeds } = options;
     const replicas = options.replicas ?? REPLICAS_DEFAULT;
     const positions = virtualPositions(nodeId, options.virtualNodes ?? VIRTUAL_NODES_DEFAULT);
-    const local = new LocalBlocks({ store, logger });
+    const local = new LocalBlocks({ store, workers, logger });
     const pool = new BlockNodePool(
-      { connector, timers, random, logger },
+      { connector, workers, timers, random, logger },
       {
         name: nodeId,
         clusterId,
@@ -167,6 +171,7 @@ export class BlockServer {
       ...own,
       ...parts,
       gets: new Semaphore(BLOCK_GETS_IN_FLIGHT_MAX, queue),
+      workers,
       free: components.free,
       copyBytes: new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, queue),
     };
@@ -175,7 +180,7 @@ export class BlockServer {
 
   /** The service that other nodes and clients connect to. */
   readonly acceptor: RpcAcceptor<BlockRequest, BlockReply> = () =>
-    afterHello(this.#context.clusterId, (body, progress) => this.serve(body, progress));
+    afterHello(this.#context.clusterId, (...request) => this.serve(...request));
 
   /** Begins to join the ring and returns at once. `joined` turns true later. */
   start(): void {
@@ -274,20 +279,20 @@ export class BlockServer {
   }
 
   /** Serves one request of a stream that has said hello. Never rejects. */
-  async serve(body: RequestBody, progress?: () => void): Promise<ReplyBody> {
+  async serve(body: RequestBody, progress?: () => void, memory?: ReplyMemory): Promise<ReplyBody> {
     const { timers } = this.#components;
     const startMs = timers.nowMs();
-    const reply = await this.#answer(body, progress);
+    const reply = await this.#answer(body, progress, memory);
     this.#requests.note(body.$case, timers.nowMs() - startMs, outcomeOf(reply));
     return reply;
   }
 
-  async #answer(body: RequestBody, progress?: () => void): Promise<ReplyBody> {
+  async #answer(body: RequestBody, progress?: () => void, memory?: ReplyMemory): Promise<ReplyBody> {
     if (this.#state !== 'running') return errorReply(BlockErrorCode.UNAVAILABLE, 'block node is not running');
     const wrong = blockRequest(body);
     if (wrong !== undefined) return errorReply(BlockErrorCode.INVALID, textOf(wrong));
     try {
-      return await handle(this.#context, body, progress);
+      return await handle(this.#context, body, progress, memory);
     } catch (error) {
       const reply = expectedErrorReply(error);
       if (reply !== undefined) return reply;

@@ -1,4 +1,5 @@
 import type { Semaphore } from '../../base/async.ts';
+import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { ExcessReplicas } from './excess-replicas.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import type { RateLimiter } from './rate-limiter.ts';
@@ -35,6 +36,7 @@ export interface BlockContext {
    * each other without end.
    */
   readonly copyBytes: Semaphore;
-  /** Takes the content of a put, once no write or send of it is in progress. */
+  readonly workers: BlockWorkers;
+  /** Takes the content of a put or a get, once no write or send of it is in progress. */
   readonly free: ((content: Uint8Array) => void) | undefined;
 }

@@ -1,5 +1,5 @@
 import { BlockErrorCode, type BlockReply, type BlockRequest } from '../../gen/ringfs/v1/block.ts';
-import type { RpcStreamHandler } from '../../ports/rpc.ts';
+import type { ReplyMemory, RpcStreamHandler } from '../../ports/rpc.ts';
 import { errorReply, type ReplyBody, type RequestBody } from './wire.ts';
 
 /**
@@ -8,12 +8,12 @@ import { errorReply, type ReplyBody, type RequestBody } from './wire.ts';
  */
 export function afterHello(
   clusterId: string,
-  serve: (body: RequestBody, progress?: () => void) => Promise<ReplyBody>,
+  serve: (body: RequestBody, progress?: () => void, memory?: ReplyMemory) => Promise<ReplyBody>,
   refusal: (body: RequestBody) => string | undefined = () => undefined,
 ): RpcStreamHandler<BlockRequest, BlockReply> {
   let greeted = false;
   return {
-    onRequest: async (body, progress) => {
+    onRequest: async (body, progress, memory) => {
       // Set before the first await: a client may send requests right behind its hello.
       if (body.$case === 'hello') greeted = body.value.clusterId === clusterId;
       else if (!greeted) {
@@ -21,7 +21,7 @@ export function afterHello(
       }
       const refused = refusal(body);
       if (refused !== undefined) return errorReply(BlockErrorCode.DENIED, refused);
-      return await serve(body, progress);
+      return await serve(body, progress, memory);
     },
     onClose: () => undefined,
   };

@@ -1,5 +1,5 @@
 import type { BlockId } from '../../base/ids.ts';
-import { blockOf } from '../../content/compressed-block.ts';
+import { decodeBlock, NO_WORKERS } from '../../content/block-coding.ts';
 import type { DeleteReply } from '../../gen/ringfs/v1/block.ts';
 import {
   type BlockEntry,
@@ -8,6 +8,7 @@ import {
   type DeleteOutcome,
   type HashedBlock,
 } from '../../ports/block-store.ts';
+import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { DropGuard } from './drop-guard.ts';
 import { BAD_COPIES_MAX } from './limits.ts';
@@ -17,6 +18,7 @@ type PutOutcome = 'new' | 'existed' | 'replaced';
 /** This node's copies. Checks their hashes, and keeps bad copies from being counted. */
 export class LocalBlocks {
   readonly #store: BlockStore;
+  readonly #workers: BlockWorkers;
   readonly #logger: Logger;
   #corruptFound = 0;
   #replaced = 0;
@@ -28,7 +30,12 @@ export class LocalBlocks {
   readonly #putting = new Map<BlockId, Promise<PutOutcome>>();
   readonly drops = new DropGuard();
 
-  constructor(components: { readonly store: BlockStore; readonly logger: Logger }) {
+  constructor(components: {
+    readonly store: BlockStore;
+    readonly workers?: BlockWorkers;
+    readonly logger: Logger;
+  }) {
+    this.#workers = components.workers ?? NO_WORKERS;
     this.#store = components.store;
     this.#logger = components.logger;
   }
@@ -199,7 +206,7 @@ export class LocalBlocks {
   async getVerified(id: BlockId): Promise<HashedBlock | 'missing' | 'corrupt'> {
     try {
       const stored = await this.#store.get(id);
-      const block = stored && blockOf(stored);
+      const block = stored && (await decodeBlock(this.#workers, stored));
       if (stored === undefined || block?.id === id) {
         this.#bad.delete(id);
         return block ?? 'missing';

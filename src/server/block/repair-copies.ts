@@ -1,7 +1,7 @@
 import { Semaphore } from '../../base/async.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { putRequest, receivedBlock } from '../../content/compressed-block.ts';
+import { putRequest, receivedBlock, storedContent } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { toPosition } from '../../core/chord/identifiers.ts';
 import type { Member } from '../../core/chord/types.ts';
@@ -128,7 +128,8 @@ export class RepairCopies {
       return false;
     }
     const rest = { blockId: blockIdToWire(id), replicate: false, uploadedAt: entry?.uploadedAt };
-    const reply = await pool.call(member.address, putRequest(block, rest), { lane: 'data', signal });
+    const put = putRequest(storedContent(block), rest);
+    const reply = await pool.call(member.address, put, { lane: 'data', blockBytes: length, signal });
     if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
       if (!this.#fullUntilMs.has(member.nodeId)) {
         logger.warn({ to: member.nodeId }, 'an owner is full: repair waits');

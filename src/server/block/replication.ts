@@ -1,6 +1,6 @@
 import { Semaphore } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { putRequest } from '../../content/compressed-block.ts';
+import { putRequest, storedContent } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { toPosition } from '../../core/chord/identifiers.ts';
 import type { Member } from '../../core/chord/types.ts';
@@ -160,9 +160,10 @@ export class Replication {
         });
         if (reply.$case === 'has' && reply.value.present[0] === true) return 'durable';
       }
-      const put = putRequest(upload.block, { blockId, replicate: false, uploadedAt });
+      const put = putRequest(storedContent(upload.block), { blockId, replicate: false, uploadedAt });
       const options = progress === undefined ? {} : { onProgress: progress };
-      const reply = await pool.call(owner.address, put, { lane: 'data', ...options });
+      const blockBytes = upload.block.data.length;
+      const reply = await pool.call(owner.address, put, { lane: 'data', blockBytes, ...options });
       if (reply.$case === 'put') return 'durable';
       if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) return 'no-space';
       logger.warn({ block: id, to: owner.nodeId, reply: reply.$case }, 'an owner did not store a block');

@@ -17,6 +17,7 @@ import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import { SimLogger, SimProcess, Violation, type World } from '../harness/world.ts';
 import { DiskStore, SimDisk } from './disk.ts';
 import type { BlocksOptions } from './options.ts';
+import { SimWorkers } from './workers.ts';
 
 const SCRUB_INTERVAL_MS = 15_000;
 const RECONCILE_INTERVAL_MS = 12_000;
@@ -138,10 +139,14 @@ export class SimNode {
     });
     const connector = network.connector(this.address);
     const tiers = this.#c.tiers?.adapters(this, process, random);
+    const { workerDeaths } = this.#options;
     const server = new BlockServer(
       {
         store: tampering.store?.(disk, world) ?? disk,
         connector: tampering.connector?.(connector) ?? connector,
+        ...(workerDeaths > 0 && {
+          workers: new SimWorkers({ network: connector, timers: process, random }, workerDeaths),
+        }),
         reconcile: (copies) => this.#c.reconcile(process, copies),
         tiers: tiers && (tampering.tiers?.(tiers) ?? tiers),
         timers: process,

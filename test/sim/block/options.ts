@@ -68,6 +68,8 @@ export const DEFAULTS = {
   /** The event loop of a node pauses. */
   pauses: 0.05,
   pauseMs: 3_000,
+  /** Share of the tasks under which a block worker dies. 0: processes have no workers. */
+  workerDeaths: 0,
   /** Elections of another metadata leader, which then collects the garbage. */
   elections: 0.04,
 
@@ -123,6 +125,7 @@ export const FAULTS = [
   'leaves',
   'drains',
   'pauses',
+  'workerDeaths',
   'elections',
   'diskStalls',
   'diskFull',
@@ -140,6 +143,7 @@ export const FAULTS = [
 
 export const PROFILES: Readonly<Record<string, Partial<BlocksOptions>>> = {
   blocks: {},
+  workers: { workerDeaths: 0.05 },
   tiers: { tierChanges: 0.07, virtualNodes: 1, big: 0.2, contents: 14, large: 1, fibers: 2 },
 };
 

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { BLOCKS_MUTATIONS } from './mutations.ts';
-import { type BlocksOptions, DEFAULTS } from './options.ts';
+import { type BlocksOptions, DEFAULTS, PROFILES } from './options.ts';
 import { runBlocks } from './simulation.ts';
 
 /**
@@ -44,6 +44,11 @@ describe('the simulated block nodes', () => {
     }
     assert.ok(total['gets']! > 80 * SEEDS && total['puts']! > 60 * SEEDS);
     assert.ok(total['putsFailed']! < total['puts']! / 20 && total['getsExcused']! < total['gets']! / 20);
+  });
+
+  it('do the same with workers that die', async () => {
+    const counts = await run(1, { ...DEFAULTS, ...PROFILES['workers'] });
+    assert.ok(counts['puts']! > 60 && counts['putsFailed']! < counts['puts']! / 20);
   });
 
   it('replace an old copy that a late delete takes from an owner', async () => {

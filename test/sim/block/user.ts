@@ -8,6 +8,7 @@ import { SimLogger, SimProcess, Violation, type World } from '../harness/world.t
 import type { SimMetadata } from './metadata.ts';
 import type { BlockNetwork, SimNode } from './node.ts';
 import type { BlocksCounts, BlocksOptions } from './options.ts';
+import { SimWorkers } from './workers.ts';
 
 const COMMIT_ATTEMPTS_MAX = 4;
 const SLOW_COMMIT_MS = 12_000;
@@ -73,6 +74,17 @@ export class SimUser {
         nodes: async () => nodes(),
         seenIndex: () => this.#seen,
         openStoreFiles,
+        workers:
+          options.workerDeaths > 0
+            ? new SimWorkers(
+                {
+                  network: network.connector(name),
+                  timers: this.#process,
+                  random: world.random(`workers ${name}`),
+                },
+                options.workerDeaths,
+              )
+            : undefined,
       },
       { clientName: name, clusterId: 'sim', cacheBytes: 0, replicas: options.replicas },
     );

@@ -1,6 +1,6 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
-import { ContentCipher } from '../../../src/client/blocks/content-cipher.ts';
+import { ContentCipher } from '../../../src/content/content-cipher.ts';
 import type { BlockRange, BlockService } from '../../../src/ports/block-service.ts';
 import { blockIdOf } from './test-blocks.ts';
 

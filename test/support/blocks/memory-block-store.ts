@@ -50,11 +50,11 @@ export class MemoryBlockStore implements BlockStore {
     if (this.#storedBytes() + data.length > this.capacityBytes) {
       throw new BlockStoreError('no-space', 'memory block store is full');
     }
-    this.blocks.set(id, data.slice());
+    this.blocks.set(id, new Uint8Array(data));
     this.move(id);
     this.uploadedAt.set(id, uploadedAt);
     this.#leafHashes.set(id, leafHashes);
-    if (compressed !== undefined) this.#compressed.set(id, compressed.slice());
+    if (compressed !== undefined) this.#compressed.set(id, new Uint8Array(compressed));
     return { existed: false };
   }
 

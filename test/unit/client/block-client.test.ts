@@ -15,6 +15,7 @@ import {
   PUT_BYTES_IN_FLIGHT_MAX,
   PUT_BYTES_IN_FLIGHT_MIN,
 } from '../../../src/client/limits.ts';
+import { decodeLeaves, NO_WORKERS } from '../../../src/content/block-coding.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import { NODE_DOWN_MS, NODE_SILENCE_MS } from '../../../src/content/ring/limits.ts';
 import { BlockErrorCode } from '../../../src/gen/ringfs/v1/block.ts';
@@ -516,8 +517,9 @@ describe('fetched blocks', () => {
         assert.ok(!freed.has(data));
         freed.add(data.fill(0));
       };
-      const hash = async (data: Uint8Array) => hashBlock(new Uint8Array(data));
-      const { timers, client } = rig({ cacheBytes }, NODES, { free, hash });
+      const decode: typeof NO_WORKERS.decode = async (leaves) =>
+        decodeLeaves({ ...leaves, bytes: new Uint8Array(leaves.bytes) });
+      const { timers, client } = rig({ cacheBytes }, NODES, { free, workers: { ...NO_WORKERS, decode } });
       const contents = Array.from({ length: 8 }, () => random.bytes(1_000));
       const ids = await timers.resolve(Promise.all(contents.map((content) => client.put(content))));
       const reader = async (): Promise<void> => {

@@ -4,7 +4,7 @@ import { describe, it } from 'node:test';
 import fc from 'fast-check';
 import { toHex } from '../../../src/base/bytes.ts';
 import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
-import { ContentCipher } from '../../../src/client/blocks/content-cipher.ts';
+import { ContentCipher } from '../../../src/content/content-cipher.ts';
 
 const cipher = new ContentCipher(Uint8Array.from({ length: 32 }, (_, i) => i));
 const bytes = (length: number, seed = 1): Uint8Array =>

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { seededRandom } from '../../../src/base/random.ts';
 import { BlockClient } from '../../../src/client/blocks/block-client.ts';
-import { ContentCipher } from '../../../src/client/blocks/content-cipher.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
+import { ContentCipher } from '../../../src/content/content-cipher.ts';
 import { BlockCluster } from '../../support/blocks/block-cluster.ts';
 import { RecordingLogger } from '../../support/output/recording-logger.ts';
 

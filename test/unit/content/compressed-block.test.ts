@@ -9,6 +9,7 @@ import {
   decompressed,
   putRequest,
   receivedBlock,
+  storedContent,
   withCompressed,
 } from '../../../src/content/compressed-block.ts';
 import { compressibleBlock } from '../../support/blocks/test-blocks.ts';
@@ -33,11 +34,11 @@ describe('the compressed form of a block', () => {
       const small = block.compressed !== undefined;
       assert.equal(small, length >= 300, `${length} bytes`);
       if (small) assert.ok(block.compressed.length < 0.75 * length, `${length} bytes`);
-      const put = putRequest(block, { blockId: new Uint8Array(32), replicate: true });
+      const put = putRequest(storedContent(block), { blockId: new Uint8Array(32), replicate: true });
       const found = receivedBlock(put(true).value);
       assert.equal(found?.id, block.id);
       assert.ok(Buffer.from(block.data).equals(found.data));
-      assert.equal(put(false).value.data, block.data);
+      assert.equal(Buffer.compare(put(false).value.data, block.data), 0);
       assert.equal(put(false).value.length, undefined);
     }
   });

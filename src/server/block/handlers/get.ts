@@ -1,8 +1,9 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
-import { decompressed } from '../../../content/compressed-block.ts';
-import { BlockErrorCode, type GetBlock } from '../../../gen/ringfs/v1/block.ts';
+import { bytesAskedFor, decompressed } from '../../../content/compressed-block.ts';
+import { BlockErrorCode, type GetBlock, type GetReply } from '../../../gen/ringfs/v1/block.ts';
 import { BlockStoreError, type LeafRange, type StoredContent } from '../../../ports/block-store.ts';
+import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
 import { BlockRequestError, blockIdFromWire, type ReplyBody } from '../wire.ts';
 
@@ -11,23 +12,24 @@ export async function get(
   context: BlockContext,
   request: GetBlock,
   progress?: () => void,
+  memory?: ReplyMemory,
 ): Promise<ReplyBody> {
   const { tiers } = context;
   const id = blockIdFromWire(request.blockId);
   // Other nodes ask for copies only.
   if (tiers?.mayHaveForms !== true || request.withUploadedAt === true) {
-    return await getCopy(context, id, request);
+    return await getCopy(context, id, request, memory);
   }
   // The reader has no other node to ask, so a bad copy would hide the form.
   if (request.forwarded === true || request.again === true) {
     await context.gets.run(() => context.local.verify(id));
   }
   try {
-    return await getCopy(context, id, request);
+    return await getCopy(context, id, request, memory);
   } catch (error) {
     const value = lacksCopy(error) ? await tiers.get(id, request, progress) : undefined;
     // A drain may have brought a copy since.
-    return value === undefined ? await getCopy(context, id, request) : { $case: 'get', value };
+    return value === undefined ? await getCopy(context, id, request, memory) : { $case: 'get', value };
   }
 }
 
@@ -35,7 +37,12 @@ const lacksCopy = (error: unknown): boolean =>
   (error instanceof BlockRequestError && error.code === BlockErrorCode.NOT_FOUND) ||
   (error instanceof BlockStoreError && error.code === 'corrupt');
 
-async function getCopy(context: BlockContext, id: BlockId, request: GetBlock): Promise<ReplyBody> {
+async function getCopy(
+  context: BlockContext,
+  id: BlockId,
+  request: GetBlock,
+  memory?: ReplyMemory,
+): Promise<ReplyBody> {
   // No healing here: it asks other nodes with this same request, and nodes without a good copy
   // would ask each other without end. The scrubber tries again.
   if (context.local.isBad(id)) throw new BlockStoreError('corrupt', `block ${id} is damaged`);
@@ -44,9 +51,13 @@ async function getCopy(context: BlockContext, id: BlockId, request: GetBlock): P
   if (!withUploadedAt) context.rateLimiter.clientServed();
   if (request.place === true) return await placeOf(context, id);
   const { leaves, compressed } = request;
-  return await context.gets.run(() =>
-    healing(context, id, () => read(context, id, { withUploadedAt, leaves, compressed })),
-  );
+  const readCopy = (): Promise<GetReply> =>
+    context.gets.run(() =>
+      healing(context, id, () => read(context, id, { withUploadedAt, leaves, compressed })),
+    );
+  const value = await (memory?.produce(bytesAskedFor(request), readCopy) ?? readCopy());
+  memory?.afterSent(() => context.free?.(value.data));
+  return { $case: 'get', value };
 }
 
 async function placeOf({ local }: BlockContext, id: BlockId): Promise<ReplyBody> {
@@ -68,16 +79,16 @@ async function read(
   { local }: BlockContext,
   id: BlockId,
   { withUploadedAt, leaves, compressed }: Wanted,
-): Promise<ReplyBody> {
+): Promise<GetReply> {
   if (leaves !== undefined) {
     const part = await local.store.getLeaves(id, leaves);
-    if (part !== undefined) return { $case: 'get', value: part };
+    if (part !== undefined) return part;
   } else {
     const [entry] = withUploadedAt ? await local.store.stat([id]) : [];
     const stored = await local.store.get(id);
     if (stored !== undefined) {
       const { bytes, length } = compressed === true ? stored : plain(id, stored);
-      return { $case: 'get', value: { data: bytes, length, uploadedAt: entry?.uploadedAt } };
+      return { data: bytes, length, uploadedAt: entry?.uploadedAt };
     }
   }
   throw noCopy();

@@ -1,4 +1,5 @@
-import { receivedBlock } from '../../../content/compressed-block.ts';
+import { decodeBlock } from '../../../content/block-coding.ts';
+import { receivedContent } from '../../../content/compressed-block.ts';
 import { BlockErrorCode, type PutBlock } from '../../../gen/ringfs/v1/block.ts';
 import type { BlockContext } from '../context.ts';
 import { BlockRequestError, blockIdFromWire, type ReplyBody } from '../wire.ts';
@@ -11,10 +12,14 @@ export async function put(
 ): Promise<ReplyBody> {
   const id = blockIdFromWire(request.blockId);
   const { uploadedAt = 0 } = request;
-  const block = receivedBlock(request);
+  const block = await decodeBlock(context.workers, receivedContent(request));
   if (block?.id !== id) {
     throw new BlockRequestError(BlockErrorCode.INVALID, 'the content does not have this hash');
   }
+  const free = (): void => {
+    context.free?.(block.data);
+    if (block.compressed !== undefined) context.free?.(block.compressed);
+  };
   if (request.replicate) {
     context.rateLimiter.clientServed();
     if (!context.ring.joined) {
@@ -23,13 +28,13 @@ export async function put(
     const through = request.asCopies === true ? undefined : context.tiers?.put(block, progress);
     const written = through && (await through);
     if (written !== undefined) return { $case: 'put', value: { durableCopies: 1, ...written } };
-    const upload = { block, uploadedAt, progress, onAllDurable: () => context.free?.(request.data) };
+    const upload = { block, uploadedAt, progress, onAllDurable: free };
     return { $case: 'put', value: await context.replication.put(upload) };
   }
   const { existed } = await context.copyBytes.run(
     () => context.local.put(block, uploadedAt),
     block.data.length,
   );
-  context.free?.(request.data);
+  free();
   return { $case: 'put', value: { durableCopies: 1, existed } };
 }

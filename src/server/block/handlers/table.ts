@@ -1,3 +1,4 @@
+import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
 import type { ReplyBody, RequestBody } from '../wire.ts';
 import { confirm } from './confirm.ts';
@@ -19,6 +20,7 @@ type Handler<Request> = (
   context: BlockContext,
   request: Request,
   progress?: () => void,
+  memory?: ReplyMemory,
 ) => Promise<ReplyBody>;
 
 /** The handler of each request, by its name on the wire. A request without one does not compile. */
@@ -45,7 +47,8 @@ export function handle(
   context: BlockContext,
   { $case, value }: RequestBody,
   progress?: () => void,
+  memory?: ReplyMemory,
 ): Promise<ReplyBody> {
   const run = HANDLERS[$case] as Handler<RequestBody['value']>;
-  return run(context, value, progress);
+  return run(context, value, progress, memory);
 }

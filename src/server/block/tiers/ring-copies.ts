@@ -1,5 +1,5 @@
 import type { BlockId } from '../../../base/ids.ts';
-import { putRequest, receivedBlock } from '../../../content/compressed-block.ts';
+import { putRequest, receivedBlock, storedContent } from '../../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../../content/ring/block-node-pool.ts';
 import { toPosition } from '../../../core/chord/identifiers.ts';
 import type { Member } from '../../../core/chord/types.ts';
@@ -63,7 +63,7 @@ export class RingCopies {
    * BlockRequestError.
    */
   async store(block: HashedBlock, uploadedAt: number): Promise<void> {
-    const request = putRequest(block, {
+    const request = putRequest(storedContent(block), {
       blockId: blockIdToWire(block.id),
       replicate: true,
       asCopies: true,

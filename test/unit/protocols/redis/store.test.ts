@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm';
 import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { MIB } from '../../../../src/base/limits.ts';
-import { ContentCipher } from '../../../../src/client/blocks/content-cipher.ts';
+import { ContentCipher } from '../../../../src/content/content-cipher.ts';
 import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
 import type { Instant } from '../../../../src/ports/clock.ts';
 import { VALUE_BYTES_MAX } from '../../../../src/protocols/redis/limits.ts';

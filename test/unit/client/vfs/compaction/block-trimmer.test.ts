@@ -3,8 +3,8 @@ import { describe, it } from 'node:test';
 import { FsError } from '../../../../../src/base/errno.ts';
 import { O_RDWR } from '../../../../../src/base/posix.ts';
 import { seededRandom } from '../../../../../src/base/random.ts';
-import { ContentCipher } from '../../../../../src/client/blocks/content-cipher.ts';
 import { FALLOC_KEEP_SIZE, FALLOC_PUNCH_HOLE } from '../../../../../src/client/vfs/ops/fallocate.ts';
+import { ContentCipher } from '../../../../../src/content/content-cipher.ts';
 import { readCounters } from '../../../../../src/core/namespace/read.ts';
 import { bytes, Cluster, createFile, ROOT, readPath, settle } from '../../../../support/mount/vfs-fixture.ts';
 

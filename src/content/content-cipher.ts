@@ -1,5 +1,6 @@
 import { createCipheriv, createHmac, hkdfSync } from 'node:crypto';
-import { BLOCK_LEAF_BYTES } from '../../base/limits.ts';
+import { BLOCK_LEAF_BYTES } from '../base/limits.ts';
+import type { BlockCipher } from '../ports/block-workers.ts';
 
 /**
  * Encrypts blocks with the content key of a cluster. Each leaf is encrypted by itself, and keeps
@@ -25,11 +26,13 @@ const LEAF_BYTES_MIN = 64;
 /** Each key stream has a key of its own. */
 const NO_IV = new Uint8Array(16);
 
-export class ContentCipher {
+export class ContentCipher implements BlockCipher {
+  readonly secret: Uint8Array;
   readonly #keys: readonly [Uint8Array, Uint8Array, Uint8Array];
 
   /** `secret`: 32 random bytes. */
   constructor(secret: Uint8Array) {
+    this.secret = new Uint8Array(secret);
     const derive = (round: number): Uint8Array =>
       new Uint8Array(hkdfSync('sha256', secret, 'ringfs', `content, round ${round}`, 32));
     this.#keys = [derive(1), derive(2), derive(3)];

@@ -1,0 +1,104 @@
+/** The program of a block thread. It runs the tasks of `BlockThread`, and decides nothing. */
+
+import { parentPort } from 'node:worker_threads';
+import { defined } from '../../base/assert.ts';
+import { equalBytes } from '../../base/bytes.ts';
+import { decodeLeaves, encodeBlock } from '../../content/block-coding.ts';
+import { useLeafHasher } from '../../content/block-hash.ts';
+import { ContentCipher } from '../../content/content-cipher.ts';
+import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
+import { type RpcConnection, RpcError } from '../../ports/rpc.ts';
+import { blockConnector } from '../grpc/connectors.ts';
+import { freeBuffer } from '../os/own-buffer.ts';
+import { fasterLanes } from '../unstable/sha256-lanes.ts';
+import { buffersOf, type FromThread, movable, type Task, type Tasks, type ToThread } from './messages.ts';
+
+const port = defined(parentPort ?? undefined, 'the port to the event loop');
+const connections = new Map<number, RpcConnection<BlockRequest, BlockReply>>();
+const calls = new Map<number, AbortController>();
+let lastCipher: ContentCipher | undefined;
+
+const tell = (message: FromThread, buffers?: ArrayBuffer[]): void => port.postMessage(message, buffers);
+
+/** The output of a task, and those of its bytes that move to the event loop. */
+type Result<Kind extends keyof Tasks> = readonly [Tasks[Kind]['output'], ...(Uint8Array | undefined)[]];
+
+function cipherOf(secret: Uint8Array | undefined): ContentCipher | undefined {
+  if (secret === undefined) return undefined;
+  if (lastCipher === undefined || !equalBytes(lastCipher.secret, secret)) {
+    lastCipher = new ContentCipher(secret);
+  }
+  return lastCipher;
+}
+
+function encode({ content, secret }: Tasks['encode']['input']): Result<'encode'> {
+  const block = encodeBlock(content, cipherOf(secret));
+  if (block.ownsBytes) freeBuffer(content);
+  return [{ ...block, ownsBytes: true }, block.bytes];
+}
+
+function decode({ leaves, secret }: Tasks['decode']['input']): Result<'decode'> {
+  const decoded = decodeLeaves(leaves, cipherOf(secret));
+  return [decoded, decoded?.data, decoded?.content, decoded?.compressed];
+}
+
+async function connect(input: Tasks['connect']['input']): Promise<Result<'connect'>> {
+  const { connection, address, endpoints, identity, connectTimeoutMs } = input;
+  const keys = identity && { identity: () => identity, onChange: () => () => undefined };
+  const onClose = ({ code, message }: RpcError): void => {
+    connections.delete(connection);
+    tell({ type: 'closed', connection, failure: { code, message } });
+  };
+  const options = { onClose, ...(connectTimeoutMs !== undefined && { connectTimeoutMs }) };
+  connections.set(connection, await blockConnector(keys).connectTo(address, endpoints, options));
+  return [undefined];
+}
+
+async function call(task: number, input: Tasks['call']['input']): Promise<Result<'call'>> {
+  const { body, silenceMs } = input;
+  const connection = connections.get(input.connection);
+  if (connection === undefined) throw new RpcError('unavailable', 'the connection is closed');
+  const abort = new AbortController();
+  calls.set(task, abort);
+  const onProgress = (): void => tell({ type: 'progress', task });
+  const options = { signal: abort.signal, onProgress, ...(silenceMs !== undefined && { silenceMs }) };
+  const reply = await connection.call(body, options).finally(() => calls.delete(task));
+  // A node answers only after it has received the whole request.
+  if (body.$case === 'put') freeBuffer(body.value.data);
+  if (reply.$case !== 'get') return [reply];
+  const data = movable(reply.value.data);
+  return [{ $case: 'get', value: { ...reply.value, data } }, data];
+}
+
+async function resultOf(task: Task): Promise<Result<keyof Tasks>> {
+  switch (task.type) {
+    case 'encode':
+      return encode(task);
+    case 'decode':
+      return decode(task);
+    case 'connect':
+      return await connect(task);
+    case 'call':
+      return await call(task.task, task);
+  }
+}
+
+/** An unexpected error ends the thread. */
+async function run(task: Task): Promise<void> {
+  try {
+    const [output, ...moved] = await resultOf(task);
+    tell({ type: 'done', task: task.task, output }, buffersOf(...moved));
+  } catch (error) {
+    if (!(error instanceof RpcError)) throw error;
+    tell({ type: 'failed', task: task.task, failure: { code: error.code, message: error.message } });
+  }
+}
+
+useLeafHasher(fasterLanes());
+port.on('message', (message: ToThread) => {
+  if (message.type === 'cancel') calls.get(message.task)?.abort();
+  else if (message.type === 'send') connections.get(message.connection)?.send(message.body);
+  else if (message.type === 'close') connections.get(message.connection)?.close();
+  else void run(message);
+});
+tell({ type: 'ready' });

@@ -1,0 +1,167 @@
+import { availableParallelism } from 'node:os';
+import { MIB } from '../../base/limits.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { counter, gauge, type MetricFamily } from '../../ports/metrics.ts';
+import { BlockThread } from './block-thread.ts';
+
+/** The first thread starts after so many bytes of large blocks. Its start costs about as much. */
+const START_BYTES = 32 * MIB;
+/** One more starts if the threads have computed for this part of the time since the last look. */
+const BUSY_PART_MIN = 0.75;
+const LOOK_INTERVAL_MS = 250;
+/** A thread ends after one to two times this long without tasks, and gives its memory back. */
+const IDLE_MS = 30_000;
+/** After a thread has died, none starts for this long. The time doubles with each further death. */
+const PAUSE_MS_MIN = 1_000;
+const PAUSE_MS_MAX = 600_000;
+/** By default, a process has at most so many threads. Its event loop could not keep more busy. */
+const THREADS_DEFAULT_MAX = 8;
+/** The default gives a container one thread for so much of its memory. */
+const MEMORY_BYTES_PER_THREAD = 512 * MIB;
+
+/** The default number of threads. With one core, a thread would only add messages. */
+export function threadsFor(cores: number, memoryBytes: number): number {
+  if (cores < 2) return 0;
+  return Math.min(cores, THREADS_DEFAULT_MAX, Math.floor(memoryBytes / MEMORY_BYTES_PER_THREAD));
+}
+
+export interface ThreadPoolOptions {
+  readonly program?: URL;
+  readonly startBytes?: number;
+  readonly idleMs?: number;
+}
+
+export interface ThreadPoolStats {
+  readonly running: number;
+  readonly died: number;
+}
+
+/** Starts block threads as the work asks for them, and ends them when it is over. */
+export class ThreadPool {
+  readonly #options: ThreadPoolOptions;
+  readonly #threads = new Set<BlockThread>();
+  #sizeMax: number | undefined;
+  #logger: Logger | undefined;
+  /** Bytes that the event loop has worked on since the last thread ended. */
+  #loopBytes = 0;
+  #look = { atMs: 0, busyMs: 0 };
+  #noStartBeforeMs = 0;
+  #pauseMs = PAUSE_MS_MIN;
+  #idleTimer: NodeJS.Timeout | undefined;
+  #died = 0;
+
+  constructor(options: ThreadPoolOptions = {}) {
+    this.#options = options;
+  }
+
+  /** Call it before the first block. Without `threads`, the limit follows the cores and the memory. */
+  configure(logger: Logger, threads: number | undefined): void {
+    this.#logger = logger;
+    this.#sizeMax = threads;
+  }
+
+  stats(): ThreadPoolStats {
+    return { running: this.#threads.size, died: this.#died };
+  }
+
+  metrics(): MetricFamily[] {
+    const { running, died } = this.stats();
+    return [
+      gauge('ringfs_block_threads', 'Threads that work on large blocks', running),
+      counter('ringfs_block_thread_deaths_total', 'Block threads that have died', died),
+    ];
+  }
+
+  /** The thread with the fewest tasks. Of equal ones it is the oldest, so the others can end. */
+  pick(): BlockThread | undefined {
+    let best: BlockThread | undefined;
+    for (const thread of this.#threads) {
+      if (thread.isReady && (best === undefined || thread.tasks < best.tasks)) best = thread;
+    }
+    return best;
+  }
+
+  /** A large block needs work. Starts a thread if that is due. */
+  demand(bytes: number): void {
+    this.#loopBytes += bytes;
+    const isDue =
+      this.#threads.size === 0
+        ? this.#loopBytes >= (this.#options.startBytes ?? START_BYTES)
+        : this.#areBusy();
+    if (!isDue || performance.now() < this.#noStartBeforeMs) return;
+    // Both count the limits of a container. The second one is 0 or undefined without a limit.
+    this.#sizeMax ??= threadsFor(
+      availableParallelism(),
+      process.constrainedMemory() || Number.POSITIVE_INFINITY,
+    );
+    if (this.#threads.size < this.#sizeMax) this.#start();
+  }
+
+  /** Ends all threads. Later work starts them again. */
+  stop(): void {
+    for (const thread of this.#threads) this.#end(thread);
+  }
+
+  #areBusy(): boolean {
+    const elapsedMs = performance.now() - this.#look.atMs;
+    if (elapsedMs < LOOK_INTERVAL_MS || [...this.#threads].some(({ isReady }) => !isReady)) return false;
+    const before = this.#look.busyMs;
+    this.#beginLook();
+    return this.#look.busyMs - before >= BUSY_PART_MIN * elapsedMs * this.#threads.size;
+  }
+
+  #beginLook(): void {
+    const busyMs = [...this.#threads].reduce((sum, thread) => sum + thread.busyMs, 0);
+    this.#look = { atMs: performance.now(), busyMs };
+  }
+
+  #start(): void {
+    try {
+      const program = this.#options.program ?? new URL('./block-thread-main.js', import.meta.url);
+      const thread: BlockThread = new BlockThread(program, {
+        onReady: () => this.#beginLook(),
+        onDied: (cause) => {
+          this.#remove(thread);
+          this.#failed(cause);
+        },
+      });
+      this.#threads.add(thread);
+      this.#idleTimer ??= setInterval(() => this.#endIdle(), this.#options.idleMs ?? IDLE_MS).unref();
+    } catch (error) {
+      this.#failed(error);
+    }
+  }
+
+  /** A program may also forbid threads, or bundle the library without the file of theirs. */
+  #failed(cause: unknown): void {
+    this.#died++;
+    this.#logger?.error({ err: cause }, 'a block thread has died; its transfers are repeated');
+    this.#noStartBeforeMs = performance.now() + this.#pauseMs;
+    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
+  }
+
+  #endIdle(): void {
+    for (const thread of this.#threads) {
+      if (!thread.wasIdle()) continue;
+      this.#end(thread);
+      this.#pauseMs = PAUSE_MS_MIN;
+    }
+  }
+
+  #end(thread: BlockThread): void {
+    this.#remove(thread);
+    thread.stop();
+  }
+
+  #remove(thread: BlockThread): void {
+    this.#threads.delete(thread);
+    this.#beginLook();
+    if (this.#threads.size > 0) return;
+    this.#loopBytes = 0;
+    clearInterval(this.#idleTimer);
+    this.#idleTimer = undefined;
+  }
+}
+
+/** All clients and roles of a process share its threads. */
+export const BLOCK_THREADS = new ThreadPool();

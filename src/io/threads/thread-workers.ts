@@ -1,0 +1,63 @@
+import { getOrInsert } from '../../base/get-or-insert.ts';
+import { KIB } from '../../base/limits.ts';
+import { decodeLeaves, encodeBlock } from '../../content/block-coding.ts';
+import { BlockStoreError } from '../../ports/block-store.ts';
+import type {
+  BlockCipher,
+  BlockWorkers,
+  DecodedLeaves,
+  EncodedBlock,
+  ReceivedLeaves,
+} from '../../ports/block-workers.ts';
+import type { TlsKeys } from '../../ports/transport-keys.ts';
+import type { BlockThread } from './block-thread.ts';
+import { buffersOf, copyOf, movable } from './messages.ts';
+import { ThreadConnector } from './thread-connector.ts';
+import { BLOCK_THREADS, type ThreadPool } from './thread-pool.ts';
+
+/** The event loop works on fewer bytes itself. They would wait longer for a thread than they take. */
+const THREAD_BYTES_MIN = 256 * KIB;
+
+/** Gives large blocks to the threads of a pool. While none runs, the event loop does the work. */
+export class ThreadWorkers implements BlockWorkers {
+  readonly #keys: TlsKeys | undefined;
+  readonly #pool: ThreadPool;
+  readonly #connectors = new WeakMap<BlockThread, ThreadConnector>();
+
+  /** Without `keys`, connections have the keys of this process. */
+  constructor(keys?: TlsKeys, pool = BLOCK_THREADS) {
+    this.#keys = keys;
+    this.#pool = pool;
+  }
+
+  async encode(content: Uint8Array, cipher?: BlockCipher): Promise<EncodedBlock> {
+    const thread = this.#threadFor(content.length);
+    if (thread === undefined) return encodeBlock(content, cipher);
+    // The caller keeps its bytes: programs read them, and a failed put sends them again.
+    const copy = copyOf(content);
+    const encoded = thread.run('encode', { content: copy, secret: cipher?.secret }, buffersOf(copy));
+    return await encoded.catch(() => encodeBlock(content, cipher));
+  }
+
+  async decode(received: ReceivedLeaves, cipher?: BlockCipher): Promise<DecodedLeaves | undefined> {
+    const thread = this.#threadFor(received.length);
+    if (thread === undefined) return decodeLeaves(received, cipher);
+    const leaves = { ...received, bytes: movable(received.bytes) };
+    try {
+      return await thread.run('decode', { leaves, secret: cipher?.secret }, buffersOf(leaves.bytes));
+    } catch (cause) {
+      throw new BlockStoreError('io', 'a block thread has ended', { cause });
+    }
+  }
+
+  connector(bytes: number): ThreadConnector | undefined {
+    const thread = bytes < THREAD_BYTES_MIN ? undefined : this.#pool.pick();
+    return thread && getOrInsert(this.#connectors, thread, () => new ThreadConnector(thread, this.#keys));
+  }
+
+  #threadFor(bytes: number): BlockThread | undefined {
+    if (bytes < THREAD_BYTES_MIN) return undefined;
+    this.#pool.demand(bytes);
+    return this.#pool.pick();
+  }
+}

@@ -1,0 +1,145 @@
+/** The bounds of docs/operate/sizing.md. It moves several GiB, so only `npm run test:long` runs it. */
+import assert from 'node:assert/strict';
+import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, describe, it, type TestContext } from 'node:test';
+import { setTimeout } from 'node:timers/promises';
+import { MIB } from '../../src/base/limits.ts';
+import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
+import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { succeeds } from '../support/processes/run-ringfs.ts';
+import { readStream, writeStream } from '../support/processes/streams.ts';
+import {
+  RINGFS_SCRIPT,
+  shAsync,
+  TestCluster,
+  until,
+  useDefaultRing,
+} from '../support/processes/test-cluster.ts';
+
+const MOUNT_MIB_MAX = 900;
+const SERVER_MIB_MAX = 512;
+const CGROUPS = '/sys/fs/cgroup';
+
+/** The control groups of a container with 1 GiB and one core, in either version. */
+function container(): string[] {
+  const name = `ringfs-test-${process.pid}`;
+  const memory = String(1024 * MIB);
+  const groups = existsSync(`${CGROUPS}/cgroup.controllers`)
+    ? { '': { 'memory.max': memory, 'cpu.max': '100000 100000' } }
+    : { memory: { 'memory.limit_in_bytes': memory }, cpu: { 'cpu.cfs_quota_us': '100000' } };
+  return Object.entries(groups).map(([controller, limits]) => {
+    const folder = path.join(CGROUPS, controller, name);
+    mkdirSync(folder);
+    for (const [file, value] of Object.entries(limits)) writeFileSync(path.join(folder, file), String(value));
+    return folder;
+  });
+}
+
+/** The most resident memory since the last call. */
+function peakMib(pid: number): number {
+  const kib = Number(/^VmHWM:\s+(\d+)/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))![1]);
+  writeFileSync(`/proc/${pid}/clear_refs`, '5');
+  return Math.round(kib / 1024);
+}
+
+describe('the memory of streams', () => {
+  let cluster: TestCluster;
+  let groups: string[] = [];
+  const inside = mkdtempSync(path.join(tmpdir(), 'ringfs-container-'));
+  let metrics = '';
+  before(async () => {
+    useDefaultRing();
+    process.env['RINGFS_DISABLE'] = 'local-reads';
+    cluster = await TestCluster.start();
+    groups = container();
+    metrics = `127.0.0.1:${await freePorts(1)}`;
+    const enter = groups.map((group) => `echo $$ >${group}/cgroup.procs`).join('; ');
+    const options = `nosharecache,metrics_listen=${metrics}`;
+    await shAsync(`${enter}; ${RINGFS_SCRIPT} mount ${cluster.addresses.join(',')} ${inside} -o ${options}`);
+  });
+  after(async () => {
+    await succeeds('umount', inside).finally(() => cluster.remove());
+    rmSync(inside, { recursive: true });
+    for (const group of groups) {
+      await until('the group is empty', () => readFileSync(`${group}/cgroup.procs`, 'utf8') === '');
+      rmdirSync(group);
+    }
+  });
+
+  const metric = async (name: string) =>
+    Number(
+      new RegExp(`^${name} (\\d+)$`, 'm').exec(await (await fetch(`http://${metrics}/metrics`)).text())![1],
+    );
+
+  function checkPeaks(t: TestContext): Record<string, number> {
+    const run = readRun(cluster.data)!;
+    const peaks = {
+      container: peakMib(ringfsProcesses().find(({ args }) => args.includes(inside))!.pid),
+      machine: peakMib(run.mountPid),
+      server: Math.max(...run.servers.map(({ pid }) => peakMib(pid))),
+    };
+    t.diagnostic(JSON.stringify(peaks));
+    assert.ok(Math.max(peaks.container, peaks.machine) < MOUNT_MIB_MAX && peaks.server < SERVER_MIB_MAX);
+    return peaks;
+  }
+
+  /** Each mount writes its files at the same time, and then reads those of the other one. */
+  async function exchange(name: string, files: number, mib: number, afterMib?: (mib: number) => unknown) {
+    const mounts = [inside, cluster.mount];
+    const all = mounts.flatMap((from, side) =>
+      Array.from({ length: files }, (_, n) => ({
+        from,
+        to: mounts[1 - side]!,
+        file: `${name}-${side}-${n}`,
+      })),
+    );
+    const written = await Promise.all(
+      all.map(({ from, file }) => writeStream(`${from}/${file}`, (at) => at < mib)),
+    );
+    assert.deepEqual(
+      await Promise.all(all.map(({ to, file }) => readStream(`${to}/${file}`, afterMib))),
+      written,
+    );
+  }
+
+  it('is no more for a file that is ten times as large', async (t) => {
+    // These files fill the caches, which would otherwise grow with the next ones.
+    await exchange('first', 1, 256);
+    await exchange('small', 1, 64);
+    const small = checkPeaks(t);
+    await exchange('large', 1, 640);
+    const large = checkPeaks(t);
+    for (const [name, mib] of Object.entries(large)) assert.ok(mib < 1.2 * small[name]!, name);
+    assert.equal(await metric('ringfs_block_threads'), 0, 'one core gets no threads');
+  });
+
+  it('is bounded with 64 streams, which fetch little twice', async (t) => {
+    const earlier = await metric('ringfs_mount_block_fetched_bytes_total');
+    await exchange('many', 64, 12);
+    checkPeaks(t);
+    const fetched = ((await metric('ringfs_mount_block_fetched_bytes_total')) - earlier) / (64 * 12 * MIB);
+    t.diagnostic(`fetched ${fetched.toFixed(2)} times the content`);
+    assert.ok(fetched < 1.5);
+  });
+
+  it('is bounded with slow readers', async (t) => {
+    await exchange('slow', 2, 48, () => setTimeout(100));
+    checkPeaks(t);
+  });
+
+  it('is bounded while a node is stalled', async (t) => {
+    const { pid } = (await cluster.healthy()).servers.find(({ raft }) => raft?.role === 'follower')!;
+    const streams = exchange('stalled', 8, 32);
+    const earlier = await metric('ringfs_mount_block_puts_total');
+    await until(
+      'blocks are on their way',
+      async () => (await metric('ringfs_mount_block_puts_total')) > earlier,
+    );
+    process.kill(pid!, 'SIGSTOP');
+    await streams.finally(() => process.kill(pid!, 'SIGCONT'));
+    checkPeaks(t);
+  });
+});
