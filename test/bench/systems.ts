@@ -28,7 +28,10 @@ export function exitWithUsage(usage: string): never {
   process.exit(2);
 }
 
-export const median = (all: readonly number[]): number => all.toSorted((x, y) => x - y)[all.length >> 1]!;
+export function median(all: readonly number[]): number {
+  const sorted = all.toSorted((x, y) => x - y);
+  return (sorted[(all.length - 1) >> 1]! + sorted[all.length >> 1]!) / 2;
+}
 
 export const printRow = (cells: readonly string[]): void => console.log(`| ${cells.join(' | ')} |`);
 

@@ -4,7 +4,7 @@
  *
  *     node dist/test/bench/user-mount.js [--with PROGRAM.mjs] [-- FLAGS of the benchmark]
  *
- * The benchmark is `compare.js one`, or PROGRAM. It gets the arguments `user=DIR root=DIR`.
+ * The benchmark is `compare.js --only one-mount`, or PROGRAM. It gets `user=DIR root=DIR`.
  *
  * The benchmark runs as root on both mounts, because it drops the caches of the kernel.
  */
@@ -52,7 +52,9 @@ try {
   }
   // The kernel asks for the access list of a directory on the path, unless the caller owns it.
   await machine.run('root', 'chown 0:0 user/mnt');
-  const program = values.with ? `'${path.resolve(values.with)}'` : '$CLONE/dist/test/bench/compare.js one';
+  const program = values.with
+    ? `'${path.resolve(values.with)}'`
+    : '$CLONE/dist/test/bench/compare.js --only one-mount';
   const mounts = SIDES.map((side) => `${side}=${machine.home}/${side}/mnt`).join(' ');
   console.log(await machine.run('root', `node ${program} ${flags} ${mounts}`));
   await printRequests();

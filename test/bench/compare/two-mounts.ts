@@ -3,11 +3,12 @@ import * as fs from 'node:fs';
 import { KIB, MIB } from '../../../src/base/limits.ts';
 import { syncDirectory, withFile } from '../systems.ts';
 import {
+  type Archive,
+  after,
   type Case,
   coldRate,
   rate,
   readFiles,
-  readLarge,
   readPages,
   repeat,
   type Sizes,
@@ -50,16 +51,17 @@ function contentCases({ scaled }: Sizes): Record<string, Case> {
   const [small, middle, mib, pages] = [scaled(400), scaled(150), scaled(256), scaled(1000)];
   return {
     'write files of 100 KiB': (a) => rate(small, () => writeDurably(`${a}/small`, small, 100 * KIB)),
-    [`other mount: read them in random order, ${READERS} processes`]: (_, b) => {
-      const runs = Array.from({ length: READERS }, (__, first) => [`${b}/small`, small, 100 * KIB, first]);
-      return coldRate(small, () => sideBySide(READ_SHUFFLED, runs));
-    },
+    [`other mount: read files of 100 KiB, shuffled, ${READERS} processes`]: after(
+      'write files of 100 KiB',
+      (_, b) => {
+        const runs = Array.from({ length: READERS }, (__, first) => [`${b}/small`, small, 100 * KIB, first]);
+        return coldRate(small, () => sideBySide(READ_SHUFFLED, runs));
+      },
+    ),
     'write files of 1 MiB': (a) => rate(middle, () => writeDurably(`${a}/middle`, middle, MIB)),
-    'other mount: read them': (_, b) => coldRate(middle, () => readFiles(`${b}/middle`, middle, MIB)),
-    'other mount: read a large file, MiB': (a, b) => {
-      writeLarge(`${a}/stream`, mib);
-      return coldRate(mib, () => readLarge(`${b}/stream`, mib));
-    },
+    'other mount: read files of 1 MiB': after('write files of 1 MiB', (_, b) =>
+      coldRate(middle, () => readFiles(`${b}/middle`, middle, MIB)),
+    ),
     'other mount: random reads of 4 KiB': (a, b) => {
       writeLarge(`${a}/pages`, mib);
       return coldRate(pages, () => readPages(`${b}/pages`, mib, pages));
@@ -68,9 +70,9 @@ function contentCases({ scaled }: Sizes): Record<string, Case> {
 }
 
 function treeCases({ headers }: Sizes): Record<string, Case> {
-  const archive = headers('tail', 1500);
+  const archive = (): Archive => headers('tail', 1500);
   const plant = (directory: string): void => {
-    unpack(archive, directory);
+    unpack(archive(), directory);
     syncDirectory(directory);
   };
   /** `script` gets the new tree as $1. */
@@ -78,15 +80,15 @@ function treeCases({ headers }: Sizes): Record<string, Case> {
     (name: string, script: string): Case =>
     (a, b) => {
       plant(`${a}/${name}`);
-      return coldRate(archive.files, () => shell(script, `${b}/${name}`));
+      return coldRate(archive().files, () => shell(script, `${b}/${name}`));
     };
   return {
     'other mount: `ls -lR` of C headers': onOtherMount('listed', 'ls -lR "$1" >/dev/null'),
-    'other mount: `tar c` of them': onOtherMount('packed', 'tar -C "$1" -c . | wc -c'),
-    'other mount: `rm -rf` of them': onOtherMount('removed', 'rm -rf "$1"; sync "$(dirname "$1")"'),
-    '`cp -al` of them, then `rm -rf` of the copy': (a) => {
+    'other mount: `tar c` of C headers': onOtherMount('packed', 'tar -C "$1" -c . | wc -c'),
+    'other mount: `rm -rf` of C headers': onOtherMount('removed', 'rm -rf "$1"; sync "$(dirname "$1")"'),
+    '`cp -al` of C headers, then `rm -rf` of the copy': (a) => {
       plant(`${a}/linked`);
-      return rate(archive.files, () => shell('cp -al "$1" "$1-copy"; rm -rf "$1-copy"', `${a}/linked`));
+      return rate(archive().files, () => shell('cp -al "$1" "$1-copy"; rm -rf "$1-copy"', `${a}/linked`));
     },
   };
 }
@@ -105,7 +107,7 @@ function nameCases({ scaled }: Sizes): Record<string, Case> {
         const [first, second] = await sideBySide(CLAIM_JOBS, [[a], [b]]);
         // Both renames succeed if one kernel finds the file under both names.
         const twice = Number(first) + Number(second) - count;
-        process.stderr.write(`${a}: ${twice} of ${count} jobs were claimed twice\n`);
+        if (twice !== 0) process.stderr.write(`${a}: ${twice} of ${count} jobs were claimed twice\n`);
       });
     },
     'move directories': (a) => {

@@ -1,19 +1,32 @@
-/** The parts from which the cases of `compare.ts` are made. */
+/** The parts from which the cases are made. */
 import { execFileSync, spawn } from 'node:child_process';
 import { randomBytes, randomFillSync, randomInt } from 'node:crypto';
 import { once } from 'node:events';
 import * as fs from 'node:fs';
 import { text } from 'node:stream/consumers';
+import { setTimeout as delay } from 'node:timers/promises';
 import { KIB, MIB } from '../../../src/base/limits.ts';
 import { dropKernelCaches, withFile } from '../systems.ts';
+import type { Sides } from './process-cpu.ts';
+import type { Sample, Settings } from './results.ts';
 
 export const PAGE_BYTES = 4 * KIB;
-const NOISE = randomBytes(MIB);
+const NOISE = randomBytes(4 * MIB);
+/** No system deduplicates smaller pieces than this. */
+const STAMP_DISTANCE_BYTES = 64 * KIB;
 
-/** One directory through both mounts. Returns a rate. A case may use the files of earlier ones. */
-export type Case = (a: string, b: string) => Promise<number>;
+/** Works in one directory through both mounts. A plain number is a rate. */
+export interface Case {
+  (a: string, b: string, sides?: Sides): Promise<number | Sample>;
+  /** The name of an earlier case whose files this one uses. */
+  readonly needs?: string;
+}
+
+export const after = (needs: string, run: Case): Case => Object.assign(run, { needs });
 
 export interface Sizes {
+  /** The size of a stream, which the scale does not change. */
+  readonly mib: number;
   /** A number of files or mebibytes, multiplied by the scale of the run. */
   scaled(count: number): number;
   /** An archive of at most so many C headers of this machine, from the start or the end by name. */
@@ -25,14 +38,19 @@ export interface Archive {
   readonly files: number;
 }
 
-export function sizesOf(scale: number, scratch: string): Sizes {
+export function sizesOf({ scale, mib }: Settings, scratch: string): Sizes {
   const scaled = (count: number): number => Math.max(8, Math.round(count * scale));
+  const archives = new Map<string, Archive>();
   return {
+    mib,
     scaled,
     headers(end, count) {
-      const path = `${scratch}/${end}.tar`;
-      const pack = `find . -type f | sort | ${end} -${scaled(count)} | tar -cvf "$1" -T - | wc -l`;
-      return { path, files: Number(shell(`cd /usr/include; ${pack}`, path)) };
+      const path = `${scratch}/${end}-${count}.tar`;
+      if (!archives.has(path)) {
+        const pack = `find . -type f | sort | ${end} -${scaled(count)} | tar -cvf "$1" -T - | wc -l`;
+        archives.set(path, { path, files: Number(shell(`cd /usr/include; ${pack}`, path)) });
+      }
+      return archives.get(path)!;
     },
   };
 }
@@ -52,8 +70,19 @@ export function repeat(count: number, work: (i: number) => void): void {
   for (let i = 0; i < count; i++) work(i);
 }
 
+/** Makes random bytes differ from every earlier use, at less cost than new ones. */
+export function stamp(noise: Buffer): Buffer {
+  for (let at = 0; at < noise.length; at += STAMP_DISTANCE_BYTES) {
+    randomFillSync(noise, at, Math.min(16, noise.length - at));
+  }
+  return noise;
+}
+
 /** No two results have an equal block, and none compresses. Valid until the next call. */
-export const unique = (bytes: number): Buffer => randomFillSync(NOISE, 0, 16).subarray(0, bytes);
+export function unique(bytes: number): Buffer {
+  const start = randomInt(NOISE.length - bytes);
+  return stamp(NOISE.subarray(start, start + bytes));
+}
 
 export const shell = (script: string, ...args: string[]): string =>
   execFileSync('sh', ['-ec', script, 'sh', ...args], {
@@ -95,11 +124,6 @@ export function writeLarge(path: string, mib: number): void {
   });
 }
 
-export function readLarge(path: string, mib: number): void {
-  const buffer = Buffer.alloc(MIB);
-  withFile(path, 'r', (fd) => repeat(mib, () => expectBytes(fs.readSync(fd, buffer), MIB)));
-}
-
 export const randomPage = (mib: number): number => randomInt((mib * MIB) / PAGE_BYTES) * PAGE_BYTES;
 
 export function readPages(path: string, mib: number, count: number): void {
@@ -124,6 +148,11 @@ export function unpack(archive: Archive, directory: string): void {
   execFileSync('tar', ['-C', directory, '-xf', archive.path]);
 }
 
-function expectBytes(found: number, expected: number): void {
+/** Some systems tell other mounts of a file only later. The worker's limit ends the wait. */
+export async function untilVisible(path: string, bytes: number): Promise<void> {
+  while (fs.statSync(path, { throwIfNoEntry: false })?.size !== bytes) await delay(20);
+}
+
+export function expectBytes(found: number, expected: number): void {
   if (found !== expected) throw new Error(`read ${found} bytes instead of ${expected}`);
 }

@@ -1,0 +1,62 @@
+/** The CPU time of one system among several on a machine. */
+import { readdirSync, readFileSync, readlinkSync } from 'node:fs';
+import type { CpuMs } from './results.ts';
+
+/** The unit of /proc/PID/stat (USER_HZ in proc(5)). */
+const TICK_MS = 10;
+
+/**
+ * The UTS namespaces of a system's processes, as /proc/PID/ns/uts names them. A daemon changes its
+ * parent, session and environment, but keeps this namespace.
+ */
+export interface Sides {
+  readonly mounts: string;
+  readonly servers: string;
+}
+
+/** Undefined if the process or thread has ended. */
+function ifAlive<T>(read: () => T): T | undefined {
+  try {
+    return read();
+  } catch {
+    return undefined;
+  }
+}
+
+export const processesOf = (namespace: string): string[] =>
+  readdirSync('/proc').filter(
+    (pid) => /^\d+$/.test(pid) && ifAlive(() => readlinkSync(`/proc/${pid}/ns/uts`)) === namespace,
+  );
+
+const threadsOf = (pid: string): string[] =>
+  (ifAlive(() => readdirSync(`/proc/${pid}/task`)) ?? []).map((tid) => `${pid}/task/${tid}`);
+
+function usedMs(task: string): number {
+  const stat = ifAlive(() => readFileSync(`/proc/${task}/stat`, 'utf8'));
+  if (stat === undefined) return 0;
+  // The name in parentheses may contain spaces.
+  const [user, system] = stat
+    .slice(stat.lastIndexOf(')') + 2)
+    .split(' ')
+    .slice(11);
+  return TICK_MS * (Number(user) + Number(system));
+}
+
+/** The result gives the milliseconds that each task has used since this call. */
+function watch(tasks: () => string[]): () => number[] {
+  const before = new Map(tasks().map((task) => [task, usedMs(task)]));
+  return () => tasks().map((task) => Math.max(0, usedMs(task) - (before.get(task) ?? 0)));
+}
+
+/** The result gives the time since this call, divided by `units`. */
+export function watchCpu(sides: Sides): (units: number) => CpuMs {
+  const mounts = watch(() => processesOf(sides.mounts));
+  const threads = watch(() => processesOf(sides.mounts).flatMap(threadsOf));
+  const servers = watch(() => processesOf(sides.servers));
+  const sum = (all: number[]): number => all.reduce((total, each) => total + each, 0);
+  return (units) => ({
+    thread: Math.max(0, ...threads()) / units,
+    mounts: sum(mounts()) / units,
+    servers: sum(servers()) / units,
+  });
+}
