@@ -1,0 +1,80 @@
+/**
+ * The run itself, in the namespaces that `network.ts` makes. Its arguments are the options as JSON,
+ * and a scratch folder. After each round, `results.json` there has the results so far.
+ */
+import { renameSync, writeFileSync } from 'node:fs';
+import { REPOSITORY } from '../../support/releases/fixtures.ts';
+import { OTHER_BUILD, type Results } from '../compare/results.ts';
+import { Rounds, type Target } from '../compare/rounds.ts';
+import { connect, measureLink } from './link.ts';
+import { describeMachine, missingPrograms } from './machine.ts';
+import type { Options } from './options.ts';
+import type { Side } from './side.ts';
+import { Site } from './site.ts';
+import { PEERS } from './systems/peers.ts';
+import { type Recipe, versionOf } from './systems/recipe.ts';
+import { ringfs } from './systems/ringfs.ts';
+
+if (process.pid !== 1) throw new Error('this program changes mounts and routes; start it with npm run bench');
+process.stdin.on('close', () => process.exit(1)).resume();
+
+const options = JSON.parse(process.argv[2]!) as Options;
+const scratch = process.argv[3]!;
+
+function isInstalled({ name, programs }: Recipe): boolean {
+  const missing = missingPrograms(programs);
+  if (missing.length > 0) console.error(`${name} is skipped; not found: ${missing.join(', ')}`);
+  return missing.length === 0;
+}
+
+async function start(recipe: Recipe, index: number, far: Side): Promise<Target> {
+  const site = await Site.open(`${scratch}/system-${index}`, index, far);
+  const [a, b] = site.mountPoints;
+  const sides = { mounts: site.clients.namespace, servers: site.servers.namespace };
+  const target = { name: recipe.name, a, b, sides, kill: () => site.kill() };
+  try {
+    await recipe.start(site);
+    await site.untilMounted();
+    console.error(`${recipe.name} is mounted after ${Math.round(process.uptime())} s`);
+    return target;
+  } catch (error) {
+    console.error(`${recipe.name} has not started: ${(error as Error).message}\n${site.endOfLog()}`);
+    site.kill();
+    return { ...target, broken: 'the system has not started' };
+  }
+}
+
+const peers = options.peers.map((key) => PEERS[key]!);
+const recipes = [
+  ringfs('RingFS', `${REPOSITORY}/ringfs`),
+  ...(options.other === undefined ? [] : [ringfs(OTHER_BUILD, options.other)]),
+  ...peers.filter(isInstalled),
+];
+const systems = recipes.map((recipe) => ({ name: recipe.name, version: versionOf(recipe), ...recipe.setup }));
+
+const far = await connect(options.rttMs, `${scratch}/link.log`);
+const link = await measureLink(far, options.rttMs);
+console.error(
+  `a round trip takes ${link.roundTripMs.toFixed(2)} ms; TCP carries ${Math.round(link.mibPerS)} MiB/s`,
+);
+
+const targets = await Promise.all(recipes.map((recipe, at) => start(recipe, at + 1, far)));
+if (targets[0]!.broken !== undefined) process.exit(1);
+
+const rounds = new Rounds(options, targets, scratch, Math.max(1, options.rttMs / 2));
+for (let round = 1; round <= options.settings.rounds; round++) {
+  await rounds.run(round);
+  const results: Results = {
+    date: new Date().toISOString().slice(0, 10),
+    settings: { ...options.settings, rounds: round, rttMs: options.rttMs },
+    machine: describeMachine(scratch),
+    link,
+    systems,
+    missing: peers.filter((peer) => !recipes.includes(peer)).map(({ name }) => name),
+    cases: rounds.results,
+  };
+  writeFileSync(`${scratch}/results.new`, JSON.stringify(results));
+  renameSync(`${scratch}/results.new`, `${scratch}/results.json`);
+  console.error(`round ${round} has ended after ${Math.round(process.uptime())} s`);
+}
+process.exit(0);

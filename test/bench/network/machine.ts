@@ -1,0 +1,51 @@
+/** What the machine has, and whether that is enough for a run. */
+import { execFileSync } from 'node:child_process';
+import * as fs from 'node:fs';
+import * as os from 'node:os';
+import path from 'node:path';
+import { MIB } from '../../../src/base/limits.ts';
+import type { Machine } from '../compare/results.ts';
+import type { Options } from './options.ts';
+import { PEERS } from './systems/peers.ts';
+
+const PROGRAMS = ['ip', 'unshare', 'nsenter', 'findmnt', 'git', 'sqlite3', '/usr/bin/python3'];
+
+export const missingPrograms = (programs: readonly string[]): string[] =>
+  programs.filter((program) =>
+    (process.env['PATH'] ?? '').split(':').every((folder) => !fs.existsSync(path.resolve(folder, program))),
+  );
+
+/** An upper estimate: the cases keep their files, in two copies, and a mount may cache a third. */
+function neededMib({ settings: { rounds, mib, scale }, cases, peers, other }: Options): number {
+  const installed = peers.filter((key) => missingPrograms(PEERS[key]!.programs).length === 0);
+  const systems = 1 + installed.length + (other === undefined ? 0 : 1);
+  const hasStreams = cases.some(({ group }) => group === 'bytes' || group === 'latency');
+  return (2 * systems + 1) * rounds * ((hasStreams ? 5.5 * mib : 0) + 1200 * scale);
+}
+
+/** Throws what the user must change. */
+export function checkMachine(options: Options): void {
+  if (process.geteuid?.() !== 0) throw new Error('namespaces and mounts need root');
+  const missing = missingPrograms([...PROGRAMS, ...(options.other === undefined ? [] : [options.other])]);
+  missing.push(
+    ...['/dev/net/tun', '/dev/fuse', '/usr/include/stdio.h'].filter((file) => !fs.existsSync(file)),
+  );
+  if (missing.length > 0) throw new Error(`not found: ${missing.join(', ')}`);
+  const { bavail, bsize } = fs.statfsSync(options.directory);
+  if (bavail * bsize < neededMib(options) * MIB) {
+    const gib = Math.ceil(neededMib(options) / 1024);
+    throw new Error(
+      `the run needs ${gib} GiB in ${options.directory}; change --directory, --mib or --rounds`,
+    );
+  }
+}
+
+export const describeMachine = (scratch: string): Machine => ({
+  processor: os.cpus()[0]!.model.replace(/\((R|TM)\)/g, ''),
+  cores: os.availableParallelism(),
+  hasShaInstructions: /\b(sha_ni|sha2)\b/.test(fs.readFileSync('/proc/cpuinfo', 'utf8')),
+  memoryGib: Math.round(os.totalmem() / MIB / 1024),
+  fileSystem: execFileSync('findmnt', ['-nfo', 'FSTYPE', '-T', scratch], { encoding: 'utf8' }).trim(),
+  linux: os.release().split('.', 2).join('.'),
+  node: process.versions.node,
+});

@@ -1,0 +1,183 @@
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import {
+  type CaseResult,
+  type Group,
+  OTHER_BUILD,
+  type Results,
+  type Sample,
+} from '../../bench/compare/results.ts';
+import { chart } from '../../bench/report/chart.ts';
+import { figureOf, lossesOf, meanRatio, ratioOf } from '../../bench/report/figures.ts';
+import { digits, fill } from '../../bench/report/markdown.ts';
+import { benchmarkParts, readmeParts, sizingParts, withoutOtherBuild } from '../../bench/report/pages.ts';
+
+const SYSTEMS = ['RingFS', 'Slow', 'Fast'];
+const FAILURE: Sample = { error: 'EIO' };
+
+const rates = (...all: number[]): Sample[] => all.map((rate) => ({ rate }));
+
+const caseOf = (group: Group, name: string, ...bySystem: Sample[][]): CaseResult => ({
+  group,
+  name,
+  samples: Object.fromEntries(bySystem.map((samples, at) => [SYSTEMS[at]!, samples])),
+});
+
+const resultsOf = (cases: CaseResult[], names = SYSTEMS): Results => ({
+  date: '2027-01-01',
+  settings: { rounds: 3, scale: 0.1, mib: 256, rttMs: 1 },
+  machine: {
+    processor: 'Xeon',
+    cores: 2,
+    hasShaInstructions: false,
+    memoryGib: 8,
+    fileSystem: 'ext4',
+    linux: '6.1',
+    node: '24',
+  },
+  link: { roundTripMs: 1.234, mibPerS: 900 },
+  systems: names.map((name) => ({ name, version: '1', servers: '', syncs: '', encrypts: '', checksum: '' })),
+  missing: ['Absent'],
+  cases,
+});
+
+/** The cells of a table's rows, without its head. */
+const rowsOf = (text: string | undefined): string[][] =>
+  text!
+    .split('\n')
+    .filter((line) => line.startsWith('|'))
+    .slice(2)
+    .map((line) =>
+      line
+        .split('|')
+        .slice(1, -1)
+        .map((cell) => cell.trim()),
+    );
+
+describe('a figure', () => {
+  it('is the median of the rounds, also of an even number', () => {
+    const result = caseOf('bytes', 'read', rates(10, 90, 20), rates(10, 20));
+    assert.deepEqual([figureOf(result, 'RingFS'), figureOf(result, 'Slow')], [20, 15]);
+  });
+
+  it('of latencies is the 99th percentile of all rounds, and the lower one wins', () => {
+    const hundredFrom = (first: number): Sample => ({
+      latenciesMs: Array.from({ length: 100 }, (_, i) => first + i),
+    });
+    const result = caseOf(
+      'latency',
+      'create',
+      [hundredFrom(101), hundredFrom(1)],
+      [{ latenciesMs: [5, 396] }],
+    );
+    assert.equal(figureOf(result, 'RingFS'), 198);
+    assert.equal(ratioOf(result, 'RingFS', 'Slow'), 2);
+  });
+
+  it('has two digits at least', () => {
+    assert.deepEqual([0, 0.0456, 1, 9.96, 1234.5].map(digits), ['0', '0.046', '1.0', '10', '1,235']);
+  });
+});
+
+describe('a case that fails in one round', () => {
+  const cases = [
+    caseOf('one-mount', 'create', rates(400), [...rates(1), FAILURE], rates(100)),
+    caseOf('one-mount', 'rename', rates(200), rates(100), rates(200)),
+  ];
+
+  it('is no number in a table, and stays out of the mean', () => {
+    assert.deepEqual(rowsOf(benchmarkParts(resultsOf(cases))['one-mount']), [
+      ['create', '400', 'failed', '100'],
+      ['rename', '200', '100', '200'],
+      ["**RingFS's ratio, geometric mean**", '', '2.0', '2.0'],
+    ]);
+    assert.equal(meanRatio(cases.slice(0, 1), 'RingFS', 'Slow'), undefined);
+  });
+
+  it('has no mark in the chart', () => {
+    const legendMarks = 2;
+    assert.equal(chart(cases, SYSTEMS).match(/<path /g)!.length, legendMarks + 3);
+  });
+});
+
+describe('the losses', () => {
+  const cases = [
+    caseOf('bytes', 'write one stream', rates(300), rates(100), rates(200)),
+    caseOf('bytes', 'read one stream', rates(50), rates(60), rates(100)),
+    caseOf('one-mount', 'near', rates(90), rates(100), [FAILURE]),
+    caseOf('one-mount', 'far', rates(10), rates(5), rates(100)),
+    caseOf('two-mounts', 'broken', [FAILURE], rates(1), rates(1)),
+  ];
+
+  it('begin with failures, and name the fastest peer', () => {
+    assert.deepEqual(
+      lossesOf(cases, SYSTEMS).map(({ result, to }) => [result.name, to?.peer]),
+      [
+        ['broken', undefined],
+        ['far', 'Fast'],
+        ['read one stream', 'Fast'],
+        ['near', 'Slow'],
+      ],
+    );
+  });
+
+  it('put their worst into the README, each once', () => {
+    assert.deepEqual(rowsOf(readmeParts(resultsOf(cases))['speed']).slice(2), [
+      ['write one stream', '300 MiB/s', '3.0', '1.5'],
+      ['**worst:** broken', 'failed', 'failed', 'failed'],
+      ['**worst:** far', '10/s', '2.0', '0.10'],
+      ['**worst:** read one stream', '50 MiB/s', '0.83', '0.50'],
+    ]);
+  });
+});
+
+it('the cores of a GiB/s follow from the CPU time of a MiB', () => {
+  const read = caseOf('bytes', 'read', [{ rate: 1, cpuMsPerMib: { mounts: 5, thread: 4, servers: 50 } }]);
+  const parts = sizingParts(resultsOf([read, caseOf('bytes', 'write', [FAILURE])], ['RingFS']));
+  assert.deepEqual(rowsOf(parts['cores']), [
+    ['read', '5.1', '51', '250 MiB/s'],
+    ['write', 'failed', 'failed', 'failed'],
+  ]);
+});
+
+it('the page names the measured round trip and the missing peers', () => {
+  assert.match(benchmarkParts(resultsOf([]))['run']!, /1\.23 ms.*not installed +\| Absent/s);
+});
+
+it('the other build leaves no trace in what is published', () => {
+  const read: CaseResult = {
+    group: 'bytes',
+    name: 'read',
+    samples: { RingFS: rates(1), [OTHER_BUILD]: rates(2) },
+  };
+  assert.deepEqual(
+    withoutOtherBuild(resultsOf([read], ['RingFS', OTHER_BUILD])),
+    resultsOf([caseOf('bytes', 'read', rates(1))], ['RingFS']),
+  );
+});
+
+it('the chart keeps extreme ratios on its axis, and escapes names', () => {
+  const chartOf = (rate: number): string =>
+    chart([caseOf('bytes', 'a < b & c', rates(rate), rates(1))], SYSTEMS);
+  assert.equal(chartOf(1e6), chartOf(32));
+  assert.notEqual(chartOf(16), chartOf(32));
+  assert.match(chartOf(1), />a &lt; b &amp; c</);
+});
+
+describe('markers', () => {
+  const page = 'one\n<!-- bench:a -->\nold\n<!-- /bench -->\ntwo\n<!-- bench:b -->\nkept\n<!-- /bench -->\n';
+
+  it('enclose all that changes', () => {
+    const filled = fill(page, { a: '$& new' });
+    assert.equal(
+      filled,
+      page.replace('old', () => '\n$& new\n'),
+    );
+    assert.equal(fill(filled, { a: '$& new' }), filled);
+  });
+
+  it('must both exist, so that no prose is lost', () => {
+    assert.throws(() => fill(page, { c: '' }), /bench:c are missing/);
+    assert.throws(() => fill(page.replace('<!-- /bench -->', ''), { a: '' }), /bench:a are missing/);
+  });
+});
