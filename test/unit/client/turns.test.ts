@@ -152,7 +152,7 @@ describe('busy mounts in one directory', () => {
     await all(clients.map((c, m) => repeat(120, (i) => synced(c, `${m}-${i}`))));
     const before = recalls();
     await all(clients.map((c, m) => repeat(30, (i) => synced(c, `${m}+${i}`))));
-    assert.ok(before >= 8, `${before} recalls`);
+    assert.ok(before >= 2, `${before} recalls`);
     assert.equal(recalls(), before);
     // The pause of the turns doubles, until it is longer than a writer is remembered.
     await all(clients.map((c, m) => repeat(700, (i) => synced(c, `${m}=${i}`))));

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
+import { S_IFREG } from '../../../../src/base/posix.ts';
 import type { ChangeSet } from '../../../../src/core/namespace/types.ts';
 import {
   BUSY_CHANGES_MIN,
@@ -11,15 +12,18 @@ import { idleLeader } from '../../../support/meta/policies.ts';
 
 const [TMP, NEW] = [2, 3];
 const DELIVERY = {
-  inodes: [],
+  inodes: [{ attr: { ino: 9, mode: S_IFREG, dataVersion: 1 }, previousVersion: 0 }],
   edits: { entries: [TMP, NEW, TMP].map((parent) => ({ parent })) },
 } as unknown as ChangeSet;
 
-for (const [writers, goOn] of [
-  [4, true],
-  [8, false],
+for (const [writers, takesLocks, goOn] of [
+  [2, false, true],
+  [4, false, false],
+  [4, true, true],
+  [8, false, false],
 ] as const) {
-  it(`the slices of ${writers} writers of a maildir ${goOn ? 'go on' : 'pause'} in both directories`, () => {
+  const kind = takesLocks ? 'locking writers' : 'writers';
+  it(`the slices of ${writers} ${kind} of a maildir ${goOn ? 'go on' : 'pause'} in both directories`, () => {
     const contention = new Contention(idleLeader(), () => 0);
     for (let i = 0; i < writers * BUSY_CHANGES_MIN; i++) {
       contention.observe({ kind: 'requested', session: i % writers, units: [TMP, NEW] });
@@ -28,6 +32,7 @@ for (const [writers, goOn] of [
       const session = slice % writers;
       contention.observe({ kind: 'sliceBegan', session, units: [TMP, NEW] });
       for (let i = 0; i < 5; i++) {
+        if (takesLocks) contention.observe({ kind: 'lockedLocally', session, requests: 1 });
         contention.observe({ kind: 'applied', session, changes: DELIVERY, isBatch: true });
       }
     }

@@ -95,8 +95,8 @@ export class ContentionGroups {
     if (group?.directories.has(unit) === true) group.members.set(session, now);
   }
 
-  /** A log entry of the session has made these changes. `isBatch`: it has not waited for them. */
-  applied(session: number, { inodes, edits }: ChangeSet, isBatch: boolean): void {
+  /** A log entry of the session has made these changes. ThrashingGuard defines a stall. */
+  applied(session: number, { inodes, edits }: ChangeSet, isBatch: boolean, isStall = false): void {
     const atMs = this.#expire();
     const trail = this.#trailOf(session);
     trail.changedMs = atMs;
@@ -120,7 +120,8 @@ export class ContentionGroups {
     const uses = edits.entries.filter(({ parent }) => group.directories.has(parent)).length;
     if (uses > 0) group.members.set(session, atMs);
     // Other members also wait while this one commits outside of the group.
-    if (uses > 0 || !isBatch) group.thrashing.add(1, uses);
+    if (uses > 0 && isStall) group.thrashing.addStall(group.members.size, uses);
+    else if (uses > 0 || !isBatch) group.thrashing.add(1, uses);
   }
 
   /** A slice of the session in these units begins. */

@@ -5,7 +5,7 @@ import { DELEGATION_MEMORY_MAX } from '../../../limits.ts';
 import { ContentionGroups } from './contention-groups.ts';
 import type { LeaderView, PolicyEvent } from './policy.ts';
 import { ThrashingGuard } from './thrashing.ts';
-import { BUSY_MS, directoriesUsedBy, MEMBERS_MAX, usesIn, WRITER_MS } from './units.ts';
+import { BUSY_MS, directoriesUsedBy, MEMBERS_MAX, usesIn, WRITER_MS, writesFile } from './units.ts';
 
 /** Number of consecutive changes that make a writer busy. An atomic save has fewer. */
 export const BUSY_CHANGES_MIN = 6;
@@ -22,11 +22,6 @@ const COMMIT_MS_DECAY = 0.75;
 export const WRITER_COMMITS = 8;
 /** Number of units that one slice brings, beside those of a group. */
 const UNITS_PER_SLICE_MAX = 8;
-/**
- * With more writers, a log entry counts as thrashing once for each of its units. Many writers
- * are faster side by side if they sync each file.
- */
-const FEW_WRITERS_MAX = 4;
 
 interface Writer {
   /** Number of consecutive changes. */
@@ -39,6 +34,8 @@ interface Writer {
   resumedMs: number;
   /** How long its commits have lately waited for their answers. */
   commitMs: number;
+  /** It has taken locks in a slice. */
+  hasLocked: boolean;
 }
 
 interface Unit {
@@ -47,6 +44,8 @@ interface Unit {
   commits: number;
   /** The session that has got the last slice. */
   lastSlice: number | undefined;
+  /** Entries of the unit have changed, so it is a directory. */
+  hasEntries?: true;
   /** Only slices between several writers pause. */
   readonly guard: ThrashingGuard;
   /** The guard of another unit of its time slices. It applies until all writers have left. */
@@ -56,11 +55,13 @@ interface Unit {
 const guardOf = (unit: Unit): ThrashingGuard => unit.jointGuard ?? unit.guard;
 
 /** The units of a slice pause together. Slices in only one end of a rename would thrash. */
-function joinGuards([first, ...others]: readonly Unit[]): void {
-  if (first === undefined) return;
-  const joint = guardOf(first);
-  if (others.some((unit) => guardOf(unit) !== joint)) joint.restart();
-  for (const unit of others) unit.jointGuard = joint;
+function joinGuards(units: readonly Unit[]): void {
+  const shared = units.filter(({ writers }) => writers.size > 1);
+  if (shared.length < 2) return;
+  const joint = guardOf(shared.find(({ jointGuard }) => jointGuard !== undefined) ?? shared[0]!);
+  if (shared.some((unit) => guardOf(unit) !== joint)) joint.restart();
+  for (const unit of shared) unit.jointGuard = joint;
+  joint.isMixed = shared.some(({ writers }) => writers.size !== shared[0]!.writers.size);
 }
 
 /** Whether a writer has probably made its last change for a while. */
@@ -90,6 +91,8 @@ export class Contention {
   readonly #lastCommits = new LruMap<number, { directories: readonly number[]; atMs: number }>(
     DELEGATION_MEMORY_MAX,
   );
+  /** The sessions whose batches have written a file since their last commit or slice began. */
+  readonly #batchSenders = new LruMap<number, true>(DELEGATION_MEMORY_MAX);
 
   constructor(view: LeaderView, pauseLeftMs: (directory: number) => number) {
     this.#view = view;
@@ -99,7 +102,7 @@ export class Contention {
 
   observe(event: PolicyEvent): void {
     const { kind } = event;
-    if (kind === 'requested') for (const ino of event.units) this.#requested(event.session, ino);
+    if (kind === 'requested') this.#commitRequested(event.session, event.units);
     else if (kind === 'applied') this.#applied(event.session, event.changes, event.isBatch);
     else if (kind === 'lockGranted') this.#lockGranted(event.session, event.file);
     else if (kind === 'lockedLocally') this.#locked(event.session, event.requests);
@@ -111,6 +114,19 @@ export class Contention {
       const hasMet = this.#noteCommit(session, directoriesUsedBy(ops));
       if (hasMet || hasLostRace) for (const ino of units) this.#raced(session, ino);
     }
+  }
+
+  /** A writer that is busy in one end of a rename is busy in both. Its slices need both. */
+  #commitRequested(session: number, inos: readonly number[]): void {
+    for (const ino of inos) this.#requested(session, ino);
+    const used = inos.filter((ino) => this.#ungrouped(ino)?.hasEntries === true);
+    if (used.length < 2) return;
+    const units = used.map((ino) => this.#units.peek(ino)!);
+    const writers = units.map((unit) => this.#writer(unit, session));
+    if (writers.every(({ changes }) => changes < BUSY_CHANGES_MIN)) return;
+    for (const writer of writers) writer.changes = Math.max(writer.changes, BUSY_CHANGES_MIN);
+    for (const ino of used) this.#recentOf(session).set(ino, true);
+    joinGuards(units);
   }
 
   #requested(session: number, ino: number): void {
@@ -194,28 +210,56 @@ export class Contention {
   }
 
   #applied(session: number, changes: ChangeSet, isBatch: boolean): void {
-    this.#groups.applied(session, changes, isBatch);
+    const isStall = this.#noteEntry(session, changes, isBatch);
+    this.#groups.applied(session, changes, isBatch, isStall);
     const isVisit = (file: number, directory: number): boolean => {
       if (this.#units.peek(directory)?.lastSlice !== session || this.isWriter(session, file)) return false;
       // The session becomes a writer of the file, so its next change there is no visit.
       if (!this.#units.has(file)) this.#add(file);
       return true;
     };
-    const charged = new Set<ThrashingGuard>();
-    for (const [ino, made] of usesIn(changes, isVisit)) {
+    const uses = usesIn(changes, isVisit);
+    // A slice may have got its units one by one.
+    if (isBatch)
+      joinGuards(
+        [...uses.keys()]
+          .flatMap((ino) => this.#ungrouped(ino) ?? [])
+          .filter(({ lastSlice }) => lastSlice === session),
+      );
+    const charges = new Map<ThrashingGuard, { uses: number; writers: number }>();
+    for (const [ino, made] of uses) {
       const unit = this.#ungrouped(ino);
       if (unit === undefined) continue;
-      const isCharged = charged.has(guardOf(unit)) && unit.writers.size <= FEW_WRITERS_MAX;
-      guardOf(unit).add(isCharged ? 0 : 1, made);
-      charged.add(guardOf(unit));
       const writer = this.#used(unit, session);
       if (isBatch) writer.changes += made;
+      if (changes.edits.entries.some(({ parent }) => parent === ino)) unit.hasEntries = true;
+      const charge = getOrInsert(charges, guardOf(unit), () => ({ uses: 0, writers: 1 }));
+      charge.uses += made;
+      // Writers that take locks wait for each other without slices too.
+      if (!writer.hasLocked) charge.writers = Math.max(charge.writers, this.#writersOf(unit).length);
     }
+    for (const [guard, { uses, writers }] of charges) {
+      if (isStall) guard.addStall(writers, uses);
+      else guard.add(1, uses);
+    }
+  }
+
+  /** Returns whether the entry is a stall. A commit forces a batch too, so it ends the sequence. */
+  #noteEntry(session: number, changes: ChangeSet, isBatch: boolean): boolean {
+    if (!isBatch) this.#batchSenders.delete(session);
+    if (!isBatch || !writesFile(changes)) return false;
+    const isStall = this.#batchSenders.has(session);
+    this.#batchSenders.set(session, true);
+    return isStall;
   }
 
   #locked(session: number, requests: number): void {
     const units = this.#lastSlicesOf(session).map((ino) => this.#units.peek(ino)!);
-    for (const unit of units) this.#used(unit, session).changes += requests;
+    for (const unit of units) {
+      const writer = this.#used(unit, session);
+      writer.changes += requests;
+      writer.hasLocked = true;
+    }
     for (const each of new Set(units.map(guardOf))) each.add(0, requests);
   }
 
@@ -241,12 +285,13 @@ export class Contention {
   }
 
   #sliceBegan(session: number, inos: readonly number[]): void {
+    this.#batchSenders.delete(session);
     const units = inos.flatMap((ino) => this.#ungrouped(ino) ?? []);
     for (const unit of units) {
       this.#writer(unit, session).resumedMs = this.#view.timers.nowMs();
       unit.lastSlice = session;
     }
-    joinGuards(units.filter(({ writers }) => writers.size > 1));
+    joinGuards(units);
     for (const each of new Set(units.map(guardOf))) each.sliceBegan();
     this.#groups.sliceBegan(session, inos);
   }
@@ -262,6 +307,18 @@ export class Contention {
     const lastMs = this.#groups.usedMs(session, ino) ?? this.#units.peek(ino)?.writers.get(session)?.lastMs;
     const isRecent = lastMs !== undefined && this.#view.timers.nowMs() - lastMs <= BUSY_MS;
     return isRecent && this.members(ino).includes(session);
+  }
+
+  /** Whether stalls have paused the slices of the unit, and several writers still use it. */
+  hasStalled(ino: number): boolean {
+    const unit = this.#units.peek(ino);
+    return unit !== undefined && guardOf(unit).isPausedByStalls && this.#writersOf(unit).length > 1;
+  }
+
+  /** Whether stalls have paused the slices of the session. It probably syncs each file then. */
+  syncsEachFile(session: number): boolean {
+    const recent = [...(this.#recent.peek(session)?.keys() ?? [])];
+    return recent.some((ino) => this.hasStalled(ino) && this.isWriter(session, ino));
   }
 
   /** Whether several sessions take slices there. */
@@ -330,6 +387,7 @@ export class Contention {
       askedMs: now,
       resumedMs: now,
       commitMs: 0,
+      hasLocked: false,
       lastCommit: unit.commits,
     };
     unit.writers.set(session, writer);

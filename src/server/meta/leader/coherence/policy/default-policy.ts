@@ -17,7 +17,11 @@ export const SLICE_STRETCH_MAX = 3;
 
 /** The heuristics of docs/internals/coherence-policy.md. */
 export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): CoherencePolicy {
-  const grants: GrantChoice = new GrantChoice(view, (file) => contention.hasSlices(file));
+  const grants: GrantChoice = new GrantChoice(
+    view,
+    (file) => contention.hasSlices(file),
+    (directory) => contention.hasStalled(directory),
+  );
   const contention = new Contention(view, (directory) => grants.pauseLeftMs(directory));
   const sharedFiles = new SharedFilesChoice(view, filesPerUpgrade);
   const lockRivals = new LockRivals(view.timers);
@@ -28,7 +32,8 @@ export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): Coher
       if (event.kind === 'applied') sharedFiles.applied(event.session, event.changes);
     },
     grants: (session, occasion) => grants.choose(session, occasion),
-    delegatesNewFiles: () => true,
+    // The batch of an fsync costs as much as a commit.
+    delegatesNewFiles: (session) => grants.delegatesNewFiles(session) && !contention.syncsEachFile(session),
     isContended: (directory) => grants.isContended(directory),
     contendedMs: (ino) => contention.contendedMs(ino),
     lockRivalMs: (session, file) => lockRivals.asked(session, file),

@@ -1,11 +1,12 @@
+import { getOrInsert } from '../../../../../base/get-or-insert.ts';
 import { LruMap } from '../../../../../base/lru-map.ts';
 import { isDirectory, isRegular } from '../../../../../base/posix.ts';
-import { hasNewData } from '../../../../../core/namespace/change-set.ts';
+import { hasNewData, isCreated } from '../../../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../../../core/namespace/delegations.ts';
 import type { ChangeSet } from '../../../../../core/namespace/types.ts';
 import type { Attr } from '../../../../../gen/ringfs/v1/namespace.ts';
 import { DELEGATION_MEMORY_MAX, DELEGATION_PAUSE_MS_MIN } from '../../../limits.ts';
-import { nextPause, type Pause } from './pause.ts';
+import { LOSS_PAUSE_MS_MIN, nextPause, type Pause } from './pause.ts';
 import type { GrantOccasion, LeaderView, PolicyEvent } from './policy.ts';
 
 /** Consecutive uses of its files or attributes after which a directory is delegated. */
@@ -17,6 +18,10 @@ const FILE_USES_MIN = 3;
 const USES_AFTER_RECALL_MIN = 16;
 /** A longer gap ends a sequence of uses of a file. The mount would give the file back meanwhile. */
 const FILE_USE_GAP_MS_MAX = 1_000;
+/** The recall of a file costs a refused commit and a batch. The grant of a new file saves a commit. */
+const COMMITS_PER_FILE_RECALL = 2;
+/** The highest balance. With more, a consumer that starts late would recall files for long. */
+const SAVED_COMMITS_MAX = 32;
 /** Number of leased files whose recall is always worth a grant. */
 export const FREE_FILES = 4096;
 /** Number of files whose recall takes about as long as a commit. */
@@ -42,18 +47,32 @@ interface Burst {
   lastMs: number;
 }
 
+/** What the delegations of a session's new files have saved. */
+interface NewFiles {
+  /** Number of commits saved, less the cost of recalls. Below 0, these grants pause. */
+  savedCommits: number;
+  pause?: Pause;
+}
+
 /** Predicts which directories and files a session changes next. */
 export class GrantChoice {
   readonly #view: LeaderView;
   readonly #hasSlices: (file: number) => boolean;
+  readonly #hasStalled: (directory: number) => boolean;
   readonly #pauses = new LruMap<number, Pause>(DELEGATION_MEMORY_MAX);
   readonly #recalledFiles = new LruMap<number, true>(DELEGATION_MEMORY_MAX);
   readonly #sequences = new LruMap<number, Sequence>(2 * DELEGATION_MEMORY_MAX);
   readonly #bursts = new LruMap<number, Burst>(DELEGATION_MEMORY_MAX);
+  readonly #newFiles = new LruMap<number, NewFiles>(DELEGATION_MEMORY_MAX);
 
-  constructor(view: LeaderView, hasSlices: (file: number) => boolean) {
+  constructor(
+    view: LeaderView,
+    hasSlices: (file: number) => boolean,
+    hasStalled: (directory: number) => boolean = () => false,
+  ) {
     this.#view = view;
     this.#hasSlices = hasSlices;
+    this.#hasStalled = hasStalled;
   }
 
   observe(event: PolicyEvent): void {
@@ -62,7 +81,7 @@ export class GrantChoice {
     if (event.kind !== 'recalled') return;
     const { ino, isFile } = event;
     this.#sequences.delete(ino);
-    if (isFile) this.#recalledFiles.set(ino, true);
+    if (isFile) this.#fileRecalled(ino);
     else this.#pauses.set(ino, nextPause(this.#pauses.peek(ino), this.#view.timers.nowMs()));
   }
 
@@ -83,16 +102,40 @@ export class GrantChoice {
     return chosen;
   }
 
+  delegatesNewFiles(session: number): boolean {
+    return this.#view.timers.nowMs() >= (this.#newFiles.peek(session)?.pause?.untilMs ?? 0);
+  }
+
   isContended(directory: number): boolean {
-    return this.pauseLeftMs(directory) > 0 || this.#view.isAwaited(directory);
+    return this.pauseLeftMs(directory) > 0 || this.#view.isAwaited(directory) || this.#hasStalled(directory);
   }
 
   pauseLeftMs(directory: number): number {
     return Math.max(0, (this.#pauses.peek(directory)?.untilMs ?? 0) - this.#view.timers.nowMs());
   }
 
+  /** The consumers of a queue recall each file of a producer. Its new files then stay free. */
+  #fileRecalled(file: number): void {
+    this.#recalledFiles.set(file, true);
+    const holder = this.#view.holderOf(file);
+    if (holder === undefined || !this.delegatesNewFiles(holder)) return;
+    const files = this.#newFiles.peek(holder);
+    if (files === undefined) return;
+    files.savedCommits -= COMMITS_PER_FILE_RECALL;
+    if (files.savedCommits >= 0) return;
+    files.savedCommits = 0;
+    files.pause = nextPause(files.pause, this.#view.timers.nowMs(), LOSS_PAUSE_MS_MIN);
+  }
+
+  #fileMade(session: number): void {
+    if (!this.delegatesNewFiles(session)) return;
+    const files = getOrInsert(this.#newFiles, session, () => ({ savedCommits: 0 }));
+    files.savedCommits = Math.min(files.savedCommits + 1, SAVED_COMMITS_MAX);
+  }
+
   /** One change of entries predicts more. Other changes, as of `chmod -R`, need a sequence. */
   #afterCommit(session: number, { inodes, edits }: ChangeSet): number[] {
+    if (inodes.some((inode) => isCreated(inode) && isRegular(inode.attr))) this.#fileMade(session);
     const edited = inodes
       .filter((inode) => isDirectory(inode.attr) && !inode.removed && hasNewData(inode))
       .map(({ attr }) => attr.ino);

@@ -1,17 +1,29 @@
 import type { Clock } from '../../../../../ports/clock.ts';
-import { nextPause, type Pause } from './pause.ts';
+import { LOSS_PAUSE_MS_MIN, nextPause, type Pause } from './pause.ts';
 
 /** Number of time slices that are judged together. */
 const SLICES_JUDGED = 8;
 /** Time slices thrash below this number of uses for each log entry. A plain commit has one use. */
 const USES_PER_ENTRY_MIN = 2;
+/** Once stalls have lost this number of uses, the slices are judged at once. */
+const LOST_USES_MAX = 4;
 
-/** Pauses time slices that save no commits. */
+const noCounts = () => ({ slices: 0, entries: 0, uses: 0, lostUses: 0 });
+
+/**
+ * Pauses time slices that save no commits.
+ *
+ * A slice needs only one batch. A stall is a further batch that writes a file. The holder waits for
+ * it, mostly in fsync(2). Without slices, each writer could have made a commit in that time.
+ */
 export class ThrashingGuard {
+  /** It judges units with different writers. Most slices then bring only a part of the units. */
+  isMixed = false;
   readonly #clock: Pick<Clock, 'nowMs'>;
   /** The counts since the last judgement. */
-  #counts = { slices: 0, entries: 0, uses: 0 };
+  #counts = noCounts();
   #pause: Pause | undefined;
+  #hasStalled = false;
   #mayRestart = true;
 
   constructor(clock: Pick<Clock, 'nowMs'>) {
@@ -22,6 +34,10 @@ export class ThrashingGuard {
     return this.#clock.nowMs() < (this.#pause?.untilMs ?? 0);
   }
 
+  get isPausedByStalls(): boolean {
+    return this.#hasStalled && this.isPaused;
+  }
+
   /** Counts log entries and the uses in them, from the first time slice on. */
   add(entries: number, uses: number): void {
     if (this.#counts.slices === 0) return;
@@ -29,24 +45,41 @@ export class ThrashingGuard {
     this.#counts.uses += uses;
   }
 
+  /** `add` for a stall. It costs a use for each of the `writers` that waits. */
+  addStall(writers: number, uses: number): void {
+    this.add(Math.max(1, (writers - 1) / USES_PER_ENTRY_MIN), uses);
+    if (this.#counts.slices === 0 || writers < 2) return;
+    this.#counts.lostUses += writers - uses;
+    if (this.#counts.lostUses >= LOST_USES_MAX && this.#thrashes) this.#judge();
+  }
+
   /** Forgets slices that have lacked a unit. It delays each judgement only once. */
   restart(): void {
-    if (this.#mayRestart) this.#counts = { slices: 0, entries: 0, uses: 0 };
+    if (this.#mayRestart) this.#counts = noCounts();
     this.#mayRestart = false;
   }
 
   /** A slice begins. Its grant costs as much as `grantEntries` log entries. */
-  sliceBegan(grantEntries = 1, slicesJudged = SLICES_JUDGED): void {
-    const { slices, entries, uses } = this.#counts;
-    if (slices >= slicesJudged) {
-      this.#counts = { slices: 0, entries: 0, uses: 0 };
-      this.#mayRestart = true;
-      if (uses < entries * USES_PER_ENTRY_MIN) {
-        this.#pause = nextPause(this.#pause, this.#clock.nowMs());
-        return;
-      }
-    }
+  sliceBegan(grantEntries = 1, slicesJudged = SLICES_JUDGED * (this.isMixed ? 2 : 1)): void {
+    if (this.#counts.slices >= slicesJudged) this.#judge();
+    if (this.isPaused) return;
     this.#counts.slices++;
     this.#counts.entries += grantEntries;
+  }
+
+  get #thrashes(): boolean {
+    return this.#counts.uses < this.#counts.entries * USES_PER_ENTRY_MIN;
+  }
+
+  #judge(): void {
+    if (this.#thrashes) {
+      const { entries, uses, lostUses } = this.#counts;
+      this.#hasStalled = lostUses >= LOST_USES_MAX;
+      // The first slices of a queue can be that poor by chance.
+      const hasLost = this.#hasStalled || (uses < entries && this.#pause !== undefined);
+      this.#pause = nextPause(this.#pause, this.#clock.nowMs(), hasLost ? LOSS_PAUSE_MS_MIN : undefined);
+    }
+    this.#counts = noCounts();
+    this.#mayRestart = true;
   }
 }

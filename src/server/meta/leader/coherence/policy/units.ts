@@ -1,6 +1,6 @@
 import { count } from '../../../../../base/counts.ts';
 import { isRegular } from '../../../../../base/posix.ts';
-import { isCreated } from '../../../../../core/namespace/change-set.ts';
+import { hasNewData, isCreated } from '../../../../../core/namespace/change-set.ts';
 import { entriesNamedBy, hasSubject } from '../../../../../core/namespace/operations.ts';
 import type { ChangeSet } from '../../../../../core/namespace/types.ts';
 import type { Attr, Op } from '../../../../../gen/ringfs/v1/namespace.ts';
@@ -24,6 +24,11 @@ export const MEMBERS_MAX = 8;
 /** The directories whose entries the operations change. */
 export function directoriesUsedBy(ops: readonly Op[]): number[] {
   return [...new Set(ops.flatMap(entriesNamedBy).map(({ parent }) => parent))];
+}
+
+/** Whether the changes make a file, or change its content. */
+export function writesFile({ inodes }: ChangeSet): boolean {
+  return inodes.some((inode) => isRegular(inode.attr) && (isCreated(inode) || hasNewData(inode)));
 }
 
 /** The units of operations that change or lock only `attr`. `isNew`: they are a visit. */
