@@ -143,6 +143,30 @@ function takeFiles(from: string, to: string, count: number): void {
   }
 }
 
+const SPOOL = `
+import os, sys, time
+mount = int(sys.argv[1])
+names = [f"{mount}-{i}" for i in range(100)]
+def write(path):
+  with open(path, "wb", 0) as f:
+    f.write(os.urandom(1000))
+    os.fsync(f.fileno())
+def deliver(name):
+  write("tmp/" + name)
+  os.rename("tmp/" + name, "new/" + name)
+def consume(left):
+  while left:
+    for name in os.listdir("new")[:left] or time.sleep(0.002) or []:
+      try: os.rename("new/" + name, "cur/" + name)
+      except FileNotFoundError: continue
+      with open("cur/" + name, "rb") as f: f.read()
+      os.unlink("cur/" + name)
+      left -= 1
+`;
+
+/** Each mount runs a line of Python. Compare with mounts that have `-o durable=always`. */
+const spool = (line: string): Case => onAll('mkdir tmp new cur', `python3 -Sc '${SPOOL}${line}' $1`);
+
 const CASES: Readonly<Record<string, Case>> = {
   'first look at 20 new files (ms)': (a, b) =>
     firstVisitMs(
@@ -275,6 +299,15 @@ const CASES: Readonly<Record<string, Case>> = {
     await onAll('true', 'mkdir $1; for i in 1 2 3 4 5; do echo $i > $1/$i; done')(a, b, more);
     return shellMs('ls -lR', a);
   },
+  'all mounts sync 100 files: one directory (ms)': spool('for n in names: write("new/" + n)'),
+  'all mounts sync 100 files: maildir (ms)': spool('for n in names: deliver(n)'),
+  'all mounts sync 100 files: maildir, with pauses (ms)': spool(
+    'for n in names: deliver(n); time.sleep(0.005)',
+  ),
+  // It needs an even number of mounts.
+  'all mounts sync 100 files: every second mount consumes (ms)': spool(
+    'consume(len(names)) if mount % 2 else [deliver(n) for n in names]',
+  ),
   ...SIDE_BY_SIDE,
 };
 
