@@ -63,6 +63,9 @@ await build({
   },
   outdir: stage,
   format: 'esm',
+  minifyWhitespace: true,
+  lineLimit: 120,
+  legalComments: 'linked',
   // Packages in the old module format call it for modules of Node.js.
   banner: {
     js: "import { createRequire as __createRequire } from 'node:module'; const require = __createRequire(import.meta.url);",

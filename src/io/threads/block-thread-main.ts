@@ -1,14 +1,14 @@
 /** The program of a block thread. It runs the tasks of `BlockThread`, and decides nothing. */
 
-import { parentPort } from 'node:worker_threads';
-import { defined } from '../../base/assert.ts';
+import { parentPort, workerData } from 'node:worker_threads';
+import { assert, defined } from '../../base/assert.ts';
 import { equalBytes } from '../../base/bytes.ts';
+import { VERSION } from '../../base/version.ts';
 import { decodeLeaves, encodeBlock } from '../../content/block-coding.ts';
 import { useLeafHasher } from '../../content/block-hash.ts';
 import { ContentCipher } from '../../content/content-cipher.ts';
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
 import { type RpcConnection, RpcError } from '../../ports/rpc.ts';
-import { blockConnector } from '../grpc/connectors.ts';
 import { freeBuffer } from '../os/own-buffer.ts';
 import { fasterLanes } from '../unstable/sha256-lanes.ts';
 import { buffersOf, type FromThread, movable, type Task, type Tasks, type ToThread } from './messages.ts';
@@ -44,6 +44,8 @@ function decode({ leaves, secret }: Tasks['decode']['input']): Result<'decode'> 
 
 async function connect(input: Tasks['connect']['input']): Promise<Result<'connect'>> {
   const { connection, address, endpoints, identity, connectTimeoutMs } = input;
+  // Loading grpc-js is most of the start of a thread, and the threads of a server never connect.
+  const { blockConnector } = await import('../grpc/connectors.ts');
   const keys = identity && { identity: () => identity, onChange: () => () => undefined };
   const onClose = ({ code, message }: RpcError): void => {
     connections.delete(connection);
@@ -94,6 +96,7 @@ async function run(task: Task): Promise<void> {
   }
 }
 
+assert(workerData === VERSION, 'the installed program is the one that this process has started with');
 useLeafHasher(fasterLanes());
 port.on('message', (message: ToThread) => {
   if (message.type === 'cancel') calls.get(message.task)?.abort();

@@ -1,5 +1,6 @@
 import { Worker } from 'node:worker_threads';
 import { offAbort, onAbort } from '../../base/abort.ts';
+import { VERSION } from '../../base/version.ts';
 import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
 import type { Failure, FromThread, Tasks, ToThread } from './messages.ts';
 
@@ -34,7 +35,7 @@ export class BlockThread {
   constructor(program: URL, listener: BlockThreadListener) {
     this.#listener = listener;
     // The options of the process may name modules that must run only once.
-    this.#worker = new Worker(program, { execArgv: [] });
+    this.#worker = new Worker(program, { execArgv: [], workerData: VERSION });
     this.#worker.on('message', (message: FromThread) => this.#onMessage(message));
     this.#worker.on('error', (error) => this.#died(error));
     this.#worker.on('exit', (code) => this.#died(new Error(`exit code ${code}`)));
@@ -48,11 +49,6 @@ export class BlockThread {
   /** Tasks that have no result yet. */
   get tasks(): number {
     return this.#waiting.size;
-  }
-
-  /** Milliseconds for which the thread has computed, since its start. */
-  get busyMs(): number {
-    return this.#worker.performance.eventLoopUtilization().active;
   }
 
   /** Whether the thread has had no task since the last call of this method. */

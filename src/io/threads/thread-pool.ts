@@ -5,12 +5,11 @@ import { counter, gauge, type MetricFamily } from '../../ports/metrics.ts';
 import { BlockThread } from './block-thread.ts';
 
 /** The first thread starts after so many bytes of large blocks. Its start costs about as much. */
-const START_BYTES = 32 * MIB;
-/** One more starts if the threads have computed for this part of the time since the last look. */
-const BUSY_PART_MIN = 0.75;
-const LOOK_INTERVAL_MS = 250;
+const START_BYTES = 64 * MIB;
+/** One more starts if the process has kept a core busy for each thread, for this long. */
+const BUSY_MS = 500;
 /** A thread ends after one to two times this long without tasks, and gives its memory back. */
-const IDLE_MS = 30_000;
+const IDLE_MS = 120_000;
 /** After a thread has died, none starts for this long. The time doubles with each further death. */
 const PAUSE_MS_MIN = 1_000;
 const PAUSE_MS_MAX = 600_000;
@@ -25,10 +24,17 @@ export function threadsFor(cores: number, memoryBytes: number): number {
   return Math.min(cores, THREADS_DEFAULT_MAX, Math.floor(memoryBytes / MEMORY_BYTES_PER_THREAD));
 }
 
+function processCpuMs(): number {
+  const { user, system } = process.cpuUsage();
+  return (user + system) / 1000;
+}
+
 export interface ThreadPoolOptions {
   readonly program?: URL;
   readonly startBytes?: number;
   readonly idleMs?: number;
+  /** The CPU time of this process. */
+  readonly cpuMs?: () => number;
 }
 
 export interface ThreadPoolStats {
@@ -44,7 +50,7 @@ export class ThreadPool {
   #logger: Logger | undefined;
   /** Bytes that the event loop has worked on since the last thread ended. */
   #loopBytes = 0;
-  #look = { atMs: 0, busyMs: 0 };
+  #look = { atMs: 0, cpuMs: 0 };
   #noStartBeforeMs = 0;
   #pauseMs = PAUSE_MS_MIN;
   #idleTimer: NodeJS.Timeout | undefined;
@@ -102,17 +108,17 @@ export class ThreadPool {
     for (const thread of this.#threads) this.#end(thread);
   }
 
+  /** A process that waits for its link, or for a core of a busy machine, gains nothing from more. */
   #areBusy(): boolean {
-    const elapsedMs = performance.now() - this.#look.atMs;
-    if (elapsedMs < LOOK_INTERVAL_MS || [...this.#threads].some(({ isReady }) => !isReady)) return false;
-    const before = this.#look.busyMs;
+    const { atMs, cpuMs } = this.#look;
+    const elapsedMs = performance.now() - atMs;
+    if (elapsedMs < BUSY_MS || [...this.#threads].some(({ isReady }) => !isReady)) return false;
     this.#beginLook();
-    return this.#look.busyMs - before >= BUSY_PART_MIN * elapsedMs * this.#threads.size;
+    return this.#look.cpuMs - cpuMs >= elapsedMs * this.#threads.size;
   }
 
   #beginLook(): void {
-    const busyMs = [...this.#threads].reduce((sum, thread) => sum + thread.busyMs, 0);
-    this.#look = { atMs: performance.now(), busyMs };
+    this.#look = { atMs: performance.now(), cpuMs: (this.#options.cpuMs ?? processCpuMs)() };
   }
 
   #start(): void {

@@ -56,7 +56,7 @@ export interface BlockServerComponents {
   readonly connector: RpcConnector<BlockRequest, BlockReply>;
   /** Reports copies to the metadata leader, see Reconcile. Without it, unreferenced copies stay. */
   readonly reconcile?: ReconcileComponents['report'];
-  /** Hash blocks, and send copies to other nodes. Default: the event loop does that. */
+  /** They decompress and hash received blocks, and scrubbed ones. Default: the event loop. */
   readonly workers?: BlockWorkers;
   /** Frees the content of a put or a get that is not needed any more. Default: it becomes garbage. */
   readonly free?: BlockContext['free'];
@@ -118,7 +118,7 @@ export class BlockServer {
     const positions = virtualPositions(nodeId, options.virtualNodes ?? VIRTUAL_NODES_DEFAULT);
     const local = new LocalBlocks({ store, workers, logger });
     const pool = new BlockNodePool(
-      { connector, workers, timers, random, logger },
+      { connector, timers, random, logger },
       {
         name: nodeId,
         clusterId,

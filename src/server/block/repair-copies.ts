@@ -129,7 +129,7 @@ export class RepairCopies {
     }
     const rest = { blockId: blockIdToWire(id), replicate: false, uploadedAt: entry?.uploadedAt };
     const put = putRequest(storedContent(block), rest);
-    const reply = await pool.call(member.address, put, { lane: 'data', blockBytes: length, signal });
+    const reply = await pool.call(member.address, put, { lane: 'data', signal });
     if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) {
       if (!this.#fullUntilMs.has(member.nodeId)) {
         logger.warn({ to: member.nodeId }, 'an owner is full: repair waits');

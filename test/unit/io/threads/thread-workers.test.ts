@@ -102,13 +102,22 @@ describe('block threads', () => {
     assert.equal(pool.stats().died, 0);
   });
 
-  it('become more while they are busy, up to the limit', async () => {
-    const { workers, pool } = rig(2);
-    const { data } = compressibleBlock(1, BLOCK_SIZE_BYTES_MAX);
-    const load = async (): Promise<void> => {
-      while (pool.stats().running < 2) await Promise.all([workers.encode(data), setTimeout(1)]);
+  it('become more only while the process keeps a core busy for each', async () => {
+    let cores = 0.5;
+    const { pool } = rig(8, { cpuMs: () => cores * performance.now() });
+    const demandFor = async (ms: number): Promise<void> => {
+      const endMs = performance.now() + ms;
+      await until(() => {
+        pool.demand(MIB);
+        return performance.now() > endMs;
+      });
     };
-    await Promise.all([load(), load(), load(), load()]);
+    while (pool.pick() === undefined) await demandFor(0);
+    await demandFor(700);
+    assert.equal(pool.stats().running, 1);
+    cores = 1.5;
+    while (pool.stats().running < 2) await demandFor(0);
+    await demandFor(1_200);
     assert.equal(pool.stats().running, 2);
   });
 
