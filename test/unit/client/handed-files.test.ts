@@ -23,12 +23,12 @@ async function costOf({ cluster, users }: Team, kinds: string[], job: (name: str
 }
 
 describe('a new file that another mount takes', () => {
-  for (const [how, changes, isMoved] of [
-    ['written', 0, false],
-    ['written and renamed', 0, true],
-    ['written, given its mode, and renamed', 2, true],
+  for (const [how, changes, isMoved, expected] of [
+    ['written', 0, false, { commit: 3, looked: 0 }],
+    ['written and renamed', 0, true, { commit: 4, looked: 0 }],
+    ['written, given its mode, and renamed', 2, true, { commit: 5, looked: 1 }],
   ] as const) {
-    it(`needs one flush callback and one recall if it is ${how}`, () =>
+    it(`is delegated only where that saves commits, if it is ${how}`, () =>
       withTeam(2, async (team) => {
         const [writer, reader] = team.users;
         const cost = await costOf(team, ['commit', 'looked'], async (name) => {
@@ -39,7 +39,7 @@ describe('a new file that another mount takes', () => {
           assert.equal(await reader.cat(name), name);
           await reader.rm(name);
         });
-        assert.deepEqual(cost, { commit: isMoved ? 5 : 4, looked: 1 });
+        assert.deepEqual(cost, expected);
       }));
   }
 

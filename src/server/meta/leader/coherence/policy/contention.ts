@@ -220,12 +220,13 @@ export class Contention {
     };
     const uses = usesIn(changes, isVisit);
     // A slice may have got its units one by one.
-    if (isBatch)
+    if (isBatch) {
       joinGuards(
         [...uses.keys()]
           .flatMap((ino) => this.#ungrouped(ino) ?? [])
           .filter(({ lastSlice }) => lastSlice === session),
       );
+    }
     const charges = new Map<ThrashingGuard, { uses: number; writers: number }>();
     for (const [ino, made] of uses) {
       const unit = this.#ungrouped(ino);

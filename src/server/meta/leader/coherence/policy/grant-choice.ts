@@ -18,7 +18,9 @@ const FILE_USES_MIN = 3;
 const USES_AFTER_RECALL_MIN = 16;
 /** A longer gap ends a sequence of uses of a file. The mount would give the file back meanwhile. */
 const FILE_USE_GAP_MS_MAX = 1_000;
-/** The recall of a file costs a refused commit and a batch. The grant of a new file saves a commit. */
+/**
+ * The recall of a file costs a refused commit and a batch. The grant of a new file saves a commit.
+ */
 const COMMITS_PER_FILE_RECALL = 2;
 /** The highest balance. With more, a consumer that starts late would recall files for long. */
 const SAVED_COMMITS_MAX = 32;
@@ -54,6 +56,12 @@ interface NewFiles {
   pause?: Pause;
 }
 
+/** The changes of a batch's files, beyond the write and the rename that most new files get. */
+const furtherChanges = ({ inodes }: ChangeSet): number =>
+  inodes
+    .filter((inode) => isRegular(inode.attr) && !isCreated(inode))
+    .reduce((sum, { attr, previousVersion }) => sum + Math.max(0, attr.version - previousVersion - 2), 0);
+
 /** Predicts which directories and files a session changes next. */
 export class GrantChoice {
   readonly #view: LeaderView;
@@ -78,6 +86,7 @@ export class GrantChoice {
   observe(event: PolicyEvent): void {
     // A commit of the traversal may have joined the recall, and so have started a pause.
     if (event.kind === 'handedOver') this.#endPause(event.directory);
+    if (event.kind === 'applied' && event.isBatch) this.#saved(event.session, furtherChanges(event.changes));
     if (event.kind !== 'recalled') return;
     const { ino, isFile } = event;
     this.#sequences.delete(ino);
@@ -127,15 +136,15 @@ export class GrantChoice {
     files.pause = nextPause(files.pause, this.#view.timers.nowMs(), LOSS_PAUSE_MS_MIN);
   }
 
-  #fileMade(session: number): void {
-    if (!this.delegatesNewFiles(session)) return;
+  #saved(session: number, commits: number): void {
+    if (commits === 0 || !this.delegatesNewFiles(session)) return;
     const files = getOrInsert(this.#newFiles, session, () => ({ savedCommits: 0 }));
-    files.savedCommits = Math.min(files.savedCommits + 1, SAVED_COMMITS_MAX);
+    files.savedCommits = Math.min(files.savedCommits + commits, SAVED_COMMITS_MAX);
   }
 
   /** One change of entries predicts more. Other changes, as of `chmod -R`, need a sequence. */
   #afterCommit(session: number, { inodes, edits }: ChangeSet): number[] {
-    if (inodes.some((inode) => isCreated(inode) && isRegular(inode.attr))) this.#fileMade(session);
+    if (inodes.some((inode) => isCreated(inode) && isRegular(inode.attr))) this.#saved(session, 1);
     const edited = inodes
       .filter((inode) => isDirectory(inode.attr) && !inode.removed && hasNewData(inode))
       .map(({ attr }) => attr.ino);

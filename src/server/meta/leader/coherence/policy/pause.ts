@@ -1,6 +1,8 @@
 import { DELEGATION_PAUSE_MS_MAX, DELEGATION_PAUSE_MS_MIN } from '../../../limits.ts';
 
-/** The shortest pause of grants that were slower than plain commits. Each try loses 0.1 s or more. */
+/**
+ * The shortest pause of grants that were slower than plain commits. Each try loses 0.1 s or more.
+ */
 export const LOSS_PAUSE_MS_MIN = 4_000;
 
 /** A time without grants. */
