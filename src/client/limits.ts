@@ -51,7 +51,9 @@ export const PUT_BYTES_IN_FLIGHT_START = 4 * BLOCK_SIZE_BYTES_MAX;
 export const PUT_BYTES_IN_FLIGHT_MAX = 64 * MIB;
 /** The limit grows if a block is stored within this time. */
 export const PUT_PROMPT_MS = 1_000;
-/** Blocks that one client fetches at the same time. More requests wait. */
+/**
+ * Fetches of one client at the same time. More wait. A whole block counts twice: 128 MiB at most.
+ */
 export const GETS_IN_FLIGHT_MAX = 64;
 /**
  * Content that could be fetched for the price of one request. A block of which parts are read is
@@ -66,7 +68,7 @@ export const LOCAL_FILES_OPEN_MS = 60_000;
 /** Blocks whose places in such files are remembered, at about 300 bytes each. */
 export const LOCAL_PLACES_MAX = 16_384;
 /** Blocks that are fetched ahead at the same time. More are dropped. */
-export const PREFETCHES_IN_FLIGHT_MAX = 16;
+export const PREFETCHES_IN_FLIGHT_MAX = 24;
 /** Bad copies that a client replaces at the same time. The scrubber handles the rest. */
 export const REPAIRS_IN_FLIGHT_MAX = 4;
 /** If an owner has not answered a read for this long, a second owner is asked too. */

@@ -20,6 +20,7 @@ import { Tenures } from './locks/tenures.ts';
 import type { VfsOptions } from './options.ts';
 import { Overdrafts } from './overdrafts.ts';
 import { interruptible } from './wait.ts';
+import { WindowShare } from './window-share.ts';
 
 export type Committed = CommitOk & { readonly index: number };
 
@@ -54,6 +55,7 @@ export class VfsCore {
   readonly kernel: KernelCache;
   readonly budget: DirtyBudget;
   readonly directoryReadAhead: DirectoryReadAhead;
+  readonly windowShare: WindowShare;
   /** Calls that find or make an inode, and may then open it. */
   readonly #opening = new Set<Promise<unknown>>();
   /**
@@ -78,6 +80,8 @@ export class VfsCore {
     this.kernel = new KernelCache(() => this.timers.nowMs(), this.root);
     this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory);
     this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });
+    // The other half is for the blocks that the streams are reading, and have just read.
+    this.windowShare = new WindowShare(components.timers, this.blocks.prefetchBytesMax / 2);
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
     this.meta.onLoss((inos, error) => this.#lost(inos, error));
     this.meta.onRecovery(() => this.#recovered());

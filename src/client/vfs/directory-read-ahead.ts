@@ -33,6 +33,8 @@ class Visit {
   /** Next rank to consider for a reader without an order. */
   sweep = 0;
   state: 'idle' | 'busy' | 'given-up' = 'idle';
+  /** The blocks of the last group. */
+  fetching: Promise<void> | undefined;
   lastMs = 0;
 
   constructor(credit: ReadCredit) {
@@ -94,7 +96,10 @@ export class DirectoryReadAhead {
     const roomBytes = this.#c.blocks.prefetchBytesMax;
     for (let files = choose(visit, roomBytes); files.length > 0; files = choose(visit, roomBytes)) {
       for (const { ino } of files) visit.ahead.add(ino);
-      await visit.credit.fetch(files);
+      // Two groups overlap. Otherwise the link would be empty while the next layouts are fetched.
+      const earlier = visit.fetching;
+      visit.fetching = visit.credit.fetchBlocks(await visit.credit.pay(files));
+      await earlier;
     }
     visit.state = 'idle';
   }

@@ -109,6 +109,7 @@ export class HandleTable {
   removeFile(handle: FileHandle): OpenFile {
     const file = this.fileToClose(handle);
     this.#files.delete(handle);
+    file.readAhead.close();
     return file;
   }
 

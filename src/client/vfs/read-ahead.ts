@@ -1,10 +1,13 @@
 import { LruMap } from '../../base/lru-map.ts';
 import { VFS_READ_AHEAD_RUN_BLOCKS_MIN, VFS_READ_AHEAD_SLACK_BYTES } from './limits.ts';
 import type { Range } from './overlay.ts';
+import type { WindowShare } from './window-share.ts';
 
 /** Chunks whose reads are counted for one handle: 16 GiB. */
 const CHUNKS_MAX = 256;
-/** Sequential runs of one handle. Threads share a descriptor or a mapping, each with its own run. */
+/**
+ * Sequential runs of one handle. Threads share a descriptor or a mapping, each with its own run.
+ */
 const RUNS_MAX = 8;
 /** A run that has skipped a larger part of its range is not sequential. */
 const SKIPPED_PART_MAX = 1 / 4;
@@ -32,12 +35,14 @@ interface Run {
 export class ReadAhead {
   readonly #blockSizeBytes: number;
   readonly #blocksMax: number;
+  readonly #share: WindowShare;
   /** The most recent one is the first. */
   readonly #runs: Run[] = [];
   /** Reads by chunk. Most handles never read, and have none. */
   #chunkReads: LruMap<number, number> | undefined;
 
-  constructor(blockSizeBytes: number, blocksMax: number) {
+  constructor(blockSizeBytes: number, blocksMax: number, share: WindowShare) {
+    this.#share = share;
     this.#blockSizeBytes = blockSizeBytes;
     this.#blocksMax = blocksMax;
   }
@@ -70,6 +75,11 @@ export class ReadAhead {
     return { from, to };
   }
 
+  /** The handle is closed. */
+  close(): void {
+    for (const run of this.#runs) this.#share.end(run);
+  }
+
   /** The run that this read continues, or a new one. */
   #runOf(from: number, to: number): Run {
     const slack = Math.min(VFS_READ_AHEAD_SLACK_BYTES, this.#blockSizeBytes);
@@ -86,11 +96,14 @@ export class ReadAhead {
     return run;
   }
 
-  #windowBlocksMax({ from, to, requests, bytes }: Run): number {
+  #windowBlocksMax(run: Run): number {
+    const { from, to, requests, bytes } = run;
     // A single request may only inspect a header. Small ones may be close by chance.
     if (requests < 2 || bytes < this.#blockSizeBytes * VFS_READ_AHEAD_RUN_BLOCKS_MIN) return 0;
     if (to - from - bytes > (to - from) * SKIPPED_PART_MAX) return 0;
-    if (from === 0) return this.#blocksMax;
-    return Math.min(this.#blocksMax, Math.floor(((to - from) * INNER_WINDOW_PART) / this.#blockSizeBytes));
+    const wantedBytes = from === 0 ? Number.POSITIVE_INFINITY : (to - from) * INNER_WINDOW_PART;
+    if (wantedBytes < this.#blockSizeBytes) return 0;
+    const windowBytes = Math.min(wantedBytes, this.#share.bytesFor(run));
+    return Math.min(this.#blocksMax, Math.floor(windowBytes / this.#blockSizeBytes));
   }
 }

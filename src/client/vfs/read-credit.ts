@@ -16,8 +16,8 @@ const WINDOW_BYTES_MAX = 32 * MIB;
 export const WINDOW_FILES_MAX = 128;
 /** The start of a file that is fetched. `ReadAhead` fetches the rest. */
 export const FILE_BYTES_MAX = 8 * MIB;
-/** Blocks that are fetched at the same time for one reader. */
-const FETCHES_MAX = 4;
+/** Blocks that are fetched at the same time for one group of files. They share a round trip. */
+const FETCHES_MAX = 8;
 
 /**
  * Fetches files ahead of one reader. The traffic is bounded by FETCHED_PER_READ_BYTE times what the
@@ -58,6 +58,11 @@ export class ReadCredit {
 
   /** Brings the layouts of the files into the cache, and their blocks while the credit lasts. */
   async fetch(files: readonly ListedFile[]): Promise<void> {
+    await this.fetchBlocks(await this.pay(files));
+  }
+
+  /** The first step of `fetch`. Returns the blocks that the credit has paid for. */
+  async pay(files: readonly ListedFile[]): Promise<BlockId[]> {
     const { meta, blocks } = this.#c;
     const ids = new Set<BlockId>();
     const extents = (await meta.firstChunks(files)).flatMap((chunk) => chunk.extents);
@@ -72,7 +77,12 @@ export class ReadCredit {
     }
     this.#lastBlocks = ids;
     blocks.expect([...ids]);
-    await forEachLimited([...ids], FETCHES_MAX, (id) => blocks.prefetch(id));
+    return [...ids];
+  }
+
+  /** The second step of `fetch`. Never rejects. */
+  fetchBlocks(ids: readonly BlockId[]): Promise<void> {
+    return forEachLimited(ids, FETCHES_MAX, (id) => this.#c.blocks.prefetch(id));
   }
 }
 

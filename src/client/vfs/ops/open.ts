@@ -112,7 +112,7 @@ function addHandle({ core, caller }: VfsContext, state: InodeState, flags: numbe
     opener: caller.pid,
     mappable: (flags & O_ACCMODE) === O_RDWR,
     wasClosed: false,
-    readAhead: new ReadAhead(blockSizeBytes, readAheadBlocksMax),
+    readAhead: new ReadAhead(blockSizeBytes, readAheadBlocksMax, core.windowShare),
     errorSeen: state.errorSequence,
     locksLost: false,
   });

@@ -3,16 +3,19 @@ import { describe, it } from 'node:test';
 import { MIB } from '../../../../src/base/limits.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { ReadAhead } from '../../../../src/client/vfs/read-ahead.ts';
+import { WindowShare } from '../../../../src/client/vfs/window-share.ts';
 
 const BLOCK = 100;
+const alone = (blockBytes: number, blocksMax: number): ReadAhead =>
+  new ReadAhead(blockBytes, blocksMax, new WindowShare({ nowMs: () => 0 }, 64 * blockBytes));
 
 describe('ReadAhead', () => {
   it('ignores a single read of a header', () => {
-    assert.equal(new ReadAhead(BLOCK, 8).observe(0, 10), undefined);
+    assert.equal(alone(BLOCK, 8).observe(0, 10), undefined);
   });
 
   it('fetches every block ahead of a sequential reader once, in a growing window', () => {
-    const readAhead = new ReadAhead(BLOCK, 8);
+    const readAhead = alone(BLOCK, 8);
     let fetchedTo = 0;
     let widest = 0;
     for (let at = 0; at < 5000; at += 20) {
@@ -28,7 +31,7 @@ describe('ReadAhead', () => {
   });
 
   it('fetches at most half as much ahead as a run inside a file has read', () => {
-    const readAhead = new ReadAhead(BLOCK, 8);
+    const readAhead = alone(BLOCK, 8);
     for (let at = 0; at < 1000; at += 20) readAhead.observe(at, 20);
     let widest = 0;
     for (let read = 20; read < 5000; read += 20) {
@@ -40,7 +43,7 @@ describe('ReadAhead', () => {
   });
 
   it('follows each of several threads that share a handle', () => {
-    const readAhead = new ReadAhead(BLOCK, 8);
+    const readAhead = alone(BLOCK, 8);
     const starts = [0, 10_000, 20_000, 30_000];
     const fetchedTo = [...starts];
     for (let at = 0; at < 3000; at += 20) {
@@ -52,21 +55,39 @@ describe('ReadAhead', () => {
   });
 
   it('ignores a reader that skips half of a file, until it stops skipping', () => {
-    const readAhead = new ReadAhead(BLOCK, 8);
+    const readAhead = alone(BLOCK, 8);
     for (let at = 0; at < 50_000; at += 40) assert.equal(readAhead.observe(at, 20), undefined);
     const ranges = Array.from({ length: 30 }, (_, i) => readAhead.observe(50_000 + 20 * i, 20));
     assert.ok(ranges.some((range) => range !== undefined));
   });
 
+  for (const others of ['close', 'pause']) {
+    it(`shares the room of the cache with other streams, until they ${others}`, () => {
+      let nowMs = 0;
+      const share = new WindowShare({ nowMs: () => nowMs }, 16 * BLOCK);
+      const streams = Array.from({ length: 8 }, () => new ReadAhead(BLOCK, 8, share));
+      const widest = (readers: ReadAhead[], from: number): number => {
+        const windows = Array.from({ length: 100 }, (_, i) => from + 20 * i).flatMap((at) =>
+          readers.map((reader) => (reader.observe(at, 20)?.to ?? at) - at - 20),
+        );
+        return Math.max(...windows);
+      };
+      assert.equal(widest(streams, 0), 2 * BLOCK);
+      if (others === 'pause') nowMs += 10_000;
+      else for (const stream of streams.slice(1)) stream.close();
+      assert.equal(widest(streams.slice(0, 1), 2000), 8 * BLOCK);
+    });
+  }
+
   it('treats reordered requests as sequential', () => {
-    const readAhead = new ReadAhead(BLOCK, 8);
+    const readAhead = alone(BLOCK, 8);
     readAhead.observe(20, 20);
     assert.ok(readAhead.observe(0, 20));
   });
 
   for (const bytes of [4096, 65_536, 262_144]) {
     it(`does not take random reads of ${bytes} bytes that are close by chance for a run`, () => {
-      const [readAhead, random] = [new ReadAhead(4 * MIB, 8), seededRandom(bytes)];
+      const [readAhead, random] = [alone(4 * MIB, 8), seededRandom(bytes)];
       for (let i = 0; i < 2000; i++) {
         assert.equal(readAhead.observe((1 + random.below((256 * MIB) / bytes)) * bytes, bytes), undefined);
       }
@@ -74,7 +95,7 @@ describe('ReadAhead', () => {
   }
 
   it('does nothing with a window of zero blocks', () => {
-    const readAhead = new ReadAhead(BLOCK, 0);
+    const readAhead = alone(BLOCK, 0);
     for (let at = 0; at < 1000; at += 20) assert.equal(readAhead.observe(at, 20), undefined);
   });
 });

@@ -52,15 +52,16 @@ describe('reading', () => {
     const writer = cluster.mount();
     const { ino, handle } = await createFile(writer.vfs, 'f');
     const mib = 1 << 20;
-    // Four blocks: two on each side of the end of the first chunk.
-    for (let at = 56; at < 72; at++) {
+    // Two blocks lie behind the end of the first chunk.
+    for (let at = 44; at < 72; at++) {
       await writer.vfs.write(ROOT, ino, handle, at * mib, new Uint8Array(mib).fill(at));
     }
     await writer.vfs.flush(ROOT, ino, handle);
     const { vfs, blocks } = cluster.mount();
     const opened = await vfs.open(ROOT, ino, O_RDONLY);
-    for (let at = 56; at < 59; at++) await vfs.read(ROOT, ino, opened.handle, at * mib, mib);
-    assert.ok(new Set(blocks.prefetched).size >= 3, `${new Set(blocks.prefetched).size} blocks ahead`);
+    for (let at = 44; at < 63; at++) await vfs.read(ROOT, ino, opened.handle, at * mib, mib);
+    const firstBytes = blocks.prefetched.map((id) => blocks.blocks.get(id)![0]);
+    assert.ok(firstBytes.includes(64), `blocks from ${firstBytes} MiB`);
   });
 
   it('returns views of blocks without copying', async () => {

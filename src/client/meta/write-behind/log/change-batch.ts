@@ -84,10 +84,13 @@ export function isComplete(group: readonly ChangeBatch[]): boolean {
   return changes >= CHANGES_PER_BATCH_MAX || keptBytes >= BATCH_KEPT_BYTES_MAX;
 }
 
-/** Whether the group is mostly content for a pack of `bytesMax`, and one more batch fits in. */
+/**
+ * Whether at least half of the group is content for a pack of `bytesMax`, and one more batch fits
+ * in.
+ */
 export function hasRoomInPack(group: readonly ChangeBatch[], bytesMax: number): boolean {
   const bytes = group.reduce((sum, { packableBytes }) => sum + packableBytes, 0);
-  return bytes * 2 > group.length * BATCH_BYTES_MAX && bytes + BATCH_BYTES_MAX <= bytesMax;
+  return bytes * 2 >= group.length * BATCH_BYTES_MAX && bytes + BATCH_BYTES_MAX <= bytesMax;
 }
 
 /** Whether `more` fits into a batch. A change that is larger than a batch travels alone. */
