@@ -4,8 +4,8 @@ import { KIB, MIB } from '../base/limits.ts';
 /** Size of a gRPC message: a block, its envelope, and room. gRPC refuses larger ones. */
 export const MESSAGE_BYTES_MAX = 8 * MIB;
 /**
- * First HTTP/2 flow control window of each stream and connection. It bounds the bytes in flight, and so
- * the time that a small message waits behind them. The receiver sends an update after half a
+ * First HTTP/2 flow control window of each stream and connection. It bounds the bytes in flight,
+ * and so the time that a small message waits behind them. The receiver sends an update after half a
  * window, which shows the sender that a slow receiver makes progress. The default of 64 KiB would
  * halve the throughput.
  */

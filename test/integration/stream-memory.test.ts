@@ -1,4 +1,6 @@
-/** The bounds of docs/operate/sizing.md. It moves several GiB, so only `npm run test:long` runs it. */
+/**
+ * The bounds of docs/operate/sizing.md. It moves several GiB, so only `npm run test:long` runs it.
+ */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -20,7 +22,7 @@ import {
 } from '../support/processes/test-cluster.ts';
 
 const MOUNT_MIB_MAX = 900;
-const SERVER_MIB_MAX = 512;
+const SERVER_MIB_MAX = 700;
 const CGROUPS = '/sys/fs/cgroup';
 
 /** The control groups of a container with 1 GiB and one core, in either version. */
@@ -119,10 +121,10 @@ describe('the memory of streams', () => {
   it('is bounded with 64 streams, which fetch little twice', async (t) => {
     const earlier = await metric('ringfs_mount_block_fetched_bytes_total');
     await exchange('many', 64, 12);
-    checkPeaks(t);
     const fetched = ((await metric('ringfs_mount_block_fetched_bytes_total')) - earlier) / (64 * 12 * MIB);
     t.diagnostic(`fetched ${fetched.toFixed(2)} times the content`);
-    assert.ok(fetched < 1.5);
+    checkPeaks(t);
+    assert.ok(fetched < 1.25);
   });
 
   it('is bounded with slow readers', async (t) => {

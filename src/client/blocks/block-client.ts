@@ -12,7 +12,12 @@ import type { Pins } from '../../base/pins.ts';
 import type { Random } from '../../base/random.ts';
 import { SetMap } from '../../base/set-map.ts';
 import { type DecodedBlock, decodeBlock, NO_WORKERS } from '../../content/block-coding.ts';
-import { receivedContent, storedContent, withCompressed } from '../../content/compressed-block.ts';
+import {
+  bytesAskedFor,
+  receivedContent,
+  storedContent,
+  withCompressed,
+} from '../../content/compressed-block.ts';
 import { ContentCipher } from '../../content/content-cipher.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { BlockReply, BlockRequest, GetReply } from '../../gen/ringfs/v1/block.ts';
@@ -91,7 +96,7 @@ export interface BlockClientOptions {
   readonly cacheBytes?: number;
   /** Default 30,000 ms. */
   readonly operationTimeoutMs?: number;
-  /** Blocks that are fetched at the same time. More requests wait. Default 64. */
+  /** See GETS_IN_FLIGHT_MAX, which is the default. */
   readonly concurrency?: number;
   /** Default 200 ms. */
   readonly hedgeDelayMs?: number;
@@ -396,7 +401,8 @@ export class BlockClient implements BlockService {
       for (const reader of this.#readers.get(question.id) ?? []) reader.progress();
     };
     deadline.onProgress = tellReaders;
-    if (!this.#getSlots.tryAcquire(1)) await this.#getSlots.acquire(1, deadline);
+    const slots = Math.ceil(bytesAskedFor(question.request) / PARTIAL_READ_BYTES_MAX);
+    if (!this.#getSlots.tryAcquire(slots)) await this.#getSlots.acquire(slots, deadline);
     deadline.onProgress = () => {
       tellReaders();
       this.#getSlots.progress();
@@ -408,7 +414,7 @@ export class BlockClient implements BlockService {
       this.#c.leafCache?.write(question.id, fetched.content);
       return fetched;
     } finally {
-      this.#getSlots.release(1);
+      this.#getSlots.release(slots);
     }
   }
 

@@ -211,8 +211,14 @@ export class BlockGet {
           options.onProgress?.();
           hedgeLater(HEDGE_DELAYS_AFTER_PROGRESS);
         };
-        this.#ask(question, address, { ...options, onProgress }).then(settled, (error: unknown) =>
-          settled({ type: 'failed', address, cause: error }),
+        // A copy that has arrived may wait for a worker. Another copy would wait there too.
+        const check: typeof question.check = (reply) => {
+          hedge.cancel();
+          return question.check(reply);
+        };
+        this.#ask({ ...question, check }, address, { ...options, onProgress }).then(
+          settled,
+          (error: unknown) => settled({ type: 'failed', address, cause: error }),
         );
         return true;
       };

@@ -29,7 +29,9 @@ type Attempt =
   | { readonly type: 'stored' }
   | { readonly type: 'moved' | 'full' | 'failed'; readonly cause: unknown };
 
-/** The block of one put. An attempt may give its bytes to a worker. The next one encodes it again. */
+/**
+ * The block of one put. An attempt may give its bytes to a worker. The next one encodes it again.
+ */
 export class OutgoingBlock {
   readonly id: BlockId;
   readonly #encode: () => Promise<EncodedBlock>;

@@ -191,8 +191,9 @@ export class BlockNodePool {
     this.#closeIdleLater();
     try {
       const worker = this.#c.workers?.connector(blockBytes);
-      const connection =
-        (worker && (await this.#workerConnection(node, worker))) ?? (await this.#connection(node, lane));
+      const connection = await (worker
+        ? this.#bestConnection(node, lane, worker)
+        : this.#connection(node, lane));
       if (options.signal?.aborted) throw new RpcError('cancelled', 'the call was aborted');
       const onProgress = (): void => {
         node.watch.heard();
@@ -353,14 +354,21 @@ export class BlockNodePool {
     }
   }
 
+  /** While the worker connects, an open lane carries the blocks. Throws as `#connection` does. */
+  async #bestConnection(node: Node, lane: Lane, worker: Connector): Promise<Connection> {
+    const existing = node.connections.get(worker);
+    if (existing?.open === true) return existing;
+    const connecting = this.#connectWorker(node, worker);
+    const connection = node.connections.get(lane)?.open === true ? undefined : await connecting;
+    return connection ?? (await this.#connection(node, lane));
+  }
+
   /**
    * Undefined if the worker has no connection to the node. That may be the worker's fault, so only
    * the lanes tell whether a node lives.
    */
-  async #workerConnection(node: Node, worker: Connector): Promise<Connection | undefined> {
+  async #connectWorker(node: Node, worker: Connector): Promise<Connection | undefined> {
     const { timers, logger } = this.#c;
-    const existing = node.connections.get(worker);
-    if (existing?.open === true) return existing;
     if (this.#closed || timers.nowMs() < Math.max(node.retryAtMs, node.workersRetryAtMs)) return undefined;
     const connect = async (): Promise<Connection> => {
       const onClose = (): void => {

@@ -20,7 +20,9 @@ interface Waiting {
 const errorOf = ({ code, message }: Failure): RpcError => new RpcError(code, message);
 const threadEnded = (): RpcError => new RpcError('cancelled', 'a block thread has ended');
 
-/** The event loop's side of one block thread. It keeps the process alive only while it has tasks. */
+/**
+ * The event loop's side of one block thread. It keeps the process alive only while it has tasks.
+ */
 export class BlockThread {
   readonly #worker: Worker;
   readonly #listener: BlockThreadListener;
@@ -58,7 +60,9 @@ export class BlockThread {
     return wasIdle;
   }
 
-  /** Moves `buffers` to the thread. Rejects with RpcError, which is `cancelled` if the thread ends. */
+  /**
+   * Moves `buffers` to the thread. Rejects with RpcError, which is `cancelled` if the thread ends.
+   */
   run<Kind extends keyof Tasks>(
     type: Kind,
     input: Tasks[Kind]['input'],

@@ -12,7 +12,9 @@ import { processKeys } from '../tls/process-keys.ts';
 import type { BlockThread } from './block-thread.ts';
 import { buffersOf, copyOf, movable, type ReplyBody, type RequestBody } from './messages.ts';
 
-/** A connection whose socket, TLS and messages are on a block thread. Block nodes send no pushes. */
+/**
+ * A connection whose socket, TLS and messages are on a block thread. Block nodes send no pushes.
+ */
 class ThreadConnection implements RpcConnection<BlockRequest, BlockReply> {
   open = true;
   readonly id: number;
@@ -28,8 +30,9 @@ class ThreadConnection implements RpcConnection<BlockRequest, BlockReply> {
   async call(request: RequestBody, options: RpcCallOptions = {}): Promise<ReplyBody> {
     if (options.signal?.aborted) throw new RpcError('cancelled', 'aborted before it was sent');
     const input = { connection: this.id, silenceMs: options.silenceMs };
-    if (request.$case !== 'put')
+    if (request.$case !== 'put') {
       return await this.#thread.run('call', { ...input, body: request }, [], options);
+    }
     const data = (options.givesBuffer === true ? movable : copyOf)(request.value.data);
     const body = { $case: 'put', value: { ...request.value, data } } as const;
     return await this.#thread.run('call', { ...input, body }, buffersOf(data), options);

@@ -2,6 +2,7 @@ import { availableParallelism } from 'node:os';
 import { MIB } from '../../base/limits.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { counter, gauge, type MetricFamily } from '../../ports/metrics.ts';
+import { coreLimit } from '../os/core-limit.ts';
 import { BlockThread } from './block-thread.ts';
 
 /** The first thread starts after so many bytes of large blocks. Its start costs about as much. */
@@ -23,6 +24,13 @@ export function threadsFor(cores: number, memoryBytes: number): number {
   if (cores < 2) return 0;
   return Math.min(cores, THREADS_DEFAULT_MAX, Math.floor(memoryBytes / MEMORY_BYTES_PER_THREAD));
 }
+
+/** Without a limit, `constrainedMemory` is 0 or undefined. */
+const threadsHere = (): number =>
+  threadsFor(
+    Math.min(availableParallelism(), Math.round(coreLimit())),
+    process.constrainedMemory() || Number.POSITIVE_INFINITY,
+  );
 
 function processCpuMs(): number {
   const { user, system } = process.cpuUsage();
@@ -60,7 +68,9 @@ export class ThreadPool {
     this.#options = options;
   }
 
-  /** Call it before the first block. Without `threads`, the limit follows the cores and the memory. */
+  /**
+   * Call it before the first block. Without `threads`, the limit follows the cores and the memory.
+   */
   configure(logger: Logger, threads: number | undefined): void {
     this.#logger = logger;
     this.#sizeMax = threads;
@@ -95,11 +105,7 @@ export class ThreadPool {
         ? this.#loopBytes >= (this.#options.startBytes ?? START_BYTES)
         : this.#areBusy();
     if (!isDue || performance.now() < this.#noStartBeforeMs) return;
-    // Both count the limits of a container. The second one is 0 or undefined without a limit.
-    this.#sizeMax ??= threadsFor(
-      availableParallelism(),
-      process.constrainedMemory() || Number.POSITIVE_INFINITY,
-    );
+    this.#sizeMax ??= threadsHere();
     if (this.#threads.size < this.#sizeMax) this.#start();
   }
 
@@ -108,7 +114,9 @@ export class ThreadPool {
     for (const thread of this.#threads) this.#end(thread);
   }
 
-  /** A process that waits for its link, or for a core of a busy machine, gains nothing from more. */
+  /**
+   * A process that waits for its link, or for a core of a busy machine, gains nothing from more.
+   */
   #areBusy(): boolean {
     const { atMs, cpuMs } = this.#look;
     const elapsedMs = performance.now() - atMs;

@@ -15,7 +15,9 @@ import { buffersOf, copyOf, movable } from './messages.ts';
 import { ThreadConnector } from './thread-connector.ts';
 import { BLOCK_THREADS, type ThreadPool } from './thread-pool.ts';
 
-/** The event loop works on fewer bytes itself. They would wait longer for a thread than they take. */
+/**
+ * The event loop works on fewer bytes itself. They would wait longer for a thread than they take.
+ */
 const THREAD_BYTES_MIN = 256 * KIB;
 
 /** Gives large blocks to the threads of a pool. While none runs, the event loop does the work. */

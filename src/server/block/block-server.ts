@@ -58,7 +58,9 @@ export interface BlockServerComponents {
   readonly reconcile?: ReconcileComponents['report'];
   /** They decompress and hash received blocks, and scrubbed ones. Default: the event loop. */
   readonly workers?: BlockWorkers;
-  /** Frees the content of a put or a get that is not needed any more. Default: it becomes garbage. */
+  /**
+   * Frees the content of a put or a get that is not needed any more. Default: it becomes garbage.
+   */
   readonly free?: BlockContext['free'];
   /** Without them, the node knows only copies. */
   readonly tiers?: TierAdapters | undefined;

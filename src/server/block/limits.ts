@@ -24,7 +24,7 @@ export const RING_LOOKUP_HOPS_MAX = 64;
  * Bytes of blocks that a node stores for clients at the same time, until the last copy is written.
  * The same limit applies to blocks from other nodes.
  */
-export const BLOCK_PUT_BYTES_IN_FLIGHT_MAX = 128 * MIB;
+export const BLOCK_PUT_BYTES_IN_FLIGHT_MAX = 64 * MIB;
 /** Blocks that are read for answers at the same time. This bounds their memory at 256 MiB. */
 export const BLOCK_GETS_IN_FLIGHT_MAX = 64;
 /** Requests that wait for one of these limits. More are refused. */

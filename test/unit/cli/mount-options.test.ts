@@ -13,6 +13,7 @@ const DEFAULTS = {
   cacheBytes: 256 << 20,
   cacheDirectory: undefined,
   cacheDirectoryBytes: 20 * 2 ** 30,
+  blockThreads: undefined,
   timeoutMs: 30_000,
   allowOther: true,
   readOnly: false,
@@ -49,12 +50,13 @@ describe('mount options', () => {
 
   it('are all read', () => {
     const text =
-      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,handoff=off,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,block-threads=0,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,handoff=off,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
       driver: 'devfuse',
       cacheBytes: 1 << 30,
       cacheDirectory: path.resolve('cache/dir'),
       cacheDirectoryBytes: 5 * 2 ** 30,
+      blockThreads: 0,
       timeoutMs: 5000,
       allowOther: false,
       readOnly: true,

@@ -112,11 +112,11 @@ describe('block threads', () => {
         return performance.now() > endMs;
       });
     };
-    while (pool.pick() === undefined) await demandFor(0);
+    while (pool.pick() === undefined) await setTimeout(10).then(() => pool.demand(MIB));
     await demandFor(700);
     assert.equal(pool.stats().running, 1);
     cores = 1.5;
-    while (pool.stats().running < 2) await demandFor(0);
+    while (pool.stats().running < 2) await setTimeout(10).then(() => pool.demand(MIB));
     await demandFor(1_200);
     assert.equal(pool.stats().running, 2);
   });
