@@ -77,9 +77,15 @@ export async function write(data: string | Uint8Array): Promise<void> {
   const { stdout } = process;
   if (stdout.destroyed) throw new OutputClosedError();
   if (stdout.write(data)) return;
-  await Promise.race([once(stdout, 'drain'), once(stdout, 'close')]).catch(() => {
+  const over = new AbortController();
+  try {
+    await Promise.race([once(stdout, 'drain', over), once(stdout, 'close', over)]);
+  } catch {
     throw new OutputClosedError();
-  });
+  } finally {
+    // The listeners of the other event would pile up, and Node.js would print a warning.
+    over.abort();
+  }
 }
 
 /** A JSON array that is written as its items come. */
