@@ -47,7 +47,10 @@ export class OutgoingBlock {
     const isGivenAway = this.#block.bytes.length === 0 && this.#block.length > 0;
     if (isGivenAway) this.#block = await this.#encode();
     assert(this.#block.id === this.id, 'the content of a put does not change');
-    return this.#block;
+    const block = this.#block;
+    // After a failure, the connection of this attempt may still be sending the bytes.
+    this.#block = { ...block, ownsBytes: false };
+    return block;
   }
 }
 
