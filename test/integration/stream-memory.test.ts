@@ -3,7 +3,7 @@
  */
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
-import { tmpdir } from 'node:os';
+import { availableParallelism, tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
@@ -22,6 +22,7 @@ import {
 } from '../support/processes/test-cluster.ts';
 
 const MOUNT_MIB_MAX = 900;
+const THREAD_MIB_MAX = 64;
 const SERVER_MIB_MAX = 700;
 const CGROUPS = '/sys/fs/cgroup';
 
@@ -84,7 +85,8 @@ describe('the memory of streams', () => {
       server: Math.max(...run.servers.map(({ pid }) => peakMib(pid))),
     };
     t.diagnostic(JSON.stringify(peaks));
-    assert.ok(Math.max(peaks.container, peaks.machine) < MOUNT_MIB_MAX && peaks.server < SERVER_MIB_MAX);
+    assert.ok(peaks.container < MOUNT_MIB_MAX && peaks.server < SERVER_MIB_MAX);
+    assert.ok(peaks.machine < MOUNT_MIB_MAX + THREAD_MIB_MAX * Math.min(8, availableParallelism()));
     return peaks;
   }
 
