@@ -83,7 +83,7 @@ module.exports = {
       'files-know-no-wire',
       'The VFS, and all above it, reach the cluster through ports.',
       { path: '^src/(protocols|sync|client/(files|vfs))/' },
-      { path: '^src/(client/(?!files|vfs)|content/ring)' },
+      { path: '^src/(client/(?!files|vfs|intents)|content/ring)' },
     ),
     forbid(
       'protocols-are-separate',

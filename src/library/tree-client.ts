@@ -153,7 +153,7 @@ export class TreeClient {
       logger,
       keys,
       onSession,
-    }: Pick<MetaClientComponents, 'timers' | 'logger' | 'onSession'> & {
+    }: Pick<MetaClientComponents, 'timers' | 'logger' | 'onSession' | 'intents'> & {
       readonly keys?: TransportKeys | undefined;
     },
     options: TreeClientOptions,

@@ -2,6 +2,7 @@ import type { Ino } from '../base/ids.ts';
 import type { Pins } from '../base/pins.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { Instant } from './clock.ts';
+import type { Call } from './intents.ts';
 
 /** The process that makes the request. */
 export interface Caller {
@@ -20,6 +21,8 @@ export interface OpContext {
   readonly caller: Caller;
   /** Aborted when the result is not needed any more. */
   readonly signal?: AbortSignal | undefined;
+  /** Present if the mount has an intent log. */
+  readonly call?: Call | undefined;
 }
 
 /** Identifies an open file or directory until it is released. */
@@ -74,6 +77,8 @@ export interface TryWriteOptions extends WriteOptions {
   readonly unlessSuidSgid: boolean;
   /** As in Caller. */
   readonly pid?: number;
+  /** As in OpContext. */
+  readonly call?: Call | undefined;
 }
 
 export interface SetXattrOptions {

@@ -3,6 +3,7 @@ import type { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
+import type { IntentLog } from '../intents/intent-log.ts';
 import type { MetaCacheOptions } from './cache/meta-cache.ts';
 import type { SessionTicket } from './connection/session.ts';
 import type { Mechanism } from './mechanisms.ts';
@@ -17,6 +18,8 @@ export interface MetaClientComponents {
    */
   readonly random: Random;
   readonly logger: Logger;
+  /** With an inherited log, `takeOver` must follow in the same turn of the event loop. */
+  readonly intents?: IntentLog | undefined;
   readonly parts?: WriteBehindParts | undefined;
   /**
    * Gets the session at each connection to a leader, before it is used. Gets undefined once the

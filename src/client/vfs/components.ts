@@ -2,12 +2,15 @@ import type { BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
+import type { IntentLog } from '../intents/intent-log.ts';
 
 export interface VfsComponents {
   readonly meta: MetaService;
   readonly blocks: BlockService;
   readonly timers: Timers;
   readonly logger: Logger;
+  /** That of `meta`. With an inherited log, both must be constructed in one turn of the event loop. */
+  readonly intents?: IntentLog | undefined;
   /** The process of a calling thread, and its ancestors. */
   readonly lineageOf?: (thread: number) => readonly number[];
 }

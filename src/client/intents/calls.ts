@@ -1,0 +1,89 @@
+import { FsError } from '../../base/errno.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
+import type { ResultIntent } from '../../gen/ringfs/v1/intents.ts';
+import type { CommitOk } from '../../gen/ringfs/v1/namespace.ts';
+import type { Call, IntentRecord } from '../../ports/intents.ts';
+import type { IntentTable } from './table.ts';
+
+class LoggedCall implements Call {
+  readonly number: number;
+  readonly #table: IntentTable<ResultIntent>;
+  /** By step. Only an inherited call has them. */
+  readonly #results: Map<string, CommitOk | undefined> | undefined;
+  #afterReply: (() => void)[] | undefined;
+  #isAnswered = false;
+
+  constructor(table: IntentTable<ResultIntent>, number: number, isInherited: boolean) {
+    this.#table = table;
+    this.number = number;
+    if (isInherited) this.#results = new Map();
+  }
+
+  get isInherited(): boolean {
+    return this.#results !== undefined;
+  }
+
+  resultOf(step: string): CommitOk | undefined {
+    const ok = this.#results?.get(step);
+    if (ok !== undefined || this.#results?.has(step) !== true) return ok;
+    throw new FsError('EIO', 'the session was lost while the commit was in flight; its outcome is unknown');
+  }
+
+  record(step: string, ok: CommitOk | undefined): void {
+    if (!this.#isAnswered) this.keep(this.#table.add({ call: this.number, step, ok }), step, ok);
+  }
+
+  keep(record: IntentRecord, step: string, ok: CommitOk | undefined): void {
+    this.#results?.set(step, ok);
+    this.afterReply(() => this.#table.free(record));
+  }
+
+  afterReply(work: () => void): void {
+    if (this.#isAnswered) work();
+    else if (this.#afterReply === undefined) this.#afterReply = [work];
+    else this.#afterReply.push(work);
+  }
+
+  answered(): void {
+    if (this.#isAnswered) return;
+    this.#isAnswered = true;
+    if (this.#afterReply !== undefined) for (const work of this.#afterReply) work();
+  }
+}
+
+/** The requests of the kernel that have no reply yet. */
+export class Calls {
+  readonly #table: IntentTable<ResultIntent>;
+  /** Those of earlier workers, until the front end has told which of them are open. */
+  readonly #inherited = new Map<number, LoggedCall>();
+
+  constructor(table: IntentTable<ResultIntent>) {
+    this.#table = table;
+    for (const { record, value } of table.inherited()) {
+      this.#inherit(value.call).keep(record, value.step, value.ok);
+    }
+  }
+
+  /** The call that an inherited record names. To be used before `resumed`. */
+  inherit(number: number): Call {
+    return this.#inherit(number);
+  }
+
+  #inherit(number: number): LoggedCall {
+    return getOrInsert(this.#inherited, number, () => new LoggedCall(this.#table, number, true));
+  }
+
+  /** `number` is unique among the requests of a mount, and the same for each worker. */
+  begin(number: number): Call {
+    const inherited = this.#inherited.size === 0 ? undefined : this.#inherited.get(number);
+    if (inherited === undefined) return new LoggedCall(this.#table, number, false);
+    this.#inherited.delete(number);
+    return inherited;
+  }
+
+  /** The front end has begun all open requests of its predecessor. So the others have their reply. */
+  resumed(): void {
+    for (const call of this.#inherited.values()) call.answered();
+    this.#inherited.clear();
+  }
+}

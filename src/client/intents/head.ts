@@ -1,0 +1,79 @@
+import { equalBytes } from '../../base/bytes.ts';
+import { versionRefusal } from '../../base/format-version.ts';
+import { type SharedMemory, TakeoverError } from '../../ports/shared-memory.ts';
+
+const NAME = 'intents';
+const MAGIC = new TextEncoder().encode('RINGFSIL');
+const VERSIONS = { oldest: 1, newest: 1 };
+const BYTES = 80;
+/** Positions in words of 4 bytes. */
+const VERSION = 2;
+const CURRENT = 3;
+/** Positions in numbers of 8 bytes. */
+const FIRST_STATE = 2;
+const STATE_LENGTH = 4;
+
+/** The log as of its last transaction. */
+export interface LogState {
+  /** Counts the records that were added, moved and freed. */
+  clock: number;
+  /** Number of live records. */
+  records: number;
+  /** Those of them that have found no room in shared memory. */
+  unshared: number;
+}
+
+export const damaged = (what: string): TakeoverError =>
+  new TakeoverError(`the intent log is damaged: ${what}`);
+
+/** The region that commits transactions. It has two states, and one store switches between them. */
+export class LogHead {
+  readonly #words: Uint32Array;
+  readonly #numbers: Float64Array;
+
+  private constructor({ buffer, byteOffset }: Uint8Array) {
+    this.#words = new Uint32Array(buffer, byteOffset, BYTES / 4);
+    this.#numbers = new Float64Array(buffer, byteOffset, BYTES / 8);
+  }
+
+  /** Undefined: there is no room. */
+  static create(memory: SharedMemory): LogHead | undefined {
+    const bytes = memory.create(NAME, BYTES);
+    if (bytes === undefined) return undefined;
+    const head = new LogHead(bytes);
+    bytes.set(MAGIC);
+    head.#words[VERSION] = VERSIONS.newest;
+    head.commit({ clock: 0, records: 0, unshared: 0 });
+    return head;
+  }
+
+  /** Changes nothing. Throws TakeoverError. */
+  static open(memory: SharedMemory): LogHead {
+    const bytes = memory.open(NAME);
+    if (bytes === undefined || bytes.length < BYTES || !equalBytes(bytes.subarray(0, MAGIC.length), MAGIC)) {
+      throw damaged('its head is missing');
+    }
+    const head = new LogHead(bytes);
+    const refusal = versionRefusal(head.#words[VERSION]!, VERSIONS);
+    if (refusal !== undefined) throw new TakeoverError(`the intent log ${refusal.problem}`);
+    return head;
+  }
+
+  /** Throws TakeoverError. */
+  read(): LogState {
+    const at = FIRST_STATE + this.#words[CURRENT]! * STATE_LENGTH;
+    const [clock = 0, records = 0, unshared = 0, sum] = this.#numbers.subarray(at, at + STATE_LENGTH);
+    if (sum !== clock + records + unshared + 1) throw damaged('the checksum of its head does not match');
+    return { clock, records, unshared };
+  }
+
+  commit({ clock, records, unshared }: LogState): void {
+    const next = 1 - this.#words[CURRENT]!;
+    const at = FIRST_STATE + next * STATE_LENGTH;
+    this.#numbers[at] = clock;
+    this.#numbers[at + 1] = records;
+    this.#numbers[at + 2] = unshared;
+    this.#numbers[at + 3] = clock + records + unshared + 1;
+    Atomics.store(this.#words, CURRENT, next);
+  }
+}

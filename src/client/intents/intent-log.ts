@@ -1,0 +1,94 @@
+import { assert } from '../../base/assert.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
+import { IntentKind, ResultIntent } from '../../gen/ringfs/v1/intents.ts';
+import type { IntentRecord } from '../../ports/intents.ts';
+import { TakeoverError } from '../../ports/shared-memory.ts';
+import { Calls } from './calls.ts';
+import { RecordStore, type StoreComponents } from './record-store.ts';
+import type { StoredRecord } from './segment.ts';
+import { type Codec, IntentSlot, IntentTable } from './table.ts';
+
+const KINDS: ReadonlySet<number> = new Set(Object.values(IntentKind));
+
+/**
+ * The state of a mount that outlives its worker. Each part of the mount keeps its own kind of
+ * record current. Nothing reaches the kernel or the cluster before its record is committed.
+ * See docs/internals/intent-log.md.
+ */
+export class IntentLog {
+  /** An earlier worker has written the log. */
+  readonly isInherited: boolean;
+  readonly calls: Calls;
+  readonly #store: RecordStore;
+  readonly #inherited = new Map<number, StoredRecord[]>();
+
+  private constructor(store: RecordStore, isInherited: boolean) {
+    this.#store = store;
+    this.isInherited = isInherited;
+    for (const record of store.records()) {
+      if (!KINDS.has(record.kind)) throw new TakeoverError('the intent log has records of a later RingFS');
+      getOrInsert(this.#inherited, record.kind, () => []).push(record);
+    }
+    this.calls = new Calls(this.table(IntentKind.RESULT, ResultIntent));
+  }
+
+  /** Throws TakeoverError. */
+  static create(components: StoreComponents): IntentLog {
+    return new IntentLog(RecordStore.create(components), false);
+  }
+
+  /** The last worker must have ended. Throws TakeoverError. */
+  static open(components: StoreComponents): IntentLog {
+    return new IntentLog(RecordStore.open(components), true);
+  }
+
+  /** Grows with each record. Numbers that are recorded before their use stay unique if they begin here. */
+  get nextId(): number {
+    return this.#store.nextId;
+  }
+
+  table<T>(kind: IntentKind, codec: Codec<T>): IntentTable<T> {
+    return new IntentTable(this.#store, kind, codec, this.#inherited.get(kind) ?? []);
+  }
+
+  slot<T>(kind: IntentKind, codec: Codec<T>): IntentSlot<T> {
+    return new IntentSlot(this.table(kind, codec));
+  }
+
+  /** A successor sees all changes of `work` or none. So `work` must neither reply nor send. */
+  atomically<T>(work: () => T): T {
+    this.#store.begin();
+    try {
+      return work();
+    } finally {
+      this.#store.end();
+    }
+  }
+
+  /** To be called before a message that relies on records. */
+  assertCommitted(): void {
+    assert(!this.#store.inTransaction, 'nothing is sent before its record is committed');
+  }
+
+  /** Frees records of any kind, atomically. */
+  free(records: readonly IntentRecord[]): void {
+    if (records.length === 0) return;
+    this.#store.begin();
+    for (const record of records) this.#store.free(record as StoredRecord);
+    this.#store.end();
+  }
+
+  /** If not, a writer should wait until earlier data is stored. */
+  hasRoom(bytes: number): boolean {
+    return this.#store.hasRoom(bytes);
+  }
+
+  /** Stops the timers. The records stay. */
+  close(): void {
+    this.#store.close();
+  }
+}
+
+/** For the parts that work with and without a log. */
+export const atomically = <T>(log: IntentLog | undefined, work: () => T): T =>
+  log === undefined ? work() : log.atomically(work);

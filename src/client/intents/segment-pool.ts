@@ -1,0 +1,111 @@
+import { KIB, MIB } from '../../base/limits.ts';
+import type { TimerHandle, Timers } from '../../ports/clock.ts';
+import type { SharedMemory } from '../../ports/shared-memory.ts';
+import { END_BYTES, Segment } from './segment.ts';
+
+export interface PoolSizes {
+  readonly segmentBytes: number;
+  /** Writers wait rather than let the log grow beyond it. */
+  readonly segmentsMax: number;
+}
+
+/** A segment takes four of the kernel's largest writes. All of them take the dirty data of a mount. */
+export const POOL_SIZES: PoolSizes = { segmentBytes: 4 * MIB + 64 * KIB, segmentsMax: 32 };
+/** One is being filled, one is being flushed, and one is for the records that cannot wait. */
+const SEGMENTS_MIN = 3;
+/** A segment that was not needed for so long is given back. */
+const IDLE_MS = 5_000;
+/** After the memory was full, writers do not ask for more of it for so long. */
+const FULL_PAUSE_MS = 100;
+const PREFIX = 'intents-';
+
+/** The shared segments of a log. It keeps empty ones, because new pages cost more than their use. */
+export class SegmentPool {
+  readonly segmentBytes: number;
+  readonly #segmentsMax: number;
+  readonly #memory: SharedMemory;
+  readonly #timers: Timers;
+  readonly #empty: Segment[] = [];
+  /** The fewest empty segments since the timer was armed. */
+  #unneeded = 0;
+  #timer: TimerHandle | undefined;
+  #count = 0;
+  #lastNumber = 0;
+  #fullUntilMs = Number.NEGATIVE_INFINITY;
+
+  constructor(memory: SharedMemory, timers: Timers, sizes: PoolSizes) {
+    this.#memory = memory;
+    this.#timers = timers;
+    this.segmentBytes = sizes.segmentBytes;
+    this.#segmentsMax = sizes.segmentsMax;
+  }
+
+  /** Reserves the segments that a log always keeps. False: there is no room. */
+  create(): boolean {
+    return this.hasEmpty(SEGMENTS_MIN);
+  }
+
+  /** The segments of an existing log. The caller has taken them. */
+  open(): Segment[] {
+    const names = this.#memory.names().filter((name) => name.startsWith(PREFIX));
+    this.#count = names.length;
+    this.#lastNumber = Math.max(0, ...names.map((name) => Number(name.slice(PREFIX.length))));
+    return names.map((name) => new Segment(name, this.#memory.open(name)!));
+  }
+
+  /** Whether so many segments are ready. Makes missing ones, within the limit. */
+  hasEmpty(wanted: number): boolean {
+    while (this.#empty.length < wanted) {
+      if (this.#count >= this.#segmentsMax || this.#timers.nowMs() < this.#fullUntilMs) return false;
+      const made = this.#make(this.segmentBytes);
+      if (made === undefined) return false;
+      this.give(made);
+    }
+    return true;
+  }
+
+  /** An empty segment with room for `bytes`, also beyond the limit. Undefined: the memory is full. */
+  take(bytes: number): Segment | undefined {
+    if (bytes + END_BYTES > this.segmentBytes) return this.#make(bytes + END_BYTES);
+    const segment = this.#empty.pop() ?? this.#make(this.segmentBytes);
+    this.#unneeded = Math.min(this.#unneeded, this.#empty.length);
+    return segment;
+  }
+
+  give(segment: Segment): void {
+    if (segment.sizeBytes !== this.segmentBytes) {
+      this.#remove(segment);
+      return;
+    }
+    segment.clear();
+    this.#empty.push(segment);
+    this.#arm();
+  }
+
+  close(): void {
+    this.#timer?.cancel();
+  }
+
+  #make(bytes: number): Segment | undefined {
+    const name = `${PREFIX}${++this.#lastNumber}`;
+    const region = this.#memory.create(name, bytes);
+    if (region === undefined) this.#fullUntilMs = this.#timers.nowMs() + FULL_PAUSE_MS;
+    else this.#count++;
+    return region && new Segment(name, region);
+  }
+
+  #remove({ name }: Segment): void {
+    this.#memory.remove(name!);
+    this.#count--;
+  }
+
+  #arm(): void {
+    if (this.#timer !== undefined || this.#empty.length < SEGMENTS_MIN) return;
+    this.#unneeded = this.#empty.length;
+    this.#timer = this.#timers.after(IDLE_MS, () => {
+      this.#timer = undefined;
+      for (const idle of this.#empty.splice(0, this.#unneeded - (SEGMENTS_MIN - 1))) this.#remove(idle);
+      this.#arm();
+    });
+  }
+}

@@ -1,0 +1,112 @@
+import fs from 'node:fs';
+import { createRequire } from 'node:module';
+import path from 'node:path';
+import type Koffi from 'koffi';
+import { type SharedMemory, TakeoverError } from '../../ports/shared-memory.ts';
+
+const PROT_READ_WRITE = 0x3;
+const MAP_SHARED = 0x1;
+/** The kernel fails a copy into an absent page once the process has got SIGKILL. */
+const MAP_POPULATE = 0x8000;
+const ENDING = '.mem';
+
+interface Mapping {
+  readonly bytes: Uint8Array;
+  unmap(): void;
+}
+
+interface SystemCalls {
+  allocate(fd: number, bytes: number): boolean;
+  map(fd: number, bytes: number): Mapping | undefined;
+}
+
+function bindSystemCalls(): SystemCalls {
+  const koffi = createRequire(import.meta.url)('koffi') as typeof Koffi;
+  const libc = koffi.load(null);
+  const fallocate = libc.func('int posix_fallocate(int, long, long)');
+  const mmap = libc.func('void *mmap(void *, size_t, int, int, int, long)');
+  const munmap = libc.func('int munmap(void *, size_t)');
+  return {
+    allocate: (fd, bytes) => fallocate(fd, 0, bytes) === 0,
+    map(fd, bytes) {
+      const start: unknown = mmap(null, bytes, PROT_READ_WRITE, MAP_SHARED | MAP_POPULATE, fd, 0);
+      // MAP_FAILED is the only result that is not aligned.
+      if (koffi.address(start) % 2n !== 0n) return undefined;
+      return { bytes: new Uint8Array(koffi.view(start, bytes)), unmap: () => void munmap(start, bytes) };
+    },
+  };
+}
+
+/** Shared memory as mapped files of a private folder, which should be on a tmpfs. */
+export class MappedFolder implements SharedMemory {
+  readonly #folder: string;
+  readonly #system: SystemCalls;
+  readonly #mappings = new Map<string, Mapping>();
+
+  /** Throws TakeoverError. */
+  constructor(folder: string) {
+    this.#folder = folder;
+    try {
+      this.#system = bindSystemCalls();
+    } catch (cause) {
+      throw new TakeoverError('the optional package koffi is missing', { cause });
+    }
+  }
+
+  names(): string[] {
+    const files = fs.readdirSync(this.#folder).filter((file) => file.endsWith(ENDING));
+    return files.map((file) => file.slice(0, -ENDING.length));
+  }
+
+  /** The file gets its name when it has its space. A store into a hole could raise SIGBUS. */
+  create(name: string, bytes: number): Uint8Array | undefined {
+    const draft = path.join(this.#folder, 'draft');
+    this.remove(name);
+    try {
+      if (!withFile(draft, 'w', (fd) => this.#system.allocate(fd, bytes))) return undefined;
+      fs.renameSync(draft, this.#pathOf(name));
+      return this.open(name);
+    } catch {
+      // The file system has no inode left, or this process no descriptor.
+      return undefined;
+    } finally {
+      fs.rmSync(draft, { force: true });
+    }
+  }
+
+  /** Throws TakeoverError. */
+  open(name: string): Uint8Array | undefined {
+    const known = this.#mappings.get(name);
+    const file = this.#pathOf(name);
+    if (known !== undefined || !fs.existsSync(file)) return known?.bytes;
+    const mapping = withFile(file, 'r+', (fd) => this.#system.map(fd, fs.fstatSync(fd).size));
+    if (mapping === undefined) throw new TakeoverError(`${file} is empty, or cannot be mapped`);
+    this.#mappings.set(name, mapping);
+    return mapping.bytes;
+  }
+
+  remove(name: string): void {
+    this.#mappings.get(name)?.unmap();
+    this.#mappings.delete(name);
+    fs.rmSync(this.#pathOf(name), { force: true });
+  }
+
+  /** Unmaps all regions, and leaves their files. */
+  close(): void {
+    for (const mapping of this.#mappings.values()) mapping.unmap();
+    this.#mappings.clear();
+  }
+
+  #pathOf(name: string): string {
+    return path.join(this.#folder, name + ENDING);
+  }
+}
+
+function withFile<T>(file: string, flags: string, use: (fd: number) => T): T {
+  const fd = fs.openSync(file, flags, 0o600);
+  try {
+    return use(fd);
+  } finally {
+    fs.closeSync(fd);
+  }
+}

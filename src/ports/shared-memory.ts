@@ -1,0 +1,18 @@
+/** Named regions of memory that outlive a process, but not its machine. */
+export interface SharedMemory {
+  names(): string[];
+  /**
+   * A region of zeros that replaces any other one of this name. All its space is reserved, and it
+   * begins at a multiple of 8 bytes. Undefined: there is no room.
+   */
+  create(name: string, bytes: number): Uint8Array | undefined;
+  /** Undefined: there is no such region. */
+  open(name: string): Uint8Array | undefined;
+  /** No view of the region may be used afterwards. That could crash the process. */
+  remove(name: string): void;
+}
+
+/** A worker cannot continue where its predecessor has stopped, or cannot prepare for that. */
+export class TakeoverError extends Error {
+  override readonly name = 'TakeoverError';
+}
