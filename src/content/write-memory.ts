@@ -21,6 +21,8 @@ export class WriteMemory {
   pinnedBytes = 0;
   /** Ranges of unflushed data. Each has a buffer of its own. */
   dirtyRuns = 0;
+  /** The bytes of these ranges. */
+  dirtyBytes = 0;
 
   /** The result may have old content. */
   take(bytes: number): Uint8Array {

@@ -6,7 +6,8 @@ import { MetaClient } from '../client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../client/meta/options.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
 import { ContentCipher } from '../content/content-cipher.ts';
-import type { ClientCounts, Topology } from '../gen/ringfs/v1/meta.ts';
+import { ClientIntent, IntentKind } from '../gen/ringfs/v1/intents.ts';
+import type { ClientCounts } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts';
 import { blockConnector, metaConnector } from '../io/grpc/connectors.ts';
@@ -71,21 +72,20 @@ function cipherFor(wanted: string | undefined, found: ContentKey | undefined): C
   throw new KeyError(`the files of this cluster are encrypted, and the key file ${problem}`);
 }
 
-/** What a client must know before its first operation. Closes `meta` if it throws. */
+/** What a client must know before its first operation. Throws NoServersError and FsError. */
 async function learnCluster(
   meta: MetaClient,
-  keys: TransportKeys | undefined,
-  { at, directory = '/' }: TreeClientOptions,
-): Promise<{ topology: Topology; cipher: ContentCipher | undefined; tree: MetaService; steps: PathStep[] }> {
-  try {
-    const topology = await meta.topology();
-    const cipher = cipherFor(topology.contentKey, (keys ?? processKeys())?.contentKey);
-    const tree = at === undefined ? meta : meta.snapshots.open(await meta.snapshots.find(at));
-    return { topology, cipher, tree, steps: await stepsTo({ meta: tree }, directory) };
-  } catch (error) {
-    await meta.close();
-    throw error;
-  }
+  contact: FirstContact,
+  { at, directory = '/', timeoutMs, clientName }: TreeClientOptions,
+  signal: AbortSignal | undefined,
+): Promise<ClientIntent> {
+  const timeout = AbortSignal.timeout(Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MAX));
+  const failure = await contact.wait(meta, signal === undefined ? [timeout] : [timeout, signal]);
+  if (failure !== undefined) throw new NoServersError(failure.message, { refused: failure.refused });
+  const { clusterId, replicas, contentKey, rights } = await meta.topology();
+  const snapshot = at === undefined ? undefined : await meta.snapshots.find(at);
+  const steps = await stepsTo({ meta: snapshot ? meta.snapshots.open(snapshot) : meta }, directory);
+  return { clusterId, replicas, contentKey, rights, snapshot, steps, client: clientName };
 }
 
 /** The clients of a cluster and the VFS over them, for mounts and gateways. */
@@ -104,7 +104,7 @@ export class TreeClient {
   readonly leafCache: LeafCache | undefined;
 
   private constructor(
-    { clusterId, rights }: Topology,
+    { clusterId, rights }: ClientIntent,
     {
       meta,
       tree,
@@ -145,7 +145,8 @@ export class TreeClient {
   /**
    * Without `keys`, connections have the keys of this process. `signal` ends the search for
    * servers. Throws NoServersError, KeyError without the content key of the cluster, and FsError
-   * ENOENT without the snapshot or the directory.
+   * ENOENT without the snapshot or the directory. With an inherited intent log, it needs no server, and also
+   * throws TakeoverError.
    */
   static async connect(
     {
@@ -153,6 +154,7 @@ export class TreeClient {
       logger,
       keys,
       onSession,
+      intents,
     }: Pick<MetaClientComponents, 'timers' | 'logger' | 'onSession' | 'intents'> & {
       readonly keys?: TransportKeys | undefined;
     },
@@ -163,17 +165,23 @@ export class TreeClient {
     const { without } = options;
     const contact = new FirstContact(metaConnector(keys), addresses);
     const meta = new MetaClient(
-      { connector: contact.connector, timers, random: systemRandom, logger, onSession },
+      { connector: contact.connector, timers, random: systemRandom, logger, onSession, intents },
       { addresses, clientName, operationTimeoutMs: timeoutMs, followers, worksAhead, without, staleMsMax },
     );
-    const timeout = AbortSignal.timeout(Math.min(timeoutMs, CONNECT_TIMEOUT_MS_MAX));
-    const failure = await contact.wait(meta, signal === undefined ? [timeout] : [timeout, signal]);
-    if (failure !== undefined) {
+    const recorded = intents?.slot(IntentKind.CLIENT, ClientIntent);
+    let cluster: ClientIntent;
+    let cipher: ContentCipher | undefined;
+    try {
+      cluster = recorded?.inherited ?? (await learnCluster(meta, contact, options, signal));
+      cipher = cipherFor(cluster.contentKey, (keys ?? processKeys())?.contentKey);
+    } catch (error) {
       await meta.close();
-      throw new NoServersError(failure.message, { refused: failure.refused });
+      throw error;
     }
-    const { topology, cipher, tree, steps } = await learnCluster(meta, keys, options);
-    const { replicas, clusterId } = topology;
+    recorded?.set(cluster);
+    const { replicas, clusterId, rights, snapshot } = cluster;
+    const steps = cluster.steps as PathStep[];
+    const tree = snapshot ? meta.snapshots.open(snapshot) : meta;
     const leafCache = options.diskCache && new DiskCache({ timers, logger }, options.diskCache);
     hashInLanes();
     const blocks = new BlockClient(
@@ -193,11 +201,13 @@ export class TreeClient {
       },
       { clientName, clusterId, replicas, cacheBytes, operationTimeoutMs: timeoutMs },
     );
+    // The VFS of a snapshot does not know `meta`.
+    if (snapshot && intents?.isInherited === true) meta.takeOver(blocks);
     const files = new Vfs(
-      { meta: tree, blocks, timers, logger, lineageOf },
-      { owner: topology.rights?.squash, root: steps.at(-1)?.ino },
+      { meta: tree, blocks, timers, logger, lineageOf, intents },
+      { owner: rights?.squash, root: steps.at(-1)?.ino },
     );
-    return new TreeClient(topology, { meta, tree, blocks, files, leafCache, steps });
+    return new TreeClient(cluster, { meta, tree, blocks, files, leafCache, steps });
   }
 
   /** Flushes written data, and closes. */

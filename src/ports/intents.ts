@@ -14,6 +14,8 @@ export interface Call {
   readonly number: number;
   /** An earlier worker has passed the checks of the request, and may have changed something. */
   readonly isInherited: boolean;
+  /** It is inherited, and had no reply. */
+  readonly isRepeated: boolean;
   /** Undefined: the step has not taken effect. Throws EIO if that is unknown. */
   resultOf(step: string): CommitOk | undefined;
   /** Belongs into the transaction that records the effect. Without `ok`, the effect is unknown. */
@@ -39,4 +41,6 @@ export interface CommitPurpose {
   readonly slices?: readonly SliceRecords[];
   /** Of the file with the slices. */
   readonly sizeBefore?: number;
+  /** Set if the outcome stays unknown. The caller frees it when it has decided about the slices. */
+  doubt?: IntentRecord;
 }

@@ -7,6 +7,7 @@ import type { QuotaPlace, UsageReply } from '../gen/ringfs/v1/usage.ts';
 import type { BlockService } from './block-service.ts';
 import type { Instant } from './clock.ts';
 import type { CreditService } from './credit.ts';
+import type { CommitPurpose } from './intents.ts';
 import type { PathSettings } from './path-settings.ts';
 
 /** Another client has changed an inode, or may change it from now on. */
@@ -244,6 +245,9 @@ export interface MetaService {
    * their content.
    */
   setOpenInodesProbe(probe: (inos: readonly Ino[]) => Promise<readonly Ino[]>): void;
+  /** Continues the session of an inherited intent log. Throws TakeoverError. */
+  takeOver?(blocks: BlockService): Takeover;
+
   close(): Promise<void>;
 }
 
@@ -303,6 +307,24 @@ export interface CommitOptions {
   readonly uid?: number | undefined;
   /** Called before `commit` throws, if the commit may have taken effect, or still may. */
   readonly onDoubt?: (outcome: LateOutcome) => void;
+  /** For the intent log. */
+  readonly purpose?: CommitPurpose | undefined;
+}
+
+/** A commit whose outcome an earlier worker has not learned. */
+export interface InheritedCommit {
+  readonly purpose: CommitPurpose;
+  readonly outcome: LateOutcome;
+}
+
+export interface Takeover {
+  /** Identifiers of the recorded writes that belong to pending changes. The others are unflushed. */
+  readonly keptWrites: ReadonlySet<number>;
+  readonly commits: readonly InheritedCommit[];
+  /** Resolves when reads show all that the earlier worker has done. */
+  readonly settled: Promise<void>;
+  /** Waits for `work`, but no longer than an operation waits for the servers. Throws FsError. */
+  within(work: Promise<void>, signal?: AbortSignal): Promise<void>;
 }
 
 /** `unknown`: the answer is lost for good, mostly because the session has ended. */

@@ -7,6 +7,7 @@ import type { IntentTable } from './table.ts';
 
 class LoggedCall implements Call {
   readonly number: number;
+  isRepeated = false;
   readonly #table: IntentTable<ResultIntent>;
   /** By step. Only an inherited call has them. */
   readonly #results: Map<string, CommitOk | undefined> | undefined;
@@ -78,6 +79,7 @@ export class Calls {
     const inherited = this.#inherited.size === 0 ? undefined : this.#inherited.get(number);
     if (inherited === undefined) return new LoggedCall(this.#table, number, false);
     this.#inherited.delete(number);
+    inherited.isRepeated = true;
     return inherited;
   }
 

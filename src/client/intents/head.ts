@@ -23,8 +23,10 @@ export interface LogState {
   unshared: number;
 }
 
-export const damaged = (what: string): TakeoverError =>
-  new TakeoverError(`the intent log is damaged: ${what}`);
+/** No program can read the log, not even a later one. */
+export class DamagedLog extends TakeoverError {}
+
+export const damaged = (what: string): DamagedLog => new DamagedLog(`the intent log is damaged: ${what}`);
 
 /** The region that commits transactions. It has two states, and one store switches between them. */
 export class LogHead {

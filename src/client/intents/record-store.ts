@@ -1,7 +1,7 @@
 import { assert, defined } from '../../base/assert.ts';
 import type { Timers } from '../../ports/clock.ts';
 import { type SharedMemory, TakeoverError } from '../../ports/shared-memory.ts';
-import { damaged, LogHead, type LogState } from './head.ts';
+import { DamagedLog, damaged, LogHead, type LogState } from './head.ts';
 import { END_BYTES, type RecordBody, Segment, type StoredRecord, spaceFor } from './segment.ts';
 import { POOL_SIZES, type PoolSizes, SegmentPool } from './segment-pool.ts';
 
@@ -9,6 +9,9 @@ import { POOL_SIZES, type PoolSizes, SegmentPool } from './segment-pool.ts';
 const SPARSE_SHARE = 1 / 8;
 /** A large write does not fit into the end of a segment. */
 const USABLE_SHARE = 3 / 4;
+
+/** Each record also takes some hundred bytes of the heap. This bounds tiny writes. */
+const RECORDS_MAX = 262_144;
 
 export interface StoreComponents {
   readonly memory: SharedMemory;
@@ -56,7 +59,7 @@ export class RecordStore {
   static open(components: StoreComponents): RecordStore {
     const store = new RecordStore(components, LogHead.open(components.memory));
     const { clock, records, unshared } = store.#state;
-    if (unshared > 0) throw new TakeoverError('the intent log is incomplete: its file system was full');
+    if (unshared > 0) throw new DamagedLog('the intent log is incomplete: its file system was full');
     const segments = store.#pool.open();
     for (const segment of segments) segment.load(clock);
     const found = segments.reduce((sum, segment) => sum + segment.records.size, 0);
@@ -88,7 +91,8 @@ export class RecordStore {
   hasRoom(bytes: number): boolean {
     const beyond = Math.max(0, bytes - (this.#active?.freeBytes ?? 0));
     const wanted = 1 + Math.ceil(beyond / (this.#pool.segmentBytes * USABLE_SHARE));
-    return this.#state.unshared === 0 && this.#pool.hasEmpty(wanted);
+    const { records, unshared } = this.#state;
+    return unshared === 0 && records < RECORDS_MAX && this.#pool.hasEmpty(wanted);
   }
 
   /** Transactions nest. Only the outermost `end` commits. */

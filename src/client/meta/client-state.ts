@@ -1,19 +1,21 @@
 import { assert } from '../../base/assert.ts';
+import { deferred } from '../../base/async.ts';
 import { FsError } from '../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientCounts, MetaRequest, Topology, TopologyRequest } from '../../gen/ringfs/v1/meta.ts';
-import type { CommitResult } from '../../gen/ringfs/v1/namespace.ts';
+import type { ClientRights, CommitResult } from '../../gen/ringfs/v1/namespace.ts';
 import type { InodeChange } from '../../ports/meta-service.ts';
 import { RunningTime } from '../../ports/running-time.ts';
 import { Deadline } from '../deadline.ts';
 import { CLIENT_CALL_SILENCE_MS, SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
 import { type CacheToken, MetaCache } from './cache/meta-cache.ts';
 import { StaleCache } from './cache/stale-cache.ts';
-import type { CommitBody } from './commits/commit-entry.ts';
+import type { CommitBody, Entry } from './commits/commit-entry.ts';
 import { CommitQueue, type CommitQueueHooks } from './commits/commit-queue.ts';
+import type { WindowPosition } from './commits/commit-window.ts';
 import { ClusterTime } from './connection/cluster-time.ts';
 import { LeaderConnection, type LeaderLink } from './connection/leader-connection.ts';
 import type { MetaConnection, MetaPush } from './connection/leader-search.ts';
@@ -26,6 +28,7 @@ import { Listeners } from './listeners.ts';
 import type { MetaClientComponents, MetaClientOptions } from './options.ts';
 import { Credit } from './quota/credit.ts';
 import type { ReplayPort } from './replay/cluster-access.ts';
+import { MetaRecords } from './takeover/meta-records.ts';
 import { WriteBehind } from './write-behind/write-behind.ts';
 
 /**
@@ -36,7 +39,9 @@ export class ClientState {
   readonly session: Session;
   readonly time: ClusterTime;
   readonly runningTime: RunningTime;
-  readonly numbers = new Renumbering();
+  readonly numbers: Renumbering;
+  /** Undefined without an intent log. */
+  readonly records: MetaRecords | undefined;
   readonly lease: Lease;
   readonly cache: MetaCache;
   readonly stale: StaleCache | undefined;
@@ -64,6 +69,8 @@ export class ClientState {
   readonly #clock: SleepClock;
   /** When the last request was sent whose answer has confirmed the session, by `#clock`. */
   #confirmedMs = 0;
+  readonly #firstLink = deferred();
+  readonly connectedOnce: Promise<void> = this.#firstLink.promise;
 
   constructor(
     components: MetaClientComponents,
@@ -74,6 +81,9 @@ export class ClientState {
     const { addresses, followers = true } = options;
     this.#c = components;
     this.#timeoutMs = options.operationTimeoutMs ?? CLIENT_OPERATION_TIMEOUT_MS_DEFAULT;
+    this.records = components.intents && new MetaRecords(components.intents);
+    this.numbers = new Renumbering(components.intents);
+    this.#learnRights(this.records?.client?.rights);
     this.session = new Session(random, options);
     this.listeners = new Listeners(logger);
     this.time = new ClusterTime(timers);
@@ -170,11 +180,30 @@ export class ClientState {
       refusal: ({ ops, guard }) => guard?.refusal() ?? this.writeBehind?.log.replays.takeRefusal(ops),
       onNotLeader: (link, hint) => this.leader.lost(link, 'not the leader any more', hint),
       onBroken: (link, reason) => this.leader.lost(link, reason),
+      onNumbered: (entry, window) => this.#recordNumber(entry, window),
       onSessionUnknown: (link) => {
         this.#sessionLost(link.session);
         this.leader.lost(link, 'session unknown');
       },
     };
+  }
+
+  #recordNumber(entry: Entry, { session, nextSequence, lastBatch }: WindowPosition): void {
+    const { records } = this;
+    if (records === undefined) return;
+    const lastIno = this.writeBehind?.delegations.lastIno ?? 0;
+    records.log.atomically(() => {
+      entry.body.recorder?.numbered(entry);
+      records.window.set({ session, nextSequence, lastBatch, lastIno, seenIndex: this.session.seenIndex });
+    });
+    records.log.assertCommitted();
+  }
+
+  #recordSession(): void {
+    const { clusterId, id: session, nonce } = this.session.ticket;
+    if (session === 0) return;
+    const servers = [...this.leader.servers.members];
+    this.records?.session.set({ clusterId, session, nonce, cluster: this.session.known, servers });
   }
 
   #makeCredit(): Credit {
@@ -189,13 +218,13 @@ export class ClientState {
   #makeWriteBehind(clientName: string): WriteBehind {
     const { timers, logger } = this.#c;
     return new WriteBehind(
-      { timers, logger, cache: this.cache, credit: this.credit },
+      { timers, logger, cache: this.cache, credit: this.credit, records: this.records },
       {
         now: () => this.time.now(),
         seenIndex: () => this.session.seenIndex,
         isWaiting: () => this.requests.inFlight + this.commits.pending > 0,
         undecided: () => this.commits.undecided,
-        send: (batch, uploadAgain) => this.commits.submitBatch(batch, uploadAgain),
+        send: (batch, uploadAgain, recorder) => this.commits.submitBatch(batch, uploadAgain, recorder),
         upgrade: (value) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value }),
         paused: () => void this.#tell(this.leader.link?.connection, { $case: 'paused', value: {} }),
         level: () => this.session.known?.level ?? LEVEL.base,
@@ -215,13 +244,13 @@ export class ClientState {
         onForgotten: (inos) => this.listeners.forgotten(inos),
         replay: this.#replayPort(clientName),
         onReplay: (inos) => {
-          this.#dropAll();
+          this.dropAll();
           this.listeners.forgotten(inos, { replayed: true });
         },
         onReplayed: () => this.commits.replayed(),
         onLost: (inos, error) => {
           // The cache contains the lost changes, and later ones that are based on them.
-          this.#dropAll();
+          this.dropAll();
           this.listeners.onLoss(inos as Ino[], error);
         },
       },
@@ -264,15 +293,23 @@ export class ClientState {
   async topology(signal?: AbortSignal, request: TopologyRequest = {}): Promise<Topology> {
     const reply = await this.requests.ask('topology', request, this.deadline('topology', signal));
     this.leader.learnTopology(reply.value);
-    this.hasPath = reply.value.rights?.subtree !== undefined;
-    this.root = (reply.value.rights?.subtree?.ino ?? ROOT_INO) as Ino;
+    this.#recordSession();
+    this.#learnRights(reply.value.rights);
     return reply.value;
+  }
+
+  #learnRights(rights: ClientRights | undefined): void {
+    this.hasPath = rights?.subtree !== undefined;
+    this.root = (rights?.subtree?.ino ?? ROOT_INO) as Ino;
   }
 
   #up(link: LeaderLink, sentMs: number, receivedMs: number): void {
     this.#c.onSession?.(this.session.ticket);
     this.time.newServer();
     if (link.recovered) this.#epochEnded();
+    // Until here, a successor would meet the end of the last session and epoch by itself.
+    this.#recordSession();
+    this.#firstLink.resolve();
     if (link.hello.time !== undefined) this.time.sample(link.hello.time, sentMs, receivedMs);
     this.#confirmedMs = this.#clock.at(sentMs);
     this.credit.connected(link.hello.hasQuotas === true);
@@ -291,7 +328,7 @@ export class ClientState {
     this.commits.disconnected();
     this.credit.disconnected();
     if (this.lease.held) this.lease.drop();
-    else this.#dropAll();
+    else this.dropAll();
   }
 
   #sessionLost(id: number): void {
@@ -314,7 +351,7 @@ export class ClientState {
     this.writeBehind?.epochEnded();
     this.commits.epochEnded();
     this.stale?.forget();
-    this.#dropAll();
+    this.dropAll();
     this.listeners.onRecovery();
   }
 
@@ -325,7 +362,7 @@ export class ClientState {
     this.listeners.changed(undefined, (ino) => this.cache.has(ino));
   }
 
-  #dropAll(): void {
+  dropAll(): void {
     this.cache.reset();
     this.listeners.changed(undefined);
   }

@@ -17,6 +17,7 @@ import type { UsageReply } from '../../gen/ringfs/v1/usage.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Instant } from '../../ports/clock.ts';
 import type { CreditService } from '../../ports/credit.ts';
+import type { Takeover } from '../../ports/meta-service.ts';
 import {
   BlocksMissing,
   type ChangeListener,
@@ -47,6 +48,7 @@ import { readChanges } from './read-changes.ts';
 import { RegistryCopy } from './registry-copy.ts';
 import type { ReplayReport } from './replay/replay.ts';
 import type { Adoption, UnsentChanges } from './replay/unsent.ts';
+import { takeOver } from './takeover/take-over.ts';
 import { Packer } from './write-behind/log/packer.ts';
 
 /** If this process stands still, the kernel's names must expire before the lease does. */
@@ -88,7 +90,7 @@ export class MetaClient extends MetaReads implements MetaService {
     this.mirror = new MirrorClient(state);
     this.credit = state.credit;
     state.listeners.onTurn = (directories) => this.catchUp(directories);
-    state.leader.start();
+    if (components.intents?.isInherited !== true) state.leader.start();
   }
 
   // Reads beside those of MetaReads ---------------------------------------------------------------
@@ -182,8 +184,9 @@ export class MetaClient extends MetaReads implements MetaService {
       if (this.#state.recoveries !== recoveries) {
         return Promise.reject(new FsError('EIO', 'the cluster was recovered while the commit waited'));
       }
+      const recorder = this.#state.records?.commits.recorder(options.purpose);
       return commits.submit(
-        { ops, credited: options.credited, preconditions, uploadedAt, sameSession, guard, uid },
+        { ops, credited: options.credited, preconditions, uploadedAt, sameSession, guard, uid, recorder },
         deadline(),
         (outcome) => options.onDoubt?.(() => this.#state.deadline('commit', undefined).race(outcome)),
       );
@@ -225,6 +228,12 @@ export class MetaClient extends MetaReads implements MetaService {
   adopt(unsent: UnsentChanges, adoption: Adoption, signal?: AbortSignal): Promise<ReplayReport> {
     assert(this.#state.writeBehind !== undefined, 'a replay needs a client that works ahead');
     return this.#state.deadline('replay', signal).race(this.#state.writeBehind.log.adopt(unsent, adoption));
+  }
+
+  takeOver(blocks: BlockService): Takeover {
+    const takeover = takeOver(this.#state, { meta: this, blocks });
+    this.#state.leader.start();
+    return takeover;
   }
 
   get worksAhead(): boolean {

@@ -18,7 +18,7 @@ export interface MetaClientComponents {
    */
   readonly random: Random;
   readonly logger: Logger;
-  /** With an inherited log, `takeOver` must follow in the same turn of the event loop. */
+  /** With an inherited log, the client connects only after `takeOver`. */
   readonly intents?: IntentLog | undefined;
   readonly parts?: WriteBehindParts | undefined;
   /**

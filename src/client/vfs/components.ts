@@ -9,7 +9,7 @@ export interface VfsComponents {
   readonly blocks: BlockService;
   readonly timers: Timers;
   readonly logger: Logger;
-  /** That of `meta`. With an inherited log, both must be constructed in one turn of the event loop. */
+  /** That of `meta`. The VFS takes an inherited one over. */
   readonly intents?: IntentLog | undefined;
   /** The process of a calling thread, and its ancestors. */
   readonly lineageOf?: (thread: number) => readonly number[];

@@ -1,22 +1,24 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import { LruMap } from '../../base/lru-map.ts';
 import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../../ports/meta-service.ts';
+import type { IntentLog } from '../intents/intent-log.ts';
 import { BlocksAhead } from './blocks-ahead.ts';
 import type { VfsComponents } from './components.ts';
 import { PositionTable } from './directory-positions.ts';
 import { DirectoryReadAhead } from './directory-read-ahead.ts';
 import { DirtyBudget } from './dirty-budget.ts';
 import { settleDoubt } from './doubtful-commit.ts';
-import { HandleTable, type OpenDirectory, staleError } from './handle-table.ts';
+import { HandleTable, staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import { InodeTable } from './inode-table.ts';
 import { KernelCache } from './kernel-cache.ts';
-import { VFS_FREE_SPACE_MS, VFS_LOSSES_MAX } from './limits.ts';
+import { VFS_FREE_SPACE_MS } from './limits.ts';
 import { Tenures } from './locks/tenures.ts';
+import { Losses } from './losses.ts';
+import type { OpenDirectory } from './open-file.ts';
 import type { VfsOptions } from './options.ts';
 import { Overdrafts } from './overdrafts.ts';
 import { interruptible } from './wait.ts';
@@ -32,14 +34,6 @@ export interface CommitRequest extends CommitOptions {
   readonly applied?: (ok: Committed) => void;
 }
 
-/** How often a mount has lost something that it had accepted. */
-export interface LossCounts {
-  /** Changes were lost after their calls had succeeded. */
-  changes: number;
-  /** Unflushed data of a file was dropped, after errors that close(2) and fsync(2) report. */
-  files: number;
-}
-
 /** Services and state that all operations of a mount share. */
 export class VfsCore {
   readonly meta: MetaService;
@@ -48,7 +42,8 @@ export class VfsCore {
   readonly logger: Logger;
   readonly options: VfsOptions;
   readonly inodes: InodeTable;
-  readonly handles = new HandleTable();
+  readonly handles: HandleTable;
+  readonly intents: IntentLog | undefined;
   readonly overdrafts = new Overdrafts();
   readonly positions = new PositionTable();
   readonly tenures: Tenures;
@@ -58,11 +53,9 @@ export class VfsCore {
   readonly windowShare: WindowShare;
   /** Calls that find or make an inode, and may then open it. */
   readonly #opening = new Set<Promise<unknown>>();
-  /**
-   * Changes that were acknowledged to programs and then lost before the cluster had them, by inode.
-   */
-  readonly #losses = new LruMap<Ino, FsError>(VFS_LOSSES_MAX);
-  readonly lossCounts: LossCounts = { changes: 0, files: 0 };
+  readonly losses: Losses;
+  /** The changes of an earlier worker are not settled yet. */
+  isTakingOver = false;
   #freeSpace = { bytes: 0, untilMs: 0 };
   /** Number of metadata changes that this mount has made or learned of. */
   changeCount = 0;
@@ -75,10 +68,17 @@ export class VfsCore {
     this.timers = components.timers;
     this.logger = components.logger;
     this.options = options;
-    this.inodes = new InodeTable(options);
+    const { intents } = components;
+    this.intents = intents;
+    this.losses = new Losses(intents);
+    this.handles = new HandleTable(intents);
+    this.inodes = new InodeTable(
+      options,
+      intents && { intents, onError: (ino) => this.handles.records?.failed(ino) },
+    );
     this.tenures = new Tenures({ ...components, handles: this.handles, inodes: this.inodes });
     this.kernel = new KernelCache(() => this.timers.nowMs(), this.root);
-    this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory);
+    this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory, intents);
     this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });
     // The other half is for the blocks that the streams are reading, and have just read.
     this.windowShare = new WindowShare(components.timers, this.blocks.prefetchBytesMax / 2);
@@ -113,6 +113,7 @@ export class VfsCore {
 
   /** Waits for the calls that may be opening one of them. */
   async #openAmong(inos: readonly Ino[]): Promise<readonly Ino[]> {
+    if (this.isTakingOver) return inos;
     const evicting = this.kernel.evict(inos.filter((ino) => !this.inodes.isOpen(ino)));
     if (evicting !== undefined) await evicting;
     await Promise.allSettled(this.#opening);
@@ -152,12 +153,18 @@ export class VfsCore {
    */
   async durable(ino: Ino, signal?: AbortSignal, directory?: OpenDirectory): Promise<void> {
     await this.meta.durable(signal);
-    const loss = this.#losses.get(ino) ?? directory?.loss;
+    const loss = this.losses.take(ino) ?? directory?.loss;
     if (loss === undefined) return;
-    this.#losses.delete(ino);
+
     if (directory) directory.loss = undefined;
     throw new FsError('EIO', 'an earlier change was lost', { cause: loss });
   }
+
+  /** To be called after a reply that may have reported an error. */
+  readonly errorsReported = (): void => {
+    this.handles.records?.reported();
+    this.losses.reported();
+  };
 
   /** Whether the cluster may have had room for `bytes` within the last VFS_FREE_SPACE_MS. */
   async hasRoom(bytes: number, signal?: AbortSignal): Promise<boolean> {
@@ -181,8 +188,14 @@ export class VfsCore {
   }
 
   /** Gives up the unflushed data of a file. The caller records `error` for its handles. */
-  dropUnflushed(state: InodeState, error: FsError): void {
-    this.logLoss(state, this.dropSilently(state), error);
+  dropUnflushed(state: InodeState, error: FsError): number {
+    // The loss is recorded before the data goes.
+    this.logLoss(
+      state,
+      state.layers().reduce((bytes, { buffer }) => bytes + buffer.bytes, 0),
+      error,
+    );
+    return this.dropSilently(state);
   }
 
   /** Like `dropUnflushed`, but logs no loss. Returns the number of dropped bytes. */
@@ -194,14 +207,14 @@ export class VfsCore {
   }
 
   #lost(inos: readonly Ino[], error: FsError): void {
-    this.lossCounts.changes++;
+    this.losses.changesLost(inos, error);
     for (const ino of inos) {
       const state = this.inodes.get(ino);
       state?.recordError(error);
       // Its version counts the lost change. The cluster may give that number to another one.
       state?.forgetVersion();
       for (const directory of this.handles.directoriesOf(ino)) directory.loss = error;
-      this.#losses.set(ino, error);
+      this.handles.records?.failed(ino);
     }
   }
 
@@ -261,7 +274,7 @@ export class VfsCore {
    */
   logLoss(state: InodeState, bytes: number, error: FsError | undefined): void {
     if (bytes === 0) return;
-    this.lossCounts.files++;
+    this.losses.dataLost();
     this.logger.error({ ino: state.ino, bytes, errno: error?.code, err: error }, 'unflushed data was lost');
   }
 }

@@ -1,15 +1,22 @@
 import type { WriteMemory } from '../../content/write-memory.ts';
+import type { IntentLog } from '../intents/intent-log.ts';
 import { VFS_MOUNT_RUNS_MAX } from './limits.ts';
 
 /** Limits the unflushed bytes of all files of a mount, and the number of their ranges. */
 export class DirtyBudget {
   readonly #limitBytes: number;
-  readonly #memory: Pick<WriteMemory, 'dirtyRuns'>;
+  readonly #memory: Pick<WriteMemory, 'dirtyRuns' | 'dirtyBytes'>;
+  readonly #intents: IntentLog | undefined;
   #used = 0;
   #released = 0;
   #waiting: (() => void)[] = [];
 
-  constructor(limitBytes: number, memory: Pick<WriteMemory, 'dirtyRuns'>) {
+  constructor(
+    limitBytes: number,
+    memory: Pick<WriteMemory, 'dirtyRuns' | 'dirtyBytes'>,
+    intents?: IntentLog,
+  ) {
+    this.#intents = intents;
     this.#memory = memory;
     this.#limitBytes = limitBytes;
   }
@@ -34,9 +41,16 @@ export class DirtyBudget {
    */
   tryReserve(bytes: number): boolean {
     const isFull = this.#used + bytes > this.#limitBytes || this.#memory.dirtyRuns >= VFS_MOUNT_RUNS_MAX;
-    if (this.#used > 0 && isFull) return false;
-    this.#used += bytes;
+    // Other writes may have reserved room, and have no records yet.
+    const unrecorded = this.#used - this.#memory.dirtyBytes + bytes;
+    if (this.#used > 0 && (isFull || this.#intents?.hasRoom(unrecorded) === false)) return false;
+    this.take(bytes);
     return true;
+  }
+
+  /** Reserves `bytes`, also beyond the limits. */
+  take(bytes: number): void {
+    this.#used += bytes;
   }
 
   release(bytes: number): void {

@@ -67,6 +67,10 @@ export class DirtyBuffer {
     return this.#bytes === 0;
   }
 
+  get windowIndexes(): Iterable<number> {
+    return this.#windows.keys();
+  }
+
   /** Whether some window is completely written. */
   get hasFullWindows(): boolean {
     return this.#fullWindows > 0;

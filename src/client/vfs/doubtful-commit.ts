@@ -40,7 +40,7 @@ export async function settleDoubt(core: Components, state: InodeState): Promise<
     state.resetAttempts();
     core.kernel.dropPages(ino);
   }
-  state.doubt = undefined;
+  state.endDoubt();
 }
 
 /**

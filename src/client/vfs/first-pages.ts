@@ -2,7 +2,7 @@ import { KIB } from '../../base/limits.ts';
 import { blockOf } from '../../content/extents.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from './core.ts';
-import type { OpenFile } from './handle-table.ts';
+import type { OpenFile } from './open-file.ts';
 
 /** To copy so much costs about as much as one request. The program may read less. */
 export const FIRST_PAGES_BYTES_MAX = 128 * KIB;

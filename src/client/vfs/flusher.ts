@@ -1,6 +1,7 @@
 import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Call } from '../../ports/intents.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
 import type { LockGuard } from '../../ports/meta-service.ts';
 import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
@@ -22,12 +23,15 @@ import {
 } from './limits.ts';
 import { LocksInDoubt, LockTakenOver } from './locks/tenure.ts';
 import { commitSlices, type SliceCommit } from './slice-commit.ts';
+import { earlierCommit } from './takeover/steps.ts';
 import { isStored, type WriteSlice } from './write-slice.ts';
 
 /** Operations to commit together with the flushed data. */
 export interface FlushRequest {
   /** Applied after the data. */
   readonly extra?: readonly Op[];
+  /** The call that `extra` is for. */
+  readonly call?: Call | undefined;
   /** The size that `extra` sets. Data beyond it is not written. */
   readonly truncateTo?: number;
   /** Withdraws `extra` with EINTR, unless it is already in one commit with data. */
@@ -55,7 +59,8 @@ export const isRetryable = (error: FsError): boolean =>
   (RETRYABLE.has(error.code) && !(error instanceof LockTakenOver)) || error instanceof KeyRefused;
 
 /** The cluster cannot be used for now. The data is kept for as long as that lasts. */
-const isOutage = (error: FsError): boolean => error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
+export const isOutage = (error: FsError): boolean =>
+  error.code === 'ETIMEDOUT' || error instanceof KeyRefused;
 
 export interface FlusherHooks {
   /** All blocks of a slice are stored. */
@@ -103,6 +108,8 @@ export class Flusher {
     request: FlushRequest = {},
   ): Promise<Committed | undefined> {
     const extra = request.extra ?? [];
+    const earlier = earlierCommit(this.#core.meta, request.call, extra);
+    if (earlier !== undefined) return await earlier;
     if (this.#core.isUnreachable(state)) this.discard(state);
     if (extra.length === 0 && !hasSlices(state, through)) return undefined;
     if (request.truncateTo !== 0) this.#uploads.start(state, through);
@@ -136,6 +143,7 @@ export class Flusher {
           // The outcome of a commit that takes slices must be known, or they would be sent twice.
           return await this.#commitNow(state, group, {
             extra,
+            call: request.call,
             truncated,
             guard,
             ...(taken.size === 0 && { signal }),
@@ -306,9 +314,10 @@ export class Flusher {
       'write-back failed',
     );
     if (this.#mustGiveUp(state, error)) {
-      const bytes = this.#core.dropSilently(state);
-      if (!(state.unnamed || error.code === 'ESTALE')) this.#core.logLoss(state, bytes, error);
-      this.counters.bytesLost += bytes;
+      const isGone = state.unnamed || error.code === 'ESTALE';
+      this.counters.bytesLost += isGone
+        ? this.#core.dropSilently(state)
+        : this.#core.dropUnflushed(state, error);
     } else {
       this.#onRetry();
     }

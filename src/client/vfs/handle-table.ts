@@ -1,43 +1,15 @@
+import { count } from '../../base/counts.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import type { HandleIntent } from '../../gen/ringfs/v1/intents.ts';
 import type { FileHandle } from '../../ports/file-system.ts';
-import type { DirectoryPositions } from './directory-positions.ts';
+import type { Call } from '../../ports/intents.ts';
+import type { IntentLog } from '../intents/intent-log.ts';
+import type { Inherited } from '../intents/table.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_HANDLES_MAX } from './limits.ts';
-import type { ReadAhead } from './read-ahead.ts';
-import type { DirectoryStream } from './readdir.ts';
-
-export interface OpenFile {
-  readonly state: InodeState;
-  readonly append: boolean;
-  readonly writable: boolean;
-  /** The user that has opened it. Unless that is root, writes clear the setuid and setgid bits. */
-  readonly uid: number;
-  /** The thread that has opened it. */
-  readonly opener: number;
-  /** It is open for reading and writing, as a map needs it that changes the file. */
-  readonly mappable: boolean;
-  /** One of its descriptors was closed. The kernel does not tell whether that was the last one. */
-  wasClosed: boolean;
-  readonly readAhead: ReadAhead;
-  /** The inode's `errorSequence` at the last report through this handle. */
-  errorSeen: number;
-  /**
-   * Locks that were taken through this handle were lost without being released. All further writes
-   * through it fail.
-   */
-  locksLost: boolean;
-  /** What the log has told of its pages beyond a quota. */
-  overQuota?: 'accepted' | 'lost';
-}
-
-export interface OpenDirectory {
-  readonly ino: Ino;
-  readonly stream: DirectoryStream;
-  readonly positions: DirectoryPositions;
-  /** Of a change in the directory, until fsync(2) of this handle has reported it. */
-  loss?: FsError | undefined;
-}
+import type { OpenDirectory, OpenFile } from './open-file.ts';
+import { HandleRecords } from './takeover/handle-records.ts';
 
 export const staleError = (): FsError =>
   new FsError('ESTALE', 'the file was open while the cluster was recovered');
@@ -50,26 +22,64 @@ export class HandleTable {
   readonly #directories = new Map<FileHandle, OpenDirectory>();
   /** Number of handles of each open directory. */
   readonly #openDirectories = new Map<Ino, number>();
-  #next = 1;
+  /** Undefined without an intent log. */
+  readonly records: HandleRecords | undefined;
+  /** The handles of an earlier worker whose open may have had no reply. */
+  readonly #openedBy = new Map<Call, FileHandle>();
+  #next: FileHandle;
+
+  constructor(intents?: IntentLog) {
+    this.records = intents && new HandleRecords(intents);
+    // A repeated RELEASE must not meet a new handle of the same number.
+    this.#next = intents?.nextId ?? 1;
+  }
 
   get size(): number {
     return this.#files.size + this.#directories.size;
   }
 
-  addFile(file: OpenFile): FileHandle {
-    this.#files.set(this.#allocate(), file);
-    return this.#next++;
-  }
-
-  addDirectory(directory: OpenDirectory): FileHandle {
-    this.#directories.set(this.#allocate(), directory);
-    this.#openDirectories.set(directory.ino, (this.#openDirectories.get(directory.ino) ?? 0) + 1);
-    return this.#next++;
-  }
-
-  #allocate(): FileHandle {
+  /** Throws ENFILE. */
+  add(open: OpenFile | OpenDirectory, call?: Call): FileHandle {
     this.checkRoom();
-    return this.#next;
+    this.records?.add(this.#next, open, call);
+    this.#enter(this.#next, open);
+    return this.#next++;
+  }
+
+  inherit(open: OpenFile | OpenDirectory, inherited: Inherited<HandleIntent>, call: Call | undefined): void {
+    const { handle } = inherited.value;
+    this.records?.keep(open, inherited);
+    this.#enter(handle, open);
+    if (call !== undefined) this.#openedBy.set(call, handle);
+  }
+
+  /** The handle that an earlier worker has made for the call, if it is one of `ino`. It is returned once. */
+  takeOpenedBy(call: Call | undefined, ino?: Ino): FileHandle | undefined {
+    const handle = call?.isInherited === true ? this.#openedBy.get(call) : undefined;
+    if (handle === undefined) return undefined;
+    const state = this.#files.get(handle)?.state;
+    if (ino !== undefined && (state?.ino !== ino || state.stale)) return undefined;
+    this.#openedBy.delete(call!);
+    return handle;
+  }
+
+  #enter(handle: FileHandle, open: OpenFile | OpenDirectory): void {
+    if ('state' in open) this.#files.set(handle, open);
+    else {
+      this.#directories.set(handle, open);
+      count(this.#openDirectories, open.ino, 1);
+    }
+  }
+
+  /** The inodes whose pages a program may have changed in a map. */
+  mappableStates(): Set<InodeState> {
+    return new Set([...this.#files.values()].filter(({ mappable }) => mappable).map(({ state }) => state));
+  }
+
+  /** The file refuses writes and locks from now on. */
+  loseLocks(file: OpenFile): void {
+    file.locksLost = true;
+    this.records?.failed(file.state.ino);
   }
 
   /** Throws ENFILE if the table is full. */
@@ -109,6 +119,7 @@ export class HandleTable {
   removeFile(handle: FileHandle): OpenFile {
     const file = this.fileToClose(handle);
     this.#files.delete(handle);
+    this.records?.remove(handle);
     file.readAhead.close();
     return file;
   }
@@ -117,9 +128,8 @@ export class HandleTable {
     const directory = this.directory(handle);
     const { ino } = directory;
     this.#directories.delete(handle);
-    const left = (this.#openDirectories.get(ino) ?? 1) - 1;
-    if (left > 0) this.#openDirectories.set(ino, left);
-    else this.#openDirectories.delete(ino);
+    this.records?.remove(handle);
+    count(this.#openDirectories, ino, -1);
     return directory;
   }
 

@@ -5,8 +5,12 @@ import { isBefore } from '../../base/instant.ts';
 import { withoutSuidSgid } from '../../base/posix.ts';
 import type { Piece } from '../../content/extents.ts';
 import type { WriteMemory } from '../../content/write-memory.ts';
+import type { WriteIntent } from '../../gen/ringfs/v1/intents.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
+import type { IntentRecord } from '../../ports/intents.ts';
+import type { IntentLog } from '../intents/intent-log.ts';
+import type { Inherited } from '../intents/table.ts';
 import { DirtyBuffer } from './dirty-buffer.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
@@ -16,7 +20,14 @@ import {
 } from './limits.ts';
 import { NO_TENURES } from './locks/tenure.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
+import { WriteRecords } from './takeover/write-records.ts';
 import type { DoubtfulCommit, OpenSlice, WriteSlice } from './write-slice.ts';
+
+export interface InodeLog {
+  readonly intents: IntentLog;
+  /** The handles of the inode have an error to report. */
+  onError(ino: Ino): void;
+}
 
 /**
  * State of one inode that is open on this mount or has unflushed data. All its handles share it.
@@ -83,8 +94,19 @@ export class InodeState {
   #sequence = 0;
   readonly #blockSizeBytes: number;
   readonly #memory: WriteMemory;
+  readonly #log: InodeLog | undefined;
+  /** Made at the first write. */
+  #records: WriteRecords | undefined;
 
-  constructor(ino: Ino, attr: Attr, blockSizeBytes: number, putSlots: number, memory: WriteMemory) {
+  constructor(
+    ino: Ino,
+    attr: Attr,
+    blockSizeBytes: number,
+    putSlots: number,
+    memory: WriteMemory,
+    log?: InodeLog,
+  ) {
+    this.#log = log;
     this.#memory = memory;
     this.ino = ino;
     this.attr = attr;
@@ -168,14 +190,21 @@ export class InodeState {
    * of the attributes can be committed before them. Returns a function that undoes this, in case
    * the change fails.
    */
-  precedeWrites({ mtime, setsMode }: { mtime: Instant | undefined; setsMode: boolean }): () => void {
+  precedeWrites(
+    { mtime, setsMode }: { mtime: Instant | undefined; setsMode: boolean },
+    inherited?: Inherited<WriteIntent>,
+  ): () => void {
     const layers = this.layers();
+    const records = layers.length > 0 && (setsMode || mtime !== undefined) ? this.#writeRecords() : undefined;
+    const effects = inherited ?? records?.addEffects(this.#intent(records, undefined, mtime, !setsMode));
+    if (effects !== undefined) this.#keepEffects(effects);
     const before = layers.map((layer) => ({ layer, mtime: layer.mtime, clear: layer.clearSuidSgid }));
     for (const layer of layers) {
       if (mtime !== undefined) layer.mtime = mtime;
       if (setsMode) layer.clearSuidSgid = false;
     }
     return () => {
+      if (effects !== undefined) this.#log?.intents.free([effects.record]);
       for (const { layer, mtime: earlier, clear } of before) {
         if (layer.mtime === mtime) layer.mtime = earlier;
         layer.clearSuidSgid ||= clear;
@@ -189,8 +218,15 @@ export class InodeState {
   }
 
   /** Copies `data` into the open slice. Returns by how many bytes the unflushed data has grown. */
-  write(offset: number, data: Uint8Array, mtime: Instant, clearSuidSgid: boolean): number {
+  write(
+    offset: number,
+    data: Uint8Array,
+    mtime: Instant,
+    clearSuidSgid: boolean,
+    inherited?: Inherited<WriteIntent>,
+  ): number {
     const open = this.#openSlice('write', mtime, clearSuidSgid);
+    this.#record(open, offset, data, inherited);
     const sequential = offset === this.#writeEnd;
     this.#sequentialBytes = (sequential ? this.#sequentialBytes : 0) + data.length;
     // A stream gets memory for a whole block, and the budget counts only what is written.
@@ -222,16 +258,80 @@ export class InodeState {
    * Copies `data` to the end of the file. Slices end between two writes, so the bytes of one write
    * stay together.
    */
-  append(data: Uint8Array, mtime: Instant, clearSuidSgid: boolean): void {
+  append(data: Uint8Array, mtime: Instant, clearSuidSgid: boolean, inherited?: Inherited<WriteIntent>): void {
     const open = this.#openSlice('append', mtime, clearSuidSgid);
+    this.#record(open, undefined, data, inherited);
     this.#copyIn(open, open.buffer.end, data, open.buffer.end >= this.#blockSizeBytes / 4);
     if (open.buffer.bytes >= this.#blockSizeBytes) this.freezeAll();
+  }
+
+  /** Repeats a write of an earlier worker, which keeps its record. */
+  restore(write: Inherited<WriteIntent>, data: Uint8Array): void {
+    const { offset, mtime, clearSuidSgid } = write.value;
+    if (data.length === 0) this.precedeWrites({ mtime, setsMode: !clearSuidSgid }, write);
+    else if (offset === undefined) this.append(data, mtime!, clearSuidSgid, write);
+    else this.write(offset, data, mtime!, clearSuidSgid, write);
+  }
+
+  /** Adds a slice that an earlier worker has frozen. */
+  restoreSlice(layer: OpenSlice, records: IntentRecord[]): WriteSlice {
+    this.#memory.dirtyRuns += layer.buffer.runCount;
+    this.#memory.dirtyBytes += layer.buffer.bytes;
+    this.#freeze(layer, layer.buffer, records);
+    return this.slices.at(-1)!;
+  }
+
+  #writeRecords(): WriteRecords | undefined {
+    this.#records ??= this.#log && new WriteRecords(this.#log.intents, this.#blockSizeBytes);
+    return this.#records;
+  }
+
+  #record(
+    { mtime, clearSuidSgid }: OpenSlice,
+    offset: number | undefined,
+    data: Uint8Array,
+    inherited: Inherited<WriteIntent> | undefined,
+  ): void {
+    const records = this.#writeRecords();
+    if (inherited !== undefined) records?.keep(inherited, data.length);
+    else records?.add(this.#intent(records, offset, mtime, clearSuidSgid), data);
+  }
+
+  #intent(
+    records: WriteRecords,
+    offset: number | undefined,
+    mtime: Instant | undefined,
+    clearSuidSgid: boolean,
+  ): WriteIntent {
+    const tenures = this.tenures.map(({ file, directory, pid }) => ({
+      ino: file.ino,
+      directory,
+      pid,
+      handles: [],
+    }));
+    return {
+      ino: this.ino,
+      order: records.nextOrder,
+      offset,
+      mtime,
+      clearSuidSgid,
+      uid: this.writer,
+      tenures,
+    };
+  }
+
+  /** The record lasts as long as the newest of the writes that it changes. */
+  #keepEffects(effects: Inherited<WriteIntent>): void {
+    if (this.open !== undefined) this.#writeRecords()?.keep(effects, 0);
+    else if (this.slices.length > 0) this.slices.at(-1)!.records.push(effects.record);
+    else this.#log?.intents.free([effects.record]);
   }
 
   #copyIn({ buffer }: OpenSlice, offset: number, data: Uint8Array, streaming: boolean): number {
     const runs = buffer.runCount;
     const grown = buffer.write(offset, data, streaming);
     this.#memory.dirtyRuns += buffer.runCount - runs;
+    this.#memory.dirtyBytes += grown;
     return grown;
   }
 
@@ -266,8 +366,11 @@ export class InodeState {
     return this.open;
   }
 
-  #freeze(open: OpenSlice, buffer: DirtyBuffer): void {
+  #freeze(open: OpenSlice, buffer: DirtyBuffer, inherited?: IntentRecord[]): void {
+    const isLast = buffer === open.buffer || open.buffer.empty;
+    const records = inherited ?? (isLast ? this.#records?.takeAll() : this.#records?.take(buffer)) ?? [];
     this.slices.push({
+      records,
       kind: open.kind,
       buffer,
       sequence: ++this.#sequence,
@@ -289,18 +392,25 @@ export class InodeState {
       return false;
     });
     this.slices.splice(0, this.slices.length, ...kept);
+    this.#memory.dirtyBytes -= bytes;
+    this.#log?.intents.free([...gone].flatMap(({ records }) => records.splice(0)));
     return bytes;
   }
 
   /** Drops all unflushed data. Returns the number of its bytes. */
   dropAll(): number {
-    let bytes = this.removeSlices(new Set(this.slices));
-    bytes += this.open?.buffer.bytes ?? 0;
-    this.#memory.dirtyRuns -= this.open?.buffer.runCount ?? 0;
+    if (this.open) this.#freeze(this.open, this.open.buffer);
     this.open = undefined;
-    this.doubt = undefined;
+    const bytes = this.removeSlices(new Set(this.slices));
+    this.endDoubt();
     this.resetAttempts();
     return bytes;
+  }
+
+  endDoubt(): void {
+    const record = this.doubt?.purpose?.doubt;
+    if (record !== undefined) this.#log?.intents.free([record]);
+    this.doubt = undefined;
   }
 
   /** Earlier failures do not count against the data that is flushed next. */
@@ -314,5 +424,6 @@ export class InodeState {
   recordError(error: FsError): void {
     this.errorSequence++;
     this.lastError = error;
+    this.#log?.onError(this.ino);
   }
 }

@@ -1,6 +1,7 @@
 import type { Ino } from '../../base/ids.ts';
 import { WriteMemory } from '../../content/write-memory.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { InodeLog } from './inode-state.ts';
 import { InodeState } from './inode-state.ts';
 import type { VfsOptions } from './options.ts';
 
@@ -8,10 +9,12 @@ import type { VfsOptions } from './options.ts';
 export class InodeTable {
   readonly #states = new Map<number, InodeState>();
   readonly #options: VfsOptions;
+  readonly #log: InodeLog | undefined;
   /** For the unflushed data of all inodes. */
   readonly memory = new WriteMemory();
 
-  constructor(options: VfsOptions) {
+  constructor(options: VfsOptions, log?: InodeLog) {
+    this.#log = log;
     this.#options = options;
   }
 
@@ -38,13 +41,19 @@ export class InodeTable {
 
   /** Adds a handle to the inode. Only a new state gets `attr`: see VfsCore.adoptFetched. */
   retain(ino: Ino, attr: Attr): InodeState {
+    const state = this.ensure(ino, attr);
+    state.handles++;
+    return state;
+  }
+
+  /** Like `retain`, without a handle. */
+  ensure(ino: Ino, attr: Attr): InodeState {
     let state = this.#states.get(ino);
     if (!state) {
       const { blockSizeBytes, putsPerInodeMax } = this.#options;
-      state = new InodeState(ino, attr, blockSizeBytes, putsPerInodeMax, this.memory);
+      state = new InodeState(ino, attr, blockSizeBytes, putsPerInodeMax, this.memory, this.#log);
       this.#states.set(ino, state);
     }
-    state.handles++;
     return state;
   }
 

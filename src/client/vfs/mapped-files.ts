@@ -1,7 +1,7 @@
 import { asFsError } from '../../base/errno.ts';
 import type { VfsCore } from './core.ts';
-import type { OpenFile } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
+import type { OpenFile } from './open-file.ts';
 
 /**
  * Rounds in which a change waits for further pages. A round takes up to 64 requests of the kernel.

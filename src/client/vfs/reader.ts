@@ -7,9 +7,10 @@ import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
 import { cachedLayout, type Layout, loadLayout } from './fetch.ts';
-import { type OpenFile, staleError } from './handle-table.ts';
+import { staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
+import type { OpenFile } from './open-file.ts';
 import type { Range } from './overlay.ts';
 import { interruptible } from './wait.ts';
 

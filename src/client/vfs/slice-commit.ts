@@ -1,11 +1,13 @@
 import { assert } from '../../base/assert.ts';
 import { needsQuota } from '../../core/space/admission.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Call, SliceRecords } from '../../ports/intents.ts';
 import type { LockGuard, UnstoredBlocks } from '../../ports/meta-service.ts';
 import { CommittedContent } from './committed-content.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import { sliceOp } from './slice-ops.ts';
+import { purposeOf } from './takeover/steps.ts';
 import type { WriteSlice } from './write-slice.ts';
 
 const NO_SLICES: ReadonlySet<WriteSlice> = new Set();
@@ -13,6 +15,8 @@ const NO_SLICES: ReadonlySet<WriteSlice> = new Set();
 export interface SliceCommit {
   readonly group: readonly WriteSlice[];
   readonly extra?: readonly Op[] | undefined;
+  /** The call that `extra` is for. */
+  readonly call?: Call | undefined;
   /** Slices that `extra` cuts off. They are dropped when the commit succeeds. */
   readonly truncated?: ReadonlySet<WriteSlice> | undefined;
   readonly signal?: AbortSignal | undefined;
@@ -43,17 +47,24 @@ export async function commitSlices(
     state.appending = { dataVersion: state.attr.dataVersion, settled };
   }
   const content = new CommittedContent(core, group);
+  const purpose = core.intents && {
+    ...purposeOf(commit.call, extra),
+    slices: recordsOf(group, truncated),
+    sizeBefore,
+  };
   try {
     const committed = await core.commit(ops, {
       sameSession: state.exclusiveLocks > 0,
       ...(!needsQuota(extra) && { credited: true }),
       guard: commit.guard,
+      purpose,
       synced: commit.synced,
       uid: state.writer,
       signal: commit.signal,
       ...content.options(commit.unstored),
       onDoubt: (outcome) => {
-        if (group.length + truncated.size > 0) state.doubt = { group, truncated, sizeBefore, outcome };
+        if (group.length + truncated.size > 0)
+          state.doubt = { group, truncated, sizeBefore, outcome, purpose };
       },
       applied: (ok) => {
         state.appending = undefined;
@@ -87,4 +98,13 @@ function applyAnswer(core: VfsCore, state: InodeState, commit: SliceCommit, ok: 
   });
   core.budget.release(state.removeSlices(new Set([...group, ...truncated])));
   if (moved) core.kernel.dropPages(state.ino);
+}
+
+function recordsOf(group: readonly WriteSlice[], truncated: ReadonlySet<WriteSlice>): SliceRecords[] {
+  const slices =
+    truncated.size === 0 ? group : [...group, ...truncated].sort((a, b) => a.sequence - b.sequence);
+  return slices.map((slice) => ({
+    records: slice.records,
+    op: truncated.has(slice) ? undefined : group.indexOf(slice),
+  }));
 }

@@ -9,7 +9,7 @@ type Parts = Pick<VfsContext, 'core' | 'writeBack'>;
 
 /**
  * Resolves when nothing that was written or changed before the call is pending any more: it is
- * durable, or counted in `core.lossCounts`. Throws the error that keeps data here, and ETIMEDOUT if
+ * durable, or counted in `core.losses.counts`. Throws the error that keeps data here, and ETIMEDOUT if
  * nothing was stored for the close timeout. The data then stays, and is tried again.
  */
 export async function storeAll(parts: Parts, signal?: AbortSignal): Promise<void> {
@@ -44,11 +44,11 @@ async function store({ core, writeBack }: Parts, signal: AbortSignal): Promise<v
 }
 
 async function changesStored(core: Parts['core'], signal: AbortSignal): Promise<void> {
-  const { changes } = core.lossCounts;
+  const { changes } = core.losses.counts;
   try {
     await core.meta.durable(signal);
   } catch (thrown) {
-    if (core.lossCounts.changes === changes) throw thrown;
+    if (core.losses.counts.changes === changes) throw thrown;
     // The error may be that of the loss, which is counted. Other changes may still be pending.
     await core.meta.durable(signal);
   }

@@ -3,7 +3,7 @@ import { FsError } from '../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, CHUNK_SIZE_BYTES, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import type { Pins } from '../../base/pins.ts';
-import { checkName, isDirectory, isSymlink, S_IFDIR } from '../../base/posix.ts';
+import { checkName, isSymlink, S_IFDIR } from '../../base/posix.ts';
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type {
@@ -30,9 +30,10 @@ import type { WriteBackCounters } from './block-uploads.ts';
 import { Compactor } from './compaction/compactor.ts';
 import type { VfsComponents } from './components.ts';
 import type { VfsContext } from './context.ts';
-import { type LossCounts, VfsCore } from './core.ts';
+import { VfsCore } from './core.ts';
 import { firstPages } from './first-pages.ts';
 import { Locks } from './locks/locks.ts';
+import type { LossCounts } from './losses.ts';
 import * as op from './op.ts';
 import { OperationStats } from './operation-stats.ts';
 import { commitCall } from './ops/commit-call.ts';
@@ -40,7 +41,7 @@ import { copyRange } from './ops/copy-range.ts';
 import { fallocate } from './ops/fallocate.ts';
 import { lookup, lookupInode, tryLookup } from './ops/lookup.ts';
 import { commitExpected, link, linkOver, makeNode, symlink } from './ops/make.ts';
-import { create, open, tmpfile } from './ops/open.ts';
+import { create, open, opendir, tmpfile } from './ops/open.ts';
 import { rename } from './ops/rename.ts';
 import { seekData, seekHole } from './ops/seek.ts';
 import { setattr } from './ops/set-attr.ts';
@@ -50,9 +51,10 @@ import { transact } from './ops/transact.ts';
 import { tryWrite, write } from './ops/write.ts';
 import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
-import { DirectoryStream } from './readdir.ts';
 import { readFile } from './reader.ts';
 import { storeAll, storeOrDrop } from './store-all.ts';
+import { earlierWrite } from './takeover/steps.ts';
+import { VfsTakeover } from './takeover/vfs-takeover.ts';
 import { interruptible } from './wait.ts';
 import { WholeContents } from './whole-contents.ts';
 import { WriteBack } from './write-back.ts';
@@ -66,6 +68,16 @@ export interface VfsStats {
   readonly knownInodes: number;
   readonly windowsCompacted: number;
 }
+
+/** These operations tell a program of an earlier failure, once. */
+const REPORTS_ERRORS: ReadonlySet<string> = new Set([
+  'write',
+  'copy_file_range',
+  'flush',
+  'fsync',
+  'fsyncdir',
+  'syncfs',
+]);
 
 /** `ino` is the number that the cluster knows. */
 type Operation<T> = (ctx: VfsContext, ino: Ino) => Promise<T>;
@@ -87,8 +99,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   #closing: Promise<void> | undefined;
   /** False: `syncfs` fails at once, so that an unmount does not wait for the servers again. */
   syncWaits = true;
-  /** Losses that `syncfs` has reported. */
-  #lossesReported = 0;
+  readonly #takeover: VfsTakeover | undefined;
 
   constructor(components: VfsComponents, options: Partial<VfsOptions> = {}) {
     const encrypted = components.blocks.encryptedLength !== undefined;
@@ -102,6 +113,19 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     this.#locks = new Locks(this.#core, this.#writeBack);
     this.#contents = new WholeContents(this.#core);
     if (!encrypted) components.meta.packInto(components.blocks);
+    const { intents } = components;
+    const parts = { core: this.#core, writeBack: this.#writeBack, locks: this.#locks, files: this };
+    if (intents?.isInherited === true) this.#takeover = new VfsTakeover(parts, intents);
+  }
+
+  /** Resolves when all that an earlier worker has left is settled. Calls wait for it by themselves. */
+  get takeover(): Promise<void> {
+    return this.#takeover?.done ?? Promise.resolve();
+  }
+
+  /** Whether a call may be answered from the caches. */
+  get #isReady(): boolean {
+    return this.#closing === undefined && !this.#core.isTakingOver;
   }
 
   /** The kernel calls every root directory 1, also a subdirectory or the path of a key. */
@@ -113,8 +137,14 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   #run<T>(ctx: OpContext, name: string, ino: Ino, work: Operation<T>): Promise<T> {
     return this.#stats.measure(name, ino, () => {
       if (this.#closing !== undefined) throw new FsError('EIO', 'closed');
-      const { caller, signal } = ctx;
-      return work({ core: this.#core, writeBack: this.#writeBack, caller, signal }, this.#real(ino));
+      const core = this.#core;
+      const { caller, signal, call } = ctx;
+      const start = (): Promise<T> =>
+        work({ core, writeBack: this.#writeBack, caller, signal, call }, this.#real(ino));
+      if (REPORTS_ERRORS.has(name)) call?.afterReply(core.errorsReported);
+      if (!core.isTakingOver) return start();
+      // A close releases its locks even if it fails.
+      return this.#takeover!.wait(signal).then(start, name === 'flush' ? start : undefined);
     });
   }
 
@@ -140,7 +170,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   tryLookup(parent: Ino, name: Uint8Array): Attr | null | undefined {
-    const found = this.#closing === undefined ? tryLookup(this.#core, this.#real(parent), name) : undefined;
+    const found = this.#isReady ? tryLookup(this.#core, this.#real(parent), name) : undefined;
     if (found !== undefined) this.#stats.note('lookup', 0, found === null ? 'ENOENT' : 'ok');
     return found;
   }
@@ -162,7 +192,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   tryGetattr(ino: Ino): Attr | undefined {
-    const cached = this.#closing === undefined ? this.#core.meta.cached?.attr(this.#real(ino)) : undefined;
+    const cached = this.#isReady ? this.#core.meta.cached?.attr(this.#real(ino)) : undefined;
     const attr = cached && this.#core.tryView(cached);
     if (attr !== undefined) this.#stats.note('getattr', 0, 'ok');
     return attr;
@@ -289,22 +319,30 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     data: Uint8Array,
     options?: WriteOptions,
   ): Promise<number> {
+    const written = earlierWrite(ctx.call);
+    if (written !== undefined) return Promise.resolve(written);
     return this.#run(ctx, 'write', ino, (ctx) =>
       write(ctx, ctx.core.handles.file(handle), offset, data, options),
     );
   }
 
   firstPages(handle: FileHandle): readonly Uint8Array[] | undefined {
-    const file = this.#closing === undefined ? this.#core.handles.openFile(handle) : undefined;
+    const file = this.#isReady ? this.#core.handles.openFile(handle) : undefined;
     return file && firstPages(this.#core, file);
   }
 
   tryWrite(handle: FileHandle, offset: number, data: Uint8Array, options: TryWriteOptions): boolean {
     const core = this.#core;
-    const file = this.#closing === undefined ? core.handles.openFile(handle) : undefined;
-    if (file === undefined || file.state.stale) return false;
+    const file = this.#isReady ? core.handles.openFile(handle) : undefined;
+    if (file === undefined || file.state.stale || options.call?.isInherited === true) return false;
     const startMs = core.timers.nowMs();
-    const written = tryWrite({ core, writeBack: this.#writeBack }, file, offset, data, options);
+    const written = tryWrite(
+      { core, writeBack: this.#writeBack, call: options.call },
+      file,
+      offset,
+      data,
+      options,
+    );
     if (written) this.#stats.note('write', core.timers.nowMs() - startMs, 'ok');
     return written;
   }
@@ -378,18 +416,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   opendir(ctx: OpContext, ino: Ino): Promise<FileHandle> {
-    return this.#run(ctx, 'opendir', ino, async ({ core, signal }, ino) => {
-      if (!isDirectory(await core.meta.getattr(ino, signal))) throw new FsError('ENOTDIR');
-      const view = (attr: Attr): Attr => core.viewNow(attr);
-      const source = { meta: core.meta, root: core.root, changeCount: () => core.changeCount, view };
-      core.handles.checkRoom();
-      const positions = core.positions.open(ino);
-      return core.handles.addDirectory({
-        ino,
-        positions,
-        stream: new DirectoryStream(source, ino, positions),
-      });
-    });
+    return this.#run(ctx, 'opendir', ino, opendir);
   }
 
   readdir(
@@ -426,10 +453,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'syncfs', 0 as Ino, async ({ signal }) => {
       if (!this.syncWaits) throw new FsError('ETIMEDOUT', 'the servers do not answer');
       await this.storeAll(signal);
-      const { changes, files } = this.lossCounts;
-      if (changes + files === this.#lossesReported) return;
-      this.#lossesReported = changes + files;
-      throw new FsError('EIO', 'something was lost since the last sync');
+      if (this.#core.losses.takeAny()) throw new FsError('EIO', 'something was lost since the last sync');
     });
   }
 
@@ -442,7 +466,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   lacksXattr(ino: Ino, name: Uint8Array): boolean {
-    const lacks = this.#closing === undefined && lacksXattr(this.#core, this.#real(ino), name);
+    const lacks = this.#isReady && lacksXattr(this.#core, this.#real(ino), name);
     if (lacks) this.#stats.note('getxattr', 0, 'ENODATA');
     return lacks;
   }
@@ -501,7 +525,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   get lossCounts(): LossCounts {
-    return { ...this.#core.lossCounts };
+    return { ...this.#core.losses.counts };
   }
 
   /** Flushes everything once, and waits until no compaction runs. */

@@ -1,6 +1,7 @@
 import type { FsError } from '../../base/errno.ts';
 import type { BlockUpload } from '../../content/block-upload.ts';
 import type { Instant } from '../../ports/clock.ts';
+import type { CommitPurpose, IntentRecord } from '../../ports/intents.ts';
 import type { LateOutcome } from '../../ports/meta-service.ts';
 import type { DirtyBuffer } from './dirty-buffer.ts';
 import type { Layer } from './overlay.ts';
@@ -27,6 +28,8 @@ export interface WriteSlice extends Layer, WriteEffects {
   readonly sequence: number;
   readonly bytes: number;
   storage: SliceStorage;
+  /** Its writes in the intent log. */
+  readonly records: IntentRecord[];
 }
 
 /** A commit that has failed, and may have taken effect. Its slices are still in the overlay. */
@@ -38,6 +41,7 @@ export interface DoubtfulCommit {
   /** Of the committed file, as this mount knew it. */
   readonly sizeBefore: number;
   readonly outcome: LateOutcome;
+  readonly purpose?: CommitPurpose | undefined;
 }
 
 export type SliceStorage =

@@ -1,9 +1,11 @@
 /** The memory that the workers of one mount hand to each other. */
 import fs from 'node:fs';
-import { LogHead } from '../../client/intents/head.ts';
+import { DamagedLog, LogHead } from '../../client/intents/head.ts';
 import { IntentLog } from '../../client/intents/intent-log.ts';
+import { abandonedChanges } from '../../client/meta/takeover/abandoned-changes.ts';
 import { MappedFolder } from '../../io/os/mapped-folder.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
+import { unsentFolder, writeUnsent } from '../../io/os/unsent-folder.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { SharedMemory } from '../../ports/shared-memory.ts';
 
@@ -39,8 +41,38 @@ export function openMountMemory(folder: string): MountMemory {
   return { shared, intents: IntentLog.open({ memory: shared, timers: new SystemTimers() }) };
 }
 
-/** Removes the folder of a mount that no worker continues. */
-export function leaveMountMemory(folder: string, _logger: Logger): string | undefined {
-  fs.rmSync(folder, { recursive: true, force: true });
-  return undefined;
+/**
+ * Moves the pending changes of a mount that no worker continues to the folder of unsent changes,
+ * and removes `folder`. That stays if the disk does not take them. Returns their file. Never throws.
+ */
+export function leaveMountMemory(folder: string, logger: Logger): string | undefined {
+  let file: string | undefined;
+  try {
+    const left = readAbandoned(folder, logger);
+    if (left !== undefined)
+      file = writeUnsent(unsentFolder(), left.unsent, new Date(), left.wasBegun ? 'begun' : 'unsent');
+    if (file !== undefined)
+      logger.warn({ file }, 'closed files are kept on the local disk, for the next mount');
+    fs.rmSync(folder, { recursive: true, force: true });
+  } catch (error) {
+    logger.error({ err: error, folder }, 'the intent log of a dead mount stays; the next mount tries again');
+  }
+  return file;
+}
+
+function readAbandoned(folder: string, logger: Logger): ReturnType<typeof abandonedChanges> {
+  const memory = new MappedFolder(folder);
+  let intents: IntentLog | undefined;
+  try {
+    if (!fs.existsSync(folder) || memory.names().length === 0) return undefined;
+    intents = IntentLog.open({ memory, timers: new SystemTimers() });
+    return abandonedChanges(intents);
+  } catch (error) {
+    if (!(error instanceof DamagedLog)) throw error;
+    logger.error({ err: error, folder }, 'changes of a dead mount since their last fsync may be lost');
+    return undefined;
+  } finally {
+    intents?.close();
+    memory.close();
+  }
 }

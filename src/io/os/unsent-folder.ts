@@ -29,7 +29,12 @@ export function unsentFolder(env: NodeJS.ProcessEnv = process.env): string {
  * Returns the path of the new file, which is on the disk. It is synchronous, so that the mount
  * sends nothing meanwhile. Throws the errors of node:fs.
  */
-export function writeUnsent(folder: string, unsent: Unsent, when: Date): string {
+export function writeUnsent(
+  folder: string,
+  unsent: Unsent,
+  when: Date,
+  state: UnsentState = 'unsent',
+): string {
   const firstMade = fs.mkdirSync(folder, { recursive: true, mode: 0o700 });
   checkOwner(folder);
   const body = Unsent.encode(unsent).finish();
@@ -38,15 +43,15 @@ export function writeUnsent(folder: string, unsent: Unsent, when: Date): string 
   const name = path.join(folder, `${when.toISOString().replaceAll(':', '')}-${randomUUID().slice(0, 8)}`);
   try {
     fs.writeFileSync(`${name}.tmp`, Buffer.concat([header, body]), { flag: 'wx', mode: 0o600, flush: true });
-    fs.renameSync(`${name}.tmp`, `${name}.unsent`);
+    fs.renameSync(`${name}.tmp`, `${name}.${state}`);
     const top = firstMade === undefined ? folder : path.dirname(firstMade);
     for (let each = folder; each !== top; each = path.dirname(each)) syncDirectorySync(each);
     syncDirectorySync(top);
   } catch (error) {
-    for (const ending of ['tmp', 'unsent']) fs.rmSync(`${name}.${ending}`, { force: true });
+    for (const ending of ['tmp', state]) fs.rmSync(`${name}.${ending}`, { force: true });
     throw error;
   }
-  return `${name}.unsent`;
+  return `${name}.${state}`;
 }
 
 /** Oldest first. Throws if another user could have put files there. */

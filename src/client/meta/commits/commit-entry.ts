@@ -1,5 +1,6 @@
 import type { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
+import type { BatchIntent, NumberedBatch } from '../../../gen/ringfs/v1/intents.ts';
 import type { Batch, CommitResult, Op, Precondition, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
 import type { CommitOutcome, LockGuard } from '../../../ports/meta-service.ts';
@@ -8,6 +9,27 @@ import type { LeaderLink } from '../connection/leader-connection.ts';
 
 /** The content of a batch. CommitQueue adds the session and the sequence. */
 export type BatchBody = Pick<Batch, 'reliesOn' | 'changes' | 'giveBack' | 'giveBackAll'>;
+
+/** How a commit has left its sequence number. Empty: it had no effect, and may get another number. */
+export interface CommitEnding {
+  readonly result?: CommitResult | undefined;
+  readonly error?: FsError;
+  readonly maybeApplied?: boolean;
+}
+
+/**
+ * Keeps a commit in the intent log. Both methods are called before the next message is sent. That
+ * message may let the cluster forget the answer.
+ */
+export interface CommitRecorder {
+  numbered(numbers: NumberedBatch): void;
+  ended(ending: CommitEnding): void;
+}
+
+export interface BatchRecorder extends CommitRecorder {
+  /** How far an earlier worker has brought the batch. */
+  readonly inherited: BatchIntent['state'];
+}
 
 export interface CommitBody {
   readonly ops: readonly Op[];
@@ -29,6 +51,7 @@ export interface CommitBody {
   readonly uploadAgain?: () => Promise<BatchBody>;
   /** The commit is a step of a replay, and has the time of its change. It passes the cache by. */
   readonly replayedAt?: Time;
+  readonly recorder?: CommitRecorder | undefined;
 }
 
 /** The session has ended before a commit was answered. The commit cannot take effect later. */
@@ -79,6 +102,8 @@ export class Entry {
   withdrawn = false;
   abandoned = false;
   settled = false;
+  /** An earlier worker may have sent it. The operations of such a commit are not known. */
+  inherited = false;
 
   constructor(body: CommitBody, backoff: Backoff, settle: Pick<Entry, 'resolve' | 'reject'>) {
     this.body = body;
@@ -98,6 +123,7 @@ export class Entry {
 
   /** No send has taken effect, or ever will. The entry gets a new sequence number. */
   reset(): void {
+    this.body.recorder?.ended({});
     this.sequence = 0;
     this.session = 0;
     this.after = 0;

@@ -3,6 +3,7 @@ import { settlesWithin } from '../../../base/async.ts';
 import { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Random } from '../../../base/random.ts';
+import type { BatchIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { CommitResult, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -12,8 +13,10 @@ import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, COMMITS_WAITING_MAX } fro
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
+import type { BatchRecorder, CommitEnding, CommitRecorder } from './commit-entry.ts';
 import { type BatchBody, type CommitBody, Entry, outcomeOf, SessionEnded } from './commit-entry.ts';
 import { CommitSender, type CommitSenderHooks } from './commit-sender.ts';
+import type { WindowPosition } from './commit-window.ts';
 import { CommitWindow } from './commit-window.ts';
 
 export interface CommitQueueHooks extends CommitSenderHooks {
@@ -36,6 +39,8 @@ export interface CommitQueueHooks extends CommitSenderHooks {
   refusal(body: CommitBody): FsError | undefined;
   /** The state machine does not know the session of `link`. */
   onSessionUnknown(link: LeaderLink): void;
+  /** The entry has got its number, and is sent next. */
+  onNumbered(entry: Entry, window: WindowPosition): void;
 }
 
 export interface CommitQueueComponents {
@@ -43,6 +48,11 @@ export interface CommitQueueComponents {
   readonly random: Random;
   readonly logger: Logger;
   readonly numbers: Renumbering;
+}
+
+interface Submitted {
+  readonly entry: Entry;
+  readonly answer: Promise<CommitResult>;
 }
 
 const BACKOFF = { minMs: CLIENT_BACKOFF_MS_MIN, maxMs: CLIENT_BACKOFF_MS_MAX };
@@ -175,8 +185,11 @@ export class CommitQueue {
   async submitBatch(
     batch: BatchBody | Promise<BatchBody>,
     uploadAgain: () => Promise<BatchBody>,
+    recorder?: BatchRecorder,
   ): Promise<CommitResult> {
-    const { entry, answer } = this.#enqueue({ ops: [], preconditions: [], sameSession: true, uploadAgain });
+    const body = { ops: [], preconditions: [], sameSession: true, uploadAgain, recorder };
+    if (recorder?.inherited !== undefined) return await this.#inheritBatch(body, batch, recorder.inherited);
+    const { entry, answer } = this.#enqueue(body);
     const send = (known: BatchBody): void => {
       entry.body = { ...entry.body, batch: known };
       entry.ready = true;
@@ -188,7 +201,49 @@ export class CommitQueue {
     return await answer;
   }
 
-  #enqueue(body: CommitBody): { readonly entry: Entry; readonly answer: Promise<CommitResult> } {
+  /** Goes on with the numbers of an earlier worker. Its commits and batches follow, and then `resumed`. */
+  resume(position: WindowPosition): void {
+    this.#window.resume(position);
+  }
+
+  resumed(): void {
+    this.#window.encodeInherited();
+    this.disconnected();
+  }
+
+  /** Never rejects. No new commit is sent until the outcome is known. */
+  withdrawInherited(sequence: number, recorder: CommitRecorder): Promise<CommitOutcome> {
+    const { entry, answer } = this.#newEntry({ ops: [], preconditions: [], recorder });
+    entry.withdrawn = true;
+    this.#window.inherit(entry, { sequence, after: 0 });
+    this.#abandon(entry);
+    return outcomeOf(entry, answer);
+  }
+
+  #inheritBatch(
+    body: CommitBody,
+    batch: BatchBody | Promise<BatchBody>,
+    state: NonNullable<BatchIntent['state']>,
+  ): Promise<CommitResult> {
+    if (state.$case === 'numbered') {
+      assert(!(batch instanceof Promise), 'a batch with a number has its blocks');
+      const { entry, answer } = this.#newEntry({ ...body, batch });
+      this.#window.inherit(entry, state.value);
+      return answer;
+    }
+    if (state.$case === 'sessionEnded' || isStranded(state.value)) this.#stranded++;
+    return state.$case === 'answered'
+      ? Promise.resolve(state.value)
+      : Promise.reject(new SessionEnded(state.value));
+  }
+
+  #enqueue(body: CommitBody): Submitted {
+    const submitted = this.#newEntry(body);
+    this.#waiting.push(submitted.entry);
+    return submitted;
+  }
+
+  #newEntry(body: CommitBody): Submitted {
     if (this.#closed) throw new FsError('EIO', 'the client is closed');
     const backoff = new Backoff(this.#c.random, BACKOFF);
     let entry!: Entry;
@@ -196,7 +251,6 @@ export class CommitQueue {
       entry = new Entry(body, backoff, { resolve, reject });
     });
     entry.position = ++this.#queued;
-    this.#waiting.push(entry);
     return { entry, answer };
   }
 
@@ -298,8 +352,12 @@ export class CommitQueue {
       const entry = at === 0 ? this.#waiting.shift()! : this.#waiting.splice(at, 1)[0]!;
       const refusal = entry.isOrdinary ? this.#hooks.refusal(entry.body) : undefined;
       const error = refusal ?? this.#window.add(entry);
-      if (error === undefined) this.#sender.send(entry);
-      else this.#fail(entry, error);
+      if (error !== undefined) {
+        this.#fail(entry, error);
+        continue;
+      }
+      this.#hooks.onNumbered(entry, this.#window.position);
+      this.#sender.send(entry);
     }
   }
 
@@ -332,13 +390,14 @@ export class CommitQueue {
       this.#queueAgain(entry);
       return;
     }
-    if (entry.isOrdinary) this.#hooks.onAnswer(entry.body, result, entry.token, entry.abandoned);
-    if (body?.$case === 'batch' && body.value.lost) {
+    if (entry.isOrdinary && !entry.inherited)
+      this.#hooks.onAnswer(entry.body, result, entry.token, entry.abandoned);
+    if (isStranded(result)) {
       this.#stranded++;
       // The commits in flight must wait for the replay, unless they were applied already.
       this.#withdraw(this.#window.entries());
     }
-    this.#settle(entry, () => entry.resolve(result));
+    this.#settle(entry, { result }, () => entry.resolve(result));
   }
 
   /**
@@ -360,16 +419,17 @@ export class CommitQueue {
   }
 
   #fail(entry: Entry, error: FsError): void {
-    this.#settle(entry, () => entry.reject(error));
+    this.#settle(entry, { error, maybeApplied: entry.maybeLogged > 0 }, () => entry.reject(error));
   }
 
   #drop(entry: Entry): void {
     entry.retry?.cancel();
-    this.#settle(entry, () => entry.dropped());
+    this.#settle(entry, {}, () => entry.dropped());
   }
 
-  #settle(entry: Entry, notify: () => void): void {
+  #settle(entry: Entry, ending: CommitEnding, notify: () => void): void {
     assert(!entry.settled, 'a commit has one outcome');
+    entry.body.recorder?.ended(ending);
     entry.settled = true;
     entry.release();
     this.#abandoned.delete(entry);
@@ -387,3 +447,5 @@ export class CommitQueue {
 }
 
 const isSessionBound = (entry: Entry): boolean => entry.body.sameSession === true;
+
+const isStranded = ({ body }: CommitResult): boolean => body?.$case === 'batch' && body.value.lost;

@@ -1,9 +1,12 @@
 import { assert } from '../../../base/assert.ts';
 import { FsError } from '../../../base/errno.ts';
 import { COMMAND_BYTES_MAX, SESSION_WINDOW_MAX } from '../../../base/limits.ts';
+import type { NumberedBatch, WindowIntent } from '../../../gen/ringfs/v1/intents.ts';
 import { Command, type Op, type Precondition, type Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
 import type { BatchBody, CommitBody, Entry } from './commit-entry.ts';
+
+export type WindowPosition = Pick<WindowIntent, 'session' | 'nextSequence' | 'lastBatch'>;
 
 const NO_COMMIT: CommitBody = { ops: [], preconditions: [] };
 /**
@@ -88,6 +91,39 @@ export class CommitWindow {
     entry.command = command;
     this.#entries.set(entry.sequence, entry);
     return undefined;
+  }
+
+  /** What a successor needs to go on with the numbers of the session. */
+  get position(): WindowPosition {
+    return { session: this.#session, nextSequence: this.#nextSequence, lastBatch: this.#lastBatch };
+  }
+
+  resume({ session, nextSequence, lastBatch }: WindowPosition): void {
+    this.#session = session;
+    this.#nextSequence = nextSequence;
+    this.#lastBatch = lastBatch;
+  }
+
+  /** Adds an entry under the number that an earlier worker has given it. `encodeInherited` must follow. */
+  inherit(entry: Entry, { sequence, after }: NumberedBatch): void {
+    assert(sequence < this.#nextSequence, 'a number is recorded together with its commit');
+    entry.session = this.#session;
+    entry.sequence = sequence;
+    entry.after = after;
+    entry.inherited = true;
+    entry.sends = 1;
+    entry.maybeLogged = 1;
+    this.#entries.set(sequence, entry);
+  }
+
+  /** Each command names the oldest entry, so all of them must be there. */
+  encodeInherited(): void {
+    const entries = this.entries().sort((a, b) => a.sequence - b.sequence);
+    this.#entries.clear();
+    for (const entry of entries) {
+      this.#entries.set(entry.sequence, entry);
+      entry.command = this.encode(entry, entry.body.batch);
+    }
   }
 
   /** From now on, the command of the entry is an empty one. */

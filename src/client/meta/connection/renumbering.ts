@@ -1,3 +1,7 @@
+import { IntentKind, SwapIntent } from '../../../gen/ringfs/v1/intents.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
+import type { IntentTable } from '../../intents/table.ts';
+
 /** The fields of the messages of the metadata service that hold inode numbers. */
 const INO_FIELDS: ReadonlySet<string> = new Set([
   'ino',
@@ -33,15 +37,26 @@ const OF_THE_PAST: ReadonlySet<unknown> = new Set([
  * translated where they leave and enter the client. All other code knows only local numbers.
  *
  * The mapping is a permutation, so no two inodes share a number. It has two entries for each such
- * inode, and lasts as long as the client.
+ * inode, and lasts as long as the mount.
  */
 export class Renumbering {
   readonly #toCluster = new Map<number, number>();
   readonly #toLocal = new Map<number, number>();
+  readonly #records: IntentTable<SwapIntent> | undefined;
+
+  constructor(intents?: IntentLog) {
+    this.#records = intents?.table(IntentKind.SWAP, SwapIntent);
+    for (const { value } of this.#records?.inherited() ?? []) this.#swap(value);
+  }
 
   /** From now on, each of these local numbers stands for the inode that the other one stood for. */
   swap(a: number, b: number): void {
     if (a === b) return;
+    this.#records?.add({ a, b });
+    this.#swap({ a, b });
+  }
+
+  #swap({ a, b }: SwapIntent): void {
     const [ofA, ofB] = [this.#toCluster.get(a) ?? a, this.#toCluster.get(b) ?? b];
     this.#toCluster.set(a, ofB).set(b, ofA);
     this.#toLocal.set(ofB, a).set(ofA, b);

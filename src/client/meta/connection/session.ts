@@ -1,5 +1,6 @@
 import type { Random } from '../../../base/random.ts';
 import { followed, relationOf } from '../../../core/namespace/identity.ts';
+import type { SessionIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Mechanism } from '../mechanisms.ts';
@@ -51,6 +52,21 @@ export class Session {
     this.#clusterId = options.clusterId ?? '';
     this.#id = options.resumes?.id ?? 0;
     this.#nonce = options.resumes?.nonce ?? random.bytes(NONCE_BYTES);
+  }
+
+  /** Continues the session of an earlier worker. To be called before the first hello. */
+  resume({
+    clusterId,
+    session,
+    nonce,
+    cluster,
+    seenIndex,
+  }: SessionIntent & { readonly seenIndex: number }): void {
+    this.#clusterId = clusterId;
+    this.#id = session;
+    this.#nonce = nonce;
+    this.#known = cluster;
+    this.#seenIndex = seenIndex;
   }
 
   get ticket(): SessionTicket {

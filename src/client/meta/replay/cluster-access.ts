@@ -25,7 +25,10 @@ export interface ReplayPort {
   readonly logger: Logger;
   /** Names the machine in conflict copies. */
   readonly host: string;
-  ask<Q extends MetaQuestion>(question: Q, value: ValuesOf<MetaRequest>[Q]): Promise<MetaAnswer<Q>>;
+  ask<Q extends MetaQuestion>(
+    question: Q,
+    value: ValuesOf<MetaRequest>[Q],
+  ): Promise<Pick<MetaAnswer<Q>, 'value'>>;
   submit(body: CommitBody): Promise<CommitResult>;
   /** See Renumbering. */
   swap(a: number, b: number): void;

@@ -1,14 +1,18 @@
 import { assert } from '../../../base/assert.ts';
-import { asFsError, FsError } from '../../../base/errno.ts';
+import { asFsError, ERRNO, FsError } from '../../../base/errno.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { hasSubject } from '../../../core/namespace/operations.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Logger } from '../../../ports/logger.ts';
+import { inheritedError } from '../../intents/inherited-error.ts';
 import { REFUSING_INODES_MAX } from '../../limits.ts';
+import type { MetaRecords } from '../takeover/meta-records.ts';
+import { Diverged } from '../takeover/transcript.ts';
 import { ClusterAccess, EpochEnded, type ReplayPort } from './cluster-access.ts';
 import { type Conflict, Replay, type ReplayReport, type StrandedBatch } from './replay.ts';
 import type { AnsweredChange, Place } from './steps.ts';
+import { namesOf } from './unsent.ts';
 
 /** Locks are never refused. Nor is a compaction, whose error no program would see. */
 const mayBeRefused = ({ body }: Op): boolean =>
@@ -18,6 +22,7 @@ const mayBeRefused = ({ body }: Op): boolean =>
 export class StrandedChanges {
   readonly #port: ReplayPort;
   readonly #logger: Logger;
+  readonly #records: MetaRecords | undefined;
   /** Inodes whose next change fails, and why. */
   readonly #refusing = new LruMap<number, FsError>(REFUSING_INODES_MAX);
   /** Defined while a replay runs. */
@@ -28,22 +33,45 @@ export class StrandedChanges {
   replayed = 0;
   conflicts = 0;
 
-  constructor(port: ReplayPort, logger: Logger) {
-    this.#port = port;
+  constructor(port: ReplayPort, logger: Logger, records?: MetaRecords) {
+    this.#port = records?.transcript.over(port) ?? port;
     this.#logger = logger;
+    this.#records = records;
+    const { isOldEpoch = false, places = [], refusing = [] } = records?.stranded.inherited ?? {};
+    this.#isOldEpoch = isOldEpoch;
+    for (const place of places) this.places.set(place.ino, place);
+    for (const ino of refusing) this.#refusing.set(ino, inheritedError(ERRNO.EIO));
+  }
+
+  /** Brings the intent log up to date, as after a change of `places`. */
+  save(): void {
+    this.#records?.stranded.set({
+      isOldEpoch: this.#isOldEpoch,
+      places: namesOf(this.places),
+      refusing: [...this.#refusing.keys()],
+    });
+  }
+
+  /** Belongs into the transaction that frees the replayed changes. */
+  forgetTranscript(): void {
+    this.#records?.transcript.end();
   }
 
   /** The pending changes are from an earlier epoch of the cluster. A running replay starts over. */
   epochEnded(): void {
     this.#isOldEpoch = true;
     this.#cluster?.epochEnded();
+    this.forgetTranscript();
+    this.save();
   }
 
   /** No change is pending any more. */
   idle(): void {
     assert(this.#cluster === undefined, 'changes stay pending until their replay has ended');
+    if (!this.#isOldEpoch && this.places.size === 0) return;
     this.#isOldEpoch = false;
     this.places.clear();
+    this.save();
   }
 
   /** Never rejects. */
@@ -69,11 +97,20 @@ export class StrandedChanges {
   }
 
   async #run(batches: readonly StrandedBatch[], changes: readonly AnsweredChange[]): Promise<ReplayReport> {
-    for (;;) {
+    const transcript = this.#records?.transcript;
+    let inherited = transcript && (await transcript.inheritedStart());
+    let wasBegun = inherited?.wasBegun ?? false;
+    for (; ; inherited = undefined) {
+      if (inherited === undefined) transcript?.begin({ places: namesOf(this.places), wasBegun });
+      const places = inherited ? new Map(inherited.places.map((place) => [place.ino, place])) : this.places;
+      const stranded = wasBegun
+        ? batches.map((batch) => ({ ...batch, maybeApplied: 'partly' as const }))
+        : batches;
       this.#cluster = new ClusterAccess(this.#port);
       try {
-        return await new Replay(this.#cluster, this.places, this.#isOldEpoch).run(batches);
+        return await new Replay(this.#cluster, places, this.#isOldEpoch).run(stranded);
       } catch (error) {
+        wasBegun ||= error instanceof Diverged;
         if (error instanceof EpochEnded) continue;
         const losses = new Map(changes.map((change) => [change, asFsError(error)]));
         return { replayed: changes.length, doubtful: 0, conflicts: [], losses };
@@ -92,6 +129,7 @@ export class StrandedChanges {
   /** The next change of each of these inodes fails, so that the program stops. */
   refuseNext(inos: readonly number[], error: FsError): void {
     for (const ino of inos) this.#refusing.set(ino, error);
+    this.save();
   }
 
   /** The error with which `ops` must fail. It is returned once. */
@@ -102,6 +140,7 @@ export class StrandedChanges {
       cause ??= this.#refusing.peek(ino);
       this.#refusing.delete(ino);
     }
+    if (cause !== undefined) this.save();
     return cause && new FsError('EIO', 'an earlier change here did not take effect as answered', { cause });
   }
 }

@@ -1,5 +1,5 @@
 /** Converts pending changes to the message in which they outlive their mount, and back. */
-import type { Unsent, UnsentChange, UnsentXattrs } from '../../../gen/ringfs/v1/unsent.ts';
+import type { Unsent, UnsentChange, UnsentName, UnsentXattrs } from '../../../gen/ringfs/v1/unsent.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
 import { Xattrs } from '../cache/xattr-cache.ts';
 import type { StrandedBatch } from './replay.ts';
@@ -20,36 +20,56 @@ export function toUnsent(
   places: ReadonlyMap<number, Place>,
 ): UnsentChanges {
   return {
-    batches: batches.map((changes) => ({ changes: changes.map(toMessage) })),
-    places: [...places].map(([ino, { parent, name }]) => ({ parent, name, ino })),
+    batches: batches.map((changes) => ({
+      changes: changes.map((change) => toMessage(change, change.blocks?.contents())),
+    })),
+    places: namesOf(places),
   };
 }
+
+export const namesOf = (places: ReadonlyMap<number, Place>): UnsentName[] =>
+  [...places].map(([ino, { parent, name }]) => ({ parent, name, ino }));
 
 /** The mount may have sent each batch. */
 export function strandedBatches({ batches }: UnsentChanges, { wasBegun, keep }: Adoption): StrandedBatch[] {
   return batches.map(({ changes }) => ({
-    changes: changes.map((change) => fromMessage(change, keep)),
+    changes: changes.map((change) =>
+      fromMessage(change, change.blocks.length === 0 ? undefined : maybeUnstored(keep(change.blocks))),
+    ),
     maybeApplied: wasBegun ? 'partly' : true,
   }));
 }
 
-function toMessage({ time, ops, uploadedAt, uid, blocks, footprint }: AnsweredChange): UnsentChange {
-  const { attrs, entries, xattrs, bases, copied = [], ok, underLock, lockedFiles = [] } = footprint;
+/** A report of locks has no footprint. The message shares its arrays with the change. */
+export function toMessage(
+  { time, ops, uploadedAt, uid, footprint }: Pick<AnsweredChange, 'time' | 'ops'> & Partial<AnsweredChange>,
+  blocks: readonly Uint8Array[] = [],
+): UnsentChange {
+  const {
+    attrs = [],
+    entries = [],
+    xattrs,
+    bases = [],
+    copied = [],
+    ok,
+    underLock = false,
+    lockedFiles = [],
+  } = footprint ?? {};
   return {
     time,
-    ops: [...ops],
+    ops,
     uploadedAt,
     uid,
-    blocks: [...(blocks?.contents() ?? [])],
-    attrs: [...attrs],
-    entries: [...entries],
+    blocks,
+    attrs,
+    entries,
     xattrs: xattrs && listed(xattrs),
-    bases: bases.map((base) => ({ ...base, chunks: [...base.chunks] })),
-    copied: [...copied],
+    bases,
+    copied,
     ok,
     underLock,
-    lockedFiles: [...lockedFiles],
-  };
+    lockedFiles,
+  } as UnsentChange;
 }
 
 function listed(xattrs: Xattrs): UnsentXattrs {
@@ -59,19 +79,19 @@ function listed(xattrs: Xattrs): UnsentXattrs {
 }
 
 /** The mount may have ended before the first put of a block. */
-const maybeUnstored = (blocks: KeptBlocks): KeptBlocks => ({
+export const maybeUnstored = (blocks: KeptBlocks): KeptBlocks => ({
   ...blocks,
   unstored: { store: async () => void (await blocks.uploadAgain()), release: () => undefined },
 });
 
-function fromMessage(change: UnsentChange, keep: Adoption['keep']): AnsweredChange {
-  const { time, ops, uploadedAt, blocks, attrs, entries, xattrs, bases, copied, ok, underLock } = change;
+export function fromMessage(change: UnsentChange, blocks: KeptBlocks | undefined): AnsweredChange {
+  const { time, ops, uploadedAt, attrs, entries, xattrs, bases, copied, ok, underLock } = change;
   return {
     time: time!,
     ops,
     uploadedAt,
     uid: change.uid,
-    blocks: blocks.length === 0 ? undefined : maybeUnstored(keep(blocks)),
+    blocks,
     footprint: {
       attrs,
       entries,

@@ -15,6 +15,7 @@ import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Credit } from '../quota/credit.ts';
 import { obtainAhead, payAhead } from '../quota/pay-ahead.ts';
 import { notePlaces } from '../replay/footprints.ts';
+import type { MetaRecords } from '../takeover/meta-records.ts';
 import { commitLocally, type DelegatedTree, editedDirectories, type LocalCommit } from './local-commit.ts';
 import { DelegatedLocks, type DelegatedLocksHooks } from './locks/delegated-locks.ts';
 import { ChangeLog, type ChangeLogHooks } from './log/change-log.ts';
@@ -38,6 +39,7 @@ interface WriteBehindComponents {
   readonly logger: Logger;
   readonly cache: MetaCache;
   readonly credit: Credit;
+  readonly records?: MetaRecords | undefined;
 }
 
 export interface WriteBehindHooks extends DelegatedLocksHooks, ChangeLogHooks, DowngradesHooks, MovesHooks {
@@ -230,7 +232,12 @@ export class WriteBehind {
     const uid = this.#hooks.level() >= LEVEL.history ? options.uid : undefined;
     const inos = changes.inodes.map(({ attr }) => attr.ino);
     const directories = editedDirectories(changes);
-    this.log.append({ time, ops, uploadedAt, uid, blocks, inos, directories, footprint }, reliesOn);
+    delegations.numbered(ops);
+    this.log.append(
+      { time, ops, uploadedAt, uid, blocks, inos, directories, footprint },
+      reliesOn,
+      options.purpose,
+    );
     const crowded = delegations.crowded();
     if (crowded.length > 0) void this.#giveBack(crowded);
     return { kind: 'acknowledged', ok: footprint.ok };
@@ -273,6 +280,7 @@ export class WriteBehind {
     if (this.log.pending === 0) return;
     this.#keepFileNames();
     notePlaces(this.#c.cache, this.log.inos, this.log.replays.places);
+    this.log.replays.save();
   }
 
   #keepFileNames(): void {
@@ -325,6 +333,7 @@ export class WriteBehind {
     if (this.#returnsOfAll === 0 && !this.log.replaying) explicit.granted('files', files);
     else unusable.push(...files.map(({ ino }) => ino));
     if (this.#returnsOfAll === 0) explicit.granted('directories', delegations);
+    this.locks.recordDelegations();
     this.#watchIdleFiles();
     if (sharedMs !== undefined) {
       for (const ino of named) if (isUsable(explicit.stateOf(ino))) this.slices.granted(ino, sharedMs);
@@ -401,6 +410,13 @@ export class WriteBehind {
       this.#returnsOfAll++;
       void this.log.giveBack('all').then(() => this.#returnsOfAll--);
     }
+    this.#wasConnected = true;
+  }
+
+  /** The log has the changes of an earlier worker. Its locks follow, and then its delegations. */
+  takeOver(): void {
+    this.locks.takeOver();
+    this.log.seal();
     this.#wasConnected = true;
   }
 

@@ -7,7 +7,8 @@ import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import type { WriteBack } from '../write-back.ts';
-import type { LockOwner, LockOwners } from './lock-owners.ts';
+import type { LockOwner } from './lock-owner.ts';
+import type { LockOwners } from './lock-owners.ts';
 import type { LockWaiters } from './lock-waiters.ts';
 import { isLost } from './tenure.ts';
 
@@ -46,15 +47,18 @@ export class LockLosses {
     const [ino, original] = [event.ino as Ino, event.original as Ino];
     const owners = this.#c.owners.ofInode(ino);
     if (owners.length === 0 && !wasLocked) return;
-    const cancels = this.#c.waiters.endIn(ino).map((ticket) => op.cancelLock({ ino: original, ticket }));
-    const releases = releasesOf(original, [
-      ...event.owners,
-      ...owners.map(({ id, flock }) => ({ owner: id, flock })),
-    ]);
-    for (const file of this.#c.core.handles.filesOf(ino)) file.locksLost = true;
+    const tickets = [
+      ...new Set([...this.#c.waiters.endIn(ino), ...owners.flatMap((owner) => [...owner.tickets])]),
+    ];
+    const cancels = tickets.map((ticket) => op.cancelLock({ ino: original, ticket }));
+    const holders = [...event.owners, ...owners.map(({ id, flock }) => ({ owner: id, flock }))];
+    const releases = releasesOf(original, holders);
+    const released = this.#c.owners.records?.releasing(original, holders, tickets);
+    for (const file of this.#c.core.handles.filesOf(ino)) this.#c.core.handles.loseLocks(file);
     this.lose(ino, { isTakenOver: true });
     const free = async (): Promise<void> => {
       for (const request of [...cancels, ...releases]) await this.#c.sendUntilAnswered(request);
+      released?.();
     };
     this.#freeing.set(
       original,
@@ -89,7 +93,7 @@ export class LockLosses {
   failHandles({ handles }: LockOwner): void {
     for (const handle of handles) {
       const file = this.#c.core.handles.openFile(handle);
-      if (file !== undefined) file.locksLost = true;
+      if (file !== undefined) this.#c.core.handles.loseLocks(file);
     }
   }
 

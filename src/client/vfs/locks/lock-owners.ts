@@ -4,88 +4,17 @@ import type { Ino } from '../../../base/ids.ts';
 import { LOCKED_INODES_PER_BUCKET_MAX } from '../../../core/namespace/limits.ts';
 import type { Lock } from '../../../core/namespace/locks/ranges.ts';
 import { lockBucket } from '../../../core/namespace/locks/session-locks.ts';
-import type { FileHandle, LockRequest } from '../../../ports/file-system.ts';
+import { lockWanted } from '../../../core/namespace/ops/lock.ts';
+import type { LockOwnerIntent } from '../../../gen/ringfs/v1/intents.ts';
+import type { LockRequest } from '../../../ports/file-system.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
+import type { Inherited } from '../../intents/table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_OWNERS_MAX } from '../limits.ts';
+import { LockRecords } from '../takeover/lock-records.ts';
+import type { OnHeld } from './lock-owner.ts';
+import { LockOwner } from './lock-owner.ts';
 import { OwnerNumbers } from './owner-numbers.ts';
-import type { Tenure } from './tenure.ts';
-
-/** Called when `exclusive` of an owner has changed. */
-type OnExclusive = (owner: LockOwner) => void;
-
-/** The locks of one owner in one inode. They are of one kind, either fcntl(2) or flock(2). */
-export class LockOwner {
-  #state: InodeState;
-  /**
-   * Number of the owner within the session. It is the same in all inodes, so that the servers can
-   * detect deadlocks.
-   */
-  readonly id: number;
-  readonly flock: boolean;
-  /** Key of the owner in LockOwners. */
-  readonly key: string;
-  /** Handles through which it has locked. */
-  readonly handles = new Set<FileHandle>();
-  /** Number of calls in progress. */
-  callsInProgress = 0;
-  /** Set while locks are being released. The next calls of the owner wait for it. */
-  releasing: Promise<void> | undefined;
-  /** A call got no answer. So the owner may have locks that are not in `held`. */
-  uncertain = false;
-  tenure: Tenure | undefined;
-  #held: readonly Lock[] = [];
-  readonly #onExclusive: OnExclusive;
-
-  constructor(state: InodeState, id: number, flock: boolean, key: string, onExclusive: OnExclusive) {
-    this.#onExclusive = onExclusive;
-    this.#state = state;
-    this.id = id;
-    this.flock = flock;
-    this.key = key;
-  }
-
-  get state(): InodeState {
-    return this.#state;
-  }
-
-  get ino(): Ino {
-    return this.state.ino;
-  }
-
-  get held(): readonly Lock[] {
-    return this.#held;
-  }
-
-  get exclusive(): boolean {
-    return this.#held.some((lock) => lock.exclusive);
-  }
-
-  /** Whether the owner certainly has no locks. */
-  get idle(): boolean {
-    return this.#held.length === 0 && !this.uncertain;
-  }
-
-  setHeld(locks: readonly Lock[]): void {
-    const before = this.exclusive;
-    this.#held = locks;
-    this.state.exclusiveLocks += Number(this.exclusive) - Number(before);
-    if (this.exclusive !== before) this.#onExclusive(this);
-  }
-
-  /** An owner outlives the last close while it releases locks. The next open makes a new state. */
-  moveTo(state: InodeState): void {
-    this.#state.exclusiveLocks -= Number(this.exclusive);
-    this.#state = state;
-    state.exclusiveLocks += Number(this.exclusive);
-  }
-
-  /** All locks of the owner are lost. */
-  loseLocks(): void {
-    if (this.exclusive) this.#state.lockLosses++;
-    this.setHeld([]);
-    this.uncertain = false;
-  }
-}
 
 /** Owners that have locks, or have requested some. */
 export class LockOwners {
@@ -96,11 +25,24 @@ export class LockOwners {
   /** Number of inodes with an owner, by their bucket in the cluster. */
   readonly #buckets = new Map<number, number>();
   readonly numbers = new OwnerNumbers();
-  readonly #onExclusive: OnExclusive;
+  /** Undefined without an intent log. */
+  readonly records: LockRecords | undefined;
+  readonly #onHeld: OnHeld;
   #count = 0;
 
-  constructor(onExclusive: OnExclusive) {
-    this.#onExclusive = onExclusive;
+  /** `onExclusive` is called when `exclusive` of an owner has changed. */
+  constructor(onExclusive: (owner: LockOwner) => void, intents?: IntentLog) {
+    this.records = intents && new LockRecords(intents);
+    this.numbers.skip(intents?.nextId ?? 0);
+    this.#onHeld = (owner, wasExclusive) => {
+      if (owner.exclusive !== wasExclusive) onExclusive(owner);
+      this.changed(owner);
+    };
+  }
+
+  /** The locks or the handles of an owner have changed. */
+  changed(owner: LockOwner): void {
+    if (owner.record !== undefined) this.records?.save(owner);
   }
 
   get(ino: Ino, flock: boolean, owner: bigint): LockOwner | undefined {
@@ -123,12 +65,26 @@ export class LockOwners {
     known?.moveTo(state);
     if (known !== undefined) return known;
     if (this.#count >= LOCK_OWNERS_MAX) throw new FsError('ENOLCK', 'too many lock owners');
-    const key = keyOf(flock, owner);
-    const name = this.#ids.get(key) ?? { id: this.numbers.take(), inodes: 0 };
+    return this.#add(state, flock, keyOf(flock, owner));
+  }
+
+  /** An owner of an earlier worker. */
+  inherit(state: InodeState, { record, value }: Inherited<LockOwnerIntent>): LockOwner {
+    this.numbers.skip(value.owner);
+    const owner = this.#add(state, value.flock, value.key || `record ${record.id}`, value.owner);
+    for (const handle of value.handles) owner.handles.add(handle);
+    for (const ticket of value.tickets) owner.tickets.add(ticket);
+    owner.setHeld(value.held.map((lock) => lockWanted(lock, 0)));
+    owner.record = record;
+    return owner;
+  }
+
+  #add(state: InodeState, flock: boolean, key: string, id?: number): LockOwner {
+    const name = this.#ids.get(key) ?? { id: id ?? this.numbers.take(), inodes: 0 };
     this.#ids.set(key, name);
     name.inodes++;
     this.#count++;
-    const made = new LockOwner(state, name.id, flock, key, this.#onExclusive);
+    const made = new LockOwner(state, name.id, flock, key, this.#onHeld);
     const ofInode = this.#inodes.get(state.ino) ?? new Map<string, LockOwner>();
     if (ofInode.size === 0) count(this.#buckets, lockBucket(state.ino), 1);
     this.#inodes.set(state.ino, ofInode.set(key, made));
@@ -144,6 +100,7 @@ export class LockOwners {
     const ofInode = this.#inodes.get(owner.ino);
     if (ofInode?.get(owner.key) !== owner) return;
     ofInode.delete(owner.key);
+    this.records?.forget(owner);
     if (ofInode.size === 0) {
       this.#inodes.delete(owner.ino);
       count(this.#buckets, lockBucket(owner.ino), -1);

@@ -3,6 +3,7 @@ import type { Ino } from '../../../base/ids.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { LockEvent, MetaService } from '../../../ports/meta-service.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
 import { LOCK_POLL_MS } from '../limits.ts';
 
 /** How the wait for a lock ended. `lost`: the session has ended, or the file was displaced. */
@@ -23,6 +24,7 @@ export interface LockWaitersComponents {
   readonly meta: Pick<MetaService, 'lockWaits'>;
   readonly timers: Timers;
   readonly logger: Logger;
+  readonly intents?: IntentLog | undefined;
 }
 
 /**
@@ -33,11 +35,12 @@ export interface LockWaitersComponents {
 export class LockWaiters {
   readonly #c: LockWaitersComponents;
   readonly #waiters = new Map<number, Waiter>();
-  #lastTicket = 0;
+  #lastTicket: number;
   #reconnections = 0;
 
   constructor(components: LockWaitersComponents) {
     this.#c = components;
+    this.#lastTicket = components.intents?.nextId ?? 0;
   }
 
   newTicket(): number {

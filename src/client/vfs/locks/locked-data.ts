@@ -5,7 +5,7 @@ import type { InodeState } from '../inode-state.ts';
 import { LOCK_RELEASE_RETRY_MS } from '../limits.ts';
 import { interruptible } from '../wait.ts';
 import type { WriteBack } from '../write-back.ts';
-import type { LockOwner } from './lock-owners.ts';
+import type { LockOwner } from './lock-owner.ts';
 
 /** Stores the data that was written under a lock, so that it cannot overwrite the next holder's. */
 export class LockedData {
@@ -77,7 +77,8 @@ export class LockedData {
         return await this.#flushFile(owner, state);
       } catch (thrown) {
         const error = asFsError(thrown);
-        if (error.code === 'ENOSPC' || error.code === 'EDQUOT') return this.#core.dropUnflushed(state, error);
+        if (error.code === 'ENOSPC' || error.code === 'EDQUOT')
+          return void this.#core.dropUnflushed(state, error);
         await this.#core.timers.sleep(LOCK_RELEASE_RETRY_MS);
       }
     } while (!this.#isClosed());

@@ -13,15 +13,18 @@ import { LockOutcome, type Op, type SetLock } from '../../../gen/ringfs/v1/names
 import type { FileHandle, HeldLock, LockRequest } from '../../../ports/file-system.ts';
 import type { LockEvent } from '../../../ports/meta-service.ts';
 import type { VfsCore } from '../core.ts';
-import { locksLostError, type OpenFile } from '../handle-table.ts';
+import { locksLostError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_CANCEL_WAIT_MS, LOCK_OWNERS_MAX, LOCK_RELEASE_RETRY_MS } from '../limits.ts';
 import * as op from '../op.ts';
+import type { OpenFile } from '../open-file.ts';
+import { surplusOf } from '../takeover/lock-records.ts';
 import { interruptible } from '../wait.ts';
 import type { WriteBack } from '../write-back.ts';
 import { LockLine } from './lock-line.ts';
 import { LockLosses } from './lock-losses.ts';
-import { type LockOwner, LockOwners, lockOf } from './lock-owners.ts';
+import type { LockOwner } from './lock-owner.ts';
+import { LockOwners, lockOf } from './lock-owners.ts';
 import { LockWaiters } from './lock-waiters.ts';
 import { LockedData } from './locked-data.ts';
 
@@ -39,7 +42,7 @@ const WHOLE_FILE = { first: 0n, last: LOCK_END_MAX };
 export class Locks {
   readonly #core: VfsCore;
   readonly #data: LockedData;
-  readonly #owners = new LockOwners((owner) => this.#core.tenures.changed(owner));
+  readonly #owners: LockOwners;
   readonly #waiters: LockWaiters;
   readonly #line: LockLine;
   readonly #losses: LockLosses;
@@ -51,6 +54,7 @@ export class Locks {
 
   constructor(core: VfsCore, writeBack: WriteBack) {
     this.#core = core;
+    this.#owners = new LockOwners((owner) => core.tenures.changed(owner), core.intents);
     this.#data = new LockedData(core, writeBack, () => this.#closed);
     this.#waiters = new LockWaiters(core);
     this.#line = new LockLine({ timers: core.timers, owners: this.#owners });
@@ -62,6 +66,22 @@ export class Locks {
       sendUntilAnswered: (request) => this.#sendUntilAnswered(request),
     });
     core.meta.onLocks((event) => this.#onEvent(event));
+  }
+
+  /** Restores the owners of an earlier worker. After `settled`, the cluster is brought in line with them. */
+  takeOver(stateOf: (ino: number, directory: number) => InodeState, settled: Promise<void>): void {
+    for (const inherited of this.#owners.records?.inherited() ?? []) {
+      const owner = this.#owners.inherit(stateOf(inherited.value.ino, inherited.value.directory), inherited);
+      const dropSurplus = async (): Promise<void> => {
+        for (const request of surplusOf(owner)) await this.#sendUntilAnswered(request);
+      };
+      this.#noteLocked(owner.ino);
+      this.#inBackground(owner, settled.then(dropSurplus));
+      const isOpen = [...owner.handles].some(
+        (handle) => this.#core.handles.openFile(handle)?.locksLost === false,
+      );
+      if (!isOpen && !owner.idle) void this.#releaseAll(owner);
+    }
   }
 
   /** Whether the file was locked on this mount recently. */
@@ -134,6 +154,7 @@ export class Locks {
     const owner = this.#owners.get(state.ino, false, lockOwner);
     if (owner === undefined || (owner.idle && owner.callsInProgress === 0)) return owner?.releasing;
     owner.handles.clear();
+    this.#owners.changed(owner);
     return this.#releaseAll(owner);
   }
 
@@ -185,6 +206,9 @@ export class Locks {
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const lock = lockOf(request, owner.id, wait ? this.#waiters.newTicket() : 0);
+    if (owner.callsInProgress === 1) owner.tickets.clear();
+    if (wait) owner.tickets.add(lock.ticket);
+    if (wait || owner.record === undefined) this.#owners.records?.save(owner);
     // An exclusive lock that becomes shared lets other readers in. flock(2) even releases the old
     // lock first. So the data written under it is committed before.
     if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#data.flush(owner, signal);
@@ -200,6 +224,7 @@ export class Locks {
       }
       outcome = await this.#cancelAfterSignal(file, owner, lock, before, granting);
     }
+    owner.tickets.delete(lock.ticket);
     if (outcome === LockOutcome.REFUSED) throw new FsError('EAGAIN', 'locked');
     if (outcome === LockOutcome.DEADLOCK) throw new FsError('EDEADLK');
     if (outcome !== LockOutcome.GRANTED) {
@@ -241,9 +266,9 @@ export class Locks {
         }
         if (epoch === this.#epoch) {
           if (outcome === LockOutcome.GRANTED) {
-            owner.setHeld(withLock(owner.held, lock));
             // A close(2) by another thread may have cleared the handles during the wait.
             owner.handles.add(handle);
+            owner.setHeld(withLock(owner.held, lock));
           }
           return outcome;
         }
@@ -322,7 +347,7 @@ export class Locks {
     // them any more.
     const replaced = before.some((own) => own.first <= lock.last && lock.first <= own.last);
     if (replaced) {
-      file.locksLost = true;
+      this.#core.handles.loseLocks(file);
       this.#losses.failHandles(owner);
     }
     if (lock.ticket !== 0) {

@@ -17,6 +17,12 @@ export class OwnerNumbers {
     if (number > this.#lastRetired) this.#free.push(number);
   }
 
+  /** An earlier worker may have used the numbers up to this one. */
+  skip(number: number): void {
+    this.#last = Math.max(this.#last, number);
+    this.retire();
+  }
+
   /** A request may still take effect without an answer. No later owner must get its number. */
   retire(): void {
     this.#lastRetired = this.#last;

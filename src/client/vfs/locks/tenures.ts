@@ -1,12 +1,14 @@
 import type { Ino } from '../../../base/ids.ts';
+import { IntentKind, LostTenuresIntent, type RecordedTenure } from '../../../gen/ringfs/v1/intents.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { LockGuard } from '../../../ports/meta-service.ts';
+import type { IntentSlot } from '../../intents/table.ts';
 import type { VfsComponents } from '../components.ts';
 import type { HandleTable } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import type { InodeTable } from '../inode-table.ts';
 import { TENURES_PER_DIRECTORY_MAX } from '../limits.ts';
-import type { LockOwner } from './lock-owners.ts';
+import type { LockOwner } from './lock-owner.ts';
 import { hasSuccessor, isLost, LocksInDoubt, LockTakenOver, NO_TENURES, type Tenure } from './tenure.ts';
 
 type Components = VfsComponents & { readonly handles: HandleTable; readonly inodes: InodeTable };
@@ -27,9 +29,48 @@ export class Tenures {
   #losses = 0;
   /** The lost ones of `#all`. */
   #lost = NO_TENURES;
+  readonly #slot: IntentSlot<LostTenuresIntent> | undefined;
 
   constructor(components: Components) {
     this.#c = components;
+    this.#slot = components.intents?.slot(IntentKind.LOST_TENURES, LostTenuresIntent);
+  }
+
+  /**
+   * Restores the lost tenures of an earlier worker. Nothing tells how their files were at the loss,
+   * so they count as taken over. `closed` must follow once the unflushed data has its tenures.
+   */
+  takeOver(stateOf: (ino: number, directory: number) => InodeState): void {
+    for (const { ino, directory, pid, handles } of this.#slot?.inherited?.tenures ?? []) {
+      const file = stateOf(ino, directory);
+      const tenure = {
+        file,
+        directory,
+        pid,
+        handles: new Set(handles),
+        atLoss: file.attr,
+        isTakenOver: true,
+      };
+      this.#byDirectory.set(directory, [tenure, ...(this.#byDirectory.get(directory) ?? [])]);
+    }
+  }
+
+  /** The tenure of an inherited write. Its lock may have been released since. */
+  inherit({ ino, directory, pid }: RecordedTenure, file: InodeState): Tenure {
+    const known = this.#byDirectory.get(directory)?.find((each) => each.file.ino === ino && each.pid === pid);
+    return known ?? { file, directory, pid, handles: new Set(), isTakenOver: false };
+  }
+
+  #noteLost(): void {
+    this.#lost = this.#all().filter(isLost);
+    this.#slot?.set({
+      tenures: this.#lost.map(({ file: { ino }, directory, pid, handles }) => ({
+        ino,
+        directory,
+        pid,
+        handles: [...handles],
+      })),
+    });
   }
 
   get isEmpty(): boolean {
@@ -49,6 +90,7 @@ export class Tenures {
     for (const earlier of others.filter(isEarlier)) this.#takeOver(earlier);
     owner.tenure = { file: state, directory, pid, handles, isTakenOver: false };
     this.#byDirectory.set(directory, [...others, owner.tenure].slice(-TENURES_PER_DIRECTORY_MAX));
+    if (this.#lost.length > 0) this.#noteLost();
   }
 
   /** A descriptor with lost locks was closed. */
@@ -56,7 +98,7 @@ export class Tenures {
     const isInUse = (tenure: Tenure): boolean =>
       !isLost(tenure) || [...tenure.handles].some((handle) => this.#c.handles.openFile(handle));
     for (const directory of this.#byDirectory.keys()) this.#keep(directory, isInUse);
-    this.#lost = this.#all().filter(isLost);
+    this.#noteLost();
   }
 
   /** This mount has changed an inode. A holder may touch or remove the file of its lock. */

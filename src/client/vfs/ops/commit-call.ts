@@ -5,6 +5,7 @@ import type { VfsContext } from '../context.ts';
 import type { Committed } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import { isTakenOver, LocksInDoubt, LockTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';
+import { earlierCommit, purposeOf } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
 
 /** Commits `ops` for the calling process. `tenures` are the locks on which they rely. */
@@ -14,6 +15,8 @@ export function commitCall(
   options: CommitOptions = {},
   tenures = tenuresOfNames(ctx, ops),
 ): Promise<Committed> {
+  const earlier = earlierCommit(ctx.core.meta, ctx.call, ops);
+  if (earlier !== undefined) return earlier;
   const barrier = ctx.writeBack.mapped.barrier(ctx.caller.pid);
   if (barrier === undefined) return commitGuarded(ctx, ops, options, tenures);
   return interruptible(barrier, ctx.signal).then(() => commitGuarded(ctx, ops, options, tenures));
@@ -26,7 +29,7 @@ function commitGuarded(
   tenures: readonly Tenure[],
 ): Promise<Committed> {
   const { core, caller, signal } = ctx;
-  const request = { signal, uid: caller.uid, ...options };
+  const request = { signal, uid: caller.uid, purpose: purposeOf(ctx.call, ops), ...options };
   if (tenures.length === 0) return core.commit(ops, request);
   return core.tenures
     .guard(tenures, signal)

@@ -3,10 +3,12 @@ import { asFsError, FsError } from '../../../base/errno.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { VfsContext } from '../context.ts';
 import type { Committed } from '../core.ts';
-import { locksLostError, type OpenFile } from '../handle-table.ts';
+import { locksLostError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
+import type { OpenFile } from '../open-file.ts';
 import { readFile } from '../reader.ts';
+import { earlierWrite } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
 import { commitCall, noteWriter } from './commit-call.ts';
@@ -43,7 +45,9 @@ export async function copyRange(
     throw new FsError('EINVAL', 'negative offset or length');
   }
   if (length === 0) return 0;
-  if (source !== target && (await isPlain(ctx, from, target))) {
+  const written = earlierWrite(ctx.call);
+  if (written !== undefined) return written;
+  if (source !== target && ctx.call?.isInherited !== true && (await isPlain(ctx, from, target))) {
     const { inlineBytesMax } = ctx.core.options;
     const data = await readFile(ctx, from.file, from.offset, Math.min(length, inlineBytesMax));
     return await write(ctx, to.file, to.offset, concatBytes(data), { append: false });
@@ -67,7 +71,7 @@ export async function copyRange(
     // The leader may make the copy wait for a recall of credit, which needs the commit lock.
     const flushed = needsCredit(ctx.core)
       ? writeBack.flush(target).then(commit)
-      : writeBack.flush(target, { extra: [change], signal });
+      : writeBack.flush(target, { extra: [change], signal, call: ctx.call });
     const ok = await interruptible(flushed, signal);
     return ok?.results.at(-1)?.length ?? 0;
   } catch (thrown) {

@@ -2,8 +2,9 @@ import { FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { Fallocate } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
-import { locksLostError, type OpenFile } from '../handle-table.ts';
+import { locksLostError } from '../handle-table.ts';
 import * as op from '../op.ts';
+import type { OpenFile } from '../open-file.ts';
 import { interruptible } from '../wait.ts';
 import { growthOf, needsCredit } from '../write-credit.ts';
 import { noteWriter } from './commit-call.ts';
@@ -68,7 +69,10 @@ async function commit(ctx: VfsContext, file: OpenFile, change: Fallocate): Promi
   const { writeBack, signal } = ctx;
   if (file.locksLost) throw locksLostError();
   noteWriter(ctx, file.state);
-  await interruptible(writeBack.flush(file.state, { extra: [op.fallocate(change)], signal }), signal);
+  await interruptible(
+    writeBack.flush(file.state, { extra: [op.fallocate(change)], signal, call: ctx.call }),
+    signal,
+  );
 }
 
 /** Frees data in the range, until the rest fits one commit. */

@@ -14,10 +14,13 @@ import {
   S_IFREG,
 } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { FileHandle, OpenResult } from '../../../ports/file-system.ts';
+import type { Caller, FileHandle, OpenResult } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
+import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
+import type { OpenDirectory, OpenFile } from '../open-file.ts';
 import { ReadAhead } from '../read-ahead.ts';
+import { DirectoryStream } from '../readdir.ts';
 import { makeNode } from './make.ts';
 import { setattr } from './set-attr.ts';
 
@@ -102,9 +105,33 @@ function openCreated(ctx: VfsContext, flags: number, attr: Attr): OpenResult & {
   };
 }
 
-function addHandle({ core, caller }: VfsContext, state: InodeState, flags: number): FileHandle {
+function addHandle({ core, caller, call }: VfsContext, state: InodeState, flags: number): FileHandle {
+  const earlier = core.handles.takeOpenedBy(call, state.ino);
+  if (earlier !== undefined) state.handles--;
+  return earlier ?? core.handles.add(newOpenFile(core, state, flags, caller), call);
+}
+
+export async function opendir({ core, signal, call }: VfsContext, ino: Ino): Promise<FileHandle> {
+  if (!isDirectory(await core.meta.getattr(ino, signal))) throw new FsError('ENOTDIR');
+  core.handles.checkRoom();
+  return core.handles.takeOpenedBy(call) ?? core.handles.add(newOpenDirectory(core, ino), call);
+}
+
+export function newOpenDirectory(core: VfsCore, ino: Ino): OpenDirectory {
+  const view = (attr: Attr): Attr => core.viewNow(attr);
+  const source = { meta: core.meta, root: core.root, changeCount: () => core.changeCount, view };
+  const positions = core.positions.open(ino);
+  return { ino, positions, stream: new DirectoryStream(source, ino, positions) };
+}
+
+export function newOpenFile(
+  core: VfsCore,
+  state: InodeState,
+  flags: number,
+  caller: Pick<Caller, 'uid' | 'pid'>,
+): OpenFile {
   const { blockSizeBytes, readAheadBlocksMax } = core.options;
-  return core.handles.addFile({
+  return {
     state,
     append: (flags & O_APPEND) !== 0,
     writable: (flags & O_ACCMODE) !== O_RDONLY,
@@ -115,5 +142,5 @@ function addHandle({ core, caller }: VfsContext, state: InodeState, flags: numbe
     readAhead: new ReadAhead(blockSizeBytes, readAheadBlocksMax, core.windowShare),
     errorSeen: state.errorSequence,
     locksLost: false,
-  });
+  };
 }

@@ -4,9 +4,9 @@ import { chunkOf, chunkStart } from '../../../core/namespace/extents.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
 import { type Layout, loadLayout } from '../fetch.ts';
-import type { OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { VFS_READ_ATTEMPTS_MAX } from '../limits.ts';
+import type { OpenFile } from '../open-file.ts';
 
 /**
  * lseek(2) with SEEK_DATA: the first byte at or after `offset` that is not in a hole. Unflushed

@@ -7,10 +7,11 @@ import type { Instant } from '../../../ports/clock.ts';
 import type { FileHandle, SetAttrRequest } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
-import { locksLostError, type OpenFile, staleError } from '../handle-table.ts';
+import { locksLostError, staleError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { VFS_ATOMIC_STEPS_MAX } from '../limits.ts';
 import * as op from '../op.ts';
+import type { OpenFile } from '../open-file.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
 import { commitCall, noteWriter } from './commit-call.ts';
@@ -97,6 +98,7 @@ async function commit(ctx: VfsContext, ino: Ino, request: SetAttrRequest, direct
     const flushed = writeBack.flush(state, {
       extra,
       signal,
+      call: ctx.call,
       ...(size === undefined ? {} : { truncateTo: size }),
     });
     await interruptible(flushed, signal);

@@ -1,7 +1,7 @@
 import type { VfsContext } from '../context.ts';
 import type { FlushRequest } from '../flusher.ts';
-import type { OpenFile } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
+import type { OpenFile } from '../open-file.ts';
 import { interruptible } from '../wait.ts';
 import { reportError } from './write.ts';
 

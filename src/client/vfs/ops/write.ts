@@ -2,9 +2,12 @@ import { asFsError, FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.ts';
+import { atomically } from '../../intents/intent-log.ts';
 import type { VfsContext } from '../context.ts';
-import { locksLostError, type OpenFile, staleError } from '../handle-table.ts';
+import { locksLostError, staleError } from '../handle-table.ts';
 import { isTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';
+import type { OpenFile } from '../open-file.ts';
+import { recordWrite } from '../takeover/steps.ts';
 import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
 
 /**
@@ -105,7 +108,7 @@ export function tryWrite(
   return true;
 }
 
-type WriteContext = Pick<VfsContext, 'core' | 'writeBack'>;
+type WriteContext = Pick<VfsContext, 'core' | 'writeBack' | 'call'>;
 
 const isAppend = (file: OpenFile, options: WriteOptions): boolean =>
   (options.append ?? file.append) && options.fromPageCache !== true;
@@ -116,7 +119,7 @@ const tenuresOf = ({ core }: WriteContext, file: OpenFile, append: boolean, thre
 
 /** The caller has reserved room for `data`. */
 function copyIn(
-  { core, writeBack }: WriteContext,
+  { core, writeBack, call }: WriteContext,
   file: OpenFile,
   offset: number,
   data: Uint8Array,
@@ -126,14 +129,14 @@ function copyIn(
   const mtime = core.meta.now();
   state.writer = file.uid;
   const clear = file.uid !== 0 && withoutSuidSgid(state.attr.mode) !== state.attr.mode;
-  if (append) {
-    const end = state.size();
-    state.append(data, mtime, clear);
-    // The kernel has put the bytes into its page cache at `offset`, where it expected the end.
-    if (end !== offset) core.kernel.dropPages(state.ino);
-  } else {
-    core.budget.release(data.length - state.write(offset, data, mtime, clear));
-  }
+  // The kernel has put the bytes into its page cache at `offset`, where it expected the end.
+  const isMisplaced = append && state.size() !== offset;
+  atomically(core.intents, () => {
+    if (append) state.append(data, mtime, clear);
+    else core.budget.release(data.length - state.write(offset, data, mtime, clear));
+    recordWrite(call, data.length);
+  });
+  if (isMisplaced) core.kernel.dropPages(state.ino);
   writeBack.wrote(state);
   return data.length;
 }

@@ -11,7 +11,7 @@ import { inodeKey, lockedInodesKey, lockKey, lockWaiterKey } from '../keys.ts';
 import { LOCK_LINES_PER_OWNER_MAX, LOCK_WAITERS_PER_INODE_MAX, LOCKS_PER_INODE_MAX } from '../limits.ts';
 import { wouldDeadlock } from '../locks/deadlock.ts';
 import { InodeLocks, lockOf } from '../locks/inode-locks.ts';
-import { conflicts, type Lock, rangeOf, sameOwner } from '../locks/ranges.ts';
+import { conflicts, type Lock, rangeMessage, rangeOf, sameOwner } from '../locks/ranges.ts';
 import { addLockedInode, lockBucket, removeLockedInode } from '../locks/session-locks.ts';
 import type { LockOperation } from '../operation.ts';
 import { LOCK_WAITER } from '../rows.ts';
@@ -75,6 +75,19 @@ export function conflictingLock(
 /** The request that a held lock came from. */
 export function requestOf(ino: number, { flock, owner, range, exclusive, pid }: LockEntry): SetLock {
   return { ino, flock, owner, range, type: exclusive ? F_WRLCK : F_RDLCK, pid, ticket: 0 };
+}
+
+/** The inverse of `lockWanted`. */
+export function lockRequestOf(ino: number, { flock, owner, first, last, exclusive, pid }: Lock): SetLock {
+  return {
+    ino,
+    flock,
+    owner,
+    range: rangeMessage(first, last),
+    type: exclusive ? F_WRLCK : F_RDLCK,
+    pid,
+    ticket: 0,
+  };
 }
 
 /** Loads, changes and stores the locks of one inode. Throws ENOLCK. */

@@ -7,7 +7,16 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { MetaReply } from "./meta.ts";
-import { ClientRights, CommitOk, CommitResult, Delegation, KnownCluster, SetLock, Time } from "./namespace.ts";
+import {
+  ClientRights,
+  CommitOk,
+  CommitResult,
+  Delegation,
+  KnownCluster,
+  SetLock,
+  Snapshot,
+  Time,
+} from "./namespace.ts";
 import { UnsentChange, UnsentName } from "./unsent.ts";
 
 /** A record of the kind NAME has the message NameIntent. */
@@ -68,6 +77,8 @@ export interface ClientIntent {
   steps: MountedStep[];
   /** as in Unsent */
   client: string;
+  /** that the mount shows in place of the present */
+  snapshot?: Snapshot | undefined;
 }
 
 export interface MountedStep {
@@ -91,6 +102,8 @@ export interface WindowIntent {
   nextSequence: number;
   lastBatch: number;
   seenIndex: number;
+  /** the highest reserved inode number that was used */
+  lastIno: number;
 }
 
 /** The records of kind WRITE that one slice of a file consists of. */
@@ -260,7 +273,15 @@ export interface LostTenuresIntent {
 }
 
 function createBaseClientIntent(): ClientIntent {
-  return { clusterId: "", replicas: 0, contentKey: undefined, rights: undefined, steps: [], client: "" };
+  return {
+    clusterId: "",
+    replicas: 0,
+    contentKey: undefined,
+    rights: undefined,
+    steps: [],
+    client: "",
+    snapshot: undefined,
+  };
 }
 
 export const ClientIntent: MessageFns<ClientIntent> = {
@@ -282,6 +303,9 @@ export const ClientIntent: MessageFns<ClientIntent> = {
     }
     if (message.client !== "") {
       writer.uint32(50).string(message.client);
+    }
+    if (message.snapshot !== undefined) {
+      Snapshot.encode(message.snapshot, writer.uint32(58).fork()).join();
     }
     return writer;
   },
@@ -345,6 +369,14 @@ export const ClientIntent: MessageFns<ClientIntent> = {
             }
 
             message.client = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.snapshot = Snapshot.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -508,7 +540,7 @@ export const SessionIntent: MessageFns<SessionIntent> = {
 };
 
 function createBaseWindowIntent(): WindowIntent {
-  return { session: 0, nextSequence: 0, lastBatch: 0, seenIndex: 0 };
+  return { session: 0, nextSequence: 0, lastBatch: 0, seenIndex: 0, lastIno: 0 };
 }
 
 export const WindowIntent: MessageFns<WindowIntent> = {
@@ -524,6 +556,9 @@ export const WindowIntent: MessageFns<WindowIntent> = {
     }
     if (message.seenIndex !== 0) {
       writer.uint32(32).uint64(message.seenIndex);
+    }
+    if (message.lastIno !== 0) {
+      writer.uint32(40).uint64(message.lastIno);
     }
     return writer;
   },
@@ -571,6 +606,14 @@ export const WindowIntent: MessageFns<WindowIntent> = {
             }
 
             message.seenIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.lastIno = longToNumber(reader.uint64());
             continue;
           }
         }

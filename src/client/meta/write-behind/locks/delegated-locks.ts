@@ -38,6 +38,8 @@ import {
   LOCKS_SHARED_MS_MAX,
   LOCKS_SHARED_MS_MIN,
 } from '../../../limits.ts';
+import { DelegatedLockRecords } from '../../takeover/lock-records.ts';
+import type { MetaRecords } from '../../takeover/meta-records.ts';
 import { CachedRows } from '../cached-rows.ts';
 import type { ChangeLog } from '../log/change-log.ts';
 import type { HeldDelegations } from '../rights/held-delegations.ts';
@@ -56,6 +58,7 @@ export interface DelegatedLocksComponents {
   readonly logger: Logger;
   readonly delegations: HeldDelegations;
   readonly log: ChangeLog;
+  readonly records?: MetaRecords | undefined;
   readonly slices: Pick<ClientTimeSlices, 'isContended'>;
   /** The current attributes of a delegated inode. Undefined: not known. */
   readonly ownAttr: (ino: number) => Attr | undefined;
@@ -85,6 +88,7 @@ export class DelegatedLocks {
   readonly reports: LockReports;
   readonly #c: DelegatedLocksComponents;
   readonly #hooks: DelegatedLocksHooks;
+  readonly #records: DelegatedLockRecords | undefined;
   readonly #files = new Map<number, LockedFile>();
   /** Calls of `readLocks` under way, by inode. The answer to a removed one is not used. */
   readonly #reads = new Map<number, Promise<void>>();
@@ -101,12 +105,15 @@ export class DelegatedLocks {
   constructor(components: DelegatedLocksComponents, hooks: DelegatedLocksHooks) {
     this.#c = components;
     this.#hooks = hooks;
+    this.#records = components.records && new DelegatedLockRecords(components.records.log);
     this.reports = new LockReports(components, {
       now: () => hooks.now(),
       decides: (file) => this.#files.get(file.ino) === file,
+      onReported: (file) => this.#record(file),
       onLost: (ino) => {
         this.#files.delete(ino);
         hooks.onLocksLost(ino);
+        this.#records?.forget(ino);
       },
     });
   }
@@ -180,6 +187,7 @@ export class DelegatedLocks {
     if (file === undefined || this.#unescalated(file, wanted) !== undefined) return undefined;
     if (file.held.length >= DELEGATED_LOCKS_MAX && mayAddRange(file, wanted)) return undefined;
     const ok = this.#grantPlain(file, wanted) ?? this.#runStateMachine(file, wanted);
+    this.#record(file);
     if (isUnreported(file)) this.#arm();
     return ok;
   }
@@ -317,6 +325,24 @@ export class DelegatedLocks {
       const delegation = delegations.delegationOf(unit);
       if (delegation === undefined || directories.includes(delegation.ino)) this.#leave(ino);
     }
+    this.recordDelegations();
+  }
+
+  /** A file may have come under another delegation. A successor must report its locks under that one. */
+  recordDelegations(): void {
+    for (const [ino, recorded] of this.#records?.entries() ?? []) {
+      const file = this.#files.get(ino);
+      if (file !== undefined && this.#c.delegations.delegationOf(file.unit) !== recorded) this.#record(file);
+    }
+  }
+
+  #record(file: LockedFile): void {
+    if (this.#files.get(file.ino) === file)
+      this.#records?.save(file, this.#c.delegations.delegationOf(file.unit));
+  }
+
+  takeOver(): void {
+    this.#records?.reportInherited(this.reports);
   }
 
   /** Must be called before a change of these attributes is added to the log. */
@@ -356,11 +382,13 @@ export class DelegatedLocks {
   displaced(ino: number): DisplacedLocks['owners'] {
     const reported = this.#files.get(ino)?.reported ?? [];
     this.#files.delete(ino);
+    this.#records?.forget(ino);
     return [...reported, ...this.reports.displaced(ino)];
   }
 
   /** The session has ended, and with it all its locks. */
   sessionLost(): void {
+    for (const ino of this.#files.keys()) this.#records?.forget(ino);
     this.#files.clear();
     this.#asked.clear();
     this.reports.sessionLost();

@@ -1,13 +1,13 @@
 import { FsError } from '../../../../base/errno.ts';
 import { F_UNLCK } from '../../../../base/posix.ts';
-import { entryOf } from '../../../../core/namespace/locks/inode-locks.ts';
 import { type Lock, withLock, withoutRange } from '../../../../core/namespace/locks/ranges.ts';
 import { releasesOf } from '../../../../core/namespace/locks/releases.ts';
 import { lockRequestedBy } from '../../../../core/namespace/operations.ts';
-import { requestOf } from '../../../../core/namespace/ops/lock.ts';
+import { lockRequestOf } from '../../../../core/namespace/ops/lock.ts';
 import { inodesOf } from '../../../../core/rules/subtree.ts';
 import type { Delegation, Op, SetLock, Time } from '../../../../gen/ringfs/v1/namespace.ts';
 import { DELEGATED_LOCKS_MAX } from '../../../limits.ts';
+import type { PendingChange } from '../log/change-batch.ts';
 import type { ChangeLog } from '../log/change-log.ts';
 import type { HeldDelegations } from '../rights/held-delegations.ts';
 import { isWithin } from './lock-escalation.ts';
@@ -40,6 +40,8 @@ export interface LockReportsHooks {
   now(): Time;
   /** Whether this client still decides about the locks of the file. */
   decides(file: LockedFile): boolean;
+  /** The log has a change with the `reported` locks of the file. */
+  onReported(file: LockedFile): void;
   /** Programs may have had locks in this inode, which are lost. */
   onLost(ino: number): void;
 }
@@ -129,16 +131,30 @@ export class LockReports {
     this.#reporting.clear();
   }
 
-  report(file: LockedFile): void {
+  /** `inherited`: the delegations of an earlier worker, which has granted the locks. */
+  report(file: LockedFile, inherited?: readonly Delegation[]): void {
     if (!isUnreported(file)) return;
+    const reliesOn = inherited ?? this.#over(file);
     const { ino, held, reported } = file;
     const releases = releasesOf(ino, [...reported, ...held]);
     const lost = (): void => this.#lost(ino, releases);
     const isEscalated = isSecured(file);
     file.reported = held;
     file.secured = isEscalated ? held : [];
-    if (isEscalated) this.#narrow(file, reported, lost);
-    else this.#append(ino, [...releases, ...held.map((lock) => lockOp(ino, lock))], this.#over(file), lost);
+    if (isEscalated) this.#narrow(file, reported, reliesOn, lost);
+    else this.#append(ino, [...releases, ...held.map((lock) => lockOp(ino, lock))], reliesOn, lost);
+    this.#hooks.onReported(file);
+  }
+
+  /** A pending report of an earlier worker. If it is refused, all locks in its inode count as lost. */
+  inherit(time: Time, ops: readonly Op[]): PendingChange {
+    const locks = ops.flatMap((op) => lockRequestedBy(op) ?? []);
+    const inos = locks.slice(0, 1).map(({ ino }) => ino);
+    for (const ino of inos) this.#reporting.set(ino, ++this.#reports);
+    const onLost = (): void => {
+      for (const ino of inos) this.#lost(ino, releasesOf(ino, locks));
+    };
+    return { time, ops, inos, directories: [], onLost };
   }
 
   /** Takes an escalation. On success, it is among the `secured` locks. Never rejects. */
@@ -151,6 +167,7 @@ export class LockReports {
     this.#append(file.ino, [lockOp(file.ino, escalation)], this.#over(file), () => {
       isRefused = true;
     });
+    this.#hooks.onReported(file);
     await this.#log.flush();
     if (!isRefused && file.reported === reported) file.secured = reported;
   }
@@ -162,11 +179,16 @@ export class LockReports {
    * If the delegation has ended, only the releases are sent again. The cluster takes those even in
    * another client's delegation. A shared lock in an exclusive escalation then stays exclusive.
    */
-  #narrow(file: LockedFile, escalations: readonly Lock[], lost: () => void): void {
+  #narrow(
+    file: LockedFile,
+    escalations: readonly Lock[],
+    reliesOn: readonly Delegation[],
+    lost: () => void,
+  ): void {
     const { ino } = file;
     const sessionsLost = this.#sessionsLost;
     const unused = (): Op[] => file.held.reduce(withoutRange, escalations).map((lock) => unlockOp(ino, lock));
-    this.#append(ino, [...unused(), ...file.held.map((lock) => lockOp(ino, lock))], this.#over(file), () => {
+    this.#append(ino, [...unused(), ...file.held.map((lock) => lockOp(ino, lock))], reliesOn, () => {
       const releases = unused();
       if (sessionsLost !== this.#sessionsLost || this.#hooks.decides(file) || !isSecured(file)) lost();
       else if (releases.length > 0) this.#append(ino, releases, [], lost);
@@ -203,9 +225,9 @@ export class LockReports {
 }
 
 const lockOp = (ino: number, lock: Lock): Op => ({
-  body: { $case: 'setLock', value: requestOf(ino, entryOf(lock)) },
+  body: { $case: 'setLock', value: lockRequestOf(ino, lock) },
 });
 
 const unlockOp = (ino: number, lock: Lock): Op => ({
-  body: { $case: 'setLock', value: { ...requestOf(ino, entryOf(lock)), type: F_UNLCK, pid: 0 } },
+  body: { $case: 'setLock', value: { ...lockRequestOf(ino, lock), type: F_UNLCK, pid: 0 } },
 });

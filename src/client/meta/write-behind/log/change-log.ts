@@ -6,7 +6,9 @@ import { coveringDirectory } from '../../../../core/namespace/delegations.ts';
 import { isCostly } from '../../../../core/rules/commit.ts';
 import type { CommitResult, Delegation, Op } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
+import type { CommitPurpose } from '../../../../ports/intents.ts';
 import type { Logger } from '../../../../ports/logger.ts';
+import { atomically, type IntentLog } from '../../../intents/intent-log.ts';
 import {
   BATCH_BYTES_MAX,
   BATCH_DELAY_MS,
@@ -14,12 +16,16 @@ import {
   KEPT_BLOCK_BYTES_MAX,
   UPLOADS_AGAIN_MAX,
 } from '../../../limits.ts';
+import type { BatchRecorder } from '../../commits/commit-entry.ts';
 import { type BatchBody, SessionEnded } from '../../commits/commit-entry.ts';
 import { type ReplayPort, storePatiently } from '../../replay/cluster-access.ts';
 import type { ReplayReport } from '../../replay/replay.ts';
 import type { AnsweredChange } from '../../replay/steps.ts';
 import { StrandedChanges } from '../../replay/stranded-changes.ts';
 import { type Adoption, strandedBatches, toUnsent, type UnsentChanges } from '../../replay/unsent.ts';
+import type { BatchRecords } from '../../takeover/batch-records.ts';
+import type { MetaRecords } from '../../takeover/meta-records.ts';
+import { PendingRecords } from '../../takeover/pending-records.ts';
 import {
   bodyOf,
   bytesOf,
@@ -39,8 +45,7 @@ const isTreeChange = (change: PendingChange): change is TreeChange => change.foo
 
 interface Rejected {
   readonly number: number;
-  readonly changes: readonly PendingChange[];
-  readonly uploads: ChangeBatch['uploads'];
+  readonly batch: ChangeBatch;
   readonly maybeApplied: boolean;
 }
 
@@ -50,7 +55,11 @@ export interface ChangeLogHooks {
    * outcome stays unknown. `uploadAgain` is called if blocks of the batch are missing. It returns
    * the batch to send in its place.
    */
-  send(batch: BatchBody | Promise<BatchBody>, uploadAgain: () => Promise<BatchBody>): Promise<CommitResult>;
+  send(
+    batch: BatchBody | Promise<BatchBody>,
+    uploadAgain: () => Promise<BatchBody>,
+    recorder?: BatchRecorder,
+  ): Promise<CommitResult>;
   readonly replay: ReplayPort;
   /** A reintegration in these inodes begins or ends. Their versions may differ afterwards. */
   onReplay(inos: readonly number[]): void;
@@ -73,6 +82,8 @@ export class ChangeLog {
   readonly #timers: Timers;
   readonly #logger: Logger;
   readonly #hooks: ChangeLogHooks;
+  readonly #intents: IntentLog | undefined;
+  readonly #records: PendingRecords | undefined;
   #open = newBatch();
   /** The batches that are not sent yet, in order. The last one is `#open`. */
   #group = [this.#open];
@@ -106,11 +117,20 @@ export class ChangeLog {
   /** How long the last batch has waited for its answer. */
   answerMs = 0;
 
-  constructor(components: { readonly timers: Timers; readonly logger: Logger }, hooks: ChangeLogHooks) {
+  constructor(
+    components: {
+      readonly timers: Timers;
+      readonly logger: Logger;
+      readonly records?: MetaRecords | undefined;
+    },
+    hooks: ChangeLogHooks,
+  ) {
     this.#timers = components.timers;
     this.#logger = components.logger;
     this.#hooks = hooks;
-    this.replays = new StrandedChanges(hooks.replay, components.logger);
+    this.#intents = components.records?.log;
+    this.#records = this.#intents && new PendingRecords(this.#intents);
+    this.replays = new StrandedChanges(hooks.replay, components.logger, components.records);
   }
 
   /** Whether a reintegration runs. Write-behind and prefetch then wait until `flush` resolves. */
@@ -129,6 +149,7 @@ export class ChangeLog {
 
   /** Too many changes are pending. Wait for `progress` before the next change. */
   get full(): boolean {
+    if (this.#pending > 0 && this.#intents?.hasRoom(0) === false) return true;
     return this.#keptBytes >= KEPT_BLOCK_BYTES_MAX || this.#groupsInFlight >= BATCHES_IN_FLIGHT_MAX;
   }
 
@@ -161,8 +182,8 @@ export class ChangeLog {
   }
 
   /** Adds a change that was applied to the cache. `reliesOn` are the delegations that allow it. */
-  append(change: PendingChange, reliesOn: readonly Delegation[]): void {
-    const { ops, blocks, inos, directories, footprint } = change;
+  append(change: PendingChange, reliesOn: readonly Delegation[], purpose?: CommitPurpose): void {
+    const { ops, footprint } = change;
     if (footprint !== undefined) {
       assert(reliesOn.length > 0, 'each change of the tree relies on a delegation');
       assert(!this.replaying, 'no change is acknowledged during a reintegration');
@@ -175,26 +196,49 @@ export class ChangeLog {
       footprint.bases = footprint.bases.filter(({ attr }) => !batch.based.has(attr.ino));
       for (const { attr } of footprint.bases) batch.based.add(attr.ino);
     }
+    this.#records?.of(batch).append(change, reliesOn, purpose);
+    this.#add(batch, change);
+    for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
+    batch.bytes += bytes;
+    batch.packableBytes += packableBytesOf(ops);
+    batch.ops += ops.length;
+    batch.costlyOps += costlyOps;
+    this.#arm();
+    if (isComplete(this.#group)) this.seal();
+    else if (batch.bytes >= BATCH_BYTES_MAX) this.#nextBatch();
+  }
+
+  #add(batch: ChangeBatch, change: PendingChange): void {
+    const { blocks, inos, directories } = change;
     batch.changes.push(change);
     change.unpin = blocks?.pin?.();
     this.#keptBytes += blocks?.bytes ?? 0;
     batch.keptBytes += blocks?.bytes ?? 0;
     const unstored = blocks?.unstored;
     if (unstored !== undefined) {
-      batch.uploads.push(this.#store(change, () => unstored.store()).finally(() => unstored.release()));
+      batch.uploads.push(
+        this.#store(batch, change, () => unstored.store()).finally(() => unstored.release()),
+      );
     }
-    for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
-    batch.bytes += bytes;
-    batch.packableBytes += packableBytesOf(ops);
-    batch.ops += ops.length;
-    batch.costlyOps += costlyOps;
     for (const ino of inos) count(this.#pendingByIno, ino, 1);
     for (const ino of directories) count(this.#pendingEntries, ino, 1);
     this.#pending++;
     this.changes++;
-    this.#arm();
-    if (isComplete(this.#group)) this.seal();
-    else if (batch.bytes >= BATCH_BYTES_MAX) this.#nextBatch();
+  }
+
+  /** Goes on with a batch of an earlier worker. These come in their order, before any own change. */
+  inherit(records: BatchRecords, changes: readonly PendingChange[], reliesOn: readonly Delegation[]): void {
+    const batch = newBatch();
+    this.#records?.inherit(batch, records);
+    for (const change of changes) this.#add(batch, change);
+    for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
+    this.#groupsInFlight++;
+    const { uploads } = batch;
+    void this.#send(
+      batch,
+      uploads.length === 0 ? bodyOf(batch) : Promise.all(uploads).then(() => bodyOf(batch)),
+      true,
+    );
   }
 
   /** The open batch takes no more changes. */
@@ -268,6 +312,7 @@ export class ChangeLog {
   /** The pending changes are kept elsewhere. Their batches may fail without a loss. */
   abandon(): void {
     this.#isAbandoned = true;
+    this.#records?.free(this.#batches);
   }
 
   /** Reintegrates the changes of an ended client, before any own change. Throws FsError. */
@@ -329,17 +374,17 @@ export class ChangeLog {
     const startMs = this.#timers.nowMs();
     // After missing blocks, the batch carries the content of its pack itself.
     const uploadAgain = async (): Promise<BatchBody> => {
-      await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(change));
+      await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(batch, change));
       return bodyOf(batch);
     };
     const answer = this.#hooks
-      .send(body, uploadAgain)
+      .send(body, uploadAgain, this.#records?.of(batch))
       .then((result) => this.#answered(batch, result))
       .catch((error: unknown) => this.#failed(batch, error))
       .then((rejected) => {
         this.#unanswered.delete(answer);
         if (rejected === undefined) return false;
-        this.#rejected.push({ number, changes: batch.changes, uploads: batch.uploads, ...rejected });
+        this.#rejected.push({ number, batch, ...rejected });
         this.#reintegration ??= this.#reintegrateRejected();
         return true;
       });
@@ -347,6 +392,7 @@ export class ChangeLog {
     const isRejected = await answer;
     this.answerMs = this.#timers.nowMs() - startMs;
     if (isRejected) await this.#reintegration;
+    this.#records?.free([batch]);
     this.#inFlight.delete(done.promise);
     if (endsGroup) this.#groupsInFlight--;
     this.#pending -= batch.changes.length;
@@ -373,19 +419,28 @@ export class ChangeLog {
       this.seal();
       do await Promise.all(this.#unanswered);
       while (this.#unanswered.size > 0);
-      const batches = this.#rejected.splice(0).sort((a, b) => a.number - b.number);
+      const rejected = this.#rejected.splice(0).sort((a, b) => a.number - b.number);
+      const batches = rejected.map(({ batch }) => batch);
       await Promise.all(batches.flatMap(({ uploads }) => uploads));
       assert(!this.#open.changes.some(isTreeChange), 'a reintegration leaves no change unsent');
       this.#hasBegunCommits = true;
-      await this.#reintegrate(batches);
+      this.#records?.completeBases(batches);
+      await this.#reintegrate(rejected);
       for (const { changes } of batches) for (const { onLost } of changes) onLost?.();
+      atomically(this.#intents, () => {
+        this.#records?.free(batches);
+        this.replays.forgetTranscript();
+      });
     } while (this.#rejected.length > 0);
     this.#reintegration = undefined;
     this.#hasBegunCommits = false;
   }
 
   async #reintegrate(rejected: readonly Rejected[]): Promise<void> {
-    const batches = rejected.map((batch) => ({ ...batch, changes: batch.changes.filter(isTreeChange) }));
+    const batches = rejected.map(({ batch, maybeApplied }) => ({
+      maybeApplied,
+      changes: batch.changes.filter(isTreeChange),
+    }));
     const changes = batches.flatMap((batch) => batch.changes);
     if (changes.length === 0) return;
     const inos = [...new Set(changes.flatMap((change) => change.inos))];
@@ -402,10 +457,10 @@ export class ChangeLog {
     this.#hooks.onLost(conflicting, conflict);
   }
 
-  async #uploadAgain(change: PendingChange): Promise<void> {
+  async #uploadAgain(batch: ChangeBatch, change: PendingChange): Promise<void> {
     const { blocks } = change;
     if (blocks === undefined || change.ops.length === 0) return;
-    await this.#store(change, async () => {
+    await this.#store(batch, change, async () => {
       change.uploadedAt = await blocks.uploadAgain();
     });
   }
@@ -414,12 +469,13 @@ export class ChangeLog {
    * Waits for block nodes that are away or full. The change is lost if `put` fails for good, or if
    * the client is closed. The others of its batch are still applied. Never rejects.
    */
-  async #store(change: PendingChange, put: () => Promise<void>): Promise<void> {
+  async #store(batch: ChangeBatch, change: PendingChange, put: () => Promise<void>): Promise<void> {
     try {
       await storePatiently(this.#hooks.replay, put);
     } catch (error) {
       this.#lost([change], asFsError(error));
       change.ops = [];
+      this.#records?.of(batch).update(batch.changes.indexOf(change), change);
     }
   }
 

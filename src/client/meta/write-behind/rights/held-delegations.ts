@@ -1,7 +1,8 @@
 import { assert, defined } from '../../../../base/assert.ts';
 import { coveringDirectory } from '../../../../core/namespace/delegations.ts';
 import { directoriesOf } from '../../../../core/namespace/names.ts';
-import type { Attr, Delegation, InoRange } from '../../../../gen/ringfs/v1/namespace.ts';
+import { nodeMadeBy } from '../../../../core/namespace/operations.ts';
+import type { Attr, Delegation, InoRange, Op } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { SessionGrantsRow } from '../../../../gen/ringfs/v1/rows.ts';
 import type { ExplicitDelegations } from './explicit-delegations.ts';
 import { IMPLICIT_DELEGATIONS_MAX, ImplicitDelegation, ImplicitGroup } from './implicit-delegations.ts';
@@ -22,6 +23,8 @@ export class HeldDelegations {
   #inos: readonly InoRange[] = [];
   /** Number of implicit delegations since the start. */
   implicitTotal = 0;
+  /** The highest reserved number that this mount has used in its session. */
+  lastIno = 0;
 
   constructor(explicit: ExplicitDelegations) {
     this.explicit = explicit;
@@ -46,7 +49,14 @@ export class HeldDelegations {
     // Ranges ascend, and the last one stays here when it is used up.
     const end = this.#inos.at(-1)?.end ?? 0;
     if (inos === undefined || inos.next < end || inos.end <= end) return;
-    this.#inos = [...this.#inos.filter(({ next, end }) => next < end), inos];
+    // The grant may be older than the last changes of an earlier worker.
+    const unused = { next: Math.min(Math.max(inos.next, this.lastIno + 1), inos.end), end: inos.end };
+    this.#inos = [...this.#inos.filter(({ next, end }) => next < end), unused];
+  }
+
+  /** These operations were acknowledged. */
+  numbered(ops: readonly Op[]): void {
+    for (const op of ops) this.lastIno = Math.max(this.lastIno, nodeMadeBy(op)?.ino ?? 0);
   }
 
   used(grants: SessionGrantsRow): void {
@@ -172,5 +182,6 @@ export class HeldDelegations {
     const { directories, files } = this.explicit;
     assert(directories.size + files.size + this.#removed.size === 0, 'no delegation outlives its session');
     this.#inos = [];
+    this.lastIno = 0;
   }
 }

@@ -1,0 +1,40 @@
+import { type BatchIntent, IntentKind, ReplayIntent } from '../../../gen/ringfs/v1/intents.ts';
+import type { Unsent } from '../../../gen/ringfs/v1/unsent.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
+import { Renumbering } from '../connection/renumbering.ts';
+import { BatchRecords } from './batch-records.ts';
+import { InheritedWrites } from './inherited-writes.ts';
+import { MetaRecords } from './meta-records.ts';
+
+/**
+ * The pending changes of a mount that no worker continues, for the next mount to reintegrate.
+ * `wasBegun`: a reintegration has applied a part of them. Undefined: there are none.
+ */
+export function abandonedChanges(log: IntentLog): { unsent: Unsent; wasBegun: boolean } | undefined {
+  const writes = new InheritedWrites(log);
+  const batches = BatchRecords.inherit(log, writes)
+    .filter(({ records }) => !isApplied(records.inherited))
+    .map(({ changes }) => ({
+      changes: changes.flatMap(({ change, slices }) =>
+        change?.ok === undefined || change.ops.length === 0
+          ? []
+          : { ...change, blocks: writes.blocksOf(change.ops, slices) },
+      ),
+    }))
+    .filter(({ changes }) => changes.length > 0);
+  if (batches.length === 0) return undefined;
+  const records = new MetaRecords(log);
+  const { clusterId, cluster, seenIndex } = records.inheritedSession();
+  const { places = [], isOldEpoch = false } = records.stranded.inherited ?? {};
+  const { rights, client = '' } = records.client ?? {};
+  const changes = new Renumbering(log).toCluster({ batches, places });
+  // Without a stamp, the next mount trusts no inode number.
+  const stamp = cluster === undefined || isOldEpoch ? undefined : { ...cluster, index: seenIndex };
+  return {
+    unsent: { ...changes, clusterId, cluster: stamp, rights, client },
+    wasBegun: log.table(IntentKind.REPLAY, ReplayIntent).inherited().length > 0,
+  };
+}
+
+const isApplied = (state: BatchIntent['state']): boolean =>
+  state?.$case === 'answered' && state.value.body?.$case === 'batch' && !state.value.body.value.lost;

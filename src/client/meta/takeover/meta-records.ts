@@ -1,0 +1,44 @@
+import {
+  ClientIntent,
+  IntentKind,
+  SessionIntent,
+  StrandedIntent,
+  WindowIntent,
+} from '../../../gen/ringfs/v1/intents.ts';
+import { TakeoverError } from '../../../ports/shared-memory.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
+import type { IntentSlot } from '../../intents/table.ts';
+import { CommitRecords } from './commit-records.ts';
+import { Transcript } from './transcript.ts';
+
+/** The parts of the intent log that belong to the metadata client. */
+export class MetaRecords {
+  readonly log: IntentLog;
+  /** Undefined for the first worker. */
+  readonly client: ClientIntent | undefined;
+  readonly session: IntentSlot<SessionIntent>;
+  readonly window: IntentSlot<WindowIntent>;
+  readonly stranded: IntentSlot<StrandedIntent>;
+  readonly commits: CommitRecords;
+  readonly transcript: Transcript;
+
+  constructor(log: IntentLog) {
+    this.log = log;
+    this.client = log.slot(IntentKind.CLIENT, ClientIntent).inherited;
+    this.session = log.slot(IntentKind.SESSION, SessionIntent);
+    this.window = log.slot(IntentKind.WINDOW, WindowIntent);
+    this.stranded = log.slot(IntentKind.STRANDED, StrandedIntent);
+    this.commits = new CommitRecords(log);
+    this.transcript = new Transcript(log, this.commits);
+  }
+
+  /** The session of the last worker, with the numbers that it has used. */
+  inheritedSession(): SessionIntent & WindowIntent {
+    const session = this.session.inherited;
+    if (session === undefined) throw new TakeoverError('the intent log has no session');
+    const last = this.window.inherited;
+    const window =
+      last?.session === session.session ? last : { nextSequence: 1, lastBatch: 0, seenIndex: 0, lastIno: 0 };
+    return { ...window, ...session, seenIndex: Math.max(window.seenIndex, session.cluster?.index ?? 0) };
+  }
+}

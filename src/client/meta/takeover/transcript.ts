@@ -1,0 +1,151 @@
+import { ERRNO, errnoName, FsError } from '../../../base/errno.ts';
+import { IntentKind, ReplayIntent, type ReplayStart } from '../../../gen/ringfs/v1/intents.ts';
+import type { MetaReply } from '../../../gen/ringfs/v1/meta.ts';
+import type { CommitResult, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { IntentRecord } from '../../../ports/intents.ts';
+import { KeyRefused } from '../../../ports/key-refused.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
+import type { IntentTable } from '../../intents/table.ts';
+import type { CommitEnding, CommitRecorder } from '../commits/commit-entry.ts';
+import { SessionEnded } from '../commits/commit-entry.ts';
+import type { MetaQuestion } from '../connection/meta-requests.ts';
+import type { ReplayPort } from '../replay/cluster-access.ts';
+import { EpochEnded } from '../replay/cluster-access.ts';
+import type { CommitRecords } from './commit-records.ts';
+
+/** This program takes another path through a reintegration than the one that has begun it. */
+export class Diverged extends EpochEnded {}
+
+type Input = ReplayIntent['input'];
+
+/** A reintegration repeats its request after these, so they decide nothing. */
+const isOutage = (error: FsError): boolean =>
+  error instanceof KeyRefused || error.code === 'ETIMEDOUT' || error.code === 'EAGAIN';
+
+/**
+ * The inputs of the running reintegration. Its path depends on nothing else. So a successor runs
+ * it from the start on the recorded inputs, and reaches the cluster only after the last of them.
+ */
+export class Transcript {
+  readonly #log: IntentLog;
+  readonly #commits: CommitRecords;
+  readonly #table: IntentTable<ReplayIntent>;
+  readonly #records: IntentRecord[];
+  /** The inputs of earlier workers that were not used yet. */
+  readonly #ahead: ReplayIntent[];
+  /** Resolves when `#ahead` has the outcome of their last step. */
+  #complete: Promise<unknown> | undefined;
+
+  constructor(log: IntentLog, commits: CommitRecords) {
+    this.#log = log;
+    this.#commits = commits;
+    this.#table = log.table(IntentKind.REPLAY, ReplayIntent);
+    const inherited = this.#table.inherited();
+    this.#records = inherited.map(({ record }) => record);
+    this.#ahead = inherited.map(({ value }) => value);
+  }
+
+  /** A step was in flight. If `withdraw` stops it, the reintegration sends it again. */
+  inheritStep(record: IntentRecord, withdraw: (recorder: CommitRecorder) => Promise<unknown>): void {
+    const ended = ({ result, maybeApplied }: CommitEnding): void => {
+      if (result === undefined && maybeApplied !== true) return;
+      this.#addStep({ result, error: new SessionEnded(true) }, this.#ahead);
+    };
+    this.#complete = withdraw(this.#commits.replayRecorder(ended, record));
+  }
+
+  /** Undefined: no earlier worker has begun this reintegration. */
+  async inheritedStart(): Promise<ReplayStart | undefined> {
+    await this.#complete;
+    const input = this.#ahead.shift()?.input;
+    return input?.$case === 'start' ? input.value : undefined;
+  }
+
+  begin(start: ReplayStart): void {
+    this.#log.atomically(() => {
+      this.end();
+      this.#add('start', { $case: 'start', value: start });
+    });
+  }
+
+  end(): void {
+    this.#ahead.length = 0;
+    this.#log.free(this.#records.splice(0));
+  }
+
+  /** The methods of the result also throw Diverged. */
+  over(port: ReplayPort): ReplayPort {
+    return {
+      ...port,
+      ask: (question, value) => this.#ask(question, () => port.ask(question, value)),
+      submit: async (body) => {
+        const earlier = this.#next('commit');
+        if (earlier !== undefined) return replyOf(earlier) as CommitResult;
+        const recorder = this.#commits.replayRecorder((ending) => this.#addStep(ending));
+        return await port.submit({ ...body, recorder });
+      },
+      now: () => {
+        const { input } = this.#next('now') ?? this.#add('now', { $case: 'now', value: port.now() });
+        return input?.value as Time;
+      },
+      swap: (a, b) => this.#log.atomically(() => this.#once('swap', () => port.swap(a, b))),
+      // It sends releases, so it is no transaction. A second call does no harm.
+      onDisplaced: (ino, original) => this.#once('displaced', () => port.onDisplaced(ino, original)),
+    };
+  }
+
+  async #ask<T>(question: MetaQuestion, ask: () => Promise<{ readonly value: T }>): Promise<{ value: T }> {
+    const earlier = this.#next(question);
+    if (earlier !== undefined) return { value: replyOf(earlier) as T };
+    try {
+      const { value } = await ask();
+      const body = { $case: question, value } as MetaReply['body'];
+      this.#add(question, { $case: 'reply', value: { id: 0, body } });
+      return { value };
+    } catch (error) {
+      if (error instanceof FsError && !isOutage(error)) this.#add(question, inputOf(error));
+      throw error;
+    }
+  }
+
+  #addStep({ result, error }: CommitEnding, unused?: ReplayIntent[]): void {
+    const reply: Input = result && {
+      $case: 'reply',
+      value: { id: 0, body: { $case: 'commit', value: result } },
+    };
+    const input = reply ?? (error && inputOf(error));
+    // After a restore of the cluster, the reintegration begins anew.
+    if (input === undefined || this.#records.length === 0) return;
+    const added = this.#add('commit', input);
+    unused?.push(added);
+  }
+
+  #once(request: string, effect: () => void): void {
+    if (this.#next(request) !== undefined) return;
+    effect();
+    this.#add(request, undefined);
+  }
+
+  #next(request: string): ReplayIntent | undefined {
+    const earlier = this.#ahead.shift();
+    if (earlier !== undefined && earlier.request !== request) throw new Diverged();
+    return earlier;
+  }
+
+  #add(request: string, input: Input): ReplayIntent {
+    this.#records.push(this.#table.add({ request, input }));
+    return { request, input };
+  }
+}
+
+function inputOf(error: FsError): Input {
+  if (error instanceof SessionEnded) return { $case: 'sessionEnded', value: error.maybeApplied };
+  return { $case: 'errno', value: isOutage(error) ? ERRNO.ETIMEDOUT : error.errno };
+}
+
+/** Throws what the request has thrown. */
+function replyOf({ input }: ReplayIntent): unknown {
+  if (input?.$case === 'reply') return input.value.body?.value;
+  if (input?.$case === 'sessionEnded') throw new SessionEnded(input.value);
+  throw input?.$case === 'errno' ? new FsError(errnoName(input.value)) : new Diverged();
+}

@@ -1,0 +1,103 @@
+/** Turns the writes of an earlier worker into unflushed data again. */
+
+import { defined } from '../../../base/assert.ts';
+import { IntentKind, WriteIntent } from '../../../gen/ringfs/v1/intents.ts';
+import type { IntentRecord } from '../../../ports/intents.ts';
+import type { InheritedCommit, Takeover } from '../../../ports/meta-service.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
+import type { Inherited, IntentTable } from '../../intents/table.ts';
+import type { VfsCore } from '../core.ts';
+import { DirtyBuffer } from '../dirty-buffer.ts';
+import type { InodeState } from '../inode-state.ts';
+import type { OpenSlice, WriteSlice } from '../write-slice.ts';
+import type { InheritedInodes } from './inherited-inodes.ts';
+
+interface Parts {
+  readonly core: VfsCore;
+  readonly inodes: InheritedInodes;
+  readonly table: IntentTable<WriteIntent>;
+}
+
+type Write = Inherited<WriteIntent>;
+
+const byOrder = (a: Write, b: Write): number => a.value.order - b.value.order;
+
+/** The lock owners must be restored before. */
+export function restoreWrites(
+  core: VfsCore,
+  log: IntentLog,
+  inodes: InheritedInodes,
+  takeover: Takeover,
+): void {
+  const table = log.table(IntentKind.WRITE, WriteIntent);
+  const parts = { core, inodes, table };
+  const writes = table.inherited().filter(({ record }) => !takeover.keptWrites.has(record.id));
+  const left = new Map(writes.map((write) => [write.record, write]));
+  for (const commit of takeover.commits) restoreCommit(parts, commit, left);
+  for (const write of [...left.values()].sort(byOrder)) {
+    // A copy, because the log may move the record meanwhile.
+    stateFor(parts, write.value).restore(write, table.payloadOf(write.record).slice());
+  }
+  core.budget.take(core.inodes.memory.dirtyBytes);
+}
+
+/** The slices of a commit in flight are the oldest of their file. They are in doubt, as after a timeout. */
+function restoreCommit(
+  parts: Parts,
+  { purpose, outcome }: InheritedCommit,
+  left: Map<IntentRecord, Write>,
+): void {
+  const { core, table } = parts;
+  const { slices = [], sizeBefore = 0 } = purpose;
+  const group: WriteSlice[] = [];
+  const truncated = new Set<WriteSlice>();
+  let state: InodeState | undefined;
+  for (const { records, op } of slices) {
+    const writes = records.map((record) => defined(left.get(record), 'a write of one commit')).sort(byOrder);
+    const buffer = new DirtyBuffer(core.options.blockSizeBytes, core.inodes.memory);
+    let layer: OpenSlice | undefined;
+    for (const { record, value } of writes) {
+      left.delete(record);
+      state = stateFor(parts, value);
+      layer = withWrite(layer, buffer, value, table.payloadOf(record));
+    }
+    if (state === undefined || layer === undefined) continue;
+    const slice = state.restoreSlice(layer, records);
+    if (op === undefined) truncated.add(slice);
+    else group.push(slice);
+  }
+  if (state === undefined) table.free(purpose.doubt);
+  else state.doubt = { group, truncated, sizeBefore, outcome, purpose };
+}
+
+function withWrite(
+  layer: OpenSlice | undefined,
+  buffer: DirtyBuffer,
+  { offset, mtime, clearSuidSgid }: WriteIntent,
+  data: Uint8Array,
+): OpenSlice | undefined {
+  if (data.length === 0) {
+    return (
+      layer && { ...layer, mtime: mtime ?? layer.mtime, clearSuidSgid: layer.clearSuidSgid && clearSuidSgid }
+    );
+  }
+  buffer.write(offset ?? buffer.end, data);
+  const kind = offset === undefined ? 'append' : 'write';
+  return {
+    kind,
+    buffer,
+    mtime: mtime!,
+    writtenAt: mtime!,
+    clearSuidSgid: clearSuidSgid || layer?.clearSuidSgid === true,
+  };
+}
+
+function stateFor({ core, inodes }: Parts, { ino, uid, tenures }: WriteIntent): InodeState {
+  const state = inodes.get(ino);
+  state.writer = uid;
+  core.tenures.writing(
+    state,
+    tenures.map((tenure) => core.tenures.inherit(tenure, inodes.get(tenure.ino))),
+  );
+  return state;
+}
