@@ -11,7 +11,7 @@ import type { Instant } from '../../ports/clock.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import type { IntentLog } from '../intents/intent-log.ts';
 import type { Inherited } from '../intents/table.ts';
-import { DirtyBuffer } from './dirty-buffer.ts';
+import { DirtyBuffer } from '../../content/dirty-buffer.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
   VFS_RUNS_PER_SLICE_MAX,

@@ -9,7 +9,7 @@ import type { Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SliceRecords } from '../../../ports/intents.ts';
 import type { IntentLog } from '../../intents/intent-log.ts';
 import type { Inherited, IntentTable } from '../../intents/table.ts';
-import { DirtyBuffer } from '../../vfs/dirty-buffer.ts';
+import { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 
 /** The written bytes that an earlier worker has left, for the commits and changes that name them. */
 export class InheritedWrites {

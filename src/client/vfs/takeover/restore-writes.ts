@@ -7,7 +7,7 @@ import type { InheritedCommit, Takeover } from '../../../ports/meta-service.ts';
 import type { IntentLog } from '../../intents/intent-log.ts';
 import type { Inherited, IntentTable } from '../../intents/table.ts';
 import type { VfsCore } from '../core.ts';
-import { DirtyBuffer } from '../dirty-buffer.ts';
+import { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 import type { InodeState } from '../inode-state.ts';
 import type { OpenSlice, WriteSlice } from '../write-slice.ts';
 import type { InheritedInodes } from './inherited-inodes.ts';

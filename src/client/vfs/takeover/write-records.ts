@@ -4,7 +4,7 @@ import { IntentKind, WriteIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
 import type { IntentLog } from '../../intents/intent-log.ts';
 import type { Inherited, IntentTable } from '../../intents/table.ts';
-import type { DirtyBuffer } from '../dirty-buffer.ts';
+import type { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 
 /** Stands for the records that only the last slice of the open writes may take. */
 const NO_WINDOW = -1;

@@ -1,7 +1,7 @@
-import { assert } from '../../base/assert.ts';
-import { firstIndexWhere } from '../../base/bisect.ts';
-import type { Piece } from '../../content/extents.ts';
-import type { WriteMemory } from '../../content/write-memory.ts';
+import { assert } from '../base/assert.ts';
+import { firstIndexWhere } from '../base/bisect.ts';
+import type { Piece } from './extents.ts';
+import type { WriteMemory } from './write-memory.ts';
 
 /**
  * A contiguous range of written bytes. `data` may be longer than `length`, so that an append needs
