@@ -1,7 +1,27 @@
 import { assert } from '../../src/base/assert.ts';
+import type { Call } from '../../src/ports/intents.ts';
+import { COPIED_REQUEST_BYTES_MAX } from './limits.ts';
+
+export interface ReadRequest {
+  readonly bytes: Buffer;
+  /** To be given back when the bytes are no longer needed. */
+  readonly borrowed?: Buffer;
+  readonly call?: Call;
+}
+
+/** The memory into which a channel reads. */
+export interface RequestBuffers {
+  /** Returns a buffer with old content. Waits while the limit is reached. */
+  take(): Buffer | Promise<Buffer>;
+  /** Undefined if `take` would wait. */
+  tryTake(): Buffer | undefined;
+  give(buffer: Buffer): void;
+  /** Takes back a buffer into which a request was read. */
+  filled(buffer: Buffer, length: number): ReadRequest;
+}
 
 /** A pool of buffers of one size, with a limit on the buffers in use. */
-export class BufferPool {
+export class BufferPool implements RequestBuffers {
   readonly #sizeBytes: number;
   readonly #outMax: number;
   readonly #idleMax: number;
@@ -19,17 +39,22 @@ export class BufferPool {
     return this.#out;
   }
 
-  /** Returns a buffer with old content. Waits while the limit is reached. */
   take(): Buffer | Promise<Buffer> {
     if (this.#out >= this.#outMax) return new Promise((resolve) => this.#waiting.push(resolve));
     this.#out++;
     return this.#idle.pop() ?? Buffer.allocUnsafeSlow(this.#sizeBytes);
   }
 
-  /** Undefined if `take` would wait. */
   tryTake(): Buffer | undefined {
     const buffer = this.#out < this.#outMax ? this.take() : undefined;
     return buffer instanceof Promise ? undefined : buffer;
+  }
+
+  filled(buffer: Buffer, length: number): ReadRequest {
+    if (length > COPIED_REQUEST_BYTES_MAX) return { bytes: buffer.subarray(0, length), borrowed: buffer };
+    const bytes = Buffer.from(buffer.subarray(0, length));
+    this.give(buffer);
+    return { bytes };
   }
 
   give(buffer: Buffer): void {

@@ -1,10 +1,10 @@
 import { assert, defined } from '../../src/base/assert.ts';
 import type { DevicePoller } from '../../src/ports/device-poller.ts';
+import type { Call } from '../../src/ports/intents.ts';
 import type { Logger } from '../../src/ports/logger.ts';
-import { BufferPool } from './buffer-pool.ts';
+import { BufferPool, type ReadRequest, type RequestBuffers } from './buffer-pool.ts';
 import type { Device } from './device.ts';
 import {
-  COPIED_REQUEST_BYTES_MAX,
   REPLY_PIECES_MAX,
   REQUESTS_IN_FLIGHT_MAX,
   WRITE_BUFFERS_IDLE_MAX,
@@ -12,14 +12,24 @@ import {
 } from './limits.ts';
 import { isNotice } from './protocol/notices.ts';
 
+export interface ChannelComponents {
+  readonly device: Device;
+  readonly logger: Logger;
+  /** Default: memory of this process. */
+  readonly buffers?: RequestBuffers | undefined;
+}
+
 export interface ChannelOptions {
   readonly readers: number;
   /** Size of the largest request. */
   readonly requestBytesMax: number;
 }
 
-/** Receives one request. It must call `done` when it no longer needs the bytes. */
-export type RequestSink = (request: Buffer, done: () => void) => void;
+/**
+ * Receives one request. It must call `done` when it no longer needs the bytes, and `call.answered`
+ * when the kernel expects no reply any more.
+ */
+export type RequestSink = (request: Buffer, done: () => void, call?: Call) => void;
 
 /**
  * `unwanted`: the caller does not wait any more. `refused`: the reply is wrong, and the caller may
@@ -38,21 +48,23 @@ export class Channel {
   readonly #device: Device;
   readonly #logger: Logger;
   readonly #options: ChannelOptions;
-  readonly #pool: BufferPool;
+  readonly #pool: RequestBuffers;
   #inFlight = 0;
   #resumeReaders: (() => void)[] = [];
   #ended = false;
 
-  constructor(components: { device: Device; logger: Logger }, options: ChannelOptions) {
+  constructor(components: ChannelComponents, options: ChannelOptions) {
     assert(options.readers >= 1, 'at least one reader');
     this.#device = components.device;
     this.#logger = components.logger;
     this.#options = options;
-    this.#pool = new BufferPool({
-      sizeBytes: options.requestBytesMax,
-      outMax: WRITE_BUFFERS_MAX,
-      idleMax: WRITE_BUFFERS_IDLE_MAX,
-    });
+    this.#pool =
+      components.buffers ??
+      new BufferPool({
+        sizeBytes: options.requestBytesMax,
+        outMax: WRITE_BUFFERS_MAX,
+        idleMax: WRITE_BUFFERS_IDLE_MAX,
+      });
   }
 
   /** True once the kernel has ended the connection. Nothing can be read or written any more. */
@@ -64,7 +76,8 @@ export class Channel {
    * Passes requests to `sink` until the kernel ends the connection. Never rejects. `failed`:
    * requests cannot be read any more, but the kernel keeps sending them.
    */
-  async run(sink: RequestSink): Promise<'ended' | 'failed'> {
+  async run(sink: RequestSink, inherited: readonly ReadRequest[] = []): Promise<'ended' | 'failed'> {
+    for (const request of inherited) this.#deliver(sink, request);
     const { reader } = this.#device;
     if (reader !== undefined) await this.#pollLoop(reader, sink);
     else await Promise.all(Array.from({ length: this.#options.readers }, () => this.#readLoop(sink)));
@@ -81,7 +94,8 @@ export class Channel {
         buffer ??= await this.#pool.take();
         await reader.run(buffer, (length) => {
           const filled = defined(buffer, 'the buffer that was read into');
-          buffer = this.#deliverFrom(filled, length, sink) ? filled : this.#pool.tryTake();
+          this.#deliver(sink, this.#pool.filled(filled, length));
+          buffer = this.#pool.tryTake();
           return this.#inFlight < REQUESTS_IN_FLIGHT_MAX ? buffer : undefined;
         });
       }
@@ -107,17 +121,10 @@ export class Channel {
       if (this.#ended) break;
       const length = await this.#readOne(buffer);
       if (length === undefined) break;
-      if (!this.#deliverFrom(buffer, length, sink)) buffer = await this.#pool.take();
+      this.#deliver(sink, this.#pool.filled(buffer, length));
+      buffer = await this.#pool.take();
     }
     this.#pool.give(buffer);
-  }
-
-  /** Returns true if `buffer` is free for the next request. */
-  #deliverFrom(buffer: Buffer, length: number, sink: RequestSink): boolean {
-    const isCopied = length <= COPIED_REQUEST_BYTES_MAX;
-    if (isCopied) this.#deliver(sink, Buffer.from(buffer.subarray(0, length)), undefined);
-    else this.#deliver(sink, buffer.subarray(0, length), buffer);
-    return isCopied;
   }
 
   /** Undefined after the last request. */
@@ -151,20 +158,21 @@ export class Channel {
     }
   }
 
-  #deliver(sink: RequestSink, request: Buffer, pooled: Buffer | undefined): void {
+  #deliver(sink: RequestSink, { bytes, borrowed, call }: ReadRequest): void {
     this.#inFlight++;
     let open = true;
-    sink(request, () => {
+    const done = (): void => {
       assert(open, 'a request is done once');
       open = false;
       this.#inFlight--;
-      if (pooled !== undefined) this.#pool.give(pooled);
+      if (borrowed !== undefined) this.#pool.give(borrowed);
       if (this.#resumeReaders.length > 0) {
         const resume = this.#resumeReaders;
         this.#resumeReaders = [];
         for (const reader of resume) reader();
       }
-    });
+    };
+    sink(bytes, done, call);
   }
 
   /** Sends a reply. The first piece starts with the header. Never throws. */

@@ -2,30 +2,31 @@ import { shareListener } from '../../src/base/abort.ts';
 import { deferred } from '../../src/base/async.ts';
 import { asFsError, ERRNO, type ErrnoName, FsError } from '../../src/base/errno.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
+import type { Call } from '../../src/ports/intents.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import type { Profiler } from '../profile/profiler.ts';
 import type { ReplyUpdate } from './attributes/updates.ts';
 import type { Channel } from './channel.ts';
+import { type ContextComponents, startHandlers } from './handlers/context.ts';
 import type { Answer, HandlerContext } from './handlers/handler.ts';
 import { HANDLERS } from './handlers/table.ts';
 import { type InterruptPolicy, immediateInterrupts, type PendingRequest } from './interrupts.ts';
-import { type KernelCaches, startKernelCaches } from './kernel-caches.ts';
-import { type Validities, validityOf } from './protocol/attributes.ts';
-import { INIT_FLAG, INIT_FLAG2, OPCODE, opcodeName } from './protocol/constants.ts';
+import type { KernelCaches } from './kernel-caches.ts';
+import { OPCODE, opcodeName } from './protocol/constants.ts';
 import { decodeBatchForget, decodeForget } from './protocol/entries.ts';
 import { decodeHeader, encodeError, finishReply, peekUnique, type RequestHeader } from './protocol/header.ts';
 import {
   decodeInit,
   encodeInit,
-  hasAccessLists,
+  type Features,
   type InitOptions,
   type Negotiated,
   negotiate,
 } from './protocol/init.ts';
 import { mayWait } from './protocol/locks.ts';
-import { encodeStore } from './protocol/notices.ts';
 import { bytesOf, MalformedRequest, type RequestReader } from './protocol/wire.ts';
 import { RequestProfile } from './request-profile.ts';
+import { resumeKernelCaches } from './takeover/resume-caches.ts';
 
 type OpenRequest = PendingRequest & { readonly header: RequestHeader; readonly update: ReplyUpdate };
 
@@ -45,11 +46,8 @@ export interface DispatcherOptions {
   readonly attrTimeoutMs: number;
 }
 
-export interface DispatcherComponents {
-  readonly channel: Pick<Channel, 'reply'>;
-  readonly fileSystem: FileSystem;
+export interface DispatcherComponents extends ContextComponents {
   readonly logger: Logger;
-  readonly caches: KernelCaches;
   /** Default: an interrupted request ends at once. */
   readonly interrupts?: InterruptPolicy;
   readonly profiler?: Profiler | undefined;
@@ -69,16 +67,15 @@ export class Dispatcher {
   readonly #caches: KernelCaches;
   readonly #interrupts: InterruptPolicy;
   readonly #options: DispatcherOptions;
-  readonly #validities: Validities;
   readonly #pending = new Map<number, OpenRequest>();
   readonly #profile: RequestProfile | undefined;
   readonly #idleWaiters: (() => void)[] = [];
   /** Controllers of requests that were not interrupted. A new one costs as much as a lookup. */
   readonly #controllers: AbortController[] = [];
   #context: HandlerContext | undefined;
-  readonly #initialized = deferred<Negotiated>();
+  readonly #initialized = deferred<Negotiated & Features>();
   /** Resolves once the protocol is negotiated with the kernel. Rejects if that fails. */
-  readonly initialized: Promise<Negotiated> = this.#initialized.promise;
+  readonly initialized: Promise<Negotiated & Features> = this.#initialized.promise;
 
   constructor(components: DispatcherComponents, options: DispatcherOptions) {
     this.#channel = components.channel;
@@ -89,12 +86,18 @@ export class Dispatcher {
       components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
     this.#caches = components.caches;
     this.#options = options;
-    this.#validities = {
-      entry: validityOf(0),
-      attr: validityOf(options.attrTimeoutMs),
-    };
     // The rejection must not count as unhandled, even if the caller does not wait for it any more.
     this.initialized.catch(() => {});
+  }
+
+  /** Continues a connection that an earlier worker has negotiated. */
+  resume(features: Features): void {
+    this.#context = { ...this.#start(features), resumed: resumeKernelCaches(this.#caches, this.#fileSystem) };
+  }
+
+  #start(features: Features): HandlerContext {
+    const components = { channel: this.#channel, fileSystem: this.#fileSystem, caches: this.#caches };
+    return startHandlers(components, features, this.#options.attrTimeoutMs);
   }
 
   /** Interrupts all pending requests, since no caller waits for them any more. */
@@ -109,13 +112,14 @@ export class Dispatcher {
   }
 
   /** Handles one request. A RequestSink. */
-  receive(bytes: Buffer, done: () => void): void {
+  receive(bytes: Buffer, done: () => void, call?: Call): void {
     let header: RequestHeader;
     let body: RequestReader;
     try {
       ({ header, body } = decodeHeader(bytes));
     } catch (error) {
       this.#refuseUndecodable(bytes, error);
+      call?.answered();
       done();
       return;
     }
@@ -123,19 +127,19 @@ export class Dispatcher {
       case OPCODE.FORGET:
       case OPCODE.BATCH_FORGET:
         this.#forget(header, body);
-        done();
-        return;
+        break;
       case OPCODE.INTERRUPT:
         this.#interrupt(header, body);
-        done();
-        return;
+        break;
       case OPCODE.INIT:
         this.#init(header, body);
-        done();
-        return;
+        break;
       default:
-        this.#answer(header, body, done);
+        this.#answer(header, body, done, call);
+        return;
     }
+    call?.answered();
+    done();
   }
 
   #refuseUndecodable(bytes: Buffer, error: unknown): void {
@@ -148,24 +152,12 @@ export class Dispatcher {
     try {
       const request = decodeInit(body);
       const negotiated = negotiate(request, this.#options.init);
-      if (negotiated !== undefined) {
-        startKernelCaches(this.#caches, request.minor);
-        this.#context = {
-          ...this.#caches,
-          fileSystem: this.#fileSystem,
-          validities: this.#validities,
-          clearsSuidSgid: (negotiated.flags & INIT_FLAG.HANDLE_KILLPRIV_V2) !== 0,
-          accessLists: hasAccessLists(negotiated),
-          hasCoherentDirectIo: (negotiated.flags2 & INIT_FLAG2.DIRECT_IO_ALLOW_MMAP) !== 0,
-          directHandles: new Set(),
-          storePages: (ino, content) =>
-            this.#channel.reply([encodeStore(ino, bytesOf(content)), ...content]) === 'delivered',
-        };
-      }
       this.#channel.reply([finishReply(encodeInit(negotiated, this.#options.init), header.unique)]);
       if (negotiated === undefined) return;
-      this.#logger.info({ kernelMinor: request.minor, ...negotiated }, 'FUSE connection negotiated');
-      this.#initialized.resolve(negotiated);
+      const features = { kernelMinor: request.minor, ...negotiated };
+      this.#context = this.#start(features);
+      this.#logger.info(features, 'FUSE connection negotiated');
+      this.#initialized.resolve(features);
     } catch (error) {
       this.#channel.reply([encodeError(header.unique, ERRNO.EPROTO)]);
       this.#initialized.reject(error);
@@ -177,6 +169,7 @@ export class Dispatcher {
       const isSingle = header.opcode === OPCODE.FORGET;
       const all = isSingle ? [{ nodeId: header.nodeId, count: decodeForget(body) }] : decodeBatchForget(body);
       for (const { nodeId, count } of all) {
+        this.#caches.inherited?.forgotten(nodeId);
         this.#fileSystem.forget(this.#caches.moved.forgotten(nodeId, count), count);
       }
     } catch (error) {
@@ -200,7 +193,7 @@ export class Dispatcher {
     else this.#interrupts.interrupt(request, () => this.#pending.get(interrupted) === request);
   }
 
-  #answer(header: RequestHeader, body: RequestReader, done: () => void): void {
+  #answer(header: RequestHeader, body: RequestReader, done: () => void, call: Call | undefined): void {
     const controller = this.#controllers.pop() ?? newController();
     const isAwaited = !IN_BACKGROUND.has(header.opcode);
     const update = this.#caches.updates.begin(header.pid, isAwaited);
@@ -208,13 +201,13 @@ export class Dispatcher {
     this.#profile?.begin(header);
     try {
       const waitsForLock = header.opcode === OPCODE.SETLKW && mayWait(body);
-      const answer = this.#handle(header, body, controller.signal, update);
+      const answer = this.#handle(header, body, controller.signal, update, call);
       if (answer instanceof Promise) {
         // A lock waiter must not count towards the channel's limit: the unlock that ends its wait
         // has to be read. Its handler has decoded the request.
         if (waitsForLock) done();
         const request = { header, update, pid: header.pid, controller, untilSignal: waitsForLock };
-        void this.#answerLater(request, answer, waitsForLock ? () => {} : done);
+        void this.#answerLater(request, answer, waitsForLock ? () => {} : done, call);
         return;
       }
       this.#deliver(header, answer);
@@ -222,12 +215,18 @@ export class Dispatcher {
       this.#deliver(header, this.#errnoOf(error, header));
     }
     update.sent();
+    call?.answered();
     this.#controllers.push(controller);
     done();
   }
 
   /** Never rejects. */
-  async #answerLater(request: OpenRequest, answer: Promise<Answer>, done: () => void): Promise<void> {
+  async #answerLater(
+    request: OpenRequest,
+    answer: Promise<Answer>,
+    done: () => void,
+    call?: Call,
+  ): Promise<void> {
     const { header, controller } = request;
     const { unique } = header;
     this.#pending.set(unique, request);
@@ -238,6 +237,7 @@ export class Dispatcher {
       this.#deliver(header, this.#errnoOf(error, header));
     } finally {
       request.update.sent();
+      call?.answered();
       this.#pending.delete(unique);
       done();
       while (this.#pending.size === 0 && this.#idleWaiters.length > 0) this.#idleWaiters.pop()?.();
@@ -249,6 +249,7 @@ export class Dispatcher {
     body: RequestReader,
     signal: AbortSignal,
     update: ReplyUpdate,
+    call: Call | undefined,
   ): Answer | Promise<Answer> {
     const handler = HANDLERS.get(header.opcode);
     // Frequent: the kernel passes on each isatty(3) as an IOCTL.
@@ -256,8 +257,10 @@ export class Dispatcher {
     const context = this.#context;
     if (context === undefined) throw new MalformedRequest('request before INIT');
     const { uid, gid, pid, nodeId } = header;
-    const ctx = { caller: { uid, gid, pid }, signal };
-    return handler({ ino: context.moved.inoOf(nodeId), nodeId, ctx, body, update }, context);
+    const ctx = { caller: { uid, gid, pid }, signal, call };
+    const ino = context.moved.inoOf(nodeId);
+    if (context.attributes.adopt(ino)) context.inherited?.pin(ino);
+    return handler({ ino, nodeId, ctx, body, update }, context);
   }
 
   #deliver(header: RequestHeader, reply: Answer): void {

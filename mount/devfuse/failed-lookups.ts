@@ -19,9 +19,15 @@ export class FailedLookups {
   /** Every name for which the kernel may have a dentry. */
   readonly #names = new BloomFilter(FILTER_BITS, FILTER_HASHES);
   #harmless: ErrnoName = 'ENOMEM';
+  #isInherited = false;
 
   start(kernelMinor: number): void {
     if (kernelMinor >= EINTR_FUSE_MINOR_MIN) this.#harmless = 'EINTR';
+  }
+
+  /** An earlier worker may have told the kernel any name. */
+  inherit(): void {
+    this.#isInherited = true;
   }
 
   /** The kernel learns of an existing name. */
@@ -31,6 +37,7 @@ export class FailedLookups {
 
   /** Undefined: the error may be passed on as it is. */
   substitute(entry: Entry, code: ErrnoName): ErrnoName | undefined {
-    return NO_ANSWER.has(code) && this.#names.test(keyOf(entry)) ? this.#harmless : undefined;
+    if (!NO_ANSWER.has(code)) return undefined;
+    return this.#isInherited || this.#names.test(keyOf(entry)) ? this.#harmless : undefined;
   }
 }

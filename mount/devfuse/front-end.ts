@@ -1,10 +1,7 @@
 import { endianness } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
 import { deferred, settlesWithin } from '../../src/base/async.ts';
-import type { Timers } from '../../src/ports/clock.ts';
 import type { PollDevice } from '../../src/ports/device-poller.ts';
-import type { FileSystem } from '../../src/ports/file-system.ts';
-import type { Logger } from '../../src/ports/logger.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags, StopOptions } from '../front-end.ts';
 import { mountOn } from '../guard/mount-on.ts';
 import { setMountFlags } from '../mount-flags.ts';
@@ -18,56 +15,42 @@ import {
   mountPointsOf,
   umountPath,
 } from '../mount-point.ts';
-import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
 import { ownUid } from '../user-folder.ts';
-import { Channel } from './channel.ts';
+import { Connection, type ConnectionComponents, type ConnectionOptions } from './connection.ts';
 import { KernelDevice } from './device.ts';
-import { Dispatcher } from './dispatcher.ts';
-import { GracefulInterrupts } from './interrupts.ts';
-import type { InvalidationQueue } from './invalidation-queue.ts';
-import { kernelCaches } from './kernel-caches.ts';
 import { mountKernel, raiseReadahead } from './kernel-mount.ts';
-import {
-  CONGESTION_THRESHOLD,
-  CONNECTION_END_MS_MAX,
-  MAX_BACKGROUND,
-  MAX_READAHEAD_BYTES,
-  MAX_WRITE_BYTES,
-  READERS_DEFAULT,
-} from './limits.ts';
-import { REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
+import { CONNECTION_END_MS_MAX, MAX_READAHEAD_BYTES, MAX_WRITE_BYTES } from './limits.ts';
 import { mountAsUser } from './user-mount.ts';
 
-export interface DevfuseComponents {
-  readonly fileSystem: FileSystem;
-  readonly logger: Logger;
-  readonly timers: Timers;
-  readonly profiler?: Profiler;
-  /** Default: threads of the pool wait for requests. */
-  readonly pollDevice?: PollDevice;
-  /** See InterruptComponents. */
-  readonly hasLeader?: () => boolean;
+/** A mounted FUSE device, which outlives its worker while another process holds `fd`. */
+export interface KernelConnection {
+  readonly fd: number;
+  /** The mount point without symbolic links. */
+  readonly directory: string;
+  /** As `major:minor`. */
+  readonly deviceNumber: string;
+  readonly allowOther: boolean;
 }
 
-export interface DevfuseOptions extends MountFlags {
+export interface DevfuseComponents extends ConnectionComponents {
+  /** Default: threads of the pool wait for requests. */
+  readonly pollDevice?: PollDevice;
+  /** Called by `start` when a new mount answers at its final place. A rejection unmounts it. */
+  readonly onAttached?: ((connection: KernelConnection) => Promise<void>) | undefined;
+}
+
+export interface DevfuseOptions extends MountFlags, ConnectionOptions {
   readonly directory: string;
   /** Default `ringfs`. */
   readonly fsName?: string;
   /** Give other users access. Default: true for root. The kernel checks permissions. */
   readonly allowOther?: boolean;
-  /** Default 1,000. Notices report changes by other clients earlier. */
-  readonly attrTimeoutMs?: number;
   /**
-   * Threads of libuv's pool that wait for requests, if EventLoopReader is not available. Default 2.
-   * UV_THREADPOOL_SIZE must leave threads for other work.
+   * Continue this mount, with the inherited `memory`. Its last worker must have ended at least
+   * NAMES_EXPIRY_MS before the file system has resumed its session.
    */
-  readonly readers?: number;
-  /**
-   * Pass locks to the file system. Otherwise the kernel keeps them for this mount alone. Default
-   * false.
-   */
-  readonly remoteLocks?: boolean;
+  readonly inherited?: KernelConnection | undefined;
   /** Default `off`. Only for root. */
   readonly fuseblk?: FuseblkChoice;
   /** For other processes of this machine: further mounts, and `ringfs warmup`. */
@@ -89,6 +72,8 @@ export class DevfuseFrontEnd implements FrontEnd {
   /** The kernel has ended the connection, and may give the device number to another mount. */
   #ended = false;
   #allowOther = false;
+  #fd: number | undefined;
+  #takeoverLimit: string | undefined;
 
   constructor(components: DevfuseComponents, options: DevfuseOptions) {
     this.#components = components;
@@ -103,14 +88,44 @@ export class DevfuseFrontEnd implements FrontEnd {
     return this.#allowOther;
   }
 
+  /** Why `memory` does not let a successor take over. Known after `start`. */
+  get takeoverLimit(): string | undefined {
+    return this.#takeoverLimit;
+  }
+
+  /** Also throws TakeoverError, if the inherited state is damaged. */
   async start(): Promise<void> {
     assert(this.#directory === undefined, 'a front end is started once');
     assert(endianness() === 'LE', 'the FUSE codec is for little-endian machines');
-    const { directory: requested } = this.#options;
+    const { directory: requested, inherited } = this.#options;
+    const hasPredecessor = this.#components.memory?.intents.isInherited === true;
+    assert(hasPredecessor === (inherited !== undefined), 'a connection is inherited with its memory');
+    if (inherited !== undefined) return await this.#takeOver(inherited);
     await checkFuseDevice();
     const { logger } = this.#components;
     this.#directory = await mountOn(requested, this.#options, (at) => this.#startAt(at), logger);
+    await this.#announce();
     logger.info({ directory: this.#directory }, 'mounted');
+  }
+
+  async #takeOver({ fd, directory, deviceNumber, allowOther }: KernelConnection): Promise<void> {
+    this.#directory = directory;
+    this.#deviceNumber = deviceNumber;
+    this.#allowOther = allowOther;
+    this.#serve(new KernelDevice(fd, this.#components.pollDevice));
+    await this.#record(directory, deviceNumber);
+  }
+
+  async #announce(): Promise<void> {
+    const { directory, allowOther } = this;
+    const [fd, deviceNumber] = [defined(this.#fd, 'the device'), this.#deviceNumber];
+    try {
+      if (deviceNumber === undefined) this.#takeoverLimit ??= '/proc does not show the mount';
+      else await this.#components.onAttached?.({ fd, directory, deviceNumber, allowOther });
+    } catch (error) {
+      await umountPath(directory, { force: true });
+      throw error;
+    }
   }
 
   async #startAt(directory: string): Promise<void> {
@@ -118,9 +133,10 @@ export class DevfuseFrontEnd implements FrontEnd {
     const device = await this.#attach(directory, isRoot);
     this.#directory = directory;
     await this.#record(directory);
-    const dispatcher = this.#serve(device);
+    const connection = this.#serve(device);
     try {
-      await dispatcher.initialized;
+      await connection.initialized();
+      this.#takeoverLimit = connection.takeoverLimit;
       if (isRoot && this.#options.readOnly === true) await setMountFlags(directory, this.#options);
     } catch (error) {
       await umountPath(directory, { force: true });
@@ -155,9 +171,9 @@ export class DevfuseFrontEnd implements FrontEnd {
    * Records that this process serves the mount. Never rejects, because the record only matters if
    * this process is killed at a bad moment.
    */
-  async #record(directory: string): Promise<void> {
+  async #record(directory: string, known?: string): Promise<void> {
     try {
-      this.#deviceNumber = (await findMount(directory))?.device;
+      this.#deviceNumber = known ?? (await findMount(directory))?.device;
       if (this.#deviceNumber !== undefined) await recordServing(this.#deviceNumber, this.#options.served);
     } catch (error) {
       this.#components.logger.debug(
@@ -168,47 +184,18 @@ export class DevfuseFrontEnd implements FrontEnd {
   }
 
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
-  #serve(device: KernelDevice): Dispatcher {
-    const { fileSystem, logger, timers, profiler } = this.#components;
-    const interrupts = new GracefulInterrupts(this.#components);
-    const channel = new Channel(
-      { device, logger },
-      {
-        readers: this.#options.readers ?? READERS_DEFAULT,
-        requestBytesMax: MAX_WRITE_BYTES + REQUEST_OVERHEAD_BYTES,
-      },
-    );
-    const caches = kernelCaches({ channel, fileSystem, timers });
-    const dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts, caches, profiler },
-      {
-        init: {
-          maxWriteBytes: MAX_WRITE_BYTES,
-          maxReadaheadBytes: MAX_READAHEAD_BYTES,
-          maxBackground: MAX_BACKGROUND,
-          congestionThreshold: CONGESTION_THRESHOLD,
-          remoteLocks: this.#options.remoteLocks ?? false,
-          ownPermissions: fileSystem.access !== undefined,
-        },
-        attrTimeoutMs: this.#options.attrTimeoutMs ?? 1000,
-      },
-    );
-    void this.#run(device, channel, dispatcher, caches.notices);
-    return dispatcher;
+  #serve(device: KernelDevice): Connection {
+    const connection = new Connection(device, this.#components, this.#options);
+    this.#fd = device.fd;
+    void this.#run(device, connection);
+    return connection;
   }
 
-  async #run(
-    device: KernelDevice,
-    channel: Channel,
-    dispatcher: Dispatcher,
-    invalidations: InvalidationQueue,
-  ): Promise<void> {
-    const outcome = await channel.run((request, done) => dispatcher.receive(request, done));
+  async #run(device: KernelDevice, connection: Connection): Promise<void> {
+    const outcome = await connection.run();
     this.#ended = outcome === 'ended';
-    dispatcher.connectionEnded();
     if (outcome === 'failed') await this.#abandon();
-    await dispatcher.idle();
-    await invalidations.idle();
+    await connection.drain();
     if (this.#deviceNumber !== undefined) await forgetServing(this.#deviceNumber);
     device.close();
     this.#components.logger.info({ directory: this.#directory }, 'unmounted');

@@ -1,3 +1,7 @@
+import type { IntentLog } from '../../src/client/intents/intent-log.ts';
+import { KeyedRecords } from '../../src/client/intents/keyed-records.ts';
+import { IntentKind } from '../../src/gen/ringfs/v1/intents.ts';
+import { DirectHandleIntent } from '../../src/gen/ringfs/v1/kernel_intents.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
@@ -13,6 +17,7 @@ import { KernelNames } from './kernel-names.ts';
 import { NAMES_FUSE_MINOR_MIN } from './limits.ts';
 import { MovedDirectories } from './moved-directories.ts';
 import { ProvisionalAttributes } from './provisional-attributes.ts';
+import type { InheritedInodes } from './takeover/inherited-inodes.ts';
 
 /** What the mount knows about the caches of the kernel, and the notices that keep them right. */
 export interface KernelCaches {
@@ -26,6 +31,9 @@ export interface KernelCaches {
   readonly pages: AppendedPages;
   readonly inodes: KernelInodes;
   readonly notices: InvalidationQueue;
+  /** Open files that bypass the page cache. */
+  readonly directHandles: KeyedRecords<DirectHandleIntent>;
+  readonly inherited: InheritedInodes | undefined;
 }
 
 interface KernelCachesComponents {
@@ -33,15 +41,17 @@ interface KernelCachesComponents {
   readonly fileSystem: FileSystem;
   readonly timers: Timers;
   readonly progress?: ThreadProgress;
+  readonly intents?: IntentLog | undefined;
+  readonly inherited?: InheritedInodes | undefined;
 }
 
 /** Makes the caches, and lets them follow the changes of other mounts. */
 export function kernelCaches(components: KernelCachesComponents): KernelCaches {
-  const { channel, fileSystem, timers, progress = threadProgress } = components;
+  const { channel, fileSystem, timers, intents, inherited, progress = threadProgress } = components;
   const notices = new InvalidationQueue({ channel, timers });
-  const attributes = new KernelAttributes({ timers, notices });
+  const attributes = new KernelAttributes({ timers, notices }, inherited);
   const names = new KernelNames(timers, progress);
-  const inodes = new KernelInodes({ channel, timers });
+  const inodes = new KernelInodes({ channel, timers, notices, inherited });
   const recalled = (ino: number, dropsPages: boolean): void => {
     attributes.recalled(ino, dropsPages);
     names.recalled(ino);
@@ -53,7 +63,7 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
       for (const { ino, data } of list) recalled(ino, data);
       if (reset === undefined) return;
       names.recalledAll(reset.isUnchanged);
-      notices.sweep(reset.inos, (ino) => attributes.sweep(ino));
+      notices.sweep(inherited?.before(reset.inos) ?? reset.inos, (ino) => attributes.sweep(ino));
     },
     () => attributes.beforeLock().then(() => notices.idle()),
   );
@@ -63,11 +73,16 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
     provisional: new ProvisionalAttributes((ino) => attributes.expire(ino)),
     grown: new GrownFiles({ attributes, channel, fileSystem, names, notices }),
     names,
-    moved: new MovedDirectories((ino) => recalled(ino, false)),
+    moved: new MovedDirectories((ino) => recalled(ino, false), intents),
     lookups: new FailedLookups(),
     pages: new AppendedPages({ channel, timers }),
     inodes,
     notices,
+    directHandles: new KeyedRecords(
+      intents?.table(IntentKind.DIRECT_HANDLE, DirectHandleIntent),
+      ({ handle }) => handle,
+    ),
+    inherited,
   };
 }
 

@@ -4,9 +4,11 @@ import { isDirectory } from '../../src/base/posix.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { Entry, KernelControl } from '../../src/ports/file-system.ts';
+import type { Notices } from './attributes/page-notices.ts';
 import type { Channel } from './channel.ts';
 import { DentryTable } from './dentry-table.ts';
 import { encodeInvalEntry, encodePrune } from './protocol/notices.ts';
+import type { InheritedInodes } from './takeover/inherited-inodes.ts';
 
 /** From Linux 6.16 on, munmap(2) waits for the answers to its WRITE requests. */
 const AWAITED_PAGES_FUSE_MINOR_MIN = 44;
@@ -18,6 +20,8 @@ const EVICTION_WAIT_MS_MAX = 200;
 interface KernelInodesComponents {
   readonly channel: Pick<Channel, 'notify'>;
   readonly timers: Pick<Timers, 'after' | 'sleep'>;
+  readonly notices: Pick<Notices, 'dropAttributes'>;
+  readonly inherited?: InheritedInodes | undefined;
 }
 
 /**
@@ -71,6 +75,18 @@ export class KernelInodes implements KernelControl {
     return this.#canPrune || this.#dentries.knows(ino);
   }
 
+  isInherited(ino: Ino): boolean {
+    return this.#c.inherited?.has(ino) === true;
+  }
+
+  holdsInherited(ino: Ino): boolean {
+    const { inherited, notices } = this.#c;
+    if (inherited?.has(ino) !== true || !(this.canEvict(ino) || inherited.isPinned(ino))) return false;
+    if (notices.dropAttributes(ino)) return true;
+    inherited.forgotten(ino);
+    return false;
+  }
+
   async evict(inos: readonly Ino[]): Promise<void> {
     const { channel, timers } = this.#c;
     for (const ino of inos) if (this.#dentries.knows(ino)) this.#doomed.add(ino);
@@ -80,6 +96,8 @@ export class KernelInodes implements KernelControl {
     });
     await settlesWithin(this.#dropping, EVICTION_WAIT_MS_MAX, timers);
     await this.#readRequests();
+    // A successor has no names, so it could not tell these inodes from cached ones.
+    for (const ino of inos) if (this.#dentries.knows(ino)) this.#c.inherited?.pin(ino);
   }
 
   queuedPages(): Promise<void> | undefined {

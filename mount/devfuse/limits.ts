@@ -58,6 +58,8 @@ export const LISTING_PAUSE_MS = 1_000;
 export const LISTING_THREADS_MAX = 256;
 /** The kernel rounds times up to its ticks. */
 export const NAME_VALIDITY_MARGIN_MS = 20;
+/** A successor waits so long after its predecessor's end. The kernel then has no valid name. */
+export const NAMES_EXPIRY_MS = WALK_NAME_VALIDITY_MS + 2 * NAME_VALIDITY_MARGIN_MS;
 /** Interval at which threads that got such names are looked at, and while a program waits. */
 export const NAME_SWEEP_MS = 20;
 export const NAME_POLL_MS = 2;

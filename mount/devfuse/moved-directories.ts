@@ -1,6 +1,10 @@
 import type { Ino } from '../../src/base/ids.ts';
 import { LruMap } from '../../src/base/lru-map.ts';
 import { SetMap } from '../../src/base/set-map.ts';
+import type { IntentLog } from '../../src/client/intents/intent-log.ts';
+import { KeyedRecords } from '../../src/client/intents/keyed-records.ts';
+import { IntentKind } from '../../src/gen/ringfs/v1/intents.ts';
+import { AliasIntent } from '../../src/gen/ringfs/v1/kernel_intents.ts';
 
 /** Directories whose place in the kernel is remembered. */
 const PLACES_MAX = 131_072;
@@ -38,7 +42,7 @@ export class MovedDirectories {
   /** The parent of each directory in the kernel, by node ids. Null: it is in doubt. */
   readonly #parents = new LruMap<number, number | null>(PLACES_MAX);
   /** By node id, until the kernel forgets it. */
-  readonly #aliases = new Map<number, { readonly ino: Ino; lookups: number }>();
+  readonly #aliases: KeyedRecords<AliasIntent>;
   readonly #aliasesOf = new SetMap<number, number>();
   /** By thread. */
   readonly #attempts = new LruMap<number, Attempt>(THREADS_MAX);
@@ -46,8 +50,15 @@ export class MovedDirectories {
   #given = 0;
 
   /** `onAlias` must drop what the kernel keeps of the directory. */
-  constructor(onAlias: (ino: Ino) => void) {
+  constructor(onAlias: (ino: Ino) => void, intents?: IntentLog) {
     this.#onAlias = onAlias;
+    this.#aliases = new KeyedRecords(intents?.table(IntentKind.ALIAS, AliasIntent), ({ node }) => node);
+    for (const { node, ino, parent } of this.#aliases.values().sort((a, b) => a.node - b.node)) {
+      this.#aliasesOf.add(ino, node);
+      this.#parents.set(ino, null);
+      this.#parents.set(node, parent ?? null);
+      this.#given = node - ALIAS_FIRST + 1;
+    }
   }
 
   /**
@@ -68,7 +79,7 @@ export class MovedDirectories {
   nodeFor(place: Place, thread: number): number {
     const node = this.#nodeAt(place) ?? this.#move(place, thread);
     const alias = this.#aliases.get(node);
-    if (alias !== undefined) alias.lookups++;
+    if (alias !== undefined) this.#aliases.put({ ...alias, lookups: alias.lookups + 1 });
     return node;
   }
 
@@ -79,7 +90,7 @@ export class MovedDirectories {
     const hasMoved = !attempt.hasFailed && node === attempt.node;
     // Another thread may have got an alias at this place.
     const isFree = hasMoved && this.#nodeAt({ ino: this.inoOf(node), parent: attempt.parent }) === undefined;
-    if (isFree) this.#parents.set(node, attempt.parent);
+    if (isFree) this.#place(node, attempt.parent);
     if (hasMoved || !isOfWalk) this.#attempts.delete(thread);
   }
 
@@ -88,25 +99,31 @@ export class MovedDirectories {
     if (to === from.parent) return;
     const node = this.#nodeAt(from);
     const displaced = this.#nodeAt({ ino: from.ino, parent: to });
-    if (displaced !== undefined) this.#parents.set(displaced, null);
-    if (node !== undefined) this.#parents.set(node, to);
+    if (displaced !== undefined) this.#place(displaced, null);
+    if (node !== undefined) this.#place(node, to);
   }
 
   inoOf(node: number): Ino {
-    return (node < ALIAS_FIRST ? undefined : this.#aliases.get(node)?.ino) ?? (node as Ino);
+    return ((node < ALIAS_FIRST ? undefined : this.#aliases.get(node)?.ino) ?? node) as Ino;
   }
 
   /** The inode whose references a FORGET drops. */
   forgotten(node: number, lookups: number): Ino {
     const alias = node < ALIAS_FIRST ? undefined : this.#aliases.get(node);
     if (alias === undefined) return node as Ino;
-    alias.lookups -= lookups;
-    if (alias.lookups <= 0) {
+    if (alias.lookups > lookups) this.#aliases.put({ ...alias, lookups: alias.lookups - lookups });
+    else {
       this.#aliases.delete(node);
       this.#aliasesOf.remove(alias.ino, node);
       this.#parents.delete(node);
     }
-    return alias.ino;
+    return alias.ino as Ino;
+  }
+
+  #place(node: number, parent: number | null): void {
+    this.#parents.set(node, parent);
+    const alias = this.#aliases.get(node);
+    if (alias !== undefined) this.#aliases.put({ ...alias, parent: parent ?? undefined });
   }
 
   /** Oldest first. */
@@ -124,7 +141,7 @@ export class MovedDirectories {
     const attempt = this.#attempts.peek(thread);
     if (attempt?.node === node && attempt.parent === parent) attempt.hasFailed = true;
     if (attempt?.hasFailed === true || this.#contains(node, parent)) return this.#addAlias(place);
-    this.#parents.set(node, null);
+    this.#place(node, null);
     this.#attempts.set(thread, { node, parent, hasFailed: false });
     return node;
   }
@@ -143,7 +160,7 @@ export class MovedDirectories {
     let node: number;
     do node = ALIAS_FIRST + (this.#given++ % ALIASES_MAX);
     while (this.#aliases.has(node));
-    this.#aliases.set(node, { ino, lookups: 0 });
+    this.#aliases.put({ node, ino, lookups: 0, parent });
     this.#aliasesOf.add(ino, node);
     this.#parents.set(node, parent);
     this.#onAlias(ino);

@@ -2,6 +2,7 @@ import { assert } from '../../../src/base/assert.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { LruMap } from '../../../src/base/lru-map.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { InheritedInodes } from '../takeover/inherited-inodes.ts';
 import { CachedInode, UNKNOWN } from './cached-inode.ts';
 import type { NoticeComponents } from './page-notices.ts';
 import { Revalidation } from './revalidation.ts';
@@ -27,15 +28,30 @@ export class KernelAttributes {
   readonly #c: NoticeComponents;
   readonly #inodes = new LruMap<number, CachedInode>(INODES_MAX);
   readonly #busy = new LruMap<number, CachedInode>(BUSY_FILES_MAX);
+  readonly #inherited: InheritedInodes | undefined;
   #resets = 0;
   #locks = 0;
 
-  constructor(components: NoticeComponents) {
+  constructor(components: NoticeComponents, inherited?: InheritedInodes) {
     this.#c = components;
+    this.#inherited = inherited;
     // The kernel begins with mode 0 for the root.
     const root = new CachedInode(ROOT_INO, 0);
     root.revalidation = new Revalidation(components, root, this.#locks);
     this.#inodes.set(ROOT_INO, root);
+  }
+
+  /** Begins to track an inherited inode, whose values are unknown. False: there is no need. */
+  adopt(ino: number): boolean {
+    if (this.#inherited?.has(ino) !== true || this.#inodes.has(ino)) return false;
+    const inode = new CachedInode(ino, this.#resets);
+    inode.hasPages = true;
+    // An earlier worker may have granted a lock, and withheld a notice.
+    inode.revalidation = new Revalidation(this.#c, inode, UNKNOWN);
+    inode.revalidation.change();
+    inode.revalidation.owesNotice = true;
+    this.#inodes.set(ino, inode);
+    return true;
   }
 
   /** The lease on the inode ends. Must be called before the recall is confirmed. */
@@ -230,6 +246,7 @@ export class KernelAttributes {
   }
 
   #find(ino: number): CachedInode | undefined {
+    this.adopt(ino);
     const inode = this.#inodes.get(ino);
     if (inode !== undefined && inode.resets !== this.#resets) this.recalled(ino, false);
     inode?.revalidation?.settle();

@@ -51,7 +51,9 @@ export function openFlags(opened: OpenResult, flags: number, context: HandlerCon
   const direct = context.hasCoherentDirectIo
     ? appends || opened.directIo
     : appends && (flags & O_ACCMODE) === O_WRONLY;
-  if (direct) context.directHandles.add(opened.handle);
+  if (direct) context.directHandles.put({ handle: opened.handle });
+  // An earlier run of the request may have chosen otherwise.
+  else context.directHandles.delete(opened.handle);
   return (
     (direct ? FOPEN.DIRECT_IO : 0) |
     (opened.keepCache ? FOPEN.KEEP_CACHE : 0) |
@@ -153,7 +155,13 @@ function writeNow(request: Request, context: HandlerContext, message: WriteMessa
   if (offset + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   provisional.written(ino, handle);
   const append = (openFlags & O_APPEND) !== 0;
-  const options = { fromPageCache, append, unlessSuidSgid: killSuidSgid, pid: ctx.caller.pid };
+  const options = {
+    fromPageCache,
+    append,
+    unlessSuidSgid: killSuidSgid,
+    pid: ctx.caller.pid,
+    call: ctx.call,
+  };
   const route = fromPageCache ? 'cached' : routeOf(handle, context);
   if (route === 'cached') attributes.filled(ino);
   if (!fromPageCache) attributes.changes(ino, request.update, offset + data.length);

@@ -1,7 +1,7 @@
 import type { ErrnoName } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { Pins } from '../../../src/base/pins.ts';
-import type { FileHandle, FileSystem, OpContext } from '../../../src/ports/file-system.ts';
+import type { FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { ReplyUpdate } from '../attributes/updates.ts';
 import type { KernelCaches } from '../kernel-caches.ts';
 import type { Validities } from '../protocol/attributes.ts';
@@ -45,15 +45,15 @@ export interface HandlerContext extends KernelCaches {
   readonly accessLists: boolean;
   /** A write with FOPEN_DIRECT_IO drops the cached pages that it overlaps, see openFlags(). */
   readonly hasCoherentDirectIo: boolean;
-  /** Open files that bypass the page cache. */
-  readonly directHandles: Set<FileHandle>;
+  /** After a takeover: see resumeKernelCaches(). */
+  readonly resumed?: Promise<void>;
   /** Fills the kernel's pages of a file at once. It waits for their locks. False: it has failed. */
   readonly storePages: (ino: Ino, content: readonly Uint8Array[]) => boolean;
 }
 
 /** Only requests that create something contain a umask. */
-export function withUmask({ caller, signal }: OpContext, umask: number): OpContext {
-  return { caller: { uid: caller.uid, gid: caller.gid, pid: caller.pid, umask }, signal };
+export function withUmask({ caller, signal, call }: OpContext, umask: number): OpContext {
+  return { caller: { uid: caller.uid, gid: caller.gid, pid: caller.pid, umask }, signal, call };
 }
 
 /**

@@ -11,8 +11,9 @@ export const getlk: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
 
 const set =
   (wait: boolean): Handler =>
-  async ({ ctx, ino, body }, { fileSystem, grown }) => {
+  async ({ ctx, ino, body }, { fileSystem, grown, resumed }) => {
     const { handle, request } = decodeLock(body);
+    if (resumed !== undefined) await resumed;
     await fileSystem.setlk(ctx, ino, handle, request, wait);
     if (request.type !== 'unlock') await grown.locked(ctx, ino, handle);
     return { message: encodeEmpty() };

@@ -1,5 +1,6 @@
 import { FsError } from '../../../src/base/errno.ts';
 import { isRegular, withoutSuidSgid } from '../../../src/base/posix.ts';
+import { withoutCall } from '../../../src/client/intents/calls.ts';
 import type { FileHandle } from '../../../src/ports/file-system.ts';
 import type { HandlerContext, Request } from './handler.ts';
 
@@ -17,7 +18,7 @@ export const lacksCapability = ({ ino }: Request, { fileSystem }: HandlerContext
 export async function clearCapability({ ctx, ino }: Request, { fileSystem }: HandlerContext): Promise<void> {
   try {
     await fileSystem.getxattr(ctx, ino, CAPABILITY);
-    await fileSystem.removexattr(ctx, ino, CAPABILITY);
+    await fileSystem.removexattr(withoutCall(ctx), ino, CAPABILITY);
   } catch (error) {
     if (!(error instanceof FsError && error.code === 'ENODATA')) throw error;
   }
@@ -35,5 +36,5 @@ export async function clearSuidSgid(
 ): Promise<void> {
   const { mode } = await fileSystem.getattr(ctx, ino, handle);
   if (!isRegular({ mode }) || withoutSuidSgid(mode) === mode) return;
-  await fileSystem.setattr(ctx, ino, { clearSuidSgid: true }, handle);
+  await fileSystem.setattr(withoutCall(ctx), ino, { clearSuidSgid: true }, handle);
 }

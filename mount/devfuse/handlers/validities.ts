@@ -15,6 +15,7 @@ type Asker = Pick<Request, 'ctx' | 'update'>;
 /** Records that the reply has `attr`. Returns whether the kernel may keep it. */
 function tell(ino: number, attr: Attr, { update }: Asker, context: HandlerContext): boolean {
   const { attributes, fileSystem, moved, names, provisional } = context;
+  context.inherited?.told(ino);
   provisional.told(ino);
   const isCurrent = attributes.told(ino, attr, update, fileSystem.isWatched(attr));
   return isCurrent && names.keepsAttributes(ino) && !moved.hasAlias(ino);

@@ -35,6 +35,12 @@ export interface Negotiated {
   readonly maxReadaheadBytes: number;
 }
 
+/** What the handlers must know of the negotiation. */
+export interface Features extends Pick<Negotiated, 'flags' | 'flags2'> {
+  /** The version of FUSE that the kernel has offered. */
+  readonly kernelMinor: number;
+}
+
 /** Pages per request without MAX_PAGES. */
 const MAX_PAGES_DEFAULT = 32;
 

@@ -2,6 +2,7 @@ import { FsError } from '../../base/errno.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { ResultIntent } from '../../gen/ringfs/v1/intents.ts';
 import type { CommitOk } from '../../gen/ringfs/v1/namespace.ts';
+import type { OpContext } from '../../ports/file-system.ts';
 import type { Call, IntentRecord } from '../../ports/intents.ts';
 import type { IntentTable } from './table.ts';
 
@@ -87,3 +88,6 @@ export class Calls {
     this.#inherited.clear();
   }
 }
+
+/** For a side effect of a request that may run twice. Its result must not pass for the request's. */
+export const withoutCall = ({ caller, signal }: OpContext): OpContext => ({ caller, signal });

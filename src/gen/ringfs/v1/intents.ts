@@ -31,6 +31,16 @@ export const IntentKind = {
   LOST_TENURES: 16,
   /** CONNECTION - The messages of these are in kernel_intents.proto. */
   CONNECTION: 32,
+  INBOX: 33,
+  REQUEST: 34,
+  DIRECT_HANDLE: 35,
+  ALIAS: 36,
+  PINNED: 37,
+  COOKIES: 38,
+  LISTING: 39,
+  EXPOSED: 40,
+  PAST_PLACE: 41,
+  PAST_HANDLE: 42,
 } as const;
 
 export type IntentKind = typeof IntentKind[keyof typeof IntentKind];
@@ -54,6 +64,16 @@ export namespace IntentKind {
   export type LOCK_OWNER = typeof IntentKind.LOCK_OWNER;
   export type LOST_TENURES = typeof IntentKind.LOST_TENURES;
   export type CONNECTION = typeof IntentKind.CONNECTION;
+  export type INBOX = typeof IntentKind.INBOX;
+  export type REQUEST = typeof IntentKind.REQUEST;
+  export type DIRECT_HANDLE = typeof IntentKind.DIRECT_HANDLE;
+  export type ALIAS = typeof IntentKind.ALIAS;
+  export type PINNED = typeof IntentKind.PINNED;
+  export type COOKIES = typeof IntentKind.COOKIES;
+  export type LISTING = typeof IntentKind.LISTING;
+  export type EXPOSED = typeof IntentKind.EXPOSED;
+  export type PAST_PLACE = typeof IntentKind.PAST_PLACE;
+  export type PAST_HANDLE = typeof IntentKind.PAST_HANDLE;
 }
 
 /** What the first worker has learned before it mounted. */

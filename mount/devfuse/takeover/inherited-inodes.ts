@@ -1,0 +1,78 @@
+import type { Ino } from '../../../src/base/ids.ts';
+import { O_ACCMODE, O_RDONLY } from '../../../src/base/posix.ts';
+import type { IntentLog } from '../../../src/client/intents/intent-log.ts';
+import { KeyedRecords } from '../../../src/client/intents/keyed-records.ts';
+import { HandleIntent, IntentKind } from '../../../src/gen/ringfs/v1/intents.ts';
+import { PinnedIntent } from '../../../src/gen/ringfs/v1/kernel_intents.ts';
+import type { FileHandle } from '../../../src/ports/file-system.ts';
+import type { SharedMemory } from '../../../src/ports/shared-memory.ts';
+import { InodeFilter } from './inode-filter.ts';
+
+/** Their records fit into a segment of the log. */
+const PINNED_MAX = 32_768;
+
+export interface InheritedFile {
+  readonly ino: Ino;
+  readonly handle: FileHandle;
+  readonly isWritable: boolean;
+}
+
+/**
+ * The inodes that the kernel has got from earlier workers, and those that it gets for later ones.
+ * Lookup counts cannot pass, because a count and its reply do not change in one step.
+ */
+export class InheritedInodes {
+  /** The files that were open at the takeover. */
+  readonly files: readonly InheritedFile[];
+  readonly #open: Set<number>;
+  readonly #shared: InodeFilter;
+  /** Undefined in the first worker. */
+  readonly #inherited: InodeFilter | undefined;
+  readonly #pinned: KeyedRecords<PinnedIntent>;
+
+  /** Throws TakeoverError. */
+  constructor({ shared, intents }: { readonly shared: SharedMemory; readonly intents: IntentLog }) {
+    this.#shared = intents.isInherited ? InodeFilter.open(shared) : InodeFilter.create(shared);
+    this.#inherited = intents.isInherited ? this.#shared.copy() : undefined;
+    this.#pinned = new KeyedRecords(intents.table(IntentKind.PINNED, PinnedIntent), ({ ino }) => ino);
+    const handles = intents.table(IntentKind.HANDLE, HandleIntent).inherited();
+    this.files = handles.flatMap(({ value: { ino, handle, flags } }) =>
+      flags === undefined ? [] : { ino: ino as Ino, handle, isWritable: (flags & O_ACCMODE) !== O_RDONLY },
+    );
+    this.#open = new Set(this.files.map(({ ino }) => ino));
+  }
+
+  /** Whether the kernel has the inode from an earlier worker. Certain only if it is open or pinned. */
+  has(ino: number): boolean {
+    if (this.#inherited === undefined) return false;
+    return this.#inherited.has(ino) || this.#open.has(ino) || this.#pinned.has(ino);
+  }
+
+  /** A reply has the inode. */
+  told(ino: number): void {
+    this.#shared.add(ino);
+  }
+
+  /** The kernel uses the inode without a name, as for a working directory or a bind mount. */
+  pin(ino: number): void {
+    if (!this.#pinned.has(ino) && this.#pinned.size < PINNED_MAX) this.#pinned.put({ ino });
+  }
+
+  isPinned(ino: number): boolean {
+    return this.#pinned.has(ino);
+  }
+
+  /** The inodes that the kernel may use although this worker has counted no lookup, then `counted`. */
+  *before(counted: Iterable<Ino>): Generator<Ino, void> {
+    yield* this.#open as Set<Ino>;
+    for (const { ino } of this.#pinned.values()) yield ino as Ino;
+    yield* counted;
+  }
+
+  /** The kernel has sent a FORGET. */
+  forgotten(ino: number): void {
+    this.#shared.delete(ino);
+    this.#inherited?.delete(ino);
+    this.#pinned.delete(ino);
+  }
+}
