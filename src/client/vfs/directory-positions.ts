@@ -14,7 +14,7 @@ export const FIRST_NAME_COOKIE = 3;
  */
 export class DirectoryPositions {
   #names: string[] = [];
-  #firstCookie = FIRST_NAME_COOKIE;
+  #firstCookie: number;
   /** So many names at the start are sorted, as all those of a first listing are. */
   #sorted = 0;
   /** Of the other names. A large Map is slow. */
@@ -25,6 +25,10 @@ export class DirectoryPositions {
   handles = 0;
   /** A listing stopped before its end. It may continue through another handle. */
   unfinished = false;
+
+  constructor(firstCookie: number = FIRST_NAME_COOKIE) {
+    this.#firstCookie = firstCookie;
+  }
 
   get size(): number {
     return this.#names.length;
@@ -68,10 +72,15 @@ export class PositionTable {
   readonly #directories = new Map<Ino, DirectoryPositions>();
   /** Directories in `#directories` without a handle, in the order of their last close. */
   readonly #closed = new Set<Ino>();
+  readonly #firstCookie: number | undefined;
   #closedCookies = 0;
 
+  constructor(firstCookie?: number) {
+    this.#firstCookie = firstCookie;
+  }
+
   open(ino: Ino): DirectoryPositions {
-    const positions = this.#directories.get(ino) ?? new DirectoryPositions();
+    const positions = this.#directories.get(ino) ?? new DirectoryPositions(this.#firstCookie);
     this.#directories.set(ino, positions);
     if (this.#closed.delete(ino)) this.#closedCookies -= positions.size;
     positions.handles++;

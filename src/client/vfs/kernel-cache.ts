@@ -31,6 +31,8 @@ export class KernelCache {
   readonly #dropping = new Map<number, FileHandle>();
   readonly #nowMs: () => number;
   readonly #root: Ino;
+  /** When this worker took the mount over. The kernel then has references that `#lookups` lacks. */
+  readonly #inheritedMs: number | undefined;
   /** Inodes looked up since `#recentFromMs`. `#lessRecent` has those of the interval before. */
   #recent = new Set<number>();
   #lessRecent = new Set<number>();
@@ -44,9 +46,10 @@ export class KernelCache {
   #invalidated: (() => Promise<void>) | undefined;
   control: KernelControl | undefined;
 
-  constructor(nowMs: () => number, root: Ino = ROOT_INO) {
+  constructor(nowMs: () => number, root: Ino = ROOT_INO, isInherited = false) {
     this.#nowMs = nowMs;
     this.#root = root;
+    this.#inheritedMs = isInherited ? nowMs() : undefined;
   }
 
   get knownInodes(): number {
@@ -70,11 +73,18 @@ export class KernelCache {
   }
 
   /**
-   * Whether a program may reach the inode without a name. A reference counts only if `evict` can
+   * Whether a program may reach a deleted inode. A reference counts only if `evict` can
    * end it, because the kernel also references all that it caches.
    */
   holds(ino: Ino): boolean {
-    return this.#lookups.has(ino) && this.control?.canEvict(ino) === true;
+    if (this.#lookups.has(ino) && this.control?.canEvict(ino) === true) return true;
+    if (this.#inheritedMs === undefined) return false;
+    // The leader may ask before the front end has started.
+    return this.control?.holdsInherited?.(ino) ?? this.#nowMs() < this.#inheritedMs + VFS_LOOKUP_HOLD_MS;
+  }
+
+  #mayHave(ino: Ino): boolean {
+    return this.#inheritedMs !== undefined || this.#lookups.has(ino);
   }
 
   /** Ends the references to those deleted inodes that the kernel merely caches. */
@@ -120,8 +130,9 @@ export class KernelCache {
   opened(ino: number, dataVersion: number, handle: FileHandle): boolean {
     const isSame = this.#pages.peek(ino) === dataVersion;
     this.#pages.set(ino, dataVersion);
+    if (!this.#opens.has(ino) && this.control?.isInherited?.(ino as Ino) === true) this.#opens.set(ino, 1);
     if (!isSame && this.#opens.has(ino)) this.#dropping.set(ino, handle);
-    if (this.#lookups.has(ino)) count(this.#opens, ino, 1);
+    if (this.#mayHave(ino as Ino)) count(this.#opens, ino, 1);
     return isSame && !this.#dropping.has(ino);
   }
 
@@ -161,7 +172,7 @@ export class KernelCache {
       const data = dataChanged || isOpen(ino);
       if (data) this.#pages.delete(ino);
       if (ino === this.#root) invalidations.push({ ino: ROOT_INO, data });
-      else if (this.#lookups.has(ino)) invalidations.push({ ino, data });
+      else if (this.#mayHave(ino)) invalidations.push({ ino, data });
     }
     if (invalidations.length > 0) this.#listener?.(invalidations);
   }
@@ -173,7 +184,7 @@ export class KernelCache {
   changedAll(isUnchanged: (ino: Ino) => boolean, open: readonly Ino[]): void {
     const invalidations: CacheInvalidation[] = [{ ino: ROOT_INO, data: false }];
     for (const ino of open) {
-      if (this.#lookups.has(ino) && !isUnchanged(ino)) invalidations.push({ ino, data: true });
+      if (this.#mayHave(ino) && !isUnchanged(ino)) invalidations.push({ ino, data: true });
     }
     for (const ino of this.#pages.keys() as Iterable<Ino>) if (!isUnchanged(ino)) this.#pages.delete(ino);
     this.#listener?.(invalidations, { isUnchanged, inos: this.#oldest(this.#lookups.size) });

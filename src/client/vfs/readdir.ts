@@ -9,6 +9,7 @@ import type { DirectoryEntry } from '../../ports/file-system.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
 import { type DirectoryPositions, FIRST_NAME_COOKIE } from './directory-positions.ts';
 import { listEntries } from './listing.ts';
+import type { ListingState } from './listing-records.ts';
 
 const DOT = new Uint8Array([0x2e]);
 const DOT_DOT = new Uint8Array([0x2e, 0x2e]);
@@ -50,8 +51,10 @@ export class DirectoryStream {
   readonly #source: DirectorySource;
   readonly #ino: Ino;
   readonly #positions: DirectoryPositions;
-  /** Names by cookie, as returned by the last read. */
+  /** Names by cookie, as asked for and returned by the last read. */
   #lastNames = new Map<number, string>();
+  /** The same for the last reads of an earlier worker. */
+  #inheritedNames: ReadonlyMap<number, string> | undefined;
   #page: Page | undefined;
   #usesAttrs = false;
   #parent: Ino | undefined;
@@ -66,6 +69,18 @@ export class DirectoryStream {
     this.#source = source;
     this.#ino = ino;
     this.#positions = positions;
+  }
+
+  /** What a successor needs to repeat the last read, or to go on after it. */
+  get state(): ListingState {
+    return { names: this.#lastNames, startVersion: this.#startVersion };
+  }
+
+  /** Continues the listing of an earlier worker. To be called before the first read. */
+  resume({ names, startVersion }: ListingState): void {
+    this.#inheritedNames = names;
+    this.#startVersion = startVersion;
+    this.#hasBegun = true;
   }
 
   /** Called when the handle of this stream is closed. */
@@ -101,6 +116,7 @@ export class DirectoryStream {
     const after = this.#nameAt(cookie);
     const page = await this.#pageAfter(after, limit - out.length, withAttrs, signal);
     const names = new Map<number, string>();
+    if (cookie >= FIRST_NAME_COOKIE) names.set(cookie, after);
     while (page.at < page.entries.length && out.length < limit) {
       const entry = page.entries[page.at++]!;
       const name = toBinary(entry.name);
@@ -123,7 +139,8 @@ export class DirectoryStream {
     if (cookie < FIRST_NAME_COOKIE) return '';
     // The positions are shared with other handles. In a huge directory, other readers may have
     // displaced the cookies of the last read.
-    const name = this.#lastNames.get(cookie) ?? this.#positions.nameAt(cookie);
+    const name =
+      this.#lastNames.get(cookie) ?? this.#inheritedNames?.get(cookie) ?? this.#positions.nameAt(cookie);
     if (name === undefined) throw new FsError('EINVAL', 'no such position in the directory');
     return name;
   }

@@ -1,6 +1,7 @@
 import { callerGroups } from '../../../mount/caller-groups.ts';
 import type { MountFlags } from '../../../mount/front-end.ts';
 import { honoursPrivileges } from '../../../mount/mount-point.ts';
+import type { IntentLog } from '../../client/intents/intent-log.ts';
 import { PastFiles } from '../../client/vfs/past/past-files.ts';
 import { SLOTS } from '../../client/vfs/past/past-numbers.ts';
 import { withPast } from '../../client/vfs/past/with-past.ts';
@@ -15,6 +16,12 @@ import type { Timers } from '../../ports/clock.ts';
 import type { FileSystem, WholeFileSystem } from '../../ports/file-system.ts';
 import type { Logger } from '../../ports/logger.ts';
 
+interface FileSystemComponents {
+  readonly timers: Timers;
+  readonly logger: Logger;
+  readonly intents?: IntentLog | undefined;
+}
+
 /**
  * What a mount shows: the files of the client, and its snapshots in a hidden directory. `device` is
  * undefined until the file system is mounted.
@@ -22,7 +29,7 @@ import type { Logger } from '../../ports/logger.ts';
 export function fileSystemOf(
   { files, meta, blocks }: TreeClient,
   { snapshotDirectory, noSuid, noDev }: MountFlags & { readonly snapshotDirectory?: string | undefined },
-  components: { readonly timers: Timers; readonly logger: Logger },
+  { timers, logger, intents }: FileSystemComponents,
   device: () => string | undefined,
 ): WholeFileSystem {
   if (snapshotDirectory === undefined) return files;
@@ -36,14 +43,18 @@ export function fileSystemOf(
       present: files,
       workingDirectories,
       isMakingName,
-      clock: components.timers,
+      clock: timers,
+      intents,
       snapshots: meta.snapshots,
-      serve: (tree) => new Vfs({ ...components, blocks, meta: tree }),
+      serve: (tree) => new Vfs({ timers, logger, blocks, meta: tree }),
     },
     { firstSlot: jitterRandom().below(SLOTS), hidesPrivileges },
   );
   return withPast(files, past, new TextEncoder().encode(snapshotDirectory));
 }
 
-export const squashing = (files: WholeFileSystem, squash: Squash | undefined): FileSystem =>
-  squash === undefined ? files : withSquash(files, squash, callerGroups);
+export const squashing = (
+  files: WholeFileSystem,
+  squash: Squash | undefined,
+  intents?: IntentLog,
+): FileSystem => (squash === undefined ? files : withSquash(files, squash, callerGroups, intents));

@@ -7,6 +7,7 @@ const CACHED_SNAPSHOTS_MAX = 3;
 
 export interface OpenSnapshot {
   readonly moment: number;
+  readonly source: Snapshot;
   readonly meta: PastService;
   readonly files: FileSystem;
   users: number;
@@ -55,7 +56,7 @@ export class OpenSnapshots {
 
   #open(snapshot: Snapshot): OpenSnapshot {
     const meta = this.#snapshots.open(snapshot);
-    const open = { moment: snapshot.moment, meta, files: this.#serve(meta), users: 0 };
+    const open = { moment: snapshot.moment, source: snapshot, meta, files: this.#serve(meta), users: 0 };
     this.#byMoment.set(open.moment, open);
     return open;
   }

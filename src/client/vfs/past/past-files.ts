@@ -1,18 +1,7 @@
 import { fromBinary, toBinary } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import {
-  fileType,
-  isDirectory,
-  O_ACCMODE,
-  O_RDONLY,
-  O_TRUNC,
-  S_IFBLK,
-  S_IFCHR,
-  S_IFDIR,
-  S_ISGID,
-  S_ISUID,
-} from '../../../base/posix.ts';
+import { O_ACCMODE, O_DIRECT, O_RDONLY, O_TRUNC, S_IFDIR } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
   DirectoryEntry,
@@ -24,8 +13,10 @@ import type {
 import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
 import { DirectoryMakers } from './directory-makers.ts';
 import { type OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
+import { isUnused, listAttr, withoutPrivileges } from './past-attributes.ts';
+import { type Opened, PastHandles } from './past-handles.ts';
 import { PastNames } from './past-names.ts';
-import { PAST_BASE, PastNumbers } from './past-numbers.ts';
+import { PastNumbers } from './past-numbers.ts';
 import { PastPlaces, type PastPlacesComponents, type Place } from './past-places.ts';
 
 export interface PastFilesComponents extends PastPlacesComponents {
@@ -47,14 +38,8 @@ export interface PastFilesOptions {
   hidesPrivileges(): boolean;
 }
 
-type Opened =
-  | { readonly place: Place; readonly files: FileSystem; readonly ino: Ino; readonly handle: FileHandle }
-  | { readonly names: readonly string[] };
-
 /** The number of an entry that was not looked up, as libfuse has it. */
 const UNKNOWN_INO = 0xffff_ffff as Ino;
-/** Open `.snapshots` directories, each with its list. */
-const OPEN_LISTS_MAX = 1_024;
 
 /** The inodes below all `.snapshots` directories. Every method throws FsError. */
 export class PastFiles {
@@ -65,9 +50,7 @@ export class PastFiles {
   readonly #names: PastNames;
   readonly #numbers: PastNumbers<Place>;
   readonly #places: PastPlaces;
-  readonly #handles = new Map<FileHandle, Opened>();
-  #lastHandle = PAST_BASE;
-  #openLists = 0;
+  readonly #handles: PastHandles;
 
   constructor(components: PastFilesComponents, options: PastFilesOptions) {
     this.#c = components;
@@ -81,6 +64,11 @@ export class PastFiles {
     });
     this.#places = new PastPlaces(components, this.#numbers);
     this.#names = new PastNames(components.snapshots, components.clock, this.#places);
+    const inherited = this.#places.restore(this.#open);
+    this.#handles = new PastHandles(this.#numbers, this.#places, components.intents);
+    for (const { name, directory, snapshot } of inherited) {
+      if (snapshot !== undefined) this.#names.restore(name, directory, snapshot.moment);
+    }
   }
 
   get openSnapshots(): number {
@@ -108,6 +96,12 @@ export class PastFiles {
     return place?.snapshot === undefined ? place : undefined;
   }
 
+  /** A user has made a real directory in the place of a `.snapshots`. */
+  replaceList(place: Place, real: Place['real']): void {
+    place.real = real;
+    this.#places.record(place);
+  }
+
   async lookup(ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> {
     const { owner: place, ino } = this.#find(parent);
     if (place.snapshot === undefined) return await this.#lookupSnapshot(ctx, place.directory, toBinary(name));
@@ -118,7 +112,7 @@ export class PastFiles {
   forget(number: Ino, count: number): void {
     const found = this.#numbers.find(number);
     found?.owner.snapshot?.files.forget(found.ino, count);
-    if (found !== undefined) this.#numbers.refer(found.owner, -count);
+    if (found !== undefined) this.#places.forget(found.owner, count);
   }
 
   async getattr(ctx: OpContext, number: Ino): Promise<Attr> {
@@ -161,30 +155,30 @@ export class PastFiles {
 
   async open(ctx: OpContext, number: Ino, flags: number): Promise<OpenResult> {
     if ((flags & (O_ACCMODE | O_TRUNC)) !== O_RDONLY) throw readOnly();
-    const { owner: place, ino } = this.#find(number);
-    const { files } = await this.#admit(ctx, place, ino);
-    const opened = await files.open(ctx, ino, flags);
-    return { ...opened, handle: this.#add({ place, files, ino, handle: opened.handle }), keepCache: true };
+    let handle = this.#handles.openedBy(ctx);
+    if (handle === undefined) {
+      const { owner: place, ino } = this.#find(number);
+      const { files } = await this.#admit(ctx, place, ino);
+      handle = this.#handles.add(ctx, number, (await files.open(ctx, ino, flags)).handle, flags);
+    }
+    return { handle, keepCache: true, directIo: (flags & O_DIRECT) !== 0, lockable: false };
   }
 
   async opendir(ctx: OpContext, number: Ino): Promise<FileHandle> {
+    const inherited = this.#handles.openedBy(ctx);
+    if (inherited !== undefined) return inherited;
     const { owner: place, ino } = this.#find(number);
     if (place.snapshot !== undefined) {
       const { files } = await this.#admit(ctx, place, ino);
-      return this.#add({ place, files, ino, handle: await files.opendir(ctx, ino) });
+      return this.#handles.add(ctx, number, await files.opendir(ctx, ino));
     }
     const names = await this.#names.list(await this.#c.present.getattr(ctx, place.directory), ctx);
-    if (this.#openLists >= OPEN_LISTS_MAX) {
-      throw new FsError('ENFILE', 'too many lists of snapshots are open');
-    }
-    this.#openLists++;
-    return this.#add({ names: ['.', '..', ...names] });
+    return this.#handles.addList(ctx, number, names);
   }
 
-  /** The file system of an open file or directory, and its inode and handle there. */
-  opened(handle: FileHandle): Exclude<Opened, { readonly names: unknown }> {
-    const opened = this.#handles.get(handle);
-    if (opened === undefined || 'names' in opened) throw new FsError('EBADF');
+  /** See PastHandles. */
+  async opened(ctx: OpContext, handle: FileHandle, cookie?: number): Promise<Opened> {
+    const opened = await this.#handles.opened(ctx, handle, cookie);
     this.#names.renew(opened.place.name, opened.place.snapshot!.moment);
     return opened;
   }
@@ -195,9 +189,9 @@ export class PastFiles {
     handle: FileHandle,
     [cookie, limit, withAttrs]: readonly [number, number, boolean],
   ): Promise<readonly DirectoryEntry[]> {
-    const list = this.#handles.get(handle);
-    if (list !== undefined && 'names' in list) {
-      const names = list.names.slice(cookie, cookie + limit);
+    const list = this.#handles.listOf(handle);
+    if (list !== undefined) {
+      const names = list.slice(cookie, cookie + limit);
       return names.map((name, at) => ({
         name: fromBinary(name),
         ino: UNKNOWN_INO,
@@ -206,7 +200,7 @@ export class PastFiles {
       }));
     }
     const { owner: place } = this.#find(number);
-    const { files, ino, handle: own } = this.opened(handle);
+    const { files, ino, handle: own } = await this.opened(ctx, handle, cookie);
     this.#open.used(place.snapshot!);
     return (await files.readdir(ctx, ino, own, cookie, limit, withAttrs)).map(({ attr, ...entry }) => ({
       ...entry,
@@ -215,15 +209,8 @@ export class PastFiles {
     }));
   }
 
-  async release(handle: FileHandle, isList: boolean): Promise<void> {
-    const opened = this.#handles.get(handle);
-    this.#handles.delete(handle);
-    if (opened === undefined) throw new FsError('EBADF');
-    if ('names' in opened) this.#openLists--;
-    else {
-      this.#places.countHandle(opened.place, -1);
-      await opened.files[isList ? 'releasedir' : 'release'](opened.ino, opened.handle);
-    }
+  release(handle: FileHandle): Promise<void> {
+    return this.#handles.release(handle);
   }
 
   async #lookupSnapshot(ctx: OpContext, directory: Ino, name: string): Promise<Attr> {
@@ -271,47 +258,14 @@ export class PastFiles {
   }
 
   #shown(place: Place, attr: Attr): Attr {
-    const isDevice = fileType(attr) === S_IFCHR || fileType(attr) === S_IFBLK;
-    const hidden = isDevice ? 0o777 : isDirectory(attr) ? 0 : S_ISUID | S_ISGID;
-    const mode =
-      (attr.mode & hidden) !== 0 && this.#options.hidesPrivileges() ? attr.mode & ~hidden : attr.mode;
+    const plain = withoutPrivileges(attr);
+    const mode = plain !== attr.mode && this.#options.hidesPrivileges() ? plain : attr.mode;
     return { ...attr, mode, ino: this.#numbers.numberOf(place, attr.ino) };
   }
 
-  /**
-   * Whoever may search a directory may list its snapshots. One link tells find(1) that it has no
-   * count.
-   */
   #listAttr(place: Place, directory: Attr): Attr {
-    const plain = { hasXattrs: false, hasAccessAcl: false, hasDefaultAcl: false };
-    return {
-      ...directory,
-      ...plain,
-      ino: this.#numbers.numberOf(place, 0),
-      mode: S_IFDIR | 0o555 | writeBitsOf(directory),
-      nlink: 1,
-      size: 0,
-    };
-  }
-
-  #add(opened: Opened): FileHandle {
-    if ('place' in opened) this.#places.countHandle(opened.place, 1);
-    this.#handles.set(++this.#lastHandle, opened);
-    return this.#lastHandle;
+    return listAttr(this.#numbers.numberOf(place, 0), directory);
   }
 }
-
-/** The directory has never had an entry. Without a `.snapshots`, mkdir(2) can make a real one. */
-const isUnused = (attr: Attr): boolean =>
-  attr.ino !== attr.parent &&
-  attr.size === 0 &&
-  attr.ctimeSec === attr.btimeSec &&
-  attr.ctimeNsec === attr.btimeNsec;
-
-/**
- * For the users who may make a real `.snapshots`. With an access list, the mode tells only of the
- * owner.
- */
-const writeBitsOf = ({ mode, hasAccessAcl }: Attr): number => mode & (hasAccessAcl ? 0o200 : 0o222);
 
 export const readOnly = (): FsError => new FsError('EROFS', 'a snapshot cannot be changed');

@@ -93,6 +93,14 @@ export class PastNames {
     return moment === snapshot.moment ? snapshot : await ask(momentName(moment));
   }
 
+  /** An earlier worker has given this moment for the name. The last call for a name counts. */
+  restore(name: string, directory: Ino, moment: number): void {
+    if (!name.startsWith('-')) return;
+    this.#given.set(`${directory}/${name}`, moment);
+    const usedMs = this.#use.usedMs(directory, moment);
+    if (this.#isRecent(usedMs)) this.#held.set(name, { moment, usedMs });
+  }
+
   /** A program reads a file of this moment. So its next directory must get the same one. */
   renew(name: string, moment: number): void {
     if (this.#heldMoment(name) === moment) this.#held.set(name, { moment, usedMs: this.#clock.nowMs() });

@@ -1,5 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import type { PastSlot } from '../../../gen/ringfs/v1/kernel_intents.ts';
 
 /** Inode numbers and handles from here on are those of snapshots. The cluster's stay below it. */
 export const PAST_BASE = 2 ** 52;
@@ -21,6 +22,12 @@ interface Holdings {
   /** By `first`. */
   readonly slots: Map<number, number>;
   references: number;
+}
+
+/** The numbers of one owner, as a successor needs them. */
+export interface OwnedNumbers {
+  readonly slots: PastSlot[];
+  readonly references: number;
 }
 
 /**
@@ -68,6 +75,19 @@ export class PastNumbers<Owner> {
     for (const slot of holdings.slots.values()) this.#slots.delete(slot);
     this.#holdings.delete(owner);
     this.#onFree(owner);
+  }
+
+  /** Undefined if the owner has none. */
+  ownedBy(owner: Owner): OwnedNumbers | undefined {
+    const holdings = this.#holdings.get(owner);
+    if (holdings === undefined) return undefined;
+    const slots = Array.from(holdings.slots, ([first, slot]) => ({ first, slot }));
+    return { slots, references: holdings.references };
+  }
+
+  restore(owner: Owner, { slots, references }: OwnedNumbers): void {
+    for (const { first, slot } of slots) this.#slots.set(slot, { owner, first });
+    this.#holdings.set(owner, { slots: new Map(slots.map(({ first, slot }) => [first, slot])), references });
   }
 
   #take(slot: Slot<Owner>): number {

@@ -1,6 +1,11 @@
 import type { Ino } from '../../../base/ids.ts';
+import { IntentKind } from '../../../gen/ringfs/v1/intents.ts';
+import { PastPlaceIntent } from '../../../gen/ringfs/v1/kernel_intents.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import type { OpenSnapshot } from './open-snapshots.ts';
+import type { IntentRecord } from '../../../ports/intents.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
+import type { IntentTable } from '../../intents/table.ts';
+import type { OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
 import type { PastUse } from './past-names.ts';
 import type { PastNumbers } from './past-numbers.ts';
 
@@ -15,13 +20,15 @@ export interface Place {
   handles: number;
   usedMs: number;
   /** The real directory that a user has made in the place of this `.snapshots`. */
-  real?: { readonly ino: Ino; readonly uid: number };
+  real?: { readonly ino: Ino; readonly uid: number } | undefined;
   /** The directory in the snapshot. After a restore it is another inode with the same path. */
-  top?: Ino;
+  top?: Ino | undefined;
+  record?: IntentRecord;
 }
 
 export interface PastPlacesComponents {
   readonly clock: Clock;
+  readonly intents?: IntentLog | undefined;
   /** The inode numbers of the working directories that have this name in their path. */
   readonly workingDirectories: (name: string) => Promise<readonly number[]>;
 }
@@ -33,10 +40,46 @@ export class PastPlaces implements PastUse {
   readonly #c: PastPlacesComponents;
   readonly #numbers: PastNumbers<Place>;
   readonly #places = new Map<string, Place>();
+  readonly #table: IntentTable<PastPlaceIntent> | undefined;
 
   constructor(components: PastPlacesComponents, numbers: PastNumbers<Place>) {
     this.#c = components;
     this.#numbers = numbers;
+    this.#table = components.intents?.table(IntentKind.PAST_PLACE, PastPlaceIntent);
+  }
+
+  /** Takes over the places of an earlier worker. Returns them in the order of their last use. */
+  restore(open: OpenSnapshots): Place[] {
+    const { clock } = this.#c;
+    const places = (this.#table?.inherited() ?? []).map(({ record, value }): Place => {
+      const directory = value.directory as Ino;
+      const place: Place = {
+        key: keyOf(directory, value.snapshot?.moment),
+        directory,
+        snapshot: value.snapshot && open.acquire(value.snapshot),
+        name: value.name,
+        handles: 0,
+        usedMs: clock.nowMs() - Math.max(0, clock.wallTime().sec - value.usedSec) * 1000,
+        real: value.real as Place['real'],
+        top: value.top as Ino | undefined,
+        record,
+      };
+      if (place.real === undefined) this.#places.set(place.key, place);
+      this.#numbers.restore(place, value);
+      return place;
+    });
+    return places.sort((a, b) => a.usedMs - b.usedMs);
+  }
+
+  /** To be called after a change, before its reply. A repeated request counts a reference too many. */
+  record(place: Place): void {
+    const owned = this.#table && this.#numbers.ownedBy(place);
+    if (this.#table === undefined || owned === undefined) return;
+    const { clock } = this.#c;
+    const { directory, name, top, real } = place;
+    const usedSec = Math.max(0, clock.wallTime().sec - Math.floor((clock.nowMs() - place.usedMs) / 1000));
+    const value = { directory, snapshot: place.snapshot?.source, name, top, real, usedSec, ...owned };
+    place.record = this.#table.replace(place.record, value);
   }
 
   /** A new place is kept from its first `refer` on. */
@@ -57,6 +100,12 @@ export class PastPlaces implements PastUse {
     this.#places.set(place.key, place);
     this.#numbers.refer(place, 1);
     place.usedMs = this.#c.clock.nowMs();
+    this.record(place);
+  }
+
+  forget(place: Place, count: number): void {
+    this.#numbers.refer(place, -count);
+    this.record(place);
   }
 
   countHandle(place: Place, step: 1 | -1): void {
@@ -65,6 +114,7 @@ export class PastPlaces implements PastUse {
   }
 
   delete(place: Place): void {
+    this.#table?.free(place.record);
     if (this.has(place)) this.#places.delete(place.key);
   }
 

@@ -52,12 +52,13 @@ export class RealLists {
     const place = this.#past.listAt(ino);
     if (place === undefined || !mayMake) throw readOnly();
     const caller = { ...ctx.caller, umask: ctx.caller.umask ?? UMASK_DEFAULT };
+    // `ctx.call` belongs to the change that follows.
     const made = await this.#present
       .mkdir({ caller, signal: ctx.signal }, place.directory, this.#name, 0o777)
       .catch((error: unknown) => {
         throw asFsError(error).code === 'EEXIST' ? replaced() : error;
       });
-    place.real = { ino: made.ino as Ino, uid: caller.uid };
-    return place.real.ino;
+    this.#past.replaceList(place, { ino: made.ino as Ino, uid: caller.uid });
+    return made.ino as Ino;
   }
 }

@@ -93,10 +93,6 @@ type Reads = 'getattr' | 'tryGetattr' | 'readlink' | 'open' | 'read' | 'seek' | 
 type XattrReads = 'getxattr' | 'lacksXattr' | 'listxattr';
 
 function reads(present: FileSystem, past: PastFiles): Pick<Whole, Reads | XattrReads | 'firstPages'> {
-  const inOpen = async <T>(
-    handle: number,
-    run: (opened: ReturnType<PastFiles['opened']>) => Promise<T>,
-  ): Promise<T> => await run(past.opened(handle));
   return {
     getattr: (ctx, ino, handle) => (isPast(ino) ? past.getattr(ctx, ino) : present.getattr(ctx, ino, handle)),
     tryGetattr: (ino) => (isPast(ino) ? undefined : present.tryGetattr?.(ino)),
@@ -108,13 +104,13 @@ function reads(present: FileSystem, past: PastFiles): Pick<Whole, Reads | XattrR
     firstPages: (handle) => (isPast(handle) ? undefined : present.firstPages?.(handle)),
     read: (ctx, ino, handle, offset, length, pins) =>
       isPast(ino)
-        ? inOpen(handle, (o) => o.files.read(ctx, o.ino, o.handle, offset, length, pins))
+        ? past.opened(ctx, handle).then((o) => o.files.read(ctx, o.ino, o.handle, offset, length, pins))
         : present.read(ctx, ino, handle, offset, length, pins),
     seek: (ctx, ino, handle, offset, whence) =>
       isPast(ino)
-        ? inOpen(handle, (o) => o.files.seek(ctx, o.ino, o.handle, offset, whence))
+        ? past.opened(ctx, handle).then((o) => o.files.seek(ctx, o.ino, o.handle, offset, whence))
         : present.seek(ctx, ino, handle, offset, whence),
-    release: (ino, handle) => (isPast(ino) ? past.release(handle, false) : present.release(ino, handle)),
+    release: (ino, handle) => (isPast(ino) ? past.release(handle) : present.release(ino, handle)),
     getxattr: (ctx, ino, name) =>
       isPast(ino) ? past.xattr(ctx, ino, name) : present.getxattr(ctx, ino, name),
     lacksXattr: (ino, name) => !isPast(ino) && present.lacksXattr(ino, name),
@@ -147,7 +143,7 @@ function listings(
         ? past.readdir(ctx, ino, handle, page)
         : present.readdir(ctx, realOf(ino), handle, ...page),
     releasedir: (ino, handle) =>
-      isPast(handle) ? past.release(handle, true) : present.releasedir(realOf(ino), handle),
+      isPast(handle) ? past.release(handle) : present.releasedir(realOf(ino), handle),
     // The handle of a `.snapshots` may be older than its real directory.
     fsyncdir(ctx, ino, handle) {
       if (!isPast(ino)) return present.fsyncdir(ctx, ino, handle);

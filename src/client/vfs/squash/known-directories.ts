@@ -1,14 +1,12 @@
 import type { Ino } from '../../../base/ids.ts';
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
+import { IntentKind } from '../../../gen/ringfs/v1/intents.ts';
+import { ExposedIntent } from '../../../gen/ringfs/v1/kernel_intents.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-
-interface Known {
-  references: number;
-  parent: Ino;
-  /** A caller has found the directory without the right to search `parent`. */
-  isExposed: boolean;
-}
+import type { KernelControl } from '../../../ports/file-system.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
+import { KeyedRecords } from '../../intents/keyed-records.ts';
 
 /**
  * The directories that the kernel references. The kernel's memory limits their number.
@@ -19,38 +17,50 @@ interface Known {
  * checked at each use of that directory instead.
  */
 export class KnownDirectories {
-  readonly #known = new Map<number, Known>();
+  kernel: KernelControl | undefined;
+  readonly #references = new Map<number, number>();
+  /** A caller has found these without the right to search their parents. */
+  readonly #exposed: KeyedRecords<ExposedIntent>;
+
+  constructor(intents?: IntentLog) {
+    this.#exposed = new KeyedRecords(intents?.table(IntentKind.EXPOSED, ExposedIntent), ({ ino }) => ino);
+    // One reference stands for all inherited ones. The kernel gives them back together.
+    for (const { ino } of this.#exposed.values()) this.#references.set(ino, 1);
+  }
 
   /** Counts a reference that the kernel is about to get. Returns `attr`. */
   referenced(attr: Attr, parent: Ino): Attr {
     if (!isDirectory(attr)) return attr;
-    const { references = 0, isExposed = false } = this.#known.get(attr.ino) ?? {};
-    this.#known.set(attr.ino, { references: references + 1, parent, isExposed });
+    const { ino } = attr;
+    this.#references.set(ino, (this.#references.get(ino) ?? 0) + 1);
+    if ((this.#exposed.get(ino)?.parent ?? parent) !== parent) this.#exposed.put({ ino, parent });
     return attr;
   }
 
   forget(ino: Ino, count: number): void {
-    const known = this.#known.get(ino);
-    if (known === undefined) return;
-    known.references -= count;
-    if (known.references <= 0) this.#known.delete(ino);
+    const left = (this.#references.get(ino) ?? 0) - count;
+    if (left > 0) this.#references.set(ino, left);
+    else if (this.#references.delete(ino)) this.#exposed.delete(ino);
   }
 
   /** Returns false if the kernel does not know such a directory. */
-  expose(ino: number): boolean {
-    const known = this.#known.get(ino);
-    if (known !== undefined) known.isExposed = true;
-    return known !== undefined;
+  expose(attr: Attr, parent: Ino): boolean {
+    const ino = attr.ino as Ino;
+    const isKnown =
+      this.#references.has(ino) || (isDirectory(attr) && this.kernel?.isInherited?.(ino) === true);
+    if (isKnown && !this.#exposed.has(ino)) this.#exposed.put({ ino, parent });
+    return isKnown;
   }
 
   /** The directories above `ino` that a caller may have passed without the right to search them. */
   uncheckedAbove(ino: Ino): Ino[] {
     const above: Ino[] = [];
-    let known = this.#known.get(ino);
+    const parentOf = (exposed: Ino): Ino | undefined => this.#exposed.get(exposed)?.parent as Ino | undefined;
+    let parent = parentOf(ino);
     // Moves on other mounts can leave a cycle of outdated parents.
-    while (known?.isExposed === true && above.length < DIRECTORY_WALK_MAX && !above.includes(known.parent)) {
-      above.push(known.parent);
-      known = this.#known.get(known.parent);
+    while (parent !== undefined && above.length < DIRECTORY_WALK_MAX && !above.includes(parent)) {
+      above.push(parent);
+      parent = parentOf(parent);
     }
     return above;
   }

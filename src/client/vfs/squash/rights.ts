@@ -40,6 +40,8 @@ export class Rights {
   readonly #directories: KnownDirectories;
   readonly #ctx: OpContext;
   readonly #user: Identity;
+  /** An earlier worker has admitted the request. Its own effect may have taken the rights since. */
+  #isAdmitted: boolean;
 
   constructor(files: FileSystem, directories: KnownDirectories, ctx: OpContext, user: Identity) {
     assert(user.uid !== 0 && user.uid === ctx.caller.uid, 'the request runs as the unprivileged user');
@@ -47,6 +49,7 @@ export class Rights {
     this.#directories = directories;
     this.#ctx = ctx;
     this.#user = user;
+    this.#isAdmitted = ctx.call?.isInherited === true;
   }
 
   /** `wanted` has the bits of access(2). With 0, the inode only has to be within reach. */
@@ -60,6 +63,8 @@ export class Rights {
   }
 
   async open(ino: Ino, flags: number): Promise<Attr> {
+    // A CREATE was admitted only to its directory, and may find a file there now.
+    this.#isAdmitted = false;
     const mode = flags & O_ACCMODE;
     const reads = mode === O_WRONLY ? 0 : R_OK;
     const writes = mode === O_RDONLY && (flags & O_TRUNC) === 0 ? 0 : W_OK;
@@ -148,7 +153,7 @@ export class Rights {
   }
 
   #chown(attr: Attr, { uid, gid }: SetAttrRequest): void {
-    if (uid === undefined && gid === undefined) return;
+    if (this.#isAdmitted || (uid === undefined && gid === undefined)) return;
     this.#requireOwner(attr);
     const isOwnGroup = gid === undefined || gid === attr.gid || this.#user.isInGroup(gid);
     if ((uid ?? attr.uid) !== attr.uid || !isOwnGroup) {
@@ -161,7 +166,8 @@ export class Rights {
   }
 
   #requireOwner({ uid }: Attr): void {
-    if (uid !== this.#user.uid) throw new FsError('EPERM', 'the caller is not the owner');
+    if (!this.#isAdmitted && uid !== this.#user.uid)
+      throw new FsError('EPERM', 'the caller is not the owner');
   }
 
   async #requireWriter(attr: Attr): Promise<void> {
@@ -169,7 +175,8 @@ export class Rights {
   }
 
   async #require(attr: Attr, wanted: number): Promise<void> {
-    if (wanted !== 0 && !(await this.#permits(attr, wanted))) throw new FsError('EACCES');
+    if (this.#isAdmitted || wanted === 0) return;
+    if (!(await this.#permits(attr, wanted))) throw new FsError('EACCES');
   }
 
   async #permits(attr: Attr, wanted: number): Promise<boolean> {

@@ -3,6 +3,8 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, O_TRUNC, withoutSuidSgid } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { FileSystem, OpContext, WholeFileSystem } from '../../../ports/file-system.ts';
+import { withoutCall } from '../../intents/calls.ts';
+import type { IntentLog } from '../../intents/intent-log.ts';
 import { type GroupsOf, type Squash, squashed } from './identity.ts';
 import { KnownDirectories } from './known-directories.ts';
 import { R_OK, W_OK, X_OK } from './permission.ts';
@@ -30,8 +32,13 @@ interface Parts {
  * With `all`, callers also gain rights, which the kernel would deny. The result then has `access`,
  * and so replaces the checks of the kernel.
  */
-export function withSquash(files: WholeFileSystem, squash: Squash, groupsOf: GroupsOf): FileSystem {
-  const directories = new KnownDirectories();
+export function withSquash(
+  files: WholeFileSystem,
+  squash: Squash,
+  groupsOf: GroupsOf,
+  intents?: IntentLog,
+): FileSystem {
+  const directories = new KnownDirectories(intents);
   const checked: Parts['checked'] =
     (run) =>
     (ctx, ...args) => {
@@ -57,13 +64,13 @@ export function withSquash(files: WholeFileSystem, squash: Squash, groupsOf: Gro
   return { ...whole, access };
 }
 
-type Lookups = 'lookup' | 'tryLookup' | 'isLeased' | 'lookupInode' | 'readdir' | 'forget';
+type Lookups = 'lookup' | 'tryLookup' | 'isLeased' | 'lookupInode' | 'readdir' | 'forget' | 'useKernel';
 
 function lookups({ files, directories, checked }: Parts, { users }: Squash): Pick<WholeFileSystem, Lookups> {
   /** See KnownDirectories. If all users are squashed, none of them has a right to the name. */
   const lookupClosed = async (ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> => {
     const attr = users === 'all' ? undefined : await files.lookup(ctx, parent, name).catch(unless('ENOENT'));
-    if (attr !== undefined && directories.expose(attr.ino)) return directories.referenced(attr, parent);
+    if (attr !== undefined && directories.expose(attr, parent)) return directories.referenced(attr, parent);
     if (attr !== undefined) files.forget(attr.ino as Ino, 1);
     throw new FsError('EACCES');
   };
@@ -90,6 +97,10 @@ function lookups({ files, directories, checked }: Parts, { users }: Squash): Pic
     forget(ino, count) {
       directories.forget(ino, count);
       files.forget(ino, count);
+    },
+    useKernel(control) {
+      directories.kernel = control;
+      files.useKernel(control);
     },
   };
 }
@@ -148,7 +159,7 @@ function inodes({ files, checked }: Parts): Pick<WholeFileSystem, Inodes> {
       const attr = await rights?.open(ino, flags);
       // The kernel does not ask for this, because it takes root for privileged.
       if (attr !== undefined && (flags & O_TRUNC) !== 0 && withoutSuidSgid(attr.mode) !== attr.mode) {
-        await files.setattr(ctx, ino, { clearSuidSgid: true });
+        await files.setattr(withoutCall(ctx), ino, { clearSuidSgid: true });
       }
       return await files.open(ctx, ino, flags);
     }),
@@ -216,7 +227,6 @@ function unchecked({
     isExclusive: files.isExclusive.bind(files),
     isWatched: files.isWatched.bind(files),
     onInvalidate: files.onInvalidate.bind(files),
-    useKernel: files.useKernel.bind(files),
     close: files.close.bind(files),
   };
 }
