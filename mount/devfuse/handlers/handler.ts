@@ -2,7 +2,7 @@ import type { ErrnoName } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import type { Pins } from '../../../src/base/pins.ts';
 import type { FileSystem, OpContext } from '../../../src/ports/file-system.ts';
-import type { ReplyUpdate } from '../attributes/updates.ts';
+import type { ReplyUpdate, Update } from '../attributes/updates.ts';
 import type { KernelCaches } from '../kernel-caches.ts';
 import type { Validities } from '../protocol/attributes.ts';
 import type { RequestReader } from '../protocol/wire.ts';
@@ -46,7 +46,7 @@ export interface HandlerContext extends KernelCaches {
   /** A write with FOPEN_DIRECT_IO drops the cached pages that it overlaps, see openFlags(). */
   readonly hasCoherentDirectIo: boolean;
   /** After a takeover: see resumeKernelCaches(). */
-  readonly resumed?: Promise<void>;
+  readonly resumed?: Update;
   /** Fills the kernel's pages of a file at once. It waits for their locks. False: it has failed. */
   readonly storePages: (ino: Ino, content: readonly Uint8Array[]) => boolean;
 }

@@ -1,4 +1,5 @@
 import { FsError } from '../../../src/base/errno.ts';
+import { interruptible } from '../../../src/client/vfs/wait.ts';
 import { decodeLock, encodeLock } from '../protocol/locks.ts';
 import { encodeEmpty } from '../protocol/plain.ts';
 import type { Handler } from './handler.ts';
@@ -13,7 +14,8 @@ const set =
   (wait: boolean): Handler =>
   async ({ ctx, ino, body }, { fileSystem, grown, resumed }) => {
     const { handle, request } = decodeLock(body);
-    if (resumed !== undefined) await resumed;
+    if (resumed?.isDone === false && request.type !== 'unlock')
+      await interruptible(resumed.done(), ctx.signal);
     await fileSystem.setlk(ctx, ino, handle, request, wait);
     if (request.type !== 'unlock') await grown.locked(ctx, ino, handle);
     return { message: encodeEmpty() };

@@ -1,6 +1,7 @@
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import type { FileSystem } from '../../../src/ports/file-system.ts';
+import { type Update, updateBy } from '../attributes/updates.ts';
 import type { KernelCaches } from '../kernel-caches.ts';
 
 const AS_ROOT = { caller: { uid: 0, gid: 0, pid: 0 } };
@@ -8,12 +9,9 @@ const AS_ROOT = { caller: { uid: 0, gid: 0, pid: 0 } };
 /**
  * Takes over what the kernel caches. Its names have expired, so it reaches most inodes only by a
  * LOOKUP. The root and the open files need none, and the last worker may have owed them a notice.
- * No lock may be granted before the result has resolved. It never rejects.
+ * No lock may be granted before the result is done.
  */
-export function resumeKernelCaches(
-  caches: KernelCaches,
-  fileSystem: Pick<FileSystem, 'getattr'>,
-): Promise<void> {
+export function resumeKernelCaches(caches: KernelCaches, fileSystem: Pick<FileSystem, 'getattr'>): Update {
   const { attributes, grown, inherited, lookups, notices, pages, provisional } = caches;
   const files = inherited?.files ?? [];
   lookups.inherit();
@@ -29,5 +27,5 @@ export function resumeKernelCaches(
     for (const { ino } of files) attributes.recalled(ino, true);
   };
   // An earlier notice would overtake each GETATTR that waits for the session.
-  return fileSystem.getattr(AS_ROOT, ROOT_INO).then(dropPages, dropPages);
+  return updateBy(fileSystem.getattr(AS_ROOT, ROOT_INO).then(dropPages, dropPages));
 }

@@ -16,6 +16,7 @@ import type { InodeState } from './inode-state.ts';
 import { InodeTable } from './inode-table.ts';
 import { KernelCache } from './kernel-cache.ts';
 import { VFS_FREE_SPACE_MS } from './limits.ts';
+import { ListingRecords } from './listing-records.ts';
 import { Tenures } from './locks/tenures.ts';
 import { Losses } from './losses.ts';
 import type { OpenDirectory } from './open-file.ts';
@@ -45,7 +46,8 @@ export class VfsCore {
   readonly handles: HandleTable;
   readonly intents: IntentLog | undefined;
   readonly overdrafts = new Overdrafts();
-  readonly positions = new PositionTable();
+  readonly positions: PositionTable;
+  readonly listings: ListingRecords | undefined;
   readonly tenures: Tenures;
   readonly kernel: KernelCache;
   readonly budget: DirtyBudget;
@@ -71,13 +73,15 @@ export class VfsCore {
     const { intents } = components;
     this.intents = intents;
     this.losses = new Losses(intents);
+    this.listings = intents && new ListingRecords(intents);
+    this.positions = new PositionTable(this.listings?.firstCookie);
     this.handles = new HandleTable(intents);
     this.inodes = new InodeTable(
       options,
       intents && { intents, onError: (ino) => this.handles.records?.failed(ino) },
     );
     this.tenures = new Tenures({ ...components, handles: this.handles, inodes: this.inodes });
-    this.kernel = new KernelCache(() => this.timers.nowMs(), this.root);
+    this.kernel = new KernelCache(() => this.timers.nowMs(), this.root, intents?.isInherited);
     this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory, intents);
     this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });
     // The other half is for the blocks that the streams are reading, and have just read.

@@ -430,6 +430,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'readdir', ino, async ({ core, signal }) => {
       const { stream } = core.handles.directory(handle);
       const entries = await stream.read(cookie, Math.min(limit, READDIR_ENTRIES_MAX), withAttrs, signal);
+      core.listings?.add(handle, stream.state);
       for (const { attr } of entries) if (attr) core.kernel.lookedUp(attr.ino);
       return entries;
     });
@@ -437,6 +438,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   releasedir(ino: Ino, handle: FileHandle): Promise<void> {
     return this.#stats.measure('releasedir', ino, async () => {
+      this.#core.listings?.close(handle);
       const { stream, positions } = this.#core.handles.removeDirectory(handle);
       stream.close();
       this.#core.positions.close(this.#real(ino), positions);

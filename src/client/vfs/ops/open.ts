@@ -36,8 +36,8 @@ export async function open(ctx: VfsContext, ino: Ino, flags: number): Promise<Op
   if (!isRegular(attr)) throw new FsError('EINVAL', 'not a regular file');
   // The kernel may know the number of a deleted file for a long time. After ESTALE, it looks the
   // path up again.
-  const inUse = core.inodes.isOpen(ino) || core.kernel.inUse(ino);
-  if (attr.nlink === 0 && !inUse) throw new FsError('ESTALE', 'deleted');
+  const isGone = attr.nlink === 0 && !core.inodes.isOpen(ino) && !core.kernel.inUse(ino);
+  if (isGone) throw new FsError('ESTALE', 'deleted');
   const writable = (flags & O_ACCMODE) !== O_RDONLY;
   if (writable && core.meta.isReadOnly === true) throw new FsError('EROFS', 'the cluster takes no writes');
   const state = core.inodes.retain(ino, attr);

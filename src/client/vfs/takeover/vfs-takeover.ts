@@ -76,6 +76,8 @@ export class VfsTakeover {
         ? { ...newOpenDirectory(core, ino), loss }
         : this.#openFile(inherited.value, flags, loss);
     const call = inherited.value.call === undefined ? undefined : log.calls.inherit(inherited.value.call);
+    const listing = core.listings?.inherited(handle);
+    if ('stream' in open && listing !== undefined) open.stream.resume(listing);
     core.handles.inherit(open, inherited, call);
     call?.afterReply(() => {
       // The open has failed this time, so the kernel does not know the handle.
