@@ -38,6 +38,11 @@ export type StoreReport =
       readonly leaves?: boolean;
     };
 
+export const NO_ANSWER: StoreReport = {
+  state: 'lost',
+  reason: 'the process of the mount ended without an answer',
+};
+
 const ALIVE_INTERVAL_MS = 1_000;
 /** A client that is stopped does not keep the process from ending. */
 const HANG_UP_MS = 5_000;
@@ -48,10 +53,10 @@ const SILENCE_MS: Readonly<Record<ControlRequest, number>> = {
   'give-up': 5_000,
 };
 
-/** Further requests of one connection, which are answered at once. See inspection.ts. */
+/** Further requests of one connection. See inspection.ts. */
 export interface Conversation {
-  /** Undefined: the request is unknown. */
-  answer(line: string): object | undefined;
+  /** Undefined: the request is unknown. Never rejects. */
+  answer(line: string): object | Promise<object> | undefined;
   close(): void;
 }
 
@@ -95,7 +100,8 @@ export class ControlServer {
       });
       onLines(socket, (line) => {
         const known = conversation?.answer(line);
-        if (known !== undefined) send(socket, known);
+        if (known instanceof Promise) void known.then((late: object) => send(socket, late));
+        else if (known !== undefined) send(socket, known);
         else if (Object.hasOwn(SILENCE_MS, line)) {
           void answer(line as ControlRequest).then((report) => send(socket, report));
         } else socket.destroy();
@@ -182,7 +188,7 @@ export class ControlClient {
       this.#onLine(report);
     });
     socket.on('close', () => {
-      this.#last ??= { state: 'lost', reason: 'the process of the mount ended without an answer' };
+      this.#last ??= NO_ANSWER;
       this.#onLine(this.#last);
     });
   }

@@ -30,6 +30,10 @@ export interface MountDescription {
   readonly logFile?: string | undefined;
   /** Why operations fail now, if the mount knows. */
   readonly problem?: string | undefined;
+  /** Workers that were started because one had died. Absent in earlier releases. */
+  readonly restarts?: number | undefined;
+  /** Why the mount would not survive the death of its process. */
+  readonly takeoverLimit?: string | undefined;
   /** Counters, for people. Their form may change with each release. */
   readonly counters: object;
 }
@@ -88,19 +92,19 @@ export class MountInspector {
   }
 
   describe(): Promise<MountDescription> {
-    return this.#ask('describe');
+    return this.ask('describe');
   }
 
   /** The first call begins to watch, and its filter stays. */
   profile({ pid, uid }: ProfileFilter): Promise<ProfileWindow> {
-    return this.#ask(`profile ${pid ?? '-'} ${uid ?? '-'}`);
+    return this.ask(`profile ${pid ?? '-'} ${uid ?? '-'}`);
   }
 
   close(): void {
     this.#socket.destroy();
   }
 
-  async #ask<T>(question: string): Promise<T> {
+  async ask<T>(question: string): Promise<T> {
     const socket = this.#socket;
     const line = await new Promise<string | InspectionEnded>((resolve) => {
       const silent = (): void => settle(new InspectionEnded(true));

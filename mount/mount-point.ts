@@ -13,7 +13,8 @@ import {
 } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
 import { findFusermount } from './fusermount.ts';
-import { isServerStuck, recordFolder } from './serving-process.ts';
+import { hasWorker, isAlive } from './keeper/kept-mount.ts';
+import { isServerStuck, keptMount, recordFolder } from './serving-process.ts';
 import { programEnvironment } from './system-programs.ts';
 import { ownUid } from './user-folder.ts';
 
@@ -191,6 +192,9 @@ export function isStuck({ device, ownerUid = 0 }: Pick<MountEntry, 'device' | 'o
  */
 export async function isDead(path: string, mounted: MountEntry): Promise<boolean> {
   if (await isStuck(mounted)) return true;
+  // The question would wait for the end of the takeover.
+  const kept = await keptMount(mounted);
+  if (kept !== undefined && isAlive(kept.state.keeper) && !hasWorker(kept)) return false;
   try {
     // The kernel would answer stat(2) from its cache, also after the end of the connection.
     await statfs(path);
@@ -319,7 +323,7 @@ function umountCommand(path: string, { lazy, force }: UmountOptions): [string, s
  * Fails all requests of a mount, as umount -f does for root. The owner of a mount may do that in
  * the file system fusectl. Where that is not mounted, the requests fail when the process ends.
  */
-async function abortConnection({ device }: MountEntry): Promise<void> {
+async function abortConnection({ device }: Pick<MountEntry, 'device'>): Promise<void> {
   const control = `/sys/fs/fuse/connections/${device.replace(/^0:/, '')}/abort`;
   await writeFile(control, '1', { flag: constants.O_WRONLY }).catch(() => {});
 }
@@ -334,6 +338,13 @@ export async function abortMount(mounted: MountEntry): Promise<void> {
   const inUse = await open(mounted.mountPoint, O_PATH);
   await runCommand('umount', ['-i', '-c', '-f', mounted.mountPoint]);
   await inUse.close();
+}
+
+/** Like `abortMount`, also for a detached mount. The connection must not have ended. */
+export async function abortDevice(device: string): Promise<void> {
+  const [mountPoint] = await mountPointsOf(device);
+  const mounted = mountPoint === undefined ? undefined : await findMount(mountPoint);
+  await (mounted?.device === device ? abortMount(mounted) : abortConnection({ device }));
 }
 
 /** Throws MountError unless this user may unmount it. */

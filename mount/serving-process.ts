@@ -1,8 +1,10 @@
-import { mkdir, readdir, readFile, rm, writeFile } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PathStep } from '../src/client/files/subdirectory.ts';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
+import { rewriteFile } from '../src/io/os/rewrite-file.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
+import { isAlive, type KeptMount, readKept } from './keeper/kept-mount.ts';
 import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 
 /**
@@ -11,7 +13,8 @@ import { ownUid, rootFolder, userFolder } from './user-folder.ts';
  * A mount process can be killed while one of its threads writes an invalidation. That thread waits
  * in the kernel for a page, and the reader of that page waits for an answer of the same process. No
  * signal interrupts this wait, so the process cannot end. Its first thread is then a zombie, and
- * every access to the mount hangs until the connection is aborted with umount -f.
+ * every access to the mount hangs until the connection is aborted with umount -f, or until the
+ * keeper has started a successor.
  */
 
 /** Below a device, nothing can be read or written. */
@@ -54,6 +57,8 @@ export interface ServedRecord {
   readonly shared?: ServedFileSystem | undefined;
   /** The cache on disk, if the mount has one. */
   readonly cache?: ServedCache | undefined;
+  /** The folder of the mount's keeper, if it has one. */
+  readonly kept?: string | undefined;
 }
 
 const fileOf = (device: string, folder: string): string => join(folder, device.replace(':', '-'));
@@ -64,7 +69,7 @@ const fileOf = (device: string, folder: string): string => join(folder, device.r
  */
 export async function recordServing(
   device: string,
-  { shared, cache }: ServedRecord = {},
+  { shared, cache, kept }: ServedRecord = {},
   folder?: string,
 ): Promise<void> {
   if (ownUid() !== 0) await mkdir(userFolder(ownUid()), { recursive: true, mode: 0o700 });
@@ -73,25 +78,30 @@ export async function recordServing(
   const server = `${process.pid} ${processState(process.pid)?.startTicks}`;
   // An earlier release takes a file system in the second line for the whole tree with all rights.
   const isPlain = shared?.steps === undefined && shared?.squash === undefined;
-  const parts = isPlain ? [shared, cache] : [undefined, cache, shared];
+  const parts = isPlain ? [shared, cache, undefined, kept] : [undefined, cache, shared, kept];
   const lines = [server, ...parts.map((part) => (part === undefined ? '' : JSON.stringify(part)))];
-  await writeFile(fileOf(device, folder), `${lines.join('\n')}\n`, { mode: RECORD_MODE });
+  rewriteFile(fileOf(device, folder), `${lines.join('\n')}\n`, RECORD_MODE);
 }
 
 export interface ServedMount extends ServedRecord {
   readonly device: string;
   readonly pid: number;
+  /** Absent without a living keeper. */
+  readonly keeperPid?: number;
 }
 
 /** The mounts of one user whose processes are alive. */
 export async function servedMounts(folder = recordFolder()): Promise<ServedMount[]> {
   const found: ServedMount[] = [];
   for (const name of await readdir(folder).catch(() => [])) {
+    if (name.endsWith('.tmp')) continue;
     const device = name.replace('-', ':');
     const [server = '', plain = '', cache = '', other = ''] = (await readRecord(device, folder)).split('\n');
     if (!(await isServed(device, folder))) continue;
     const shared = plain || other;
+    const keeperPid = await livingKeeper(device, folder);
     found.push({
+      ...(keeperPid !== undefined && { keeperPid }),
       device,
       pid: Number.parseInt(server, 10),
       shared: shared === '' ? undefined : (JSON.parse(shared) as ServedFileSystem),
@@ -101,10 +111,25 @@ export async function servedMounts(folder = recordFolder()): Promise<ServedMount
   return found;
 }
 
-/** True if the process that serves this mount is alive. */
+/** True if the process that serves this mount is alive, or will get a successor. */
 export async function isServed(device: string, folder = recordFolder()): Promise<boolean> {
   const now = await servingState(device, folder);
-  return now !== undefined && !hasDied(now);
+  return (now !== undefined && !hasDied(now)) || (await livingKeeper(device, folder)) !== undefined;
+}
+
+/** Undefined if the mount never had a keeper, or if this user may not know. */
+export async function keptMount(
+  { device, ownerUid = 0 }: { readonly device: string; readonly ownerUid?: number },
+  folder = recordFolder(ownerUid),
+): Promise<KeptMount | undefined> {
+  const [, , , , line = ''] = (await readRecord(device, folder)).split('\n');
+  const kept = line.startsWith('"') ? readKept(JSON.parse(line) as string) : undefined;
+  return kept?.state.attachment?.deviceNumber === device ? kept : undefined;
+}
+
+async function livingKeeper(device: string, folder: string): Promise<number | undefined> {
+  const keeper = (await keptMount({ device }, folder))?.state.keeper;
+  return keeper !== undefined && isAlive(keeper) ? keeper.pid : undefined;
 }
 
 async function readRecord(device: string, folder: string): Promise<string> {
@@ -128,11 +153,11 @@ export async function forgetServing(device: string, folder = recordFolder()): Pr
 }
 
 /**
- * True if the process that serves this mount was killed and cannot end. False without a record.
- * Also false if the process is gone: the kernel has then closed the connection, and every access
- * fails with ENOTCONN.
+ * True if the process that serves this mount was killed and cannot end. False without a record,
+ * and with a keeper. Also false if the process is gone: the kernel has then closed the connection,
+ * and every access fails with ENOTCONN.
  */
 export async function isServerStuck(device: string, folder = recordFolder()): Promise<boolean> {
   const now = await servingState(device, folder);
-  return now !== undefined && hasDied(now);
+  return now !== undefined && hasDied(now) && (await livingKeeper(device, folder)) === undefined;
 }

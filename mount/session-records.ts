@@ -1,12 +1,14 @@
 /** Each mount process notes its session on the local machine, for the time after its death. */
 
 import { randomUUID } from 'node:crypto';
-import { mkdirSync, readdirSync, readFileSync, readlinkSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
+import { basename, join } from 'node:path';
 import type { SessionTicket } from '../src/client/meta/connection/session.ts';
 import { ifReadable } from '../src/io/os/if-readable.ts';
-import { isRunning, startTicksOf } from '../src/io/os/process-state.ts';
+import { isRunning, ownPidSpace, startTicksOf } from '../src/io/os/process-state.ts';
+import { rewriteFile } from '../src/io/os/rewrite-file.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
+import { readKept } from './keeper/kept-mount.ts';
 import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 
 /** Only the owner may read a nonce. The sticky bit keeps systemd-tmpfiles(8) from deleting it. */
@@ -21,6 +23,8 @@ interface Stored {
   readonly session: number;
   /** In hexadecimal. */
   readonly nonce: string;
+  /** The folder of a kept mount. While it exists, another worker can resume the session. */
+  readonly kept?: string | undefined;
 }
 
 export interface DeadSession {
@@ -42,15 +46,15 @@ export function sessionFolder(): string {
   return folder;
 }
 
-/** Containers may share the folder. A pid means nothing outside of its namespace. */
-function ownPidSpace(): string {
-  // A system without namespaces has no such link.
-  return ifReadable(() => readlinkSync('/proc/self/ns/pid')) ?? '';
-}
-
-/** The record of this process. */
+/** The record of this process, or of all workers of a kept mount. */
 export class SessionRecord {
-  readonly #name = randomUUID();
+  readonly #name: string;
+  readonly #kept: string | undefined;
+
+  constructor(kept?: string) {
+    this.#kept = kept;
+    this.#name = kept === undefined ? randomUUID() : basename(kept);
+  }
 
   /** Undefined deletes the record. Throws the errors of node:fs. */
   set(ticket: SessionTicket | undefined, folder: string): void {
@@ -68,8 +72,9 @@ export class SessionRecord {
       identity: ticket.identity,
       session: ticket.id,
       nonce: Buffer.from(ticket.nonce).toString('hex'),
+      kept: this.#kept,
     };
-    writeFileSync(file, JSON.stringify(stored), { mode: RECORD_MODE });
+    rewriteFile(file, JSON.stringify(stored), RECORD_MODE);
   }
 }
 
@@ -80,6 +85,7 @@ export function deadSessions(folder: string): DeadSession[] {
     const file = join(folder, name);
     const stored = read(file);
     if (stored?.pidSpace !== pidSpace || isRunning(stored.pid, stored.startTicks)) return [];
+    if (stored.kept !== undefined && readKept(stored.kept) !== undefined) return [];
     const { pid, startTicks, clusterId, identity, session, nonce } = stored;
     const ticket = { clusterId, identity, id: session, nonce: Buffer.from(nonce, 'hex') };
     return [{ pid, startTicks, ticket, forget: () => rmSync(file, { force: true }) }];

@@ -124,7 +124,7 @@ export async function untilSharedEnds(
  * True if `pid` no longer serves `directory`, but stays for other mount points of the file system.
  */
 export async function servesOnlyOthers(pid: number, directory: string): Promise<boolean> {
-  const own = (await servedMounts()).filter((mount) => mount.pid === pid);
+  const own = (await servedMounts()).filter((mount) => mount.pid === pid || mount.keeperPid === pid);
   const mountPoints = (await Promise.all(own.map(({ device }) => mountPointsOf(device)))).flat();
   return mountPoints.length > 0 && !mountPoints.includes(directory);
 }

@@ -10,7 +10,6 @@ mkdirSync('dist/cli', { recursive: true });
 const stage = mkdtempSync('dist/cli-');
 process.once('exit', () => rmSync(stage, { recursive: true }));
 
-const PROGRAM = `${stage}/program.cjs`;
 const common = {
   bundle: true,
   sourcemap: true,
@@ -29,8 +28,9 @@ const awsSdkApart = {
 
 await build({
   ...common,
-  entryPoints: ['src/cli/main.ts'],
-  outfile: PROGRAM,
+  entryPoints: { program: 'src/cli/main.ts', keeper: 'mount/keeper/main.ts' },
+  outdir: stage,
+  outExtension: { '.js': '.cjs' },
   format: 'cjs',
   // A script has no import() and no import.meta. Modules behind import() still start only then.
   supported: { 'dynamic-import': false },

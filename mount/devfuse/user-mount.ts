@@ -1,6 +1,6 @@
+import { type DescriptorSocket, loadDescriptorCalls } from '../descriptor-calls.ts';
 import { findFusermount } from '../fusermount.ts';
 import { MountError, umountPath } from '../mount-point.ts';
-import { type DescriptorSocket, loadDescriptorSockets } from './descriptor-socket.ts';
 import type { KernelMountOptions } from './kernel-mount.ts';
 import { INHERITED_FD, runMountProgram } from './mount-program.ts';
 
@@ -28,7 +28,7 @@ export async function userMountTools(): Promise<UserMountTools> {
   const program = findFusermount('fusermount3');
   if (program === undefined) throw new MountError('not-root', 'fusermount3 is missing; install fuse3');
   try {
-    return { program, openSocket: await loadDescriptorSockets() };
+    return { program, openSocket: (await loadDescriptorCalls()).openPair };
   } catch (cause) {
     const message = 'the npm package koffi cannot be loaded; install RingFS with its optional packages';
     throw new MountError('not-root', message, { cause });

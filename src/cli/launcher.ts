@@ -1,9 +1,12 @@
 /**
  * Becomes dist/cli/main.js. It turns on the compile cache of Node.js, and then runs program.cjs,
- * which is main.ts with all that it imports.
+ * which is main.ts with all that it imports. A mount in the foreground runs keeper.cjs instead.
  */
 import { mkdirSync } from 'node:fs';
 import module from 'node:module';
+import type * as KeeperMain from '../../mount/keeper/main.ts';
+import { WORKER_VARIABLE } from '../../mount/keeper/messages.ts';
+import { wantsKeeper } from '../../mount/keeper/wants-keeper.ts';
 import { ownUid, rootFolder, userFolder } from '../../mount/user-folder.ts';
 import { isPrivateFolder } from '../io/os/state-folder.ts';
 
@@ -23,5 +26,10 @@ function useCompileCache(): void {
   if (isPrivateFolder(folder, uid)) enableCompileCache(folder);
 }
 
+const load = module.createRequire(import.meta.url);
+const isWorker = process.env[WORKER_VARIABLE] !== undefined;
+if (process.platform === 'linux' && !isWorker && wantsKeeper(process.argv.slice(2))) {
+  await (load('./keeper.cjs') as typeof KeeperMain).runKeeper();
+}
 useCompileCache();
-module.createRequire(import.meta.url)('./program.cjs');
+load('./program.cjs');

@@ -102,6 +102,8 @@ export class TreeClient {
   readonly clusterId: string;
   /** The cache on disk, if there is one. */
   readonly leafCache: LeafCache | undefined;
+  /** A mount sets this, for `ringfs sessions`. */
+  restarts: number | undefined;
 
   private constructor(
     { clusterId, rights }: Topology,
@@ -139,6 +141,7 @@ export class TreeClient {
       version: VERSION,
       openFiles: handles,
       unsentBytes: dirtyBytes,
+      restarts: this.restarts,
     };
   }
 

@@ -31,7 +31,7 @@ export class StoppingMounts {
    * Call before a step that may kill a mount or a server. Throws CliError if it would lose data.
    */
   async store(): Promise<void> {
-    for (const { link, mountPoint, pid } of this.#mounts) {
+    for (const { link, mountPoint } of this.#mounts) {
       const report = await link.ask(this.#force ? 'give-up' : 'store');
       if (report.state === 'pending') {
         throw new CliError(
@@ -41,8 +41,9 @@ export class StoppingMounts {
       }
       if (report.state !== 'lost' || this.#loss !== undefined) continue;
       this.#loss = notStored(report, mountPoint);
-      // The process may hang, and its supervisor would wait for it.
-      if (this.#force) signalAll([pid], 'SIGKILL');
+      // The worker may hang, and its supervisor would wait for it.
+      const pids = this.#mounts.filter((each) => each.mountPoint === mountPoint).map(({ pid }) => pid);
+      if (this.#force) signalAll(pids, 'SIGKILL');
     }
   }
 

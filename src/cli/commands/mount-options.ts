@@ -42,6 +42,7 @@ export interface ParsedOptions extends MechanismSwitches {
   remount: boolean;
   /** SIGTERM and SIGHUP leave a placeholder on the directory, because a new mount will follow. */
   hold: boolean;
+  intentLog: boolean;
   locks: 'cluster' | 'local';
   followers: 'on' | 'off';
   durable: 'always' | 'fsync';
@@ -113,6 +114,8 @@ const SWITCHES: ReadonlyMap<string, Partial<ParsedOptions>> = new Map<string, Pa
   ['noallow_other', { allowOther: false }],
   ['sharecache', { shareCache: true }],
   ['nosharecache', { shareCache: false }],
+  ['intentlog', { intentLog: true }],
+  ['nointentlog', { intentLog: false }],
   ['nosnapdir', { snapshotDirectory: undefined }],
   ['root_squash', { rootSquash: true }],
   ['no_root_squash', { rootSquash: false }],
@@ -183,6 +186,7 @@ const DEFAULTS: ParsedOptions = {
   shareCache: true,
   remount: false,
   hold: false,
+  intentLog: true,
   locks: 'cluster',
   followers: 'on',
   durable: 'fsync',

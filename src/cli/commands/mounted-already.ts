@@ -55,7 +55,10 @@ export async function driverIfRepeated(
   return isSame ? told.driver : undefined;
 }
 
-const hasFlags = ({ flags }: MountEntry, { readOnly, noSuid, noDev, noExec }: ParsedOptions): boolean =>
+export const hasFlags = (
+  { flags }: MountEntry,
+  { readOnly, noSuid, noDev, noExec }: ParsedOptions,
+): boolean =>
   Object.entries({ ro: readOnly, nosuid: noSuid, nodev: noDev, noexec: noExec }).every(
     ([flag, isWanted]) => flags.includes(flag) === isWanted,
   );

@@ -97,6 +97,8 @@ export interface SessionReport {
   /** Name of a client with a key of its own. */
   readonly key: string | null;
   readonly version: string | null;
+  /** Only of a mount. */
+  readonly restarts: number | null;
   readonly since: string;
   readonly silentMs: number | null;
   readonly openFiles: number | null;
@@ -120,6 +122,7 @@ export function sessionReport(session: SessionState, withItems: boolean): Sessio
     address: session.remote ?? null,
     key: session.key ?? null,
     version: counts?.version ?? null,
+    restarts: counts?.restarts ?? null,
     since: new Date((opened?.sec ?? 0) * 1000).toISOString(),
     silentMs: session.silentMs ?? null,
     openFiles: counts?.openFiles ?? null,
@@ -158,9 +161,13 @@ export function sessionLines(sessions: readonly SessionReport[]): readonly strin
   const silent = sessions
     .filter(({ silentMs }) => (silentMs ?? 0) >= SILENT_MS_MIN)
     .map(({ id, silentMs }) => `session ${id} has been silent for ${Math.floor((silentMs ?? 0) / 1000)} s`);
+  const restarted = sessions.flatMap(({ id, restarts }) =>
+    restarts ? [`session ${id} has had ${numbered(restarts, 'restart')} of its worker`] : [],
+  );
   return [
     ...(sessions.length === 0 ? [] : table),
     ...(items.length === 0 ? [] : ['', ...plainTable(['session', 'has', 'pid', 'bytes', 'of'], items), '']),
+    ...restarted,
     ...silent,
     numbered(sessions.length, 'session'),
   ].map((line) => line.trimEnd());

@@ -18,6 +18,7 @@ import {
   writeRun,
 } from '../../daemon/local-cluster/run-state.ts';
 import { type ChildSpec, SupervisedChild } from '../../daemon/local-cluster/supervisor.ts';
+import { findOrphan } from '../../daemon/mount/dead-mounts.ts';
 import { chooseDriver } from '../../daemon/mount/mount-driver.ts';
 import { driverText } from '../../daemon/mount/mount-limits.ts';
 import { linkToMount, notStored } from '../../daemon/mount/mount-link.ts';
@@ -264,6 +265,8 @@ function mountSpec(options: UpOptions): ChildSpec {
     readyTimeoutMs: MOUNT_READY_TIMEOUT_MS,
     // A shared mount outlives its child. A directory that was unmounted by hand stays as it is.
     async beforeRestart() {
+      // The next keeper adopts a mount that has lost only its keeper.
+      if ((await findOrphan(mount)) !== undefined) return;
       if ((await resolveMount(mount)) !== undefined) await holdMountPoint(mount);
     },
     async release() {

@@ -43,6 +43,7 @@ export const commands = {
   mirrorStatus: () => import('../commands/mirror/status.ts'),
   mkdir: () => import('../commands/files/mkdir.ts'),
   mount: () => import('../commands/mount.ts'),
+  mountReplace: () => import('../commands/mount-replace.ts'),
   mv: () => import('../commands/files/mv.ts'),
   node: () => import('../commands/node.ts'),
   profile: () => import('../commands/profile/profile.ts'),

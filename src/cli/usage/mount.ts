@@ -1,7 +1,7 @@
 import { type Command, Option } from 'commander';
 import { METRICS_VARIABLE } from '../../daemon/local-cluster/ringfs-child.ts';
 import { parseAddress } from '../../text/values.ts';
-import type { MountFlags } from '../commands/mount.ts';
+import type { MountFlags } from '../commands/mount-settings.ts';
 import { commands, json, lazily, mountOptions, ofCluster, servers, stopSignal } from './common.ts';
 
 const MOUNT_OPTIONS_HELP = `
@@ -43,6 +43,8 @@ Mount options:
   anonuid=N, anongid=N the anonymous user and group (default: 65534)
   hold                 after SIGTERM or SIGHUP, calls in the directory fail until the next
                        mount or unmount; for a mount that a supervisor restarts
+  nointentlog          keep no intent log in memory; a crash then ends the mount, and
+                       --replace is refused
   at=WHEN              mount a snapshot, or a time such as -2h or 2026-01-31T17:00 (UTC),
                        read-only; other users get in only with allow_other, and then by
                        the old rights
@@ -64,7 +66,8 @@ Mount options:
 
 Examples:
   ringfs mount 10.0.0.1:7400,10.0.0.2:7400 /mnt/ring -o cache=1G
-  ringfs mount 10.0.0.1:7400:/home /home -o root_squash`;
+  ringfs mount 10.0.0.1:7400:/home /home -o root_squash
+  ringfs mount --replace /mnt/ring`;
 
 export function addMount(root: Command): void {
   ofCluster(root.command('mount').addOption(servers()))
@@ -78,6 +81,19 @@ export function addMount(root: Command): void {
     .addOption(mountOptions('comma-separated mount options, see below'))
     .addOption(new Option('-n', 'accepted because mount(8) passes it on').hideHelp())
     .option('-f, --foreground', 'stay until unmounted or interrupted')
+    .option(
+      '--replace',
+      'let this program serve the mounted directory from now on; open files and locks stay',
+    )
+    .addOption(
+      new Option('--all', 'with --replace: all mounts of this user that this installation serves').conflicts([
+        'options',
+        'foreground',
+        'servers',
+        'data',
+        'key',
+      ]),
+    )
     .addOption(
       new Option(
         '--metrics-listen <host:port>',
@@ -90,6 +106,11 @@ export function addMount(root: Command): void {
     .addHelpText('after', MOUNT_OPTIONS_HELP)
     .action(
       async (first: string | undefined, second: string | undefined, flags: MountFlags, mount: Command) => {
+        if (flags.all === true) {
+          if (flags.replace !== true || first !== undefined)
+            return mount.error('--all needs --replace, and no directory');
+          return await (await commands.mountReplace()).replaceAll(flags);
+        }
         if (first === undefined) return mount.error("missing required argument 'dir'");
         await (await commands.mount()).runMount([first, second], flags, stopSignal);
       },

@@ -156,6 +156,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
         version: optional(textUpTo(VERSION_LENGTH_MAX)),
         openFiles: free,
         unsentBytes: free,
+        restarts: free,
       }),
     ),
     resting: free,

@@ -3,6 +3,7 @@ import { hasDied, processState } from '../../io/os/process-state.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { signalAll } from './processes.ts';
 import { type ChildMessage, spawnRingfs, untilReady } from './ringfs-child.ts';
 
 /** Interval of checks for a child that was killed and cannot end. */
@@ -102,7 +103,8 @@ export class SupervisedChild {
         { child: this.spec.name, timeoutMs },
         'a process did not stop in time; killing it',
       );
-      child.kill('SIGKILL');
+      // The process group includes the worker of a mount.
+      if (child.pid !== undefined) signalAll([-child.pid], 'SIGKILL');
     });
     await exited;
     killer.cancel();

@@ -16,9 +16,12 @@ import type { Logger } from '../../ports/logger.ts';
 /** Records of other clusters wait for a mount of theirs, which may never come. */
 const FOREIGN_RECORDS_MAX = 256;
 
-/** The hook `onSession` for the client of a mount. */
-export function recordingSessions(logger: Logger): (ticket: SessionTicket | undefined) => void {
-  const record = new SessionRecord();
+/** The hook `onSession` for the client of a mount. `kept` is the folder of its keeper. */
+export function recordingSessions(
+  logger: Logger,
+  kept?: string,
+): (ticket: SessionTicket | undefined) => void {
+  const record = new SessionRecord(kept);
   return (ticket) => {
     try {
       record.set(ticket, sessionFolder());

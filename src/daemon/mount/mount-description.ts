@@ -4,6 +4,7 @@ import { VERSION } from '../../base/version.ts';
 import { pathOfSteps } from '../../client/files/subdirectory.ts';
 import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
+import type { Survival } from './survival.ts';
 
 /** What a mount tells of itself, to commands of its owner. */
 
@@ -28,6 +29,7 @@ export function describer(
     readonly key?: string | undefined;
     readonly log?: string | undefined;
   },
+  survival: Pick<Survival, 'counts' | 'limit'>,
 ): () => MountDescription {
   const { meta, blocks, files: vfs } = client;
   const files = { keyFile: key && path.resolve(key), logFile: log && path.resolve(log) };
@@ -41,6 +43,8 @@ export function describer(
     squash: squashText(squash),
     ...files,
     problem: problemOf(client),
+    restarts: survival.counts.restarts,
+    takeoverLimit: survival.limit,
     counters: { vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats(), memory: process.memoryUsage() },
   });
 }

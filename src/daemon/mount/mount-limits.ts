@@ -10,12 +10,14 @@ export interface MountOutcome extends ChosenDriver {
   readonly allowOther: boolean;
   /** A mount of the same cluster on this machine that could not be shared. */
   readonly separateFrom: string | undefined;
+  /** Why no other process could take the mount over, although that was wanted. */
+  readonly takeoverLimit?: string | undefined;
 }
 
 /** What a mount lacks of what was asked for, or of a mount by root. Each is a short sentence. */
 export function limitsOfMount(
   wanted: MountFlags & { readonly allowOther: boolean },
-  { driver, fallback, isRoot, allowOther, separateFrom }: MountOutcome,
+  { driver, fallback, isRoot, allowOther, separateFrom, takeoverLimit }: MountOutcome,
 ): string[] {
   const limits: string[] = [];
   if (driver === 'fuse-native') limits.push(FUSE_NATIVE_LOSES);
@@ -32,6 +34,7 @@ export function limitsOfMount(
       `not the same file system as ${separateFrom}: cp or mv of a file onto itself there destroys it`,
     );
   }
+  if (takeoverLimit !== undefined) limits.push(`it survives no crash or upgrade: ${takeoverLimit}`);
   return limits;
 }
 

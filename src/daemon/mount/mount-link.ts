@@ -1,4 +1,10 @@
-import { ControlClient, type ControlRequest, type StoreReport } from '../../../mount/control-socket.ts';
+import {
+  ControlClient,
+  type ControlRequest,
+  NO_ANSWER,
+  type StoreReport,
+} from '../../../mount/control-socket.ts';
+import { hasWorker } from '../../../mount/keeper/kept-mount.ts';
 import {
   findMount,
   isRingfs,
@@ -7,6 +13,7 @@ import {
   resolveMount,
   runCommand,
 } from '../../../mount/mount-point.ts';
+import { keptMount } from '../../../mount/serving-process.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { CliError } from '../../text/cli-error.ts';
 
@@ -27,8 +34,24 @@ export async function linkToMount(directory: string): Promise<MountLink> {
   if (mounted === undefined || !isRingfs(mounted) || (await isStuck(mounted))) {
     return { ask: async () => STORED, close: () => {} };
   }
-  const client = await ControlClient.connect(mounted, new SystemTimers());
-  if (client !== undefined) return { ask: (request) => client.ask(request), close: () => client.close() };
+  const timers = new SystemTimers();
+  const kept = await keptMount(mounted);
+  const keeper = kept && (await ControlClient.connect(mounted, timers, kept.folder));
+  const worker =
+    kept && keeper && !hasWorker(kept) ? undefined : await ControlClient.connect(mounted, timers);
+  if (worker !== undefined || keeper !== undefined) {
+    return {
+      async ask(request) {
+        const report = (await worker?.ask(request)) ?? NO_ANSWER;
+        // The keeper asks the successor.
+        return report === NO_ANSWER && keeper !== undefined ? await keeper.ask(request) : report;
+      },
+      close() {
+        worker?.close();
+        keeper?.close();
+      },
+    };
+  }
   return {
     ask: async (request) => (request === 'give-up' ? STORED : await fsyncRoot(mounted)),
     close: () => {},

@@ -1,3 +1,4 @@
+import { VERSION } from '../../base/version.ts';
 import type { BlockClientStats, MetaClientStats } from '../../client/client-stats.ts';
 import type { VfsStats } from '../../client/vfs/vfs.ts';
 import { counter, flag, gauge, type MetricFamily, requestFamilies } from '../../ports/metrics.ts';
@@ -5,17 +6,37 @@ import { counter, flag, gauge, type MetricFamily, requestFamilies } from '../../
 export interface MountMetricsInput {
   readonly mountPoint: string;
   readonly driver: string;
+  readonly restarts: number;
+  readonly upgrades: number;
+  readonly survives: boolean;
   readonly vfs: VfsStats;
   readonly meta: MetaClientStats;
   readonly blocks: BlockClientStats;
 }
 
 /** All metrics of a mount. docs/operate/metrics.md explains each name. */
-export function mountMetrics({ mountPoint, driver, vfs, meta, blocks }: MountMetricsInput): MetricFamily[] {
+export function mountMetrics({
+  mountPoint,
+  driver,
+  vfs,
+  meta,
+  blocks,
+  ...worker
+}: MountMetricsInput): MetricFamily[] {
   return [
     gauge('ringfs_mount_info', 'Identity of this mount; always 1', [
       { labels: { mount_point: mountPoint, driver }, value: 1 },
     ]),
+    gauge('ringfs_mount_version_info', 'Release that serves this mount; always 1', [
+      { labels: { version: VERSION }, value: 1 },
+    ]),
+    counter('ringfs_mount_restarts_total', 'Workers that were started because one had died', worker.restarts),
+    counter('ringfs_mount_upgrades_total', 'Replacements of the program in place', worker.upgrades),
+    gauge(
+      'ringfs_mount_has_keeper',
+      '1 if the mount would survive the death of its worker',
+      flag(worker.survives),
+    ),
     ...requestFamilies(
       'ringfs_fuse_request',
       'Requests of the kernel to this mount',

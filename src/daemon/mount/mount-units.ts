@@ -61,9 +61,14 @@ async function mountOrAdopt({ unit, mountPoint, args, mount }: MountService): Pr
   await checkMountable(mountPoint);
   // The servers may be out of reach for long.
   await holdMountPoint(mountPoint);
-  await mkdir(path.dirname(record), { recursive: true });
-  await writeFile(record, wanted, { mode: 0o600 });
+  await recordService(unit, args);
   await mount();
+}
+
+/** `args` are those of the mount process. Call it after a reload too. */
+export async function recordService(unit: string, args: readonly string[]): Promise<void> {
+  await mkdir(path.dirname(recordOf(unit)), { recursive: true });
+  await writeFile(recordOf(unit), JSON.stringify(args), { mode: 0o600 });
 }
 
 /** The mount of a unit that stops. */
@@ -111,7 +116,9 @@ async function detachAndEnd(
   detach: () => Promise<void>,
 ): Promise<void> {
   const { mountPoint, device } = mounted;
-  const pids = (await servedMounts()).filter((each) => each.device === device).map(({ pid }) => pid);
+  const pids = (await servedMounts())
+    .filter((each) => each.device === device)
+    .map(({ pid, keeperPid }) => keeperPid ?? pid);
   const unmount = async (): Promise<void> => {
     await detach();
     if (await isDeviceMounted(device)) return;

@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs';
+import { readFileSync, readlinkSync } from 'node:fs';
+import { ifReadable } from './if-readable.ts';
 
 /** From field 3 on. The name of the command, in parentheses, may contain any character. */
 const fieldsOf = (stat: string): string[] => stat.slice(stat.lastIndexOf(')') + 2).split(' ');
@@ -22,6 +23,12 @@ export function processState(pid: number): ProcessState | undefined {
 
 /** Tells a process from a later one with the same number. 0 where there is no /proc. */
 export const startTicksOf = (pid: number): number => processState(pid)?.startTicks ?? 0;
+
+/** Containers may share records. A pid means nothing outside of its namespace. */
+export function ownPidSpace(): string {
+  // A system without namespaces has no such link.
+  return ifReadable(() => readlinkSync('/proc/self/ns/pid')) ?? '';
+}
 
 /** Whether the process that had this number and start time still runs. */
 export function isRunning(pid: number, startTicks: number): boolean {

@@ -13,6 +13,7 @@ import { findServers } from '../../find-servers.ts';
 import { type FileFlags, withFiles } from '../files/session.ts';
 import { ownKernelFindings } from './kernel-checks.ts';
 import { clockFinding, diskFindings, fuseFinding, nodeFinding, portFindings } from './machine-checks.ts';
+import { mountFindings } from './mount-checks.ts';
 
 const timers = new SystemTimers();
 const LABELS = { ok: 'ok      ', warning: 'warning ', failure: 'FAILURE ' } as const;
@@ -31,6 +32,7 @@ export async function runDoctor(flags: FileFlags): Promise<void> {
   };
   tell([nodeFinding(process.versions.node, engines.node), await fuseFinding(), ...ownKernelFindings()]);
   tell(await diskFindings(existsSync(data) ? data : process.cwd(), () => timers.nowMs()));
+  tell(await mountFindings(version));
   tell(await checkCluster(flags, data, version));
   if (flags.json === true) printJson(findings);
   const failures = findings.filter(({ state }) => state === 'failure').length;

@@ -287,7 +287,11 @@ export interface ClientCounts {
     | number
     | undefined;
   /** written by programs and not stored yet, now */
-  unsentBytes?: number | undefined;
+  unsentBytes?:
+    | number
+    | undefined;
+  /** of a mount: workers that were started because one had died */
+  restarts?: number | undefined;
 }
 
 export interface PingReply {
@@ -2714,6 +2718,7 @@ function createBaseClientCounts(): ClientCounts {
     version: undefined,
     openFiles: undefined,
     unsentBytes: undefined,
+    restarts: undefined,
   };
 }
 
@@ -2745,6 +2750,9 @@ export const ClientCounts: MessageFns<ClientCounts> = {
     }
     if (message.unsentBytes !== undefined) {
       writer.uint32(176).uint64(message.unsentBytes);
+    }
+    if (message.restarts !== undefined) {
+      writer.uint32(184).uint32(message.restarts);
     }
     return writer;
   },
@@ -2832,6 +2840,14 @@ export const ClientCounts: MessageFns<ClientCounts> = {
             }
 
             message.unsentBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 23: {
+            if (tag !== 184) {
+              break;
+            }
+
+            message.restarts = reader.uint32();
             continue;
           }
         }

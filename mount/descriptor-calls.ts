@@ -1,0 +1,148 @@
+import { closeSync } from 'node:fs';
+import { getSystemErrorName } from 'node:util';
+import type Koffi from 'koffi';
+
+/** Values of Linux, the same on every architecture for which koffi has a binary. */
+const AF_UNIX = 1;
+const SOCK_STREAM = 1;
+const SOCK_NONBLOCK = 0x800;
+const SOCK_CLOEXEC = 0x8_0000;
+const SOL_SOCKET = 1;
+const SCM_RIGHTS = 1;
+const MSG_DONTWAIT = 0x40;
+const MSG_NOSIGNAL = 0x4000;
+const MSG_CMSG_CLOEXEC = 0x4000_0000;
+const POLLIN = 1;
+const F_DUPFD_CLOEXEC = 1030;
+const LOCK_EX = 2;
+const LOCK_NB = 4;
+
+/** A pair of Unix sockets over which another program hands over an open file (unix(7)). */
+export interface DescriptorSocket {
+  /** The end for the other program. */
+  readonly peerFd: number;
+  /** The descriptor that was sent. Does not wait. Throws if there is none. */
+  receive(): number;
+  close(): void;
+}
+
+/** System calls that Node.js lacks. None waits. Errors have a `code`. */
+export interface DescriptorCalls {
+  readonly openPair: () => DescriptorSocket;
+  /** Returns a socket that is connected to the Unix socket at `path`. */
+  readonly connect: (path: string) => number;
+  readonly send: (socket: number, fd: number) => void;
+  /** Throws if no descriptor has arrived. */
+  readonly receive: (socket: number) => number;
+  /** True also after the peer has hung up. */
+  readonly isReadable: (fd: number) => boolean;
+  /** Whether poll(2) reports an error, as /dev/fuse does after the end of its connection. */
+  readonly hasFailed: (fd: number) => boolean;
+  readonly duplicate: (fd: number) => number;
+  /** Takes an exclusive flock(2), unless another open file has one. */
+  readonly tryLock: (fd: number) => boolean;
+}
+
+type Bind = (
+  name: string,
+  parameters: (string | ReturnType<typeof Koffi.pointer>)[],
+) => (...values: unknown[]) => number;
+
+let loaded: Promise<DescriptorCalls> | undefined;
+
+/** Rejects if the optional package koffi, or its binary for this machine, is missing. */
+export function loadDescriptorCalls(): Promise<DescriptorCalls> {
+  loaded ??= import('koffi').then(({ default: koffi }) => descriptorCalls(koffi));
+  return loaded;
+}
+
+function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
+  // The symbols of the process include those of its C library, be it glibc or musl.
+  const libc = koffi.load(null);
+  const bind: Bind = (name, parameters) => {
+    const call = libc.func(name, 'int', parameters);
+    return (...values) => {
+      const result = call(...values) as number;
+      if (result >= 0) return result;
+      const code = getSystemErrorName(-koffi.errno());
+      throw Object.assign(new Error(`${name} failed with ${code}`), { code });
+    };
+  };
+  const socketpair = bind('socketpair', ['int', 'int', 'int', 'void *']);
+  const socket = bind('socket', ['int', 'int', 'int']);
+  const connect = bind('connect', ['int', 'void *', 'uint32_t']);
+  const fcntl = bind('fcntl', ['int', 'int', 'int']);
+  const flock = libc.func('flock', 'int', ['int', 'int']);
+  const poll = libc.func('poll', 'int', ['void *', 'unsigned long', 'int']);
+  const { send, receive } = passingCalls(koffi, bind);
+  return {
+    send,
+    receive,
+    openPair() {
+      const ends = new Int32Array(2);
+      socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends);
+      return {
+        peerFd: ends[1]!,
+        receive: () => receive(ends[0]!),
+        close() {
+          for (const fd of ends) closeSync(fd);
+        },
+      };
+    },
+    connect(path) {
+      const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
+      const fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+      try {
+        connect(fd, address, address.length);
+        return fd;
+      } catch (error) {
+        closeSync(fd);
+        throw error;
+      }
+    },
+    isReadable: (fd) => poll(Int32Array.of(fd, POLLIN), 1, 0) === 1,
+    hasFailed: (fd) => poll(Int32Array.of(fd, 0), 1, 0) === 1,
+    duplicate: (fd) => fcntl(fd, F_DUPFD_CLOEXEC, 0),
+    tryLock: (fd) => flock(fd, LOCK_EX | LOCK_NB) === 0,
+  };
+}
+
+function passingCalls(koffi: typeof Koffi, bind: Bind): Pick<DescriptorCalls, 'send' | 'receive'> {
+  const iovec = koffi.struct({ base: 'void *', length: 'size_t' });
+  const msghdr = koffi.struct({
+    name: 'void *',
+    nameLength: 'uint32_t',
+    iov: koffi.pointer(iovec),
+    iovLength: 'size_t',
+    control: 'void *',
+    controlLength: 'size_t',
+    flags: 'int',
+  });
+  /** struct cmsghdr, followed by one descriptor. */
+  const rights = koffi.struct({ length: 'size_t', level: 'int', type: 'int', fd: 'int' });
+  const sendmsg = bind('sendmsg', ['int', koffi.pointer(msghdr), 'int']);
+  const recvmsg = bind('recvmsg', ['int', koffi.pointer(msghdr), 'int']);
+  const messageWith = (control: Buffer): object => {
+    const iov = { base: Buffer.alloc(1), length: 1 };
+    return { name: null, nameLength: 0, iov, iovLength: 1, control, controlLength: control.length, flags: 0 };
+  };
+  return {
+    send(socket, fd) {
+      const control = Buffer.alloc(koffi.sizeof(rights));
+      const length = koffi.offsetof(rights, 'fd') + koffi.sizeof('int');
+      koffi.encode(control, rights, { length, level: SOL_SOCKET, type: SCM_RIGHTS, fd });
+      sendmsg(socket, messageWith(control), MSG_DONTWAIT | MSG_NOSIGNAL);
+    },
+    receive(socket) {
+      const control = Buffer.alloc(koffi.sizeof(rights));
+      recvmsg(socket, messageWith(control), MSG_DONTWAIT | MSG_CMSG_CLOEXEC);
+      const { level, type, fd } = koffi.decode(control, rights) as {
+        level: number;
+        type: number;
+        fd: number;
+      };
+      if (level !== SOL_SOCKET || type !== SCM_RIGHTS) throw new Error('the message has no descriptor');
+      return fd;
+    },
+  };
+}

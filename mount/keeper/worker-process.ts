@@ -1,0 +1,120 @@
+import { type ChildProcess, spawn } from 'node:child_process';
+import { readlinkSync } from 'node:fs';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { deferred } from '../../src/base/async.ts';
+import type { ControlRequest, StoreReport } from '../control-socket.ts';
+import { type ProcessId, type Program, processId } from './kept-mount.ts';
+import { type Assignment, type KeeperMessage, WORKER_VARIABLE, type WorkerMessage } from './messages.ts';
+import { untilHarmless } from './worker-death.ts';
+
+/** An exit status, or the signal that has killed the process. */
+export type Exit = number | NodeJS.Signals;
+
+type Message<Type> = Extract<WorkerMessage, { type: Type }>;
+
+/** A message for the parent of the keeper: a ChildMessage of ringfs-child.ts. */
+export interface ParentMessage {
+  readonly type?: undefined;
+  readonly error?: string;
+}
+
+/** Time for the last messages and the exit event of a dead worker. One that cannot end has none. */
+const LAST_WORDS_MS = 50;
+
+export function tellParent(message: ParentMessage): Promise<void> {
+  return new Promise((resolve) => {
+    if (process.send === undefined || !process.connected) resolve();
+    else process.send(message, undefined, undefined, () => resolve());
+  });
+}
+
+/** A child of the keeper. It has the same process group, so one signal can kill both. */
+export class WorkerProcess {
+  readonly id: ProcessId;
+  /** Resolves once a successor may start. Never rejects. */
+  readonly ended: Promise<Exit>;
+  readonly #child: ChildProcess;
+  readonly #checked = deferred<Message<'checked'> | undefined>();
+  readonly #serving = deferred<Message<'serving'> | undefined>();
+  readonly #questions = new Map<number, (report: StoreReport | undefined) => void>();
+  #nextQuestion = 0;
+
+  /** These two resolve with undefined if the worker ends before. */
+  readonly checked = this.#checked.promise;
+  readonly serving = this.#serving.promise;
+  exit: Exit | undefined;
+  failure: ParentMessage | undefined;
+  /** By performance.now(). */
+  servesSinceMs: number | undefined;
+  /** The fate of the data, if the worker has ended the mount. */
+  lastReport: StoreReport | undefined;
+
+  constructor({ node, flags, entry }: Program, assignment: Assignment) {
+    // The arguments of a later worker only name it, for ps(1) and `ringfs down`.
+    const args =
+      assignment.role === 'first'
+        ? process.argv.slice(2)
+        : ['mount', assignment.settings.source, assignment.settings.mountPoint, '--foreground'];
+    const child = spawn(node, [...flags, entry, ...args], {
+      stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
+      env: { ...process.env, [WORKER_VARIABLE]: JSON.stringify(assignment) },
+      ...(readlinkSync('/proc/self/cwd').endsWith(' (deleted)') && { cwd: '/' }),
+    });
+    this.#child = child;
+    this.id = processId(child.pid ?? Number.NaN);
+    child.on('message', (message: WorkerMessage | ParentMessage) => this.#receive(message));
+    child.on('error', (error) => {
+      this.failure ??= { error: error.message };
+    });
+    const closed = new Promise<void>((resolve) => child.once('close', () => resolve()));
+    const harmless = untilHarmless(this.id).then(() => sleep(LAST_WORDS_MS));
+    this.ended = Promise.race([closed, harmless]).then(() => this.#end());
+  }
+
+  /** How the worker has ended, as a clause without a subject. */
+  get fate(): string {
+    if (this.failure !== undefined) return `failed: ${this.failure.error}`;
+    return typeof this.exit === 'number' ? `ended with status ${this.exit}` : `was killed by ${this.exit}`;
+  }
+
+  send(message: KeeperMessage): void {
+    // `ended` follows an error.
+    if (this.#child.connected) this.#child.send(message, () => {});
+  }
+
+  signal(signal: NodeJS.Signals): void {
+    if (this.#child.pid !== undefined) this.#child.kill(signal);
+  }
+
+  /** Undefined if the worker dies without an answer. */
+  async ask(request: ControlRequest): Promise<StoreReport | undefined> {
+    if (this.exit !== undefined) return this.lastReport;
+    const id = this.#nextQuestion++;
+    this.send({ type: 'ask', id, request });
+    const report = await new Promise<StoreReport | undefined>((resolve) => this.#questions.set(id, resolve));
+    this.#questions.delete(id);
+    return report;
+  }
+
+  #receive(message: WorkerMessage | ParentMessage): void {
+    if (message.type === undefined) {
+      // The parent learns of an error only if the keeper ends with it.
+      if (message.error === undefined) void tellParent(message);
+      else this.failure = message;
+    } else if (message.type === 'checked') this.#checked.resolve(message);
+    else if (message.type === 'answer') this.#questions.get(message.id)?.(message.report);
+    else if (message.type === 'ending') this.lastReport = message.report;
+    else if (message.type === 'serving') {
+      this.servesSinceMs = performance.now();
+      this.#serving.resolve(message);
+    }
+  }
+
+  #end(): Exit {
+    this.exit = this.#child.exitCode ?? this.#child.signalCode ?? 'SIGKILL';
+    this.#checked.resolve(undefined);
+    this.#serving.resolve(undefined);
+    for (const answer of this.#questions.values()) answer(this.lastReport);
+    return this.exit;
+  }
+}

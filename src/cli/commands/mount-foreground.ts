@@ -1,0 +1,174 @@
+/** The process that serves a mount: a worker of a keeper, or the command itself. */
+import { openSync } from 'node:fs';
+import { readKept } from '../../../mount/keeper/kept-mount.ts';
+import type { Assignment } from '../../../mount/keeper/messages.ts';
+import { findDeadMount } from '../../../mount/mount-point.ts';
+import { contactAdvice } from '../../admin/no-servers.ts';
+import { administratorName, useKeys } from '../../daemon/keys.ts';
+import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
+import { listenForMetrics, listenOnceFree } from '../../daemon/metrics-listener.ts';
+import { leaveAbandoned } from '../../daemon/mount/dead-mounts.ts';
+import type { KeeperLink } from '../../daemon/mount/keeper-link.ts';
+import { notStored } from '../../daemon/mount/mount-link.ts';
+import { startMount } from '../../daemon/mount/mount-process.ts';
+import type { RunningMount } from '../../daemon/mount/serve-mount.ts';
+import { checkTakeover, takeOver } from '../../daemon/mount/take-over.ts';
+import { createLogger } from '../../io/log/pino-logger.ts';
+import { SystemTimers } from '../../io/os/system-timers.ts';
+import { NoServersError } from '../../library/tree-client.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { CliError } from '../../text/cli-error.ts';
+import { type MountSettings, optionsOf, printReady } from './mount-settings.ts';
+
+/** Reason of the end of a process whose mount point is served by another one. */
+const SHARED = 'shared';
+
+export interface Foreground {
+  readonly link: KeeperLink | undefined;
+  readonly json?: boolean | undefined;
+  readonly stopSignal: () => Promise<string>;
+}
+
+/** Mounts, and serves until the end. Throws CliError. */
+export async function runForeground(settings: MountSettings, foreground: Foreground): Promise<void> {
+  const { link } = foreground;
+  const options = optionsOf(settings);
+  const stopped = foreground.stopSignal();
+  const logger = loggerOf(settings);
+  useKeys(options.key, 'admin', administratorName())?.watch(new SystemTimers(), logger);
+  const metrics = await listenForMetrics(options.metricsListen, logger);
+  try {
+    const orphaned = link === undefined ? [] : [link.gone.then(() => 'the end of its keeper')];
+    const start = (signal: AbortSignal): Promise<RunningMount> =>
+      startMount(options, { logger, link, settings }, signal);
+    const mounted = await mountOrExplain(settings.mountPoint, start, Promise.race([stopped, ...orphaned]));
+    metrics?.serve(mounted);
+    const letGo = link?.letGo ?? new Promise<void>((resolve) => process.once('disconnect', resolve));
+    announce(mounted, settings, foreground);
+    // If another process serves this mount point, this one stays only for a supervisor or for its
+    // metrics.
+    const unneeded =
+      mounted.sharedWith === undefined ? [] : [...orphaned, ...(metrics === undefined ? [letGo] : [])];
+    await untilEnd(
+      mounted,
+      settings,
+      Promise.race([stopped, ...unneeded.map((end) => end.then(() => SHARED))]),
+      logger,
+    );
+  } finally {
+    metrics?.close();
+  }
+}
+
+/** The work of a worker that follows another one. Throws CliError. */
+export async function runAssigned(
+  link: KeeperLink,
+  assignment: Exclude<Assignment, { role: 'first' }>,
+  stopSignal: () => Promise<string>,
+  json?: boolean,
+): Promise<void> {
+  const { folder } = assignment;
+  const settings = assignment.settings as MountSettings;
+  const logger = loggerOf(settings);
+  if (assignment.role === 'leaver') {
+    return await link.send({ type: 'ending', report: leaveAbandoned(folder, assignment.reason, logger) });
+  }
+  const options = optionsOf(settings);
+  useKeys(options.key, 'admin', administratorName())?.watch(new SystemTimers(), logger);
+  const explain = (error: unknown): never => {
+    logger.error({ err: error }, 'this worker cannot take the mount over');
+    throw error instanceof CliError ? error : new CliError((error as Error).message);
+  };
+  if (assignment.role === 'candidate') {
+    const old = readKept(folder)?.state.settings as MountSettings | undefined;
+    if (old?.metricsListen !== settings.metricsListen)
+      (await listenForMetrics(settings.metricsListen, logger))?.close();
+    await checkTakeover(folder, options, logger).catch(explain);
+    await link.send({ type: 'checked', folder, settings });
+  }
+  const succession = await link.go;
+  if (succession === undefined) throw new CliError('the keeper has ended');
+  const stopped = stopSignal();
+  const mounted = await takeOver(folder, options, { link, logger, succession }).catch(explain);
+  if (settings.metricsListen !== undefined) void listenOnceFree(settings.metricsListen, mounted, logger);
+  announce(mounted, settings, { link, json, stopSignal });
+  await untilEnd(mounted, settings, stopped, logger);
+}
+
+function announce(
+  { driver, limits, sharedWith }: RunningMount,
+  settings: MountSettings,
+  { link, json }: Foreground,
+): void {
+  const assignment = link?.assignment ?? { role: 'first', prints: process.send === undefined };
+  if (assignment.role !== 'first') return;
+  const ready = {
+    driver,
+    ...(limits.length > 0 && { limits }),
+    ...(sharedWith === undefined ? {} : { sharedWith }),
+  };
+  // In the background, the parent process prints this line.
+  if (assignment.prints) printReady(settings, { ...ready, log: settings.log }, json);
+  reportToParent({ ready });
+}
+
+async function untilEnd(
+  mounted: RunningMount,
+  settings: MountSettings,
+  stopped: Promise<string>,
+  logger: Logger,
+): Promise<void> {
+  const options = optionsOf(settings);
+  const reason = await Promise.race([stopped, mounted.unmounted.then(() => 'unmounted')]);
+  if (reason === SHARED) return;
+  logger.info({ reason }, 'stopping');
+  const holds = options.hold && (reason === 'SIGTERM' || reason === 'SIGHUP');
+  const report = await mounted.stop(() => reportToParent({ released: true }), holds);
+  if (report.state !== 'stored') throw notStored(report, options.mountPoint);
+  if (reason === 'unmounted' && (await findDeadMount(options.mountPoint)) !== undefined) {
+    throw new CliError(`${options.mountPoint} is no longer served`, 'mount it again, or unmount it');
+  }
+}
+
+function loggerOf(settings: MountSettings): Logger {
+  const { log, logLevel, logFormat, mountPoint } = optionsOf(settings);
+  return createLogger({
+    level: logLevel,
+    format: logFormat,
+    base: { mount: mountPoint, pid: process.pid },
+    ...(log === undefined ? {} : { fd: openLog(log) }),
+  });
+}
+
+function openLog(file: string): number {
+  try {
+    return openSync(file, 'a', 0o600);
+  } catch (error) {
+    throw new CliError(
+      `cannot open the log ${file}: ${(error as Error).message}`,
+      'choose another file with -o log=FILE',
+    );
+  }
+}
+
+/** Throws CliError. */
+async function mountOrExplain(
+  mountPoint: string,
+  start: (signal: AbortSignal) => Promise<RunningMount>,
+  stopped: Promise<string>,
+): Promise<RunningMount> {
+  const stopping = new AbortController();
+  const { signal } = stopping;
+  void stopped.then(() => stopping.abort());
+  try {
+    return await start(signal);
+  } catch (error) {
+    if (signal.aborted) throw new CliError(`stopped by ${await stopped} before it was mounted`);
+    if (error instanceof CliError) throw error;
+    const hint =
+      error instanceof NoServersError
+        ? contactAdvice(error, 'check the servers with: ringfs status HOST:PORT')
+        : undefined;
+    throw new CliError(`cannot mount ${mountPoint}: ${(error as Error).message}`, hint);
+  }
+}

@@ -1,0 +1,154 @@
+/** `ringfs mount --replace`: this program takes over a mount that programs are using. */
+import path from 'node:path';
+import { isConnected } from '../../../mount/keeper/holder.ts';
+import { connectToKeeper } from '../../../mount/keeper/keeper-socket.ts';
+import type { KeptMount } from '../../../mount/keeper/kept-mount.ts';
+import { ownProgram } from '../../../mount/keeper/kept-program.ts';
+import { isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
+import { isServed, keptMount, servedMounts } from '../../../mount/serving-process.ts';
+import { VERSION } from '../../base/version.ts';
+import { recordService } from '../../daemon/mount/mount-units.ts';
+import { ownService } from '../../daemon/mount/systemd.ts';
+import { readProc } from '../../io/os/if-readable.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { parseLocalPath } from '../../text/local-path.ts';
+import { numbered } from '../../text/output.ts';
+import { warn } from '../../text/terminal-text.ts';
+import { detach } from '../detach.ts';
+import { describeMount, isOwnMount, ringfsMountOf, ringfsMounts } from '../local-mounts.ts';
+import { defaultMountLog } from '../mount-log.ts';
+import { changedFixedOptions } from './fixed-options.ts';
+import { type Foreground, runAssigned } from './mount-foreground.ts';
+import {
+  foregroundArguments,
+  type MountFlags,
+  type MountSettings,
+  optionsOf,
+  requestedSettings,
+  withFlags,
+} from './mount-settings.ts';
+import { hasFlags } from './mounted-already.ts';
+
+type Words = readonly [string, string | undefined];
+
+const REMOUNT = 'unmount it and mount it again';
+
+/** Asks the keeper, or starts a new one if it has died. Throws CliError. */
+export async function replaceMount(words: Words, flags: MountFlags): Promise<void> {
+  const { mounted, kept, settings } = await plan(words, flags);
+  const { mountPoint } = mounted;
+  const keeper = await connectToKeeper(kept);
+  if (keeper === undefined) {
+    const { options, key, metricsListen } = flags;
+    const given = Object.entries({ '-o': options, '--key': key, '--metrics-listen': metricsListen });
+    const args = [...words, '--foreground', '--replace', ...given.filter(([, value]) => value).flat()];
+    await detach(
+      ['mount', ...args.filter((arg) => arg !== undefined)],
+      settings.log ?? defaultMountLog(settings.mountPoint),
+    );
+  } else {
+    const problem = await keeper.request({ type: 'replace', program: ownProgram(), settings });
+    keeper.close();
+    if (problem !== undefined)
+      throw new CliError(`${mountPoint} was not replaced: ${problem}`, 'see its log, and: ringfs doctor');
+  }
+  const unit = ownService();
+  if (unit !== undefined && words[1] !== undefined) {
+    await recordService(unit, foregroundArguments(await requestedSettings(words, flags)));
+  }
+  const line =
+    flags.json === true
+      ? JSON.stringify({ replaced: mountPoint, version: VERSION })
+      : `replaced: ${mountPoint} is served by RingFS ${VERSION}`;
+  process.stdout.write(`${line}\n`);
+}
+
+/** With --foreground: the keeper of this process replaces the old keeper too. Throws CliError. */
+export async function adoptMount(
+  words: Words,
+  flags: MountFlags,
+  { link, json, stopSignal }: Foreground,
+): Promise<void> {
+  const { kept, settings } = await plan(words, flags);
+  if (link === undefined) throw new CliError('--replace needs the npm package koffi');
+  await runAssigned(link, { role: 'candidate', folder: kept.folder, settings }, stopSignal, json);
+}
+
+/** Replaces each file system once. Throws CliError after it has tried all. */
+export async function replaceAll({ json = false }: MountFlags): Promise<void> {
+  const { entry } = ownProgram();
+  const mounts = new Map(
+    ringfsMounts()
+      .filter(isOwnMount)
+      .reverse()
+      .map((each) => [each.device, each]),
+  );
+  let failures = 0;
+  for (const mounted of mounts.values()) {
+    const kept = await keptMount(mounted);
+    const pid = (await servedMounts()).find(({ device }) => device === mounted.device)?.pid;
+    const words = kept === undefined ? readProc(`${pid}/cmdline`).split('\0') : [kept.state.program.entry];
+    if (pid === undefined || !words.includes(entry)) continue;
+    await replaceMount([mounted.mountPoint, undefined], { json }).catch((error: unknown) => {
+      failures++;
+      warn((error as Error).message);
+    });
+  }
+  if (failures > 0) throw new CliError(`${numbered(failures, 'mount')} could not be replaced`);
+}
+
+/** With a source, the options are complete. Without one, they are added to those of the mount. */
+async function plan(
+  words: Words,
+  flags: MountFlags,
+): Promise<{ mounted: MountEntry; kept: KeptMount; settings: MountSettings }> {
+  if ((flags.servers ?? flags.data) !== undefined) {
+    throw usageError(
+      '--replace takes neither --servers nor --data',
+      'write: ringfs mount --replace [SERVERS] DIR',
+    );
+  }
+  const directory = path.resolve(parseLocalPath(words[1] ?? words[0]));
+  const mounted = await resolveMount(directory);
+  if (mounted === undefined || !isRingfs(mounted)) {
+    throw new CliError(`${directory} is not a mounted RingFS`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
+  }
+  const kept = await replaceable(mounted);
+  const old = kept.state.settings as MountSettings;
+  const wanted = words[1] === undefined ? withFlags(old, flags) : await requestedSettings(words, flags);
+  // As at its start, a further mount point has no say in the options of the worker.
+  const isShared = words[1] !== undefined && mounted.mountPoint !== kept.state.attachment?.directory;
+  const changed = changedFixedOptions(old, wanted, isShared);
+  if (isShared && !hasFlags(mounted, optionsOf(wanted))) changed.push('ro, suid, dev and exec');
+  if (changed.length > 0)
+    throw usageError(`${changed.join(', ')} cannot change while ${directory} is mounted`, REMOUNT);
+  const settings = isShared ? old : { ...wanted, mountPoint: old.mountPoint, key: wanted.key ?? old.key };
+  for (const file of [
+    process.execPath,
+    ownProgram().entry,
+    settings.key,
+    settings.log,
+    settings.cacheDirectory,
+  ]) {
+    if (file === undefined || ringfsMountOf(file)?.device !== mounted.device) continue;
+    throw new CliError(`${file} lies in the mount, which would wait for itself`, 'use a local disk');
+  }
+  return { mounted, kept, settings };
+}
+
+async function replaceable(mounted: MountEntry): Promise<KeptMount> {
+  const { mountPoint, device, ownerUid = 0 } = mounted;
+  if (!isOwnMount(mounted))
+    throw new CliError(`${mountPoint} was mounted by user ${ownerUid}`, 'replace it as that user');
+  const kept = await keptMount(mounted);
+  if (kept !== undefined && (await isConnected(kept.folder))) return kept;
+  const told = await describeMount(mounted);
+  if (told === undefined && !(await isServed(device))) {
+    throw new CliError(
+      `no process of this machine or container serves ${mountPoint}`,
+      'if it is dead, mount it again without --replace',
+    );
+  }
+  const why = told?.takeoverLimit ?? 'an earlier release has mounted it';
+  throw new CliError(`${mountPoint} has no keeper, so it cannot be replaced: ${why}`, REMOUNT);
+}

@@ -1,0 +1,110 @@
+import path from 'node:path';
+import type { KeptSettings } from '../../../mount/keeper/kept-mount.ts';
+import type { MountOptions } from '../../daemon/mount/mount-client.ts';
+import { driverText } from '../../daemon/mount/mount-limits.ts';
+import { ownService } from '../../daemon/mount/systemd.ts';
+import { ownClusterAt } from '../../io/os/own-clusters.ts';
+import { KEY_VARIABLE } from '../../text/settings.ts';
+import type { ChosenCluster } from '../chosen-cluster.ts';
+import { mountRequest } from '../mount-source.ts';
+import { type ParsedOptions, parseMountOptions, squashOf } from './mount-options.ts';
+
+export interface MountFlags extends ChosenCluster {
+  readonly options?: string;
+  readonly foreground?: boolean;
+  readonly replace?: boolean;
+  readonly all?: boolean;
+  readonly metricsListen?: string;
+  readonly json?: boolean;
+}
+
+/**
+ * What the user has asked for, independent of the working directory and the environment. Later
+ * releases read it, so the options stay a text.
+ */
+export interface MountSettings extends KeptSettings {
+  readonly addresses: readonly string[];
+  /** The text after -o. The following fields override it. */
+  readonly options: string;
+  readonly key?: string | undefined;
+  readonly log?: string | undefined;
+  readonly cacheDirectory?: string | undefined;
+  readonly metricsListen?: string | undefined;
+}
+
+/** `old` with the options of `flags` added. Throws a usage error. */
+export function withFlags(old: MountSettings, flags: MountFlags): MountSettings {
+  const given = parseMountOptions(flags.options ?? '');
+  const words = [...old.options.split(','), ...(flags.options ?? '').split(',')];
+  return {
+    ...old,
+    options: words.filter((word, at) => word !== '' && words.lastIndexOf(word) === at).join(','),
+    key: given.key ?? (flags.key && path.resolve(flags.key)) ?? old.key,
+    log: given.log ?? old.log,
+    cacheDirectory: given.cacheDirectory ?? old.cacheDirectory,
+    metricsListen: flags.metricsListen ?? given.metricsListen ?? old.metricsListen,
+  };
+}
+
+/** `words` are the servers and the mount point, or only the mount point. Throws CliError. */
+export async function requestedSettings(
+  words: readonly [string, string | undefined],
+  flags: MountFlags,
+): Promise<MountSettings> {
+  const { source, addresses, directory, key } = await mountRequest(words, flags);
+  const options = ownService() !== undefined ? 'hold' : '';
+  const settings = withFlags(
+    { source, addresses, mountPoint: path.resolve(directory), options },
+    { ...flags, key },
+  );
+  const found = settings.key ?? process.env[KEY_VARIABLE] ?? ownClusterAt(addresses)?.keyFile;
+  return { ...settings, key: found && path.resolve(found) };
+}
+
+/** Throws a usage error. */
+export function optionsOf(settings: MountSettings): MountOptions & ParsedOptions {
+  const { source, addresses, mountPoint, key, log, cacheDirectory, metricsListen } = settings;
+  const parsed = parseMountOptions(settings.options);
+  return {
+    ...parsed,
+    squash: squashOf(parsed),
+    source,
+    addresses,
+    mountPoint,
+    key,
+    log,
+    cacheDirectory,
+    metricsListen,
+  };
+}
+
+/** The command line that mounts in the foreground, in the same working directory. */
+export function foregroundArguments({
+  source,
+  mountPoint,
+  key,
+  options,
+  metricsListen,
+}: MountSettings): string[] {
+  return [
+    ...['mount', source, mountPoint, '--foreground'],
+    ...(key === undefined ? [] : ['--key', key]),
+    ...(options === '' ? [] : ['-o', options]),
+    ...(metricsListen === undefined ? [] : ['--metrics-listen', metricsListen]),
+  ];
+}
+
+export function printReady(
+  { mountPoint, addresses }: MountSettings,
+  { driver, limits, sharedWith, log }: Record<string, unknown>,
+  json = false,
+): void {
+  const how =
+    sharedWith === undefined
+      ? `${driverText(driver, limits)}${log === undefined ? '' : `, log ${String(log)}`}`
+      : `the same file system as ${String(sharedWith)}`;
+  const line = json
+    ? `ready ${JSON.stringify({ mount: mountPoint, driver, servers: addresses, log, sharedWith, limits })}`
+    : `ready: ${mountPoint} is mounted, ${how}`;
+  process.stdout.write(`${line}\n`);
+}

@@ -1,0 +1,64 @@
+/** What becomes of a kept mount that has lost its processes. */
+import type { StoreReport } from '../../../mount/control-socket.ts';
+import { ifUnlocked } from '../../../mount/keeper/folder-lock.ts';
+import { hasHolder, isConnected } from '../../../mount/keeper/holder.ts';
+import {
+  bootId,
+  isAlive,
+  type KeptMount,
+  keptMounts,
+  memoryFolder,
+  readKept,
+  removeKept,
+} from '../../../mount/keeper/kept-mount.ts';
+import { isRingfs, resolveMount } from '../../../mount/mount-point.ts';
+import { keptMount } from '../../../mount/serving-process.ts';
+import { ownPidSpace } from '../../io/os/process-state.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { leaveMountMemory } from './mount-memory.ts';
+
+/** The mount on `directory`, if its keeper has died and a new one can adopt it. */
+export async function findOrphan(directory: string): Promise<KeptMount | undefined> {
+  const mounted = await resolveMount(directory);
+  const kept = mounted !== undefined && isRingfs(mounted) ? await keptMount(mounted) : undefined;
+  if (kept === undefined || isAlive(kept.state.keeper)) return undefined;
+  return (await isConnected(kept.folder)) ? kept : undefined;
+}
+
+/** For a keeper that gives up. If this throws, the next mount tries again. */
+export function leaveAbandoned(folder: string, reason: string, logger: Logger): StoreReport {
+  logger.error({ reason }, 'the mount is given up; all calls fail until it is mounted again');
+  const file = leave(folder, logger);
+  return { state: 'lost', reason, ...(file !== undefined && { file }) };
+}
+
+/** Turns the intent logs of this user's dead mounts into unsent changes. Never rejects. */
+export async function leaveDeadMounts(logger: Logger): Promise<void> {
+  for (const kept of keptMounts()) {
+    const { folder, state } = kept;
+    try {
+      // The log is never synced, so a disk has only parts of it after a crash of the machine.
+      if (state.bootId !== bootId()) removeKept(folder);
+      else if (await isAbandoned(kept))
+        await ifUnlocked(folder, async () => readKept(folder) && leave(folder, logger));
+    } catch (error) {
+      logger.error(
+        { err: error, folder },
+        'the intent log of a dead mount stays; the next mount tries again',
+      );
+    }
+  }
+}
+
+async function isAbandoned({ folder, state }: KeptMount): Promise<boolean> {
+  // The processes of another container show only by their sockets, which a starting mount lacks.
+  if (state.worker.pidSpace !== ownPidSpace())
+    return state.attachment !== undefined && !(await hasHolder(folder));
+  return !isAlive(state.keeper) && !isAlive(state.worker) && !(await isConnected(folder));
+}
+
+function leave(folder: string, logger: Logger): string | undefined {
+  const file = leaveMountMemory(memoryFolder(folder), logger);
+  removeKept(folder);
+  return file;
+}

@@ -1,0 +1,225 @@
+import {
+  ControlServer,
+  type Conversation,
+  type Place,
+  type StoreReport,
+} from '../../../mount/control-socket.ts';
+import {
+  type DevfuseComponents,
+  DevfuseFrontEnd,
+  type KernelConnection,
+} from '../../../mount/devfuse/front-end.ts';
+import type { FrontEnd, MountFlags } from '../../../mount/front-end.ts';
+import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
+import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
+import { inspection } from '../../../mount/inspection.ts';
+import { findMount } from '../../../mount/mount-point.ts';
+import { Profiler } from '../../../mount/profile/profiler.ts';
+import type { ServedRecord } from '../../../mount/serving-process.ts';
+import { ownUid } from '../../../mount/user-folder.ts';
+import { deferred } from '../../base/async.ts';
+import type { SystemTimers } from '../../io/os/system-timers.ts';
+import { openEventLoopReader } from '../../io/unstable/event-loop-reader.ts';
+import type { TreeClient } from '../../library/tree-client.ts';
+import type { Logger } from '../../ports/logger.ts';
+import type { MetricsSource } from '../../ports/metrics.ts';
+import { DataKeeper } from './data-keeper.ts';
+import { clientNameOf, type MountOptions } from './mount-client.ts';
+import { describer, problemOf } from './mount-description.ts';
+import type { Driver } from './mount-driver.ts';
+import { fileSystemOf, squashing } from './mount-file-system.ts';
+import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
+import type { MountLink } from './mount-link.ts';
+import { mountMetrics } from './mount-metrics.ts';
+import { raisePriority } from './mount-priority.ts';
+import { MountedDirectories } from './mounted-directories.ts';
+import { answerCommand, stopMount } from './stop-mount.ts';
+import type { Survival } from './survival.ts';
+import { localKeeping } from './unsent-changes.ts';
+import { untilStored } from './until-stored.ts';
+
+export interface RunningMount extends MetricsSource {
+  readonly driver: Driver;
+  /** See limitsOfMount(). */
+  readonly limits: readonly string[];
+  /** Another mount point of the same file system, if another process serves both. */
+  readonly sharedWith: string | undefined;
+  /** Resolves once the directory is unmounted, by any program, or a command has given it up. */
+  readonly unmounted: Promise<void>;
+  /**
+   * See stopMount(). It calls `servesOthers` if the process must stay for other mounts of the file
+   * system. With `holds`, a placeholder stays on the directory.
+   */
+  stop(servesOthers?: () => void, holds?: boolean): Promise<StoreReport>;
+}
+
+/** A mount that this process serves. */
+export async function serveMount(
+  client: TreeClient,
+  outcome: Omit<MountOutcome, 'allowOther' | 'takeoverLimit'>,
+  options: MountOptions & { readonly served: ServedRecord },
+  {
+    logger,
+    timers,
+    survival,
+  }: { readonly logger: Logger; readonly timers: SystemTimers; readonly survival: Survival },
+): Promise<RunningMount> {
+  const { meta, blocks, files: vfs } = client;
+  const { driver } = outcome;
+  const readOnly = options.readOnly === true || client.rights?.readOnly === true;
+  const profiler = new Profiler(timers);
+  const describe = describer(client, driver, options, survival);
+  let mounted: Place | undefined;
+  // fuse-native does not tell who calls, so it cannot guard the past.
+  const fileSystem =
+    driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }, () => mounted?.device) : vfs;
+  const hasLeader = (): boolean => problemOf(client) === undefined;
+  const components = {
+    fileSystem: squashing(fileSystem, options.squash),
+    logger,
+    timers,
+    profiler,
+    hasLeader,
+    pollDevice: openEventLoopReader,
+    ...survival.components,
+  };
+  const { inherited } = survival;
+  let frontEnd = makeFrontEnd(driver, components, { ...options, readOnly, inherited });
+  const directories = options.at === undefined ? new MountedDirectories(client) : undefined;
+  if (inherited === undefined) {
+    await directories?.tell();
+    await frontEnd.start();
+    mounted = await findMount(frontEnd.directory);
+  } else if (await survival.unlessEnded(() => frontEnd.start())) {
+    mounted = { device: inherited.deviceNumber, ownerUid: ownUid() };
+  } else frontEnd = endedFrontEnd(inherited);
+  if (mounted !== undefined) void directories?.follow(mounted.device, frontEnd.unmounted, components);
+  raisePriority(logger);
+  const { mountPoint } = options;
+  const converse = (): Conversation => inspection(profiler, describe);
+  const { unmounted, stop, ask } = await stopping(client, { frontEnd, mounted }, converse, {
+    logger,
+    timers,
+  });
+  await survival.begin(client, ask, frontEnd);
+  const takeoverLimit = options.intentLog ? survival.limit : undefined;
+  const limits = limitsOfMount(options, { ...outcome, takeoverLimit, allowOther: frontEnd.allowOther });
+  if (limits.length > 0) logger.warn({ limits }, 'the mount has limits');
+  return {
+    driver,
+    limits,
+    sharedWith: undefined,
+    unmounted,
+    async stop(servesOthers, holds) {
+      const report = await stop(servesOthers, holds);
+      await survival.end(report);
+      return report;
+    },
+    metrics: async () =>
+      mountMetrics({
+        mountPoint,
+        driver,
+        ...survival.counts,
+        survives: survival.limit === undefined,
+        vfs: vfs.stats(),
+        meta: meta.stats(),
+        blocks: blocks.stats(),
+      }),
+    async health() {
+      const detail = problemOf(client);
+      return detail === undefined ? { status: 'ok', detail: '' } : { status: 'degraded', detail };
+    },
+  };
+}
+
+/** How a mount of this process ends. Commands learn the fate of its data on the control socket. */
+async function stopping(
+  client: TreeClient,
+  { frontEnd, mounted }: { readonly frontEnd: FrontEnd; readonly mounted: Place | undefined },
+  converse: () => Conversation,
+  { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
+): Promise<Pick<RunningMount, 'unmounted' | 'stop'> & Pick<MountLink, 'ask'>> {
+  const keeper = new DataKeeper(
+    client.files,
+    localKeeping(client, clientNameOf(frontEnd.directory), logger),
+    timers,
+  );
+  const ask = keeper.ask.bind(keeper);
+  const stopped = deferred();
+  const answering = { frontEnd, keeper, stopped: stopped.promise, timers };
+  const answer: MountLink['ask'] = (request) => answerCommand(answering, request);
+  const control = new ControlServer(timers, answer, converse);
+  try {
+    if (mounted !== undefined) await control.listen(mounted);
+  } catch (error) {
+    logger.warn({ err: error }, 'there is no control socket: ringfs umount waits only for closed files');
+  }
+  void frontEnd.unmounted.then(() => {
+    control.withdraw();
+    keeper.unmounted();
+  });
+  const store = (leave?: () => boolean): Promise<StoreReport> =>
+    untilStored({ ask, leave, wake: keeper.givenUp, timers, logger });
+  const close = (): Promise<void> => client.close();
+  return {
+    ask: answer,
+    unmounted: Promise.race([frontEnd.unmounted, keeper.givenUp]),
+    async stop(servesOthers, holds = false) {
+      const hold = (): Promise<void> => holdOwn(frontEnd.directory, mounted?.device, logger);
+      const parts = { frontEnd, store, keeper, close, timers, logger, ...(holds && { hold }) };
+      const report = await stopMount({ ...parts, ...(servesOthers && { servesOthers }) });
+      stopped.resolve();
+      await control.close(report);
+      return report;
+    },
+  };
+}
+
+/** Leaves a placeholder, unless the directory no longer shows this device. Never rejects. */
+export async function holdOwn(directory: string, device: string | undefined, logger: Logger): Promise<void> {
+  if (device === undefined || (await findMount(directory))?.device !== device) return;
+  await holdMountPoint(directory, logger).catch((error: unknown) => {
+    logger.error({ err: error, directory }, 'no placeholder can be left: the directory becomes a local one');
+  });
+}
+
+/** For a file system that was unmounted during the takeover. Its data must still be stored. */
+function endedFrontEnd({ directory, allowOther }: KernelConnection): FrontEnd {
+  const done = (): Promise<void> => Promise.resolve();
+  return {
+    directory,
+    allowOther,
+    start: done,
+    stop: done,
+    unmounted: done(),
+    mountPoints: async () => [],
+    hasEnded: async () => true,
+  };
+}
+
+function makeFrontEnd(
+  driver: Driver,
+  components: DevfuseComponents,
+  options: MountOptions & { readonly served: ServedRecord; readonly inherited: KernelConnection | undefined },
+): FrontEnd {
+  const { mountPoint: directory, allowOther, readOnly = false, served, fuseblk, source: fsName } = options;
+  const { noSuid = false, noDev = false, noExec = false } = options;
+  const flags: MountFlags = { readOnly, noSuid, noDev, noExec };
+  if (driver === 'devfuse') {
+    return new DevfuseFrontEnd(components, {
+      directory,
+      allowOther,
+      fsName,
+      fuseblk,
+      remoteLocks: options.locks === 'cluster',
+      served,
+      ...(options.inherited && { inherited: options.inherited }),
+      ...flags,
+    });
+  }
+  return new FuseNativeFrontEnd(components, {
+    directory,
+    allowOther: allowOther && ownUid() === 0,
+    ...flags,
+  });
+}

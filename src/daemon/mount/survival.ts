@@ -1,0 +1,163 @@
+import type { StoreReport } from '../../../mount/control-socket.ts';
+import type { KernelConnection } from '../../../mount/devfuse/front-end.ts';
+import { fetchConnection, type Holder, offerConnection } from '../../../mount/keeper/holder.ts';
+import {
+  type Attachment,
+  bootId,
+  createKept,
+  type KeptSettings,
+  memoryFolder,
+  processId,
+  readKept,
+  removeKept,
+} from '../../../mount/keeper/kept-mount.ts';
+import { ownProgram } from '../../../mount/keeper/kept-program.ts';
+import type { Succession } from '../../../mount/keeper/messages.ts';
+import { defined } from '../../base/assert.ts';
+import type { TreeClient } from '../../library/tree-client.ts';
+import { keepNoting } from './cluster-note.ts';
+import type { KeeperLink } from './keeper-link.ts';
+import type { Driver } from './mount-driver.ts';
+import type { MountLink } from './mount-link.ts';
+import { createMountMemory, type MountMemory, openMountMemory } from './mount-memory.ts';
+
+interface Kept {
+  readonly link: KeeperLink;
+  readonly folder: string;
+  readonly memory: MountMemory;
+}
+
+/** The part of a worker that lets its mount outlive it: the memory, and the kernel's connection. */
+export class Survival {
+  readonly #kept: Kept | undefined;
+  #limit: string | undefined;
+  #holder: Holder | undefined;
+  #attachment: Attachment | undefined;
+  counts: Pick<Succession, 'restarts' | 'upgrades'> = { restarts: 0, upgrades: 0 };
+  /** The connection of the predecessor. */
+  inherited: KernelConnection | undefined;
+
+  private constructor(keptOrLimit: Kept | string) {
+    if (typeof keptOrLimit === 'string') this.#limit = keptOrLimit;
+    else this.#kept = keptOrLimit;
+  }
+
+  /** Never throws: a mount that cannot survive still works. */
+  static ofNewMount(
+    link: KeeperLink | undefined,
+    settings: KeptSettings,
+    { driver, intentLog }: { readonly driver: Driver; readonly intentLog: boolean },
+  ): Survival {
+    if (!intentLog) return new Survival('it has the option nointentlog');
+    if (driver !== 'devfuse') return new Survival('that needs the driver devfuse');
+    if (link === undefined) return new Survival('that needs the npm package koffi');
+    let folder: string | undefined;
+    try {
+      const processes = { keeper: processId(link.pid), worker: processId(process.pid), isServing: false };
+      folder = createKept({
+        bootId: bootId(),
+        ...processes,
+        restarts: 0,
+        upgrades: 0,
+        program: ownProgram(),
+        settings,
+      });
+      return new Survival({ link, folder, memory: createMountMemory(memoryFolder(folder)) });
+    } catch (error) {
+      if (folder !== undefined) removeKept(folder);
+      return new Survival(`the intent log cannot be made (${(error as Error).message})`);
+    }
+  }
+
+  /** No earlier worker may run. Rejects if the takeover cannot be ensured. */
+  static async ofSuccessor(
+    link: KeeperLink,
+    folder: string,
+    { restarts, upgrades }: Succession,
+  ): Promise<Survival> {
+    const attachment = readKept(folder)?.state.attachment;
+    if (attachment === undefined) throw new Error(`the files in ${folder} were deleted`);
+    const fd = await fetchConnection(folder);
+    if (fd === undefined) throw new Error('no process hands over the connection to the kernel');
+    const holder = await offerConnection(folder, fd);
+    const survival = new Survival({ link, folder, memory: openMountMemory(memoryFolder(folder)) });
+    survival.counts = { restarts, upgrades };
+    survival.inherited = { ...attachment, fd };
+    survival.#attachment = attachment;
+    survival.#holder = holder;
+    return survival;
+  }
+
+  get folder(): string | undefined {
+    return this.#kept?.folder;
+  }
+
+  /** Why the mount would end with this process. */
+  get limit(): string | undefined {
+    return (
+      this.#limit ??
+      (this.#kept?.link.isAlive
+        ? undefined
+        : 'its keeper has ended, and ringfs mount --replace starts a new one')
+    );
+  }
+
+  /** For the front end. */
+  get components(): { memory?: MountMemory; onAttached?: (connection: KernelConnection) => Promise<void> } {
+    if (this.#kept === undefined) return {};
+    const { memory, folder } = this.#kept;
+    const onAttached = async ({ fd, ...attachment }: KernelConnection): Promise<void> => {
+      this.#attachment = attachment;
+      try {
+        this.#holder ??= await offerConnection(folder, fd);
+      } catch (error) {
+        this.#limit = (error as Error).message;
+      }
+    };
+    return { memory, onAttached };
+  }
+
+  /** Runs `start` for the inherited connection. False if the kernel has ended that. */
+  async unlessEnded(start: () => Promise<void>): Promise<boolean> {
+    const holder = defined(this.#holder, 'the inherited connection');
+    try {
+      if (!holder.hasEnded()) await start();
+    } catch (error) {
+      if (!holder.hasEnded()) throw error;
+    }
+    return !holder.hasEnded();
+  }
+
+  /** Tells the keeper that this worker serves. */
+  async begin(
+    client: TreeClient,
+    ask: MountLink['ask'],
+    frontEnd: { readonly directory: string; readonly takeoverLimit?: string | undefined },
+  ): Promise<void> {
+    client.restarts = this.counts.restarts;
+    if (this.#kept === undefined) return;
+    const { link, folder } = this.#kept;
+    this.#limit ??=
+      frontEnd.takeoverLimit ?? (this.#attachment === undefined ? 'its device is unknown' : undefined);
+    if (this.#limit === undefined && this.#attachment !== undefined) {
+      keepNoting(folder, client);
+      link.ask = ask;
+      // The kernel may have been attached to a stage.
+      const attachment = { ...this.#attachment, directory: frontEnd.directory };
+      await link.send({ type: 'serving', folder, attachment });
+      if (link.assignment.role === 'first') this.#limit = await link.kept;
+    }
+    if (this.#limit !== undefined) this.#holder?.release();
+  }
+
+  /** The data is stored, on the local disk, or given up. So no successor is needed. */
+  async end(report: StoreReport): Promise<void> {
+    await this.#kept?.link.send({ type: 'ending', report });
+    this.discard();
+  }
+
+  discard(): void {
+    this.#holder?.release();
+    if (this.#kept !== undefined) removeKept(this.#kept.folder);
+  }
+}
