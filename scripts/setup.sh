@@ -39,6 +39,11 @@ if [ -n "$missing" ] && { [ "$(id -u)" != 0 ] || ! command -v apt-get >/dev/null
   say "these packages are missing; install them as root: apt-get install $missing"
   exit 1
 fi
+case " $extra " in *' postgresql '*)
+  # Debian would otherwise start a database server of its own.
+  mkdir -p /etc/postgresql-common/createcluster.d
+  echo 'create_main_cluster = false' >/etc/postgresql-common/createcluster.d/ringfs-tests.conf ;;
+esac
 install_packages $wanted
 # npm needs none of the extra packages, so they are installed beside it. If npm fails, the script
 # still waits for apt-get, whose lock would refuse the next attempt.

@@ -5,6 +5,7 @@ extra=""
 for pair in rsync:rsync sqlite3:sqlite3 git:git gcc:gcc make:make python3:python3 vim:vim-tiny fusermount3:fuse3 mkfs.ext4:e2fsprogs setfacl:acl setcap:libcap2-bin ip:iproute2 iptables:iptables chromium-headless-shell:chromium-headless-shell; do
   command -v "${pair%%:*}" >/dev/null 2>&1 || extra="$extra ${pair##*:}"
 done
+ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || extra="$extra postgresql"
 # Fetches Node.js 24 during the set-up. The call below reports a failure.
 sh scripts/node-version.sh 24 >/dev/null 2>&1 &
 RINGFS_SETUP_EXTRA="$extra" sh scripts/setup.sh || { echo '0 passed, 1 failed'; exit 1; }

@@ -7,6 +7,7 @@ import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
 import { LOCK_AGENTS } from '../posix/cases/locks.ts';
 import { python } from '../posix/posix-case.ts';
+import { killMount, withWorkers } from '../support/processes/mount-processes.ts';
 import { environment, RINGFS_MAIN, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /** Starts a mount as a child of this process. */
@@ -41,7 +42,7 @@ describe('locks across two mounts', () => {
     second = await mountProcess(cluster.addresses.join(','), other);
   });
   after(async () => {
-    second?.kill('SIGKILL');
+    await killMount(other).catch(() => {});
     spawnSync('umount', ['-l', other]);
     rmdirSync(other);
     await cluster.remove();
@@ -123,7 +124,7 @@ is_(b.ask("lock(fds['f'], W)"), "ok")
 is_(b.ask("flock(fds['f'], fcntl.LOCK_EX)"), "ok")
 a.start("lock(fds['f'], W, wait=True)")
 a.waits()
-os.kill(${child.pid}, signal.SIGKILL)
+for pid in [${withWorkers(child.pid!).join()}]: os.kill(pid, signal.SIGKILL)
 is_(a.finish(), "ok")
 is_(a.ask("flock(fds['f'], fcntl.LOCK_EX)"), "ok")
 a.end(); b.end(signal.SIGKILL)

@@ -54,10 +54,14 @@ describe('an ordinary user', () => {
         assert.match(await user(cases), /^3 passed, 0 failed$/m);
       }));
 
-    it('mounts again after kill -9, warms a cache, and unmounts with all data stored', () => {
+    it('survives its worker, mounts again after kill -9, warms a cache, and unmounts with all data stored', () => {
       const mount = `ringfs mount ${server} killed -o cache-dir=cache,log=log`;
       return mounted('killed', mount, async () => {
-        await user(`kill -9 $(grep -om1 '"pid":[0-9]*' log | cut -d: -f2); while ls killed; do :; done`);
+        const script = `worker=$(grep -om1 '"pid":[0-9]*' log | cut -d: -f2); group=$(cut -d' ' -f5 /proc/$worker/stat)
+          exec 3>killed/open; echo 1 >&3; kill -9 $worker; echo 2 >&3
+          ringfs mount --replace killed >&2; echo 3 >&3; exec 3>&-; cat mnt/open
+          kill -9 -$group; while ls killed; do :; done >&2`;
+        assert.equal(await user(script), '1\n2\n3\n');
         assert.match(await user(`${mount} 2>&1`), /^ringfs: mounting again.*\nready:/);
         await user('head -c 100000 /dev/urandom >big; cp big killed/big; ringfs warmup killed/big');
         assert.equal(await user('echo last >killed/f; ringfs umount killed >/dev/null; cat mnt/f'), 'last\n');
@@ -87,5 +91,7 @@ describe('an ordinary user', () => {
     });
     await machine.run('root', 'mount -t tmpfs none $CLONE/node_modules/@koromix');
     assert.match(await user(`! ringfs mount ${server} old -o driver=devfuse 2>&1`), /koffi cannot be loaded/);
+    const asRoot = `ringfs mount ${server} old -o key=$(find . -xdev -name cluster.key),log=root.log; ringfs umount old`;
+    assert.match(await machine.run('root', asRoot), /survives no crash or upgrade: .* koffi/);
   });
 });

@@ -20,21 +20,8 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { python } from '../posix/posix-case.ts';
+import { keptAt, killMount } from '../support/processes/mount-processes.ts';
 import { RINGFS_SCRIPT, ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
-
-/** The id of the process that serves a mount of `ringfs mount`. */
-function mountProcess(dir: string): number {
-  for (const pid of readdirSync('/proc').filter((name) => /^\d+$/.test(name))) {
-    let words: string[] = [];
-    try {
-      words = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
-    } catch {
-      // the process has ended
-    }
-    if (words.includes('mount') && words.includes('--foreground') && words.includes(dir)) return Number(pid);
-  }
-  throw new Error(`no process serves ${dir}`);
-}
 
 /**
  * The close of the reader stores the index of the write-ahead log. The second row is then synced,
@@ -42,7 +29,7 @@ function mountProcess(dir: string): number {
  */
 const KILLED_UNDER_SQLITE = `
 import os, sqlite3, subprocess, sys, time
-folder, pid, *mount_again = sys.argv[1:]
+folder, keeper, pid, *mount_again = sys.argv[1:]
 def rows(): return subprocess.check_output(["sqlite3", folder + "/wal.db", "select count(*) from t"])
 writer = sqlite3.connect(folder + "/wal.db", isolation_level=None)
 writer.executescript("pragma journal_mode=wal; pragma synchronous=full; create table t(a); insert into t values(1)")
@@ -52,7 +39,7 @@ assert rows() == b"1\\n"
 # A mount reports its locks to the cluster within a second.
 time.sleep(2.5)
 writer.execute("insert into t values(2)")
-os.kill(int(pid), 9)
+for each in keeper, pid: os.kill(int(each), 9)
 while os.path.exists("/proc/" + pid + "/fd/0"): time.sleep(0.01)
 subprocess.check_call(mount_again)
 assert rows() == b"2\\n", rows()
@@ -129,7 +116,7 @@ describe('a second mount with its own process, as on another machine', () => {
     // A mount that is killed may lose what was not flushed with fsync(2).
     writeFileSync(path.join(other, 'kept'), 'kept', { flush: true });
     const file = openSync(path.join(other, 'kept'), 'r');
-    process.kill(mountProcess(other), 'SIGKILL');
+    await killMount(other);
     await until('the mount is dead', () => {
       try {
         statSync(other);
@@ -155,7 +142,8 @@ describe('a second mount with its own process, as on another machine', () => {
     await once(living.stdout, 'data');
     try {
       const again = [RINGFS_SCRIPT, 'mount', cluster.addresses.join(','), other, '-o', 'nosharecache'];
-      await python(KILLED_UNDER_SQLITE, '/', [other, String(mountProcess(other)), ...again]);
+      const { keeper, worker } = (await keptAt(other)).state;
+      await python(KILLED_UNDER_SQLITE, '/', [other, String(keeper.pid), String(worker.pid), ...again]);
       const { status } = spawnSync('flock', ['-n', '-E', '9', path.join(other, 'living'), 'true']);
       assert.equal(status, 9, 'a living mount of this machine keeps its locks');
     } finally {

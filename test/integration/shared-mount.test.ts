@@ -1,6 +1,7 @@
 /**
  * Several mounts of a cluster on one machine are the same file system. See mount/shared-mount.ts.
  */
+
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
@@ -9,6 +10,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { findDeadMount, findMount } from '../../mount/mount-point.ts';
 import { servedMounts } from '../../mount/serving-process.ts';
+import { killMount } from '../support/processes/mount-processes.ts';
 import { type Finished, isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const HELPER = path.resolve(import.meta.dirname, '../../../mount.ringfs');
@@ -127,9 +129,20 @@ umount ${root}/c
     unmounted('a');
   });
 
-  it('fail when their process dies, and can be mounted again', async () => {
+  it('outlast their worker, also without the first mount point', async () => {
     mounted('a');
     process.kill(await serverOf(at('a')), 'SIGKILL');
+    mounted('b');
+    assert.equal(statSync(at('b')).dev, statSync(cluster.mount).dev);
+    assert.equal(ringfs('mount', '--replace', at('b')).status, 0);
+    assert.equal(readFileSync(`${at('a')}/h`, 'utf8'), readFileSync(cluster.path('h'), 'utf8'));
+    unmounted('a');
+    unmounted('b');
+  });
+
+  it('fail when their process dies, and can be mounted again', async () => {
+    mounted('a');
+    await killMount(at('a'));
     await until('the process is gone', () => findDeadMount(at('a')));
     await until('the mount of `up` is back', () => {
       try {

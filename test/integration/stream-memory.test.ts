@@ -1,6 +1,7 @@
 /**
  * The bounds of docs/operate/sizing.md. It moves several GiB, so only `npm run test:long` runs it.
  */
+
 import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
@@ -11,6 +12,7 @@ import { MIB } from '../../src/base/limits.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { withWorkers } from '../support/processes/mount-processes.ts';
 import { succeeds } from '../support/processes/run-ringfs.ts';
 import { readStream, writeStream } from '../support/processes/streams.ts';
 import {
@@ -80,8 +82,12 @@ describe('the memory of streams', () => {
   function checkPeaks(t: TestContext): Record<string, number> {
     const run = readRun(cluster.data)!;
     const peaks = {
-      container: peakMib(ringfsProcesses().find(({ args }) => args.includes(inside))!.pid),
-      machine: peakMib(run.mountPid),
+      container: Math.max(
+        ...ringfsProcesses()
+          .filter(({ args }) => args.includes(inside))
+          .map(({ pid }) => peakMib(pid)),
+      ),
+      machine: Math.max(...withWorkers(run.mountPid).map(peakMib)),
       server: Math.max(...run.servers.map(({ pid }) => peakMib(pid))),
     };
     t.diagnostic(JSON.stringify(peaks));

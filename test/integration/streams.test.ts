@@ -5,8 +5,8 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { defined } from '../../src/base/assert.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
-import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { keptAt } from '../support/processes/mount-processes.ts';
 import { succeeds } from '../support/processes/run-ringfs.ts';
 import { readStream, writeStream } from '../support/processes/streams.ts';
 import { TestCluster, until, useDefaultRing } from '../support/processes/test-cluster.ts';
@@ -73,18 +73,16 @@ describe('streams through block threads', () => {
 
   it('keep their bytes while threads die in the writer, in the reader and in a server', async () => {
     const run = readRun(cluster.data)!;
-    const reader = defined(
-      ringfsProcesses().find(({ args }) => args.includes(other)),
-      'the second mount',
-    );
+    const [writer, reader] = [await keptAt(cluster.mount), await keptAt(other)];
     await underStreams('threads', async () => {
       await Promise.all([
-        killThreads(run.mountPid, cluster.metrics[3]!),
-        killThreads(reader.pid, otherMetrics),
+        killThreads(writer.state.worker.pid, cluster.metrics[3]!),
+        killThreads(reader.state.worker.pid, otherMetrics),
         killThreads(run.servers[0]!.pid, cluster.metrics[0]!),
       ]);
     });
     assert.deepEqual(readRun(cluster.data), run, 'no process was started again');
+    assert.deepEqual([await keptAt(cluster.mount), await keptAt(other)], [writer, reader]);
   });
 
   for (const role of ['follower', 'leader']) {

@@ -5,6 +5,7 @@ import { dirname } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { BlockService, MetaService, RaftService } from '../../src/gen/ringfs/v1/service.ts';
+import { withWorkers } from '../support/processes/mount-processes.ts';
 import { RINGFS_SCRIPT, sh, TestCluster } from '../support/processes/test-cluster.ts';
 
 describe('a cluster with RINGFS_DISABLE=all', () => {
@@ -47,7 +48,7 @@ describe('a cluster with RINGFS_DISABLE=all', () => {
 
   it('runs without flags of V8 and without locked memory, and says so', () => {
     const { servers, mountPid } = readRun(cluster.data)!;
-    for (const pid of [mountPid, ...servers.map((server) => server.pid)]) {
+    for (const pid of [...withWorkers(mountPid), ...servers.map((server) => server.pid)]) {
       assert.match(readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')[1]!, /main\.js$/);
       assert.match(readFileSync(`/proc/${pid}/status`, 'utf8'), /^VmLck:\s+0 kB/m);
     }

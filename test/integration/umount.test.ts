@@ -35,11 +35,11 @@ mount -t overlay none -o lowerdir=/usr/sbin,upperdir=sbin/upper,workdir=sbin/wor
 for helper in ringfs fuse.ringfs; do ln -sf ${REPO}/umount.ringfs /usr/sbin/umount.$helper; done
 ${COMMAND} mount ${cluster.addresses[0]} second -o nosharecache,${option},log=${root}/log
 pid=$(sed -n '/"msg":"mounted"/s/.*"pid":\\([0-9]*\\).*/\\1/p' log | tail -n 1)
-kill -0 $pid
+group=$(cut -d' ' -f5 /proc/$pid/stat)
 mkdir second/${option}
 for i in $(seq 30); do echo $i > second/${option}/$i; done
 umount second
-kill -9 $pid || true`;
+kill -9 -$group || true`;
       const { status, stderr } = spawnSync('unshare', ['-m', 'sh', '-eu', '-c', script], {
         cwd: root,
         encoding: 'utf8',

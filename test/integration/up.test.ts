@@ -4,6 +4,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { NO_SHRINK_FLAG } from '../../src/io/unstable/heap-growth.ts';
+import { withWorkers } from '../support/processes/mount-processes.ts';
 import { isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 describe('ringfs up', () => {
@@ -46,7 +47,7 @@ describe('ringfs up', () => {
     const run = readRun(cluster.data);
     assert.ok(run?.mountPid);
     const shrinks = (pid: number) => !readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes(NO_SHRINK_FLAG);
-    assert.equal(shrinks(run.mountPid), false);
+    assert.deepEqual(withWorkers(run.mountPid).map(shrinks), [false, false]);
     assert.deepEqual(
       run.servers.map(({ pid }) => shrinks(pid)),
       [true, true, true],

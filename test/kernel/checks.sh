@@ -41,4 +41,9 @@ program cached-attributes python3 test/posix/programs/cached-attributes.py
 
 check 'the mounts store their data and end' unmount_all
 grep -E '^\{"level":"(warn|error|fatal)"' "$TMPDIR"/*.log | tail -n 20
+
+if echo takeovers | grep -Eq -e "$ONLY"; then
+  suite takeovers $node dist/test/posix/takeovers.js --servers "$RINGFS_SERVERS" --upgrades 2 --kills 4 --pace 20 \
+    --ringfs "$node $PWD/dist/cli/main.js"
+fi
 finish

@@ -4,7 +4,7 @@
 # usage: disk.sh FOLDER
 set -eu -o pipefail
 content=$1/content
-mapfile -t programs < <(type -P node python3 sh bash mount umount)
+mapfile -t programs < <(type -P node python3 sh bash mount umount git /usr/lib/postgresql/*/bin/{postgres,psql})
 
 mkdir -p -m 755 "$content"/{upper,work}
 mkdir -m 1777 "$content/scratch"

@@ -19,6 +19,7 @@ mount -t proc none /new/proc
 mount -t sysfs none /new/sys
 mount -t fusectl none /new/sys/fs/fuse/connections
 mount -t tmpfs -o mode=755 none /new/run
+mount -t tmpfs none /new/dev/shm
 ln -s /proc/self/fd /dev/fd
 
 ip link set lo up

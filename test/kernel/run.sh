@@ -9,9 +9,10 @@ if [ "$(id -u)" != 0 ] || [ "$(dpkg --print-architecture 2>/dev/null)" != amd64 
 fi
 
 missing=""
-for package in qemu-system-x86 kmod iproute2 e2fsprogs xz-utils python3; do
+for package in qemu-system-x86 kmod iproute2 e2fsprogs xz-utils python3 git; do
   [ "$(dpkg-query -Wf '${db:Status-Status}' "$package" 2>/dev/null)" = installed ] || missing="$missing $package"
 done
+ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || missing="$missing postgresql"
 RINGFS_SETUP_EXTRA=$missing sh scripts/setup.sh
 node_modules/@typescript/native/bin/tsc -b
 node=$(sh scripts/node-version.sh 24)

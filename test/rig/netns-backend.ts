@@ -4,6 +4,8 @@ import { closeSync, cpSync, existsSync, mkdirSync, openSync, symlinkSync } from 
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { signalAll } from '../../src/daemon/local-cluster/processes.ts';
+import { withWorkers } from '../support/processes/mount-processes.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
 import type { Machine } from './cluster.ts';
 import { sh } from './commands.ts';
@@ -143,15 +145,16 @@ export class NetnsBackend implements Backend {
   async end(machine: Machine, signal: 'SIGKILL' | 'SIGTERM'): Promise<void> {
     const child = this.#processes.get(machine.name);
     if (child === undefined) return;
-    let over = false;
-    const ended = once(child, 'exit').then(() => {
-      over = true;
-    });
+    const ended = once(child, 'exit');
+    const killsMount = machine.kind === 'mount' && signal === 'SIGKILL';
+    const pids = killsMount ? withWorkers(child.pid!) : [];
     child.kill(signal);
-    if (machine.kind === 'mount' && signal === 'SIGKILL') await Promise.race([ended, sleep(ABORT_MS)]);
+    signalAll(pids, signal);
+    const isOver = (): boolean => pids.every((pid) => !existsSync(`/proc/${pid}`));
+    for (let waitedMs = 0; !isOver() && waitedMs < ABORT_MS; waitedMs += 50) await sleep(50);
     // A thread of a killed mount may wait in the kernel for a page that only this mount can
     // provide. Only a forced unmount ends it.
-    if (!over && signal === 'SIGKILL' && machine.kind === 'mount') {
+    if (!isOver()) {
       await sh('umount', '-f', this.directory(machine)).catch(() => undefined);
     }
     await ended;

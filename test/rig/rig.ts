@@ -6,6 +6,7 @@ import path from 'node:path';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../src/io/tls/cluster-key.ts';
 import { KEY_VARIABLE } from '../../src/text/settings.ts';
+import { withWorkers } from '../support/processes/mount-processes.ts';
 import { useOwnSettings } from '../support/sandbox/sandbox.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
 import { type ClusterSpec, type Machine, machinesOf, PORT } from './cluster.ts';
@@ -239,7 +240,7 @@ export class Rig {
   /** Sends SIGSTOP or SIGCONT. Does nothing if no process runs. */
   async signal(node: string, signal: 'SIGSTOP' | 'SIGCONT'): Promise<void> {
     const pid = await this.#backend.pid(this.#machine(node));
-    if (pid !== undefined) process.kill(pid, signal);
+    for (const each of pid === undefined ? [] : withWorkers(pid)) process.kill(each, signal);
   }
 
   /** The id of the node's RingFS process. */

@@ -12,6 +12,16 @@ const run = (script: string): Promise<string> => machine.run(script);
 const MAIN = '/mnt/ringfs';
 const KEY = '/etc/ringfs/cluster.key';
 const mountProcess = (directory: string): string => `$(pgrep -nf ' ${directory} --fore[g]round')`;
+/** The keeper and the worker, for kill(1). */
+const mountGroup = (directory: string): string => `-$(cut -d' ' -f5 /proc/${mountProcess(directory)}/stat)`;
+
+/** The script must replace the worker, while a file stays open. */
+async function keepsFileOpen(directory: string, script: string): Promise<void> {
+  await run(`worker=${mountProcess(directory)}; exec 3>${directory}/open; echo before >&3
+    ${script}
+    echo after >&3; sync ${directory}/open; test $worker != ${mountProcess(directory)}`);
+  assert.equal(await run(`ringfs cat /open --servers host1:7400 --key ${KEY}`), 'before\nafter');
+}
 
 /** The commands of the manual, with its changes for a cluster of one machine. */
 function installation(): string {
@@ -93,14 +103,25 @@ describe('the package', () => {
   });
 
   it('is installed again, and its server restarts, under a writer', () =>
-    underWriter(MAIN, () => run('dpkg --force-unsafe-io -i ringfs.deb; systemctl restart ringfs-server')));
+    underWriter(MAIN, () =>
+      keepsFileOpen(MAIN, 'dpkg --force-unsafe-io -i ringfs.deb; systemctl restart ringfs-server'),
+    ));
 });
 
 describe('ringfs-mount@', () => {
+  it('keeps open files through a reload, and through the death of its worker or keeper', async () => {
+    const [conf, reload] = ['/etc/ringfs/mount/main.conf', 'systemctl reload ringfs-mount@main'];
+    await keepsFileOpen(MAIN, 'kill -KILL $worker');
+    await assert.rejects(run(`sed -i '/^OPTIONS/s/$/,locks=local/' ${conf}; ${reload}`));
+    await keepsFileOpen(MAIN, `sed -i s/locks=local/cache=100M/ ${conf}; ${reload}`);
+    await keepsFileOpen(MAIN, `kill -KILL $(ps -o ppid= $worker); ${reload}`);
+    assert.equal(await run('systemctl show -P NRestarts ringfs-mount@main'), '0');
+  });
+
   for (const signal of ['KILL', 'TERM']) {
     it(`comes back after SIG${signal} of the mount process`, () =>
       underWriter(MAIN, async () => {
-        const pid = await run(`pid=${mountProcess(MAIN)}; kill -${signal} $pid; echo $pid`);
+        const pid = await run(`pid=${mountProcess(MAIN)}; kill -${signal} ${mountGroup(MAIN)}; echo $pid`);
         await machine.until(`test ! -e /proc/${pid}`);
       }));
 
@@ -130,7 +151,7 @@ describe('ringfs-mount@', () => {
     await underWriter('/mnt/second', () =>
       run('exec 3>/mnt/second/open; systemctl restart ringfs-mount@main; echo >&3'),
     );
-    await underWriter('/mnt/second', () => run(`kill -KILL ${mountProcess(MAIN)}`));
+    await underWriter('/mnt/second', () => run(`kill -KILL ${mountGroup(MAIN)}`));
     await machine.until(`test ${MAIN} -ef /mnt/second; systemctl is-active ringfs-mount@second`);
   });
 
@@ -149,12 +170,17 @@ describe('ringfs-mount@', () => {
 
 describe('a line of fstab', () => {
   const directory = '/mnt/table';
-  const kill = `kill -KILL ${mountProcess(directory)}; while stat -f ${directory}; do :; done`;
+  const kill = `kill -KILL ${mountGroup(directory)}; while stat -f ${directory}; do :; done`;
   const restart = (): Promise<string> => run(`systemctl restart ${directory}`);
   before(() => addFstabLine(directory));
 
   it('restarts while a program stands in the mount', () =>
     underWriter(directory, () => run(`cd ${directory}; systemctl restart ${directory}`)));
+
+  it('keeps open files through a replacement, and through the death of its worker', async () => {
+    await keepsFileOpen(directory, `ringfs mount --replace ${directory}`);
+    await keepsFileOpen(directory, 'kill -KILL $worker');
+  });
 
   it('comes back after a kill by mount(8)', () =>
     underWriter(directory, () => run(`${kill}; mount ${directory}`)));

@@ -120,7 +120,8 @@ kill_hard() {
     return 1
   }
   say "kill -9 of the $1 (process $victim)"
-  kill -9 "$victim"
+  # The process group of a mount has its keeper and its worker.
+  if [ "$1" = mount ]; then kill -9 "-$victim"; else kill -9 "$victim"; fi
 }
 
 # wait_for SECONDS WHAT COMMAND...: until the command succeeds.

@@ -67,7 +67,8 @@ for mode in delete truncate persist wal; do
   check "$mode: writers stand before $((call - 1)) calls" test "$call" -gt 10
 done
 
-sleeper=$(pid_of mount)
+# The process group has the keeper and the worker.
+sleeper=-$(pid_of mount)
 kill -STOP "$sleeper"
 exec 4>"$scratch/gate"
 flock 4

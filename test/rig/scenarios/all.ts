@@ -12,6 +12,7 @@ import { killFMetas } from './kill-f-metas.ts';
 import { killFollower } from './kill-follower.ts';
 import { killLeader } from './kill-leader.ts';
 import { killMount } from './kill-mount.ts';
+import { killWorker } from './kill-worker.ts';
 import { loseBlockVolume } from './lose-block-volume.ts';
 import { loseBucket } from './lose-bucket.ts';
 import { loseMetaVolume } from './lose-meta-volume.ts';
@@ -47,6 +48,7 @@ export const SCENARIOS: readonly Scenario[] = [
   clockJump,
   pauseMount,
   killMount,
+  killWorker,
   rollingRestart,
   rollingUpgrade,
   upgradeFromRelease,

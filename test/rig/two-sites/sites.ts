@@ -3,9 +3,11 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { signalAll } from '../../../src/daemon/local-cluster/processes.ts';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../../src/io/tls/cluster-key.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
+import { withWorkers } from '../../support/processes/mount-processes.ts';
 import { RINGFS_SCRIPT } from '../../support/processes/test-cluster.ts';
 import { useOwnSettings } from '../../support/sandbox/sandbox.ts';
 import { sh, until } from '../commands.ts';
@@ -95,7 +97,9 @@ export class Site {
 
   async kill(): Promise<void> {
     await this.killServers();
+    const [, ...workers] = withWorkers(this.#mount?.pid ?? Number.NaN);
     this.#mount?.kill('SIGKILL');
+    signalAll(workers, 'SIGKILL');
     for (const flag of ['-f', '-l']) await sh('umount', flag, this.mount).catch(() => undefined);
   }
 }

@@ -12,6 +12,7 @@ import { orLong } from '../long.ts';
 import { clusterStatus, type ServerStatusJson, type StatusJson } from './cluster-status.ts';
 import { type Finished, inThreadSync, takesThread } from './command-thread.ts';
 import { freePorts } from './free-ports.ts';
+import { withWorkers } from './mount-processes.ts';
 import { pollPause } from './poll-pause.ts';
 
 /** Real processes: a cluster started with the user's command, in its own directory. */
@@ -226,7 +227,9 @@ export class TestCluster {
    */
   async killEverything(): Promise<void> {
     const run = readRun(this.data)!;
-    const pids = [run.pid, ...run.servers.map((server) => server.pid), run.mountPid].filter((pid) => pid > 0);
+    const pids = [run.pid, ...run.servers.map((server) => server.pid), ...withWorkers(run.mountPid)].filter(
+      (pid) => pid > 0,
+    );
     for (const pid of pids) process.kill(pid, 'SIGKILL');
     await until('all are dead', () => pids.every((pid) => !isAlive(pid)));
   }

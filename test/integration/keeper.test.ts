@@ -1,0 +1,228 @@
+import assert from 'node:assert/strict';
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import fs from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { after, before, describe, it, type TestContext } from 'node:test';
+import { holdConnection } from '../../mount/keeper/holder.ts';
+import { memoryFolder } from '../../mount/keeper/kept-mount.ts';
+import { ownProgram } from '../../mount/keeper/kept-program.ts';
+import { findMount } from '../../mount/mount-point.ts';
+import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
+import { freePorts } from '../support/processes/free-ports.ts';
+import { keptAt, killMount, servingWorker } from '../support/processes/mount-processes.ts';
+import { fails, succeeds } from '../support/processes/run-ringfs.ts';
+import {
+  isAlive,
+  RINGFS_SCRIPT,
+  sh,
+  shAsync,
+  TestCluster,
+  until,
+} from '../support/processes/test-cluster.ts';
+
+const CLONE = path.dirname(RINGFS_SCRIPT);
+/** Lets a program pass its checks, and end when it is told to take over. */
+const FAILS_LATE = `{ const emit = process.emit;
+  process.emit = (...all) => (all[1]?.type === 'go' ? process.exit(7) : emit.apply(process, all)); }`;
+
+/** A copy of the program, as a package would install it. */
+function install(): { readonly ringfs: string; readonly overwrite: (prefix: string) => void } {
+  const root = fs.mkdtempSync(path.join(tmpdir(), 'package-'));
+  for (const name of [...ownProgram().files, 'dist/cli/keeper.cjs', 'ringfs'])
+    fs.cpSync(path.join(CLONE, name), path.join(root, name));
+  fs.symlinkSync(path.join(CLONE, 'node_modules'), path.join(root, 'node_modules'));
+  const file = path.join(root, 'dist/cli/program.cjs');
+  const text = fs.readFileSync(file, 'utf8');
+  return {
+    ringfs: path.join(root, 'ringfs'),
+    overwrite: (prefix) => fs.writeFileSync(file, `"use strict";${prefix};${text}`),
+  };
+}
+
+async function killWorker(directory: string): Promise<void> {
+  const pid = await until('a worker serves', () => servingWorker(directory));
+  process.kill(pid, 'SIGKILL');
+  await until('the worker is dead', () => !isAlive(pid));
+}
+
+const exitOf = async (child: ChildProcess): Promise<unknown> =>
+  child.exitCode ?? (await once(child, 'exit'))[0];
+
+describe('the keeper of a mount', () => {
+  let cluster: TestCluster;
+  before(async () => {
+    cluster = await TestCluster.startSingle();
+  });
+  after(() => cluster.remove());
+
+  async function foreground(ringfs: string, at: string, ...more: string[]): Promise<ChildProcess> {
+    const args = ['mount', cluster.addresses.join(), at, '-f', '-o', `nosharecache,log=${at}.log`, ...more];
+    const child = spawn(ringfs, args, { stdio: ['ignore', 'pipe', 'ignore'] });
+    assert.match(String(await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])), /^ready/);
+    return child;
+  }
+
+  async function mount(
+    t: TestContext,
+    options = 'rw',
+    ringfs = RINGFS_SCRIPT,
+  ): Promise<[string, ChildProcess]> {
+    const at = fs.mkdtempSync(path.join(tmpdir(), 'm'));
+    t.after(() => sh(`umount -icfl ${at} || true`));
+    return [at, await foreground(ringfs, at, '-o', options)];
+  }
+
+  /** A file is open and locked during `work`, and takes a write before and after it. */
+  async function underWriter(at: string, work: () => Promise<unknown>): Promise<void> {
+    const name = path.basename(fs.mkdtempSync(`${at}/`));
+    const script = 'exec 3>>log; flock 3; echo before >&3; echo; read line; echo after >&3';
+    const writer = spawn('sh', ['-ec', script], { cwd: path.join(at, name) });
+    await once(writer.stdout, 'data');
+    try {
+      await work();
+      await shAsync(`! flock -n ${cluster.path(name, 'log')} true`);
+    } finally {
+      writer.stdin.end('\n');
+    }
+    assert.equal(await exitOf(writer), 0);
+    assert.equal(fs.readFileSync(cluster.path(name, 'log'), 'utf8'), 'before\nafter\n');
+  }
+
+  it('counts restarts and upgrades, changes options, and refuses fixed ones by name', async (t) => {
+    const address = `127.0.0.1:${await freePorts(1)}`;
+    const [at, keeper] = await mount(t, `metrics_listen=${address}`);
+    await underWriter(at, async () => {
+      await killWorker(at);
+      await fails(
+        /allow_other, locks cannot change/,
+        'mount',
+        '--replace',
+        at,
+        '-o',
+        'locks=local,noallow_other',
+      );
+      await fails(/was not replaced: .*no usable key/, 'mount', '--replace', at, '-o', 'key=missing');
+      assert.match(await succeeds('mount', '--replace', at, '-o', `log=${at}.new`), /^replaced: /);
+    });
+    assert.match(fs.readFileSync(`${at}.new`, 'utf8'), /the program is replaced/);
+    const metrics = await (await fetch(`http://${address}/metrics`)).text();
+    for (const name of ['restarts_total', 'upgrades_total', 'has_keeper'])
+      assert.match(metrics, new RegExp(`^ringfs_mount_${name} 1$`, 'm'));
+    assert.match(
+      await succeeds('doctor', '--data', cluster.data),
+      new RegExp(`${at} runs RingFS \\S+, with 1 restart`),
+    );
+    assert.match(await succeeds('sessions', '--data', cluster.data), /has had 1 restart/);
+    const { folder } = await keptAt(at);
+    assert.equal(fs.statSync(folder).mode & 0o77, 0);
+    await killWorker(at);
+    keeper.kill('SIGTERM');
+    assert.deepEqual(
+      [await exitOf(keeper), await findMount(at), fs.existsSync(folder)],
+      [0, undefined, false],
+    );
+  });
+
+  it('stays with the old program if the new one has overwritten it, and fails', async (t) => {
+    const { ringfs, overwrite } = install();
+    const [at] = await mount(t, 'rw', ringfs);
+    await underWriter(at, async () => {
+      overwrite('if (process.send) process.exit(6)');
+      await assert.rejects(shAsync(`${ringfs} mount --replace --all`), /ended with status 6/);
+      overwrite(FAILS_LATE);
+      await assert.rejects(shAsync(`${ringfs} mount --replace ${at}`), /ended with status 7/);
+      await assert.rejects(shAsync(`${ringfs} mount --replace -f ${at}`), /ended with status 7/);
+      overwrite('');
+      assert.match(await shAsync(`${ringfs} mount --replace --all`), new RegExp(`^replaced: ${at} .*\n$`));
+    });
+  });
+
+  it('hands the mount to a new keeper, also through a passive holder', async (t) => {
+    const [at, first] = await mount(t);
+    await underWriter(at, async () => {
+      const second = await foreground(RINGFS_SCRIPT, at, '--replace');
+      assert.equal(await exitOf(first), 0);
+      const holder = await holdConnection((await keptAt(at)).folder);
+      await Promise.all([exitOf(second), killMount(at)]);
+      // A new mount must spare the session and the intent log.
+      await mount(t);
+      await succeeds('mount', '--replace', at);
+      holder?.release();
+    });
+  });
+
+  it('is replaced by ringfs up after its own death', () =>
+    underWriter(cluster.mount, async () => {
+      process.kill((await keptAt(cluster.mount)).state.keeper.pid, 'SIGKILL');
+      await until(
+        'a new keeper has the mount',
+        async () => (await keptAt(cluster.mount)).state.upgrades === 1,
+      );
+    }));
+
+  for (const command of [`${RINGFS_SCRIPT} umount`, 'umount -ic']) {
+    it(`has the data stored after ${path.basename(command)} during a takeover`, async (t) => {
+      const [at, keeper] = await mount(t, 'fuseblk=off');
+      const [name, worker] = [path.basename(at), await servingWorker(at)];
+      await shAsync(`mkdir ${at}/${name}; for i in $(seq 50); do echo $i >${at}/${name}/$i; done
+        kill -9 ${worker}; ${command} ${at}`);
+      assert.equal(await exitOf(keeper), 0);
+      assert.equal(sh(`cat ${cluster.path(name)}/* | wc -l`), '50\n');
+    });
+  }
+
+  it('ends by force while a successor has no servers, and the next mount stores the closed files', async (t) => {
+    const [at, keeper] = await mount(t);
+    const server = readRun(cluster.data)!.servers[0]!.pid;
+    t.after(() => process.kill(server, 'SIGCONT'));
+    sh(
+      `mkdir forced; cd forced; for i in $(seq 50); do echo >$i; done; kill -STOP ${server}; echo last >f`,
+      at,
+    );
+    await killWorker(at);
+    await fails(/closed files are kept in/, 'umount', '--force', at);
+    assert.deepEqual([await exitOf(keeper), await findMount(at)], [1, undefined]);
+    process.kill(server, 'SIGCONT');
+    await foreground(RINGFS_SCRIPT, at);
+    assert.equal(fs.readFileSync(cluster.path('forced/f'), 'utf8'), 'last\n');
+  });
+
+  it('leaves the intent log to the next mount if it dies with its worker', async (t) => {
+    const [at, keeper] = await mount(t);
+    const { folder, state } = await keptAt(at);
+    sh(
+      `mkdir both; for i in $(seq 50); do echo >both/$i; done; kill -9 ${keeper.pid} ${state.worker.pid}`,
+      at,
+    );
+    await foreground(RINGFS_SCRIPT, at);
+    assert.deepEqual([sh('cat both/* | wc -l', cluster.mount), fs.existsSync(folder)], ['50\n', false]);
+  });
+
+  it('aborts the mount if the intent log is damaged, and says why', async (t) => {
+    const [at, keeper] = await mount(t);
+    const { folder, state } = await keptAt(at);
+    // With another holder, the end of the keeper alone would leave programs waiting.
+    const holder = await holdConnection(folder);
+    t.after(() => holder?.release());
+    sh(`kill -STOP ${state.worker.pid}; shred -n 1 *; kill -9 ${state.worker.pid}`, memoryFolder(folder));
+    assert.equal(await exitOf(keeper), 1);
+    assert.ok(holder?.hasEnded());
+    assert.throws(() => fs.writeFileSync(`${at}/local`, ''), { code: 'ENOTCONN' });
+    assert.match(
+      fs.readFileSync(`${at}.log`, 'utf8'),
+      /3 workers have failed.*intent log.*the mount is given up/,
+    );
+  });
+
+  it('is left out with nointentlog, and with a full /run', async (t) => {
+    const [at, only] = await mount(t, 'nointentlog');
+    await fails(/has no keeper, .* nointentlog/, 'mount', '--replace', at);
+    only.kill('SIGKILL');
+    const script = `mount -t tmpfs -o size=16k run $RINGFS_RUN_DIR; trap 'umount -l $RINGFS_RUN_DIR' EXIT
+      ${RINGFS_SCRIPT} mount ${cluster.addresses.join()} ${at} -o log=${at}.log; echo >${at}/full; ${RINGFS_SCRIPT} umount ${at}`;
+    const output = await shAsync(`export RINGFS_RUN_DIR=$(mktemp -d); ${script}`);
+    assert.match(output, /survives no crash or upgrade: the intent log cannot be made/);
+  });
+});
