@@ -118,8 +118,9 @@ function connectAll(folder: string, calls: DescriptorCalls): number[] {
     try {
       return [calls.connect(join(folder, name))];
     } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED')
+      if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') {
         rmSync(join(folder, name), { force: true });
+      }
       return [];
     }
   });

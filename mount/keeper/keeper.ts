@@ -128,8 +128,9 @@ export class Keeper implements KeeperCommands {
   /** Whether a worker serves within the time limit. */
   async untilServing(limitMs = TAKEOVER_WAIT_MS): Promise<boolean> {
     const endMs = timers.nowMs() + limitMs;
-    while (!this.#isServing && this.#outcome === undefined && timers.nowMs() < endMs)
+    while (!this.#isServing && this.#outcome === undefined && timers.nowMs() < endMs) {
       await timers.sleep(POLL_MS);
+    }
     return this.#isServing;
   }
 
@@ -171,8 +172,9 @@ export class Keeper implements KeeperCommands {
     }
     if (dead !== this.#candidate && this.#next === undefined) await this.#count(dead, exit);
     while (this.#adoption !== undefined) {
-      if (await this.#adoption)
+      if (await this.#adoption) {
         return { exit: 0, report: { state: 'pending', reason: 'its keeper was replaced' } };
+      }
     }
     if (this.#reasonToGiveUp !== undefined) {
       const parts = { holder: this.#holder, program: this.#program.runnable(folder) };

@@ -38,8 +38,9 @@ export async function listenOnceFree(address: string, source: MetricsSource, log
       await server.listen(address);
       return;
     } catch (error) {
-      if (attempt === 1)
+      if (attempt === 1) {
         logger.warn({ address, reason: listenReason(error) }, 'metrics wait for their address');
+      }
       await sleep(LISTEN_RETRY_MS, undefined, { ref: false });
     }
   }

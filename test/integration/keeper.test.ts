@@ -30,8 +30,9 @@ const FAILS_LATE = `{ const emit = process.emit;
 /** A copy of the program, as a package would install it. */
 function install(): { readonly ringfs: string; readonly overwrite: (prefix: string) => void } {
   const root = fs.mkdtempSync(path.join(tmpdir(), 'package-'));
-  for (const name of [...ownProgram().files, 'dist/cli/keeper.cjs', 'ringfs'])
+  for (const name of [...ownProgram().files, 'dist/cli/keeper.cjs', 'ringfs']) {
     fs.cpSync(path.join(CLONE, name), path.join(root, name));
+  }
   fs.symlinkSync(path.join(CLONE, 'node_modules'), path.join(root, 'node_modules'));
   const file = path.join(root, 'dist/cli/program.cjs');
   const text = fs.readFileSync(file, 'utf8');
@@ -108,8 +109,9 @@ describe('the keeper of a mount', () => {
     });
     assert.match(fs.readFileSync(`${at}.new`, 'utf8'), /the program is replaced/);
     const metrics = await (await fetch(`http://${address}/metrics`)).text();
-    for (const name of ['restarts_total', 'upgrades_total', 'has_keeper'])
+    for (const name of ['restarts_total', 'upgrades_total', 'has_keeper']) {
       assert.match(metrics, new RegExp(`^ringfs_mount_${name} 1$`, 'm'));
+    }
     assert.match(
       await succeeds('doctor', '--data', cluster.data),
       new RegExp(`${at} runs RingFS \\S+, with 1 restart`),

@@ -69,8 +69,9 @@ class Trial {
     await shAsync(`mkdir ${this.#run} ${mounts.join(' ')}; mount -t tmpfs -o size=200m run ${this.#run}`);
     env['RINGFS_RUN_DIR'] = this.#run;
     try {
-      for (const at of mounts)
+      for (const at of mounts) {
         await shAsync(`${ringfs} mount ${source} ${at} -o nosharecache,timeout=${30 * pace},log=${at}.log`);
+      }
       const report = await this.#underLoad();
       for (const at of mounts) await shAsync(`${ringfs} umount ${at}`);
       assert.doesNotMatch(this.#log(), /^{"level":"(error|fatal)"/m);

@@ -81,8 +81,9 @@ export async function runAssigned(
   };
   if (assignment.role === 'candidate') {
     const old = readKept(folder)?.state.settings as MountSettings | undefined;
-    if (old?.metricsListen !== settings.metricsListen)
+    if (old?.metricsListen !== settings.metricsListen) {
       (await listenForMetrics(settings.metricsListen, logger))?.close();
+    }
     await checkTakeover(folder, options, logger).catch(explain);
     await link.send({ type: 'checked', folder, settings });
   }

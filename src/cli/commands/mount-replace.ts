@@ -49,8 +49,9 @@ export async function replaceMount(words: Words, flags: MountFlags): Promise<voi
   } else {
     const problem = await keeper.request({ type: 'replace', program: ownProgram(), settings });
     keeper.close();
-    if (problem !== undefined)
+    if (problem !== undefined) {
       throw new CliError(`${mountPoint} was not replaced: ${problem}`, 'see its log, and: ringfs doctor');
+    }
   }
   const unit = ownService();
   if (unit !== undefined && words[1] !== undefined) {
@@ -120,8 +121,9 @@ async function plan(
   const isShared = words[1] !== undefined && mounted.mountPoint !== kept.state.attachment?.directory;
   const changed = changedFixedOptions(old, wanted, isShared);
   if (isShared && !hasFlags(mounted, optionsOf(wanted))) changed.push('ro, suid, dev and exec');
-  if (changed.length > 0)
+  if (changed.length > 0) {
     throw usageError(`${changed.join(', ')} cannot change while ${directory} is mounted`, REMOUNT);
+  }
   const settings = isShared ? old : { ...wanted, mountPoint: old.mountPoint, key: wanted.key ?? old.key };
   for (const file of [
     process.execPath,
@@ -138,8 +140,9 @@ async function plan(
 
 async function replaceable(mounted: MountEntry): Promise<KeptMount> {
   const { mountPoint, device, ownerUid = 0 } = mounted;
-  if (!isOwnMount(mounted))
+  if (!isOwnMount(mounted)) {
     throw new CliError(`${mountPoint} was mounted by user ${ownerUid}`, 'replace it as that user');
+  }
   const kept = await keptMount(mounted);
   if (kept !== undefined && (await isConnected(kept.folder))) return kept;
   const told = await describeMount(mounted);

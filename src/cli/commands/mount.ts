@@ -24,8 +24,9 @@ export async function runMount(
   stopSignal: () => Promise<string>,
 ): Promise<void> {
   const link = KeeperLink.open();
-  if (link !== undefined && link.assignment.role !== 'first')
+  if (link !== undefined && link.assignment.role !== 'first') {
     return await runAssigned(link, link.assignment, stopSignal);
+  }
   const foreground = { link, json: flags.json, stopSignal };
   if (flags.replace === true) {
     return await (flags.foreground === true
@@ -39,8 +40,9 @@ export async function runMount(
   if (flags.foreground === true) {
     // A supervisor repeats its command after the death of the keeper.
     const orphan = link && (await findOrphan(mountPoint));
-    if (orphan?.state.settings.mountPoint === mountPoint)
+    if (orphan?.state.settings.mountPoint === mountPoint) {
       return await adoptMount([source, mountPoint], { ...flags, key: settings.key }, foreground);
+    }
     await prepareMountPoint(mountPoint);
     return await runForeground(settings, foreground);
   }

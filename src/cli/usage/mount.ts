@@ -107,8 +107,9 @@ export function addMount(root: Command): void {
     .action(
       async (first: string | undefined, second: string | undefined, flags: MountFlags, mount: Command) => {
         if (flags.all === true) {
-          if (flags.replace !== true || first !== undefined)
+          if (flags.replace !== true || first !== undefined) {
             return mount.error('--all needs --replace, and no directory');
+          }
           return await (await commands.mountReplace()).replaceAll(flags);
         }
         if (first === undefined) return mount.error("missing required argument 'dir'");

@@ -39,8 +39,9 @@ export async function leaveDeadMounts(logger: Logger): Promise<void> {
     try {
       // The log is never synced, so a disk has only parts of it after a crash of the machine.
       if (state.bootId !== bootId()) removeKept(folder);
-      else if (await isAbandoned(kept))
+      else if (await isAbandoned(kept)) {
         await ifUnlocked(folder, async () => readKept(folder) && leave(folder, logger));
+      }
     } catch (error) {
       logger.error(
         { err: error, folder },
@@ -52,8 +53,9 @@ export async function leaveDeadMounts(logger: Logger): Promise<void> {
 
 async function isAbandoned({ folder, state }: KeptMount): Promise<boolean> {
   // The processes of another container show only by their sockets, which a starting mount lacks.
-  if (state.worker.pidSpace !== ownPidSpace())
+  if (state.worker.pidSpace !== ownPidSpace()) {
     return state.attachment !== undefined && !(await hasHolder(folder));
+  }
   return !isAlive(state.keeper) && !isAlive(state.worker) && !(await isConnected(folder));
 }
 

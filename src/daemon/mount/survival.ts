@@ -137,13 +137,11 @@ export class Survival {
     client.restarts = this.counts.restarts;
     if (this.#kept === undefined) return;
     const { link, folder } = this.#kept;
-    this.#limit ??=
-      frontEnd.takeoverLimit ?? (this.#attachment === undefined ? 'its device is unknown' : undefined);
-    if (this.#limit === undefined && this.#attachment !== undefined) {
+    this.#limit ??= frontEnd.takeoverLimit;
+    if (this.#limit === undefined) {
       keepNoting(folder, client);
       link.ask = ask;
-      // The kernel may have been attached to a stage.
-      const attachment = { ...this.#attachment, directory: frontEnd.directory };
+      const attachment = defined(this.#attachment, 'the mounted device');
       await link.send({ type: 'serving', folder, attachment });
       if (link.assignment.role === 'first') this.#limit = await link.kept;
     }

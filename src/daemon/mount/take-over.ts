@@ -1,5 +1,6 @@
 /** How a worker continues the mount of another one. */
 import { ControlClient } from '../../../mount/control-socket.ts';
+import { NAMES_EXPIRY_MS } from '../../../mount/devfuse/limits.ts';
 import { placeOf } from '../../../mount/keeper/keeper-socket.ts';
 import { hasWorker, memoryFolder, readKept } from '../../../mount/keeper/kept-mount.ts';
 import type { Succession } from '../../../mount/keeper/messages.ts';
@@ -38,8 +39,9 @@ export async function checkTakeover(folder: string, options: MountOptions, logge
   const found = noteOf(client);
   const { ticket } = client.meta;
   await client.close();
-  if (!isOfSameCluster(ticket, { ...ticket, ...note }))
+  if (!isOfSameCluster(ticket, { ...ticket, ...note })) {
     throw new Error('the servers are those of another cluster');
+  }
   if (note.client !== found.client) throw new Error('key cannot change to that of another client');
   const kept = readKept(folder) ?? before;
   const old = hasWorker(kept) ? await ControlClient.connect(placeOf(kept), timers) : undefined;
@@ -59,9 +61,14 @@ export async function takeOver(
   }: { readonly link: KeeperLink; readonly logger: Logger; readonly succession: Succession },
 ): Promise<RunningMount> {
   const { reason, restarts, upgrades } = succession;
-  const level = link.assignment.role === 'successor' ? 'warn' : 'info';
-  logger[level]({ reason, version: VERSION, restarts, upgrades }, 'taking the mount over');
+  const followsCrash = link.assignment.role === 'successor';
+  logger[followsCrash ? 'warn' : 'info'](
+    { reason, version: VERSION, restarts, upgrades },
+    'taking the mount over',
+  );
   const timers = new SystemTimers();
+  // The hello tells the leader that nothing is cached. A successor was started after the death.
+  await timers.sleep(Math.max(0, NAMES_EXPIRY_MS - (followsCrash ? performance.now() : 0)));
   const survival = await Survival.ofSuccessor(link, folder, succession);
   const client = await connect(
     { ...options, addresses: knownAddresses(folder, options) },

@@ -6,8 +6,9 @@ import { wantsKeeper } from '../../../mount/keeper/wants-keeper.ts';
 describe('the count of dead workers', () => {
   it('allows any number of kills while some takeovers succeed', () => {
     const deaths = new DeathCount();
-    for (let i = 1; i < 5 * KILLS_MAX; i++)
+    for (let i = 1; i < 5 * KILLS_MAX; i++) {
       assert.equal(deaths.add('SIGKILL', i % KILLS_MAX ? undefined : 0), undefined);
+    }
     assert.match(deaths.add('SIGKILL', undefined) ?? '', /killed during their takeover/);
   });
 

@@ -20,8 +20,9 @@ export function mountFinding(
   if (takeoverLimit !== undefined) {
     return warning(`${what}, and survives no crash: ${takeoverLimit}`, 'see docs/start/mounting.md');
   }
-  if (version !== installed)
+  if (version !== installed) {
     return warning(what, `for ${installed}, run: ringfs mount --replace ${mountPoint}`);
+  }
   return restarts === 0 ? ok(what) : warning(what, `${logFile ?? 'its log'} says why`);
 }
 
