@@ -11,16 +11,10 @@ import { ownProgram } from '../../mount/keeper/kept-program.ts';
 import { findMount } from '../../mount/mount-point.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { killWorker } from '../support/processes/kill-worker.ts';
 import { keptAt, killMount, servingWorker } from '../support/processes/mount-processes.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
-import {
-  isAlive,
-  RINGFS_SCRIPT,
-  sh,
-  shAsync,
-  TestCluster,
-  until,
-} from '../support/processes/test-cluster.ts';
+import { RINGFS_SCRIPT, sh, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const CLONE = path.dirname(RINGFS_SCRIPT);
 /** Lets a program pass its checks, and end when it is told to take over. */
@@ -40,12 +34,6 @@ function install(): { readonly ringfs: string; readonly overwrite: (prefix: stri
     ringfs: path.join(root, 'ringfs'),
     overwrite: (prefix) => fs.writeFileSync(file, `"use strict";${prefix};${text}`),
   };
-}
-
-async function killWorker(directory: string): Promise<void> {
-  const pid = await until('a worker serves', () => servingWorker(directory));
-  process.kill(pid, 'SIGKILL');
-  await until('the worker is dead', () => !isAlive(pid));
 }
 
 const exitOf = async (child: ChildProcess): Promise<unknown> =>

@@ -20,6 +20,7 @@ import {
   ProveReader,
   type ProveReport,
 } from '../support/output/prove-report.ts';
+import { keepKillingWorkers } from '../support/processes/kill-worker.ts';
 import { ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 import { CannotRun, type CleanUp, runSuite, temporaryDirectory } from './suites/clean-up.ts';
 
@@ -28,6 +29,7 @@ const USAGE = `usage: node dist/test/posix/pjdfstest.js SUITE_DIR [option...] [f
   --driver NAME     devfuse (the default) or fuse-native
   --second-mount    mount the cluster twice; the system calls of a test go to both mounts in turn
   --frozen-server   stop one of the three servers (SIGSTOP) before the tests begin
+  --kill-workers    kill each worker of the mount after it has served for one or two seconds
 `;
 /**
  * Commands that the suite's scripts use. Without openssl all test files would get the same name.
@@ -40,6 +42,7 @@ interface Options {
   readonly driver: string;
   readonly secondMount: boolean;
   readonly frozenServer: boolean;
+  readonly killWorkers: boolean;
   readonly proveArgs: readonly string[];
 }
 
@@ -55,9 +58,12 @@ function parseOptions(): Options {
   if (suiteArg === undefined) throw new CannotRun(USAGE);
   const suite = path.resolve(suiteArg);
   const tests = rest.filter((arg) => existsSync(path.join(suite, 'tests', arg)));
-  if (values.dir !== undefined && (values['second-mount'] || values['frozen-server'])) {
+  if (
+    values.dir !== undefined &&
+    (values['second-mount'] || values['frozen-server'] || values['kill-workers'])
+  ) {
     throw new CannotRun(
-      '--dir uses an existing directory and cannot be combined with --second-mount or --frozen-server',
+      '--dir uses an existing directory and cannot be combined with the options of a cluster',
     );
   }
   return {
@@ -66,6 +72,7 @@ function parseOptions(): Options {
     driver: values.driver,
     secondMount: values['second-mount'],
     frozenServer: values['frozen-server'],
+    killWorkers: values['kill-workers'],
     proveArgs: [...rest.filter((arg) => !tests.includes(arg)), ...(tests.length > 0 ? tests : ['.'])],
   };
 }
@@ -77,6 +84,7 @@ function parse() {
       dir: { type: 'string' },
       driver: { type: 'string', default: 'devfuse' },
       'second-mount': { type: 'boolean', default: false },
+      'kill-workers': { type: 'boolean', default: false },
       'frozen-server': { type: 'boolean', default: false },
     },
   });
@@ -129,6 +137,10 @@ async function preparePlace(options: Options, cleanUp: CleanUp): Promise<Place> 
     ? twoMounts(suite, driver, cluster, cleanUp)
     : { suite, directory: cluster.mount };
   if (frozenServer) await freezeServer(cluster, cleanUp);
+  if (options.killWorkers) {
+    const stop = keepKillingWorkers(cluster.mount);
+    cleanUp.add(async () => console.error(`${await stop()} workers were killed`));
+  }
   return place;
 }
 

@@ -70,12 +70,15 @@ export async function serveMount(
   const profiler = new Profiler(timers);
   const describe = describer(client, driver, options, survival);
   let mounted: Place | undefined;
+  const intents = survival.components.memory?.intents;
   // fuse-native does not tell who calls, so it cannot guard the past.
   const fileSystem =
-    driver === 'devfuse' ? fileSystemOf(client, options, { timers, logger }, () => mounted?.device) : vfs;
+    driver === 'devfuse'
+      ? fileSystemOf(client, options, { timers, logger, intents }, () => mounted?.device)
+      : vfs;
   const hasLeader = (): boolean => problemOf(client) === undefined;
   const components = {
-    fileSystem: squashing(fileSystem, options.squash),
+    fileSystem: squashing(fileSystem, options.squash, intents),
     logger,
     timers,
     profiler,
