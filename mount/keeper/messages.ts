@@ -1,6 +1,6 @@
 /**
- * What a keeper and its workers tell each other. A keeper outlives upgrades, so the workers of later
- * releases must understand all of this.
+ * What a keeper and its workers tell each other. A keeper outlives upgrades, so the workers of
+ * later releases must understand all of this.
  */
 import type { ControlRequest, StoreReport } from '../control-socket.ts';
 import type { Attachment, KeptSettings, Program } from './kept-mount.ts';

@@ -1,5 +1,6 @@
 /**
- * npm run test:takeover -- [--upgrades N] [--kills N] [--servers ADDRESSES] [--pace N] [--ringfs COMMAND]
+ * npm run test:takeover -- [--upgrades N] [--kills N] [--servers ADDRESSES] [--pace N]
+ *   [--ringfs COMMAND]
  * Needs root, git, Python and PostgreSQL. Without --servers, it starts a cluster.
  */
 import { mkdtempSync, rmSync } from 'node:fs';
