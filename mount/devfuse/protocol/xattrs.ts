@@ -41,7 +41,9 @@ export function decodeSetxattr(body: RequestReader, extended: boolean): Setxattr
   if (extended) body.skip(4);
   const name = decodeXattrName(body);
   if (size > XATTR_VALUE_BYTES_MAX) throw new FsError('E2BIG');
-  return { flags, clearSgid: (more & SETXATTR_ACL_KILL_SGID) !== 0, name, value: body.bytes(size) };
+  const clearSgid = (more & SETXATTR_ACL_KILL_SGID) !== 0;
+  // A commit can outlive its request. The buffer of a large request is reused or unmapped by then.
+  return { flags, clearSgid, name: Buffer.from(name), value: Buffer.from(body.bytes(size)) };
 }
 
 /**

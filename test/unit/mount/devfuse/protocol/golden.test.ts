@@ -361,6 +361,13 @@ describe('FUSE names and files', () => {
     assert.equal(created.slice(256), '0700000000000000' + '01000000' + '00000000');
   });
 
+  it('keeps the name and value of SETXATTR when its buffer is reused', () => {
+    const body = reader('0300000001000000' + '757365722e6100' + '010203');
+    const { name, value } = decodeSetxattr(body.fork(), false);
+    body.bytes(body.remaining).fill(0);
+    assert.deepEqual([name, value], [Buffer.from('user.a'), Buffer.of(1, 2, 3)]);
+  });
+
   it('decodes SETXATTR, encodes a value and its size', () => {
     const tail = '757365722e6100' + '010203';
     const short = decodeSetxattr(reader(`0300000001000000${tail}`), false);
