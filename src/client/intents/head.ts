@@ -9,6 +9,8 @@ const BYTES = 80;
 /** Positions in words of 4 bytes. */
 const VERSION = 2;
 const CURRENT = 3;
+/** Its value for the second state, and 0 for the first. No flipped bit leads to the older state. */
+const SECOND = 0xffff_ffff;
 /** Positions in numbers of 8 bytes. */
 const FIRST_STATE = 2;
 const STATE_LENGTH = 4;
@@ -63,15 +65,17 @@ export class LogHead {
 
   /** Throws TakeoverError. */
   read(): LogState {
-    const at = FIRST_STATE + this.#words[CURRENT]! * STATE_LENGTH;
+    const current = this.#words[CURRENT];
+    if (current !== 0 && current !== SECOND) throw damaged('its head names no state');
+    const at = FIRST_STATE + (current === 0 ? 0 : STATE_LENGTH);
     const [clock = 0, records = 0, unshared = 0, sum] = this.#numbers.subarray(at, at + STATE_LENGTH);
     if (sum !== clock + records + unshared + 1) throw damaged('the checksum of its head does not match');
     return { clock, records, unshared };
   }
 
   commit({ clock, records, unshared }: LogState): void {
-    const next = 1 - this.#words[CURRENT]!;
-    const at = FIRST_STATE + next * STATE_LENGTH;
+    const next = this.#words[CURRENT] === 0 ? SECOND : 0;
+    const at = FIRST_STATE + (next === 0 ? 0 : STATE_LENGTH);
     this.#numbers[at] = clock;
     this.#numbers[at + 1] = records;
     this.#numbers[at + 2] = unshared;

@@ -14,6 +14,7 @@ import { PAST_ROWS } from '../snapshots/simulator.ts';
 import { HISTORY_SPACE } from '../space/history-simulation.ts';
 import { SPACE } from '../space/simulation.ts';
 import { SYNC } from '../sync/simulator.ts';
+import { TAKEOVER } from '../takeover/simulation.ts';
 import { WATCH } from '../watch/simulator.ts';
 import { type Options, profileNames, type Simulator } from './simulator.ts';
 
@@ -26,6 +27,7 @@ export const SIMULATORS: readonly Simulator[] = [
   PAST_ROWS,
   QUOTA,
   PROGRAMS,
+  TAKEOVER,
   WATCH,
   MIRROR,
   SPACE,

@@ -8,6 +8,10 @@ import type { SceneMount } from '../../support/meta/mount-scene.ts';
 import { bytes, ROOT, readAll, text } from '../../support/mount/vfs-fixture.ts';
 import { Violation } from '../harness/world.ts';
 
+export type ProcessMount = Pick<SceneMount, 'vfs' | 'pause' | 'isolate'> & {
+  readonly meta: Pick<SceneMount['meta'], 'stats' | 'lookup'>;
+};
+
 /** What is left when all faults have ended, and all mounts have stored their data. */
 export interface Ending {
   readonly content: string;
@@ -27,7 +31,7 @@ export interface Program {
 /** A process with one descriptor. It ends after any error but ETIMEDOUT, and is started again. */
 export class Process {
   readonly id: number;
-  readonly mount: SceneMount;
+  readonly mount: ProcessMount;
   readonly random: Random;
   readonly #trace: (line: string) => void;
   #file: { readonly ino: Ino; readonly handle: FileHandle } | undefined;
@@ -39,7 +43,13 @@ export class Process {
   readonly #pid: number;
   #conflictsAtOpen = 0;
 
-  constructor(id: number, mount: SceneMount, directory: Ino, random: Random, trace: (line: string) => void) {
+  constructor(
+    id: number,
+    mount: ProcessMount,
+    directory: Ino,
+    random: Random,
+    trace: (line: string) => void,
+  ) {
     this.id = id;
     this.mount = mount;
     this.random = random;

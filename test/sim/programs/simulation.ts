@@ -3,7 +3,7 @@ import type { Ino } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
-import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
+import { type MountOptions, MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { readPath, SMALL, text } from '../../support/mount/vfs-fixture.ts';
 import { drawHolder, HOLDER_DEFAULTS } from '../harness/holder-policies.ts';
 import { drawPolicy } from '../harness/leader-policies.ts';
@@ -11,10 +11,11 @@ import { pick } from '../harness/pick.ts';
 import { playScene } from '../harness/play-scene.ts';
 import { addCounts, type Simulator } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
+import type { ProcessMount } from './process.ts';
 import { Process, type Program } from './process.ts';
 import { PROGRAM_KINDS } from './programs.ts';
 
-const DEFAULTS = {
+export const DEFAULTS = {
   /** Share of the runs whose leaders follow a random policy, and not the default one. */
   foolishLeaders: 0.6,
   ...HOLDER_DEFAULTS,
@@ -43,7 +44,7 @@ const OUTAGES_MS = [1_500, 8_000, 25_000, 70_000];
 const TIMEOUTS_MS = [1_000, 5_000, 30_000, 120_000];
 
 /** Processes on several mounts run one program through outages that fail their calls. */
-class ProgramsRun {
+export class ProgramsRun {
   readonly scene: MountScene;
   readonly counts = {
     steps: 0,
@@ -57,7 +58,7 @@ class ProgramsRun {
   readonly #world: World;
   readonly #options: ProgramsOptions;
   readonly #random: Random;
-  readonly #mounts: SceneMount[] = [];
+  readonly #mounts: ProcessMount[] = [];
   #outage: Promise<void> | undefined;
   #cutOff: string | undefined;
   #isEnding = false;
@@ -75,7 +76,7 @@ class ProgramsRun {
     this.scene.delayProposals((id) => world.random(id));
   }
 
-  async #mount(name: string): Promise<SceneMount> {
+  protected mountOptions(name: string): MountOptions {
     const random = this.#world.random(name);
     const { timers } = this.scene.cluster;
     const timeoutMs = pick(random, TIMEOUTS_MS);
@@ -91,16 +92,27 @@ class ProgramsRun {
     });
     const client = drawHolder(this.#world.random(`holder ${name}`), this.#options);
     const worksAhead = random.below(5) > 0;
-    return await this.scene.mount(name, { worksAhead, client, timeoutMs, blocks, vfs: SMALL });
+    return { worksAhead, client, timeoutMs, blocks, vfs: SMALL };
   }
+
+  protected laterMount(name: string): Promise<ProcessMount> {
+    return this.scene.mount(name, this.mountOptions(name));
+  }
+
+  /** Further work, at the time of the processes. */
+  protected beside?(first: SceneMount): Promise<void>;
+
+  /** Ends further faults. */
+  protected calm?(): Promise<void>;
 
   async run(): Promise<void> {
     const { mounts, processes, program: kind } = this.#options;
     const hasUnknownOutcome = () => this.#mounts.some(({ meta }) => meta.stats().unknownOutcomes > 0);
     const make = PROGRAM_KINDS[kind === 0 ? this.#world.seed % PROGRAM_KINDS.length : kind - 1]!;
     const program = make({ processes, hasUnknownOutcome });
-    for (let at = 0; at < mounts; at++) this.#mounts.push(await this.#mount(`m${at}`));
-    const first = this.#mounts[0]!;
+    const first = await this.scene.mount('m0', this.mountOptions('m0'));
+    this.#mounts.push(first);
+    for (let at = 1; at < mounts; at++) this.#mounts.push(await this.laterMount(`m${at}`));
     await first.pause(2_000);
     await first.files.mkdir('/d');
     const directory = await first.busyIn('/d');
@@ -110,7 +122,8 @@ class ProgramsRun {
       const target = { kind: QuotaKind.DIRECTORY, id: directory };
       await first.meta.quotas.change({ target, bytes: { value: 2 ** 40 }, files: undefined, force: false });
     }
-    await Promise.all(Array.from({ length: processes }, (_, id) => this.#work(id, program, directory)));
+    const working = Array.from({ length: processes }, (_, id) => this.#work(id, program, directory));
+    await Promise.all([...working, this.beside?.(first)]);
     await this.#end(program);
   }
 
@@ -119,7 +132,7 @@ class ProgramsRun {
     const at = id % this.#mounts.length;
     const random = this.#world.random(`process ${id}`);
     const process = new Process(id, this.#mounts[at]!, directory, random, (line) =>
-      this.#trace(`m${at} p${id} ${line}`),
+      this.trace(`m${at} p${id} ${line}`),
     );
     for (let step = 0; step < this.#options.steps; step++) {
       await this.#sleep(random.below(step === 0 ? 2 : 12) === 0 ? 20_000 : 10);
@@ -143,7 +156,7 @@ class ProgramsRun {
     const random = this.#random;
     if (random.next() < this.#options.breaks) {
       cluster.timers.after(random.below(15), () => {
-        this.#trace(`the connection of ${mount} breaks`);
+        this.trace(`the connection of ${mount} breaks`);
         network.breakStreams(mount);
       });
     }
@@ -163,11 +176,11 @@ class ProgramsRun {
   /** The fault begins during the next calls of the process. */
   async #lasting(name: string, begin: () => void, end: () => void): Promise<void> {
     await this.#sleep(15);
-    this.#trace(name);
+    this.trace(name);
     this.counts.outages++;
     begin();
     await this.#sleep(pick(this.#random, OUTAGES_MS));
-    this.#trace('the outage ends');
+    this.trace('the outage ends');
     end();
     this.#cutOff = undefined;
     this.#outage = undefined;
@@ -176,6 +189,7 @@ class ProgramsRun {
   async #end(program: Program): Promise<void> {
     this.#isEnding = true;
     await this.#outage;
+    await this.calm?.();
     for (const mount of this.#mounts) {
       const { vfs, meta } = mount;
       for (
@@ -205,7 +219,7 @@ class ProgramsRun {
     return this.scene.cluster.timers.sleep(this.#random.below(msMax));
   }
 
-  #trace(line: string): void {
+  protected trace(line: string): void {
     for (const { level, message } of this.scene.cluster.logger.lines.splice(0)) {
       if (level === 'warn' || level === 'error') this.#world.trace(`log: ${message}`);
     }

@@ -112,7 +112,11 @@ export class MetaCluster {
     this.network.listen(address, server.accept);
   }
 
-  client(name: string, { parts, ...options }: ClientChoices = {}): MetaClient {
+  client(
+    name: string,
+    { parts, ...options }: ClientChoices = {},
+    components?: Partial<MetaClientComponents>,
+  ): MetaClient {
     return new MetaClient(
       {
         connector: this.network.connector(name),
@@ -120,6 +124,7 @@ export class MetaCluster {
         random: seededRandom(this.#seed++),
         logger: this.logger,
         parts,
+        ...components,
       },
       { addresses: this.members.map((m) => m.address), clientName: name, ...options },
     );

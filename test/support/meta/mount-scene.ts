@@ -3,6 +3,7 @@ import { O_RDWR } from '../../../src/base/posix.ts';
 import type { Random } from '../../../src/base/random.ts';
 import { Files } from '../../../src/client/files/files.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import type { VfsComponents } from '../../../src/client/vfs/components.ts';
 import type { VfsOptions } from '../../../src/client/vfs/options.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
@@ -29,13 +30,13 @@ export class SceneMount {
     scene: MountScene,
     name: string,
     meta: MetaClient,
-    { blocks = scene.blocks, vfs, lineageOf = () => [] }: MountOptions = {},
+    { blocks = scene.blocks, vfs, lineageOf = () => [], components }: MountOptions = {},
   ) {
     this.#name = name;
     const { timers, logger } = scene.cluster;
     this.#scene = scene;
     this.meta = meta;
-    this.vfs = new Vfs({ meta, blocks, timers, logger, lineageOf }, vfs);
+    this.vfs = new Vfs({ meta, blocks, timers, logger, lineageOf, ...components }, vfs);
     this.files = new Files({ meta, files: this.vfs }, ROOT.caller);
   }
 
@@ -81,7 +82,8 @@ export class SceneMount {
   }
 }
 
-interface MountOptions {
+export interface MountOptions {
+  readonly components?: Partial<VfsComponents>;
   readonly worksAhead?: boolean;
   readonly client?: ClientChoices;
   /** It knows no credit, as a mount of the last release. */

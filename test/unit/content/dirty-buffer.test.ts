@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import fc from 'fast-check';
-import { DirtyBuffer } from '../../../../src/content/dirty-buffer.ts';
-import { WriteMemory } from '../../../../src/content/write-memory.ts';
+import { DirtyBuffer } from '../../../src/content/dirty-buffer.ts';
+import { WriteMemory } from '../../../src/content/write-memory.ts';
 
 const WINDOW = 16;
 const SPACE = 80;

@@ -1,0 +1,134 @@
+import assert from 'node:assert/strict';
+import { describe, it, type TestContext } from 'node:test';
+import { IntentLog } from '../../../src/client/intents/intent-log.ts';
+import { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { BatchRecords } from '../../../src/client/meta/takeover/batch-records.ts';
+import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
+import { HandleRecords } from '../../../src/client/vfs/takeover/handle-records.ts';
+import { IntentKind, type NumberedBatch } from '../../../src/gen/ringfs/v1/intents.ts';
+import type { BlockService } from '../../../src/ports/block-service.ts';
+import { STORIES, Stage, type Story } from './stories.ts';
+
+/** Returns the number of events. */
+async function play(story: Story, killAt: number): Promise<number> {
+  const stage = new Stage();
+  const { timers } = stage.scene.cluster;
+  let events = 0;
+  const run = async () => {
+    await stage.begin(story.vfs);
+    stage.mount.onEvent = () => {
+      if (stage.isMortal && ++events === killAt) stage.mount.kill(100, killAt % 2 === 0 ? 0 : 5);
+    };
+    await story.play(stage);
+    await stage.mount.pause(500);
+    return { killAt, seen: stage.seen, files: await stage.files() };
+  };
+  timers.skipTurns();
+  assert.deepEqual(await timers.resolve(run()), {
+    killAt,
+    seen: story.seen,
+    files: { log: 'log', old: 'old', ...story.files },
+  });
+  return events;
+}
+
+async function killEverywhere(story: Story, events: number): Promise<void> {
+  for (let at = 1; at <= events; at += story.stride ?? 1) await play(story, at);
+}
+
+/** A successor finds no record of the kind. */
+const forgets = (kind: IntentKind) => (t: TestContext) => {
+  const { table } = IntentLog.prototype;
+  t.mock.method(IntentLog.prototype, 'table', function (this: IntentLog, ...args: Parameters<typeof table>) {
+    const found = table.apply(this, args);
+    return args[0] === kind ? Object.assign(found, { inherited: () => [] }) : found;
+  });
+};
+
+const { append, numbered } = BatchRecords.prototype;
+type Append = Parameters<typeof append>;
+
+const MISTAKES: [string, keyof typeof STORIES, (t: TestContext) => unknown][] = [
+  [
+    'a reply comes before its record',
+    'saves and appends',
+    (t) => {
+      const late = new Map<BatchRecords, Append[]>();
+      t.mock.method(BatchRecords.prototype, 'append', function (this: BatchRecords, ...args: Append) {
+        late.set(this, [...(late.get(this) ?? []), args]);
+      });
+      t.mock.method(
+        BatchRecords.prototype,
+        'numbered',
+        function (this: BatchRecords, numbers: NumberedBatch) {
+          for (const args of late.get(this) ?? []) append.apply(this, args);
+          numbered.call(this, numbers);
+        },
+      );
+    },
+  ],
+  ['an effect lacks the number of its request', 'saves and appends', forgets(IntentKind.RESULT)],
+  ['sequence numbers begin at 1 again', 'saves and appends', forgets(IntentKind.WINDOW)],
+  ['a commit in flight is forgotten', 'saves and appends', forgets(IntentKind.COMMIT)],
+  [
+    'a write is freed before its batch is applied',
+    'saves and appends',
+    (t) =>
+      t.mock.method(
+        BatchRecords.prototype,
+        'append',
+        function (this: BatchRecords, ...[change, reliesOn, purpose]: Append) {
+          const slices = purpose?.slices?.map(({ records }) => ({ records, op: undefined })) ?? [];
+          append.call(this, change, reliesOn, { ...purpose, slices });
+        },
+      ),
+  ],
+  [
+    'delegations are returned before their locks',
+    'a lock under a delegation',
+    (t) => {
+      const { takeOver } = WriteBehind.prototype;
+      t.mock.method(WriteBehind.prototype, 'takeOver', function (this: WriteBehind) {
+        void this.log.giveBack('all');
+        takeOver.call(this);
+      });
+    },
+  ],
+  ['a lock owner is forgotten', 'a wait for a lock', forgets(IntentKind.LOCK_OWNER)],
+  ['a lost lock is forgotten', 'a lost lock', forgets(IntentKind.LOST_TENURES)],
+  [
+    'an error is forgotten',
+    'a failed write-back',
+    (t) => t.mock.method(HandleRecords.prototype, 'failed', () => undefined),
+  ],
+  [
+    'an unlinked file is forgotten',
+    'an unlinked file',
+    (t) => {
+      const { takeOver } = MetaClient.prototype;
+      t.mock.method(MetaClient.prototype, 'takeOver', function (this: MetaClient, blocks: BlockService) {
+        this.setOpenInodesProbe(async () => []);
+        return takeOver.call(this, blocks);
+      });
+    },
+  ],
+  ['a renumbering is forgotten', 'a reintegration in a new session', forgets(IntentKind.SWAP)],
+  ['a reintegration starts over', 'a reintegration', forgets(IntentKind.REPLAY)],
+];
+
+describe('a kill after any record, send or reply', () => {
+  for (const [name, story] of Object.entries(STORIES)) {
+    it(`changes nothing for ${name}`, async () => {
+      const events = await play(story, 0);
+      assert.ok(events > 10, `${events} events`);
+      await killEverywhere(story, events);
+    });
+  }
+
+  for (const [name, story, plant] of MISTAKES) {
+    it(`shows if ${name}`, async (t) => {
+      plant(t);
+      await assert.rejects(killEverywhere(STORIES[story], await play(STORIES[story], 0)));
+    });
+  }
+});

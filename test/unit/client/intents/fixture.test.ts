@@ -1,0 +1,86 @@
+import assert from 'node:assert/strict';
+import fs from 'node:fs';
+import path from 'node:path';
+import { describe, it } from 'node:test';
+import { gunzipSync, gzipSync } from 'node:zlib';
+import { F_WRLCK, O_WRONLY } from '../../../../src/base/posix.ts';
+import { IntentLog } from '../../../../src/client/intents/intent-log.ts';
+import { abandonedChanges } from '../../../../src/client/meta/takeover/abandoned-changes.ts';
+import { MetaRecords } from '../../../../src/client/meta/takeover/meta-records.ts';
+import { keptBlocks } from '../../../../src/content/block-upload.ts';
+import {
+  DelegatedLocksIntent,
+  HandleIntent,
+  IntentKind,
+  LockOwnerIntent,
+  WriteIntent,
+} from '../../../../src/gen/ringfs/v1/intents.ts';
+import { Stage } from '../../../sim/takeover/stories.ts';
+import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
+import { HeapMemory } from '../../../support/mount/heap-memory.ts';
+import { text } from '../../../support/mount/vfs-fixture.ts';
+
+/** The regions of a log in version 1 of the format, as JSON. Never write it anew. */
+const FIXTURE = path.resolve(import.meta.dirname, '../../../../../test/fixtures/intents-1.json.gz');
+const LARGE = 'in its blocks, '.repeat(10);
+
+/** A closed file and its rename are pending. An open file has a lock and an unflushed append. */
+async function leaveWork(stage: Stage): Promise<void> {
+  await stage.begin();
+  const log = await stage.open('log');
+  await log.lock('write');
+  await stage.put('draft', LARGE);
+  await stage.rename('draft', 'saved');
+  await log.append(' unflushed');
+}
+
+describe('an intent log', () => {
+  it('of a mount that no worker continues brings the closed files to the next mount', async () => {
+    const stage = new Stage();
+    const run = async () => {
+      await leaveWork(stage);
+      stage.mount.kill(3_600_000);
+      const { unsent, wasBegun } = abandonedChanges(stage.mount.readLog())!;
+      const { meta } = await stage.scene.mount('next');
+      const keep = (contents: readonly Uint8Array[]) =>
+        keptBlocks({ meta, blocks: stage.scene.blocks }, 0, () => contents);
+      await meta.adopt(unsent, { isOldEpoch: false, wasBegun, keep });
+      return await stage.files();
+    };
+    assert.deepEqual(await stage.scene.cluster.timers.resolve(run()), {
+      log: 'log',
+      old: 'old',
+      saved: LARGE,
+    });
+  });
+
+  it('of version 1 is read whole', () => {
+    const memory = new HeapMemory();
+    const regions: Record<string, string> = JSON.parse(gunzipSync(fs.readFileSync(FIXTURE)).toString());
+    for (const [name, bytes] of Object.entries(regions))
+      memory.regions.set(name, new Uint8Array(Buffer.from(bytes, 'base64')));
+    const log = IntentLog.open({ memory, timers: new VirtualTimers() });
+    const changes = abandonedChanges(log)!.unsent.batches.flatMap((batch) => batch.changes);
+    assert.deepEqual(
+      [...new Set(changes.flatMap(({ ops }) => ops.map(({ body }) => body?.$case)))],
+      ['makeNode', 'writeExtents', 'rename'],
+    );
+    assert.equal(text(Buffer.concat(changes.flatMap(({ blocks }) => blocks))), LARGE.slice(0, 128));
+    const writes = log.table(IntentKind.WRITE, WriteIntent);
+    const append = writes.inherited().at(-1)!;
+    assert.deepEqual([append.value.offset, text(writes.payloadOf(append.record))], [undefined, ' unflushed']);
+    const [handle] = log.table(IntentKind.HANDLE, HandleIntent).inherited();
+    assert.deepEqual([handle!.value.ino, handle!.value.flags], [append.value.ino, O_WRONLY]);
+    const [owner] = log.table(IntentKind.LOCK_OWNER, LockOwnerIntent).inherited();
+    assert.deepEqual(
+      [owner!.value.handles, owner!.value.held.map(({ type }) => type)],
+      [[handle!.value.handle], [F_WRLCK]],
+    );
+    assert.deepEqual(
+      log.slot(IntentKind.DELEGATED_LOCKS, DelegatedLocksIntent).inherited?.held,
+      owner!.value.held,
+    );
+    const { nonce, nextSequence } = new MetaRecords(log).inheritedSession();
+    assert.ok(nonce.length === 16 && nextSequence > 1);
+  });
+});
