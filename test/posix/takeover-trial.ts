@@ -8,6 +8,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
+import { isAlive } from '../../mount/keeper/kept-mount.ts';
 import { signalAll } from '../../src/daemon/local-cluster/processes.ts';
 import { ifReadable, readProc } from '../../src/io/os/if-readable.ts';
 import { keptAt, killMount, servingWorker } from '../support/processes/mount-processes.ts';
@@ -73,7 +74,7 @@ class Trial {
         await shAsync(`${ringfs} mount ${source} ${at} -o nosharecache,timeout=${30 * pace},log=${at}.log`);
       }
       const report = await this.#underLoad();
-      for (const at of mounts) await shAsync(`${ringfs} umount ${at}`);
+      await Promise.all(mounts.map((at) => this.#unmount(at)));
       assert.doesNotMatch(this.#log(), /^{"level":"(error|fatal)"/m);
       return report;
     } catch (error) {
@@ -83,9 +84,15 @@ class Trial {
       for (const at of mounts) await killMount(at).catch(() => {});
       env['RINGFS_RUN_DIR'] = usual;
       await shAsync(
-        `umount -icfl ${mounts.join(' ')} ${this.#run} || true; rm -rf --one-file-system ${this.#root}`,
+        `umount -icfl ${mounts.join(' ')} ${this.#run} || true; rm -rf --one-file-system ${this.#root} || true`,
       );
     }
+  }
+
+  async #unmount(directory: string): Promise<void> {
+    const { keeper } = (await keptAt(directory)).state;
+    await shAsync(`${this.#options.ringfs} umount ${directory}`);
+    await until('the keeper has ended', () => !isAlive(keeper));
   }
 
   #log(): string {

@@ -143,14 +143,12 @@ def sqlite(rounds):
 
 def postgresql(rounds):
     sockets = tempfile.mkdtemp()
-    os.mkdir(f"{HERE}/pg")
-    for folder in sockets, f"{HERE}/pg":
-        os.chown(folder, NOBODY["user"], NOBODY["group"])
+    os.chown(sockets, NOBODY["user"], NOBODY["group"])
     psql = [f"{PG}/psql", "-h", sockets, "-XAtq", "-v", "ON_ERROR_STOP=1", "postgres"]
     log = open(f"{sockets}/log", "a")
 
     def start(root):
-        settings = ["-k", sockets, "-h", "", "-B", "1MB", "-c", "restart_after_crash=off"]
+        settings = ["-k", sockets, "-h", "", "-B", "1MB", "-c", "restart_after_crash=off", "-c", "autovacuum=off"]
         server = subprocess.Popen([f"{PG}/postgres", "-D", f"{root}/pg", *settings], stderr=log, **NOBODY)
         while subprocess.call([f"{PG}/pg_isready", "-q", "-h", sockets, "-d", "postgres"], **NOBODY):
             assert server.poll() is None, read(log.name)
@@ -161,7 +159,11 @@ def postgresql(rounds):
         server.send_signal(signal.SIGINT)
         assert server.wait() == 0 and b"could not" not in read(log.name), read(log.name)
 
-    run(f"{PG}/initdb", "--no-sync", "--data-checksums", "--wal-segsize=1", "--no-locale", f"{HERE}/pg", **NOBODY)
+    run(f"{PG}/initdb", "--no-sync", "--data-checksums", "--wal-segsize=1", "--no-locale", f"{sockets}/pg", **NOBODY)
+    # The template databases would only take time.
+    for file in glob.glob(f"{sockets}/pg/base/[14]/*"):
+        os.unlink(file)
+    run("cp", "-a", f"{sockets}/pg", HERE)
     server = start(HERE)
     run(*psql, "-c", "create table t(n int primary key, words text)", **NOBODY)
     with subprocess.Popen(psql, stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True, **NOBODY) as client:
@@ -185,6 +187,7 @@ class Load:
         self.process.start()
 
     def rounds(self, pause):
+        prepared.wait()
         while not stop.is_set():
             yield self.count.value
             self.count.value += 1
@@ -192,7 +195,9 @@ class Load:
 
 
 os.mkdir(f"{HERE}/locks")
-loads = [Load(work) for work in (appender, large_files, mapped, listing, locks, git, sqlite, postgresql)]
+works = appender, large_files, mapped, listing, locks, git, sqlite, postgresql
+prepared = processes.Barrier(len(works))
+loads = [Load(work) for work in works]
 for line in sys.stdin:
     awaited = [(load, load.count.value) for load in (loads if line == "rounds\n" else loads[:1])]
     while any(load.count.value == count for load, count in awaited):
