@@ -1,5 +1,14 @@
 import type { WriteMemory } from '../../content/write-memory.ts';
+import type { InodeState } from './inode-state.ts';
 import { VFS_MOUNT_RUNS_MAX } from './limits.ts';
+
+/**
+ * The last part of the budget is kept for light writers. A stream fills all room that it may use,
+ * so their writes would otherwise wait for its blocks.
+ */
+const HEADROOM_PART = 1 / 8;
+/** The file of a light writer has at most this part of the budget: 1 MiB by default. */
+const LIGHT_FILE_PART_MAX = 1 / 128;
 
 /** Limits the unflushed bytes of all files of a mount, and the number of their ranges. */
 export class DirtyBudget {
@@ -29,14 +38,21 @@ export class DirtyBudget {
   }
 
   /**
-   * Reserves `bytes`, or returns false. If nothing else is dirty, even a write above the limit
-   * succeeds.
+   * Reserves `bytes` for a file, or returns false. If nothing else is dirty, even a write above the
+   * limit succeeds.
    */
-  tryReserve(bytes: number): boolean {
-    const isFull = this.#used + bytes > this.#limitBytes || this.#memory.dirtyRuns >= VFS_MOUNT_RUNS_MAX;
-    if (this.#used > 0 && isFull) return false;
+  tryReserve(file: InodeState, bytes: number): boolean {
+    if (this.#used > 0 && !this.#hasRoom(file, bytes)) return false;
     this.#used += bytes;
     return true;
+  }
+
+  #hasRoom(file: InodeState, bytes: number): boolean {
+    const leftBytes = this.#limitBytes - this.#used - bytes;
+    if (leftBytes < 0 || this.#memory.dirtyRuns >= VFS_MOUNT_RUNS_MAX) return false;
+    if (leftBytes >= this.#limitBytes * HEADROOM_PART) return true;
+    const fileBytes = file.layers().reduce((sum, { buffer }) => sum + buffer.bytes, bytes);
+    return fileBytes <= this.#limitBytes * LIGHT_FILE_PART_MAX;
   }
 
   release(bytes: number): void {

@@ -59,7 +59,7 @@ export class WriteBack {
    */
   async reserve(state: InodeState, bytes: number, signal?: AbortSignal): Promise<void> {
     const { budget, inodes } = this.#core;
-    while (!budget.tryReserve(bytes)) {
+    while (!budget.tryReserve(state, bytes)) {
       if (this.#freeing === undefined && inodes.dirty().length === 0) {
         // Other writes have reserved all the room, and have not filled it yet.
         this.#nextWrite ??= deferred();

@@ -95,7 +95,7 @@ export function tryWrite(
     if (mode === undefined || withoutSuidSgid(mode) !== mode) return false;
   }
   const tenures = tenuresOf(ctx, file, append, options.pid);
-  if (tenures.some(isTakenOver) || !ctx.core.budget.tryReserve(data.length)) return false;
+  if (tenures.some(isTakenOver) || !ctx.core.budget.tryReserve(state, data.length)) return false;
   if (needsCredit(ctx.core) && !tryPayForWrite(ctx.core, state, append ? undefined : offset, data.length)) {
     ctx.core.budget.release(data.length);
     return false;

@@ -44,6 +44,34 @@ describe('more writers than the memory has room for', () => {
   }
 });
 
+describe('a small file beside streams whose blocks are not stored', () => {
+  for (const streams of [1, 4]) {
+    it(`is written and synced, beside ${streams}`, async () => {
+      const cluster = new Cluster();
+      const { vfs, blocks } = cluster.mount(SMALL);
+      const nodes = gate();
+      blocks.hooks.beforePut = nodes.wait;
+      const stream = async (name: string): Promise<void> => {
+        const { ino, handle } = await createFile(vfs, name);
+        for (let at = 0; at < 2 * SMALL.dirtyBytesMax!; at += 16) {
+          await vfs.write(ROOT, ino, handle, at, Buffer.alloc(16, at));
+        }
+        await vfs.fsync(ROOT, ino, handle, false);
+      };
+      const streamed = Promise.all(Array.from({ length: streams }, (_, i) => stream(`stream${i}`)));
+      await settle();
+      const { ino, handle } = await createFile(vfs, 'small');
+      const content = Buffer.from('small');
+      const synced = vfs.write(ROOT, ino, handle, 0, content).then(() => vfs.fsync(ROOT, ino, handle, false));
+      await settle();
+      assert.deepEqual(Buffer.from(await readPath(cluster.mount().vfs, 'small')), content);
+      assert.ok(vfs.stats().dirtyBytes <= SMALL.dirtyBytesMax!);
+      nodes.open();
+      await Promise.all([synced, streamed]);
+    });
+  }
+});
+
 describe('tiny writes at scattered places', () => {
   for (const files of [1, 4]) {
     it(`wait when they have too many buffers, in ${files} files`, async () => {
