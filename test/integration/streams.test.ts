@@ -12,6 +12,7 @@ import { readStream, writeStream } from '../support/processes/streams.ts';
 import { TestCluster, until, useDefaultRing } from '../support/processes/test-cluster.ts';
 
 const KILL_THREADS = new URL('../support/processes/kill-threads.js', import.meta.url);
+const SEEM_BUSY = new URL('../support/processes/seem-busy.js', import.meta.url);
 
 describe('streams through block threads', () => {
   let cluster: TestCluster;
@@ -19,12 +20,12 @@ describe('streams through block threads', () => {
   let otherMetrics = '';
   before(async () => {
     useDefaultRing();
-    process.env['NODE_OPTIONS'] = `--import=${KILL_THREADS}`;
+    process.env['NODE_OPTIONS'] = `--import=${KILL_THREADS} --import=${SEEM_BUSY}`;
     process.env['RINGFS_DISABLE'] = 'local-reads';
     process.env['RINGFS_BLOCK_THREADS'] = '2';
     cluster = await TestCluster.startWithMetrics();
     otherMetrics = `127.0.0.1:${await freePorts(1)}`;
-    const options = `nosharecache,block-threads=2,metrics_listen=${otherMetrics}`;
+    const options = `nosharecache,block-threads=4,metrics_listen=${otherMetrics}`;
     await succeeds('mount', cluster.addresses.join(','), other, '-o', options);
   });
   after(async () => {
@@ -70,6 +71,13 @@ describe('streams through block threads', () => {
     };
     await Promise.all([faulted, streams()]);
   }
+
+  it('keep their bytes on four threads', async () => {
+    const hasFour = async (): Promise<boolean> => (await metric(otherMetrics, 'ringfs_block_threads')) === 4;
+    await underStreams('four', async () => void (await until('four threads run', hasFour)));
+    const written = await writeStream(path.join(other, 'back'), (mib) => mib < 48);
+    assert.equal(await readStream(cluster.path('back')), written);
+  });
 
   it('keep their bytes while threads die in the writer, in the reader and in a server', async () => {
     const run = readRun(cluster.data)!;

@@ -5,10 +5,17 @@ import { counter, gauge, type MetricFamily } from '../../ports/metrics.ts';
 import { coreLimit } from '../os/core-limit.ts';
 import { BlockThread } from './block-thread.ts';
 
-/** The first thread starts after so many bytes of large blocks. Its start costs about as much. */
+/** No thread starts before so many bytes of large blocks. Its start costs about as much. */
 const START_BYTES = 64 * MIB;
-/** One more starts if the process has kept a core busy for each thread, for this long. */
+/** A thread starts if the process has kept a core busy for each running one, for this long. */
 const BUSY_MS = 500;
+/** The first thread needs this part of a core. The event loop then comes close to its limit. */
+const FIRST_BUSY_CORES = 0.8;
+/**
+ * A client that has carried so many bytes gets its first thread without being busy. The start then
+ * costs a few percent of the work so far, and small requests no longer wait behind blocks.
+ */
+const CARRIED_BYTES_MAX = 16 * START_BYTES;
 /** A thread ends after one to two times this long without tasks, and gives its memory back. */
 const IDLE_MS = 120_000;
 /** After a thread has died, none starts for this long. The time doubles with each further death. */
@@ -40,6 +47,7 @@ function processCpuMs(): number {
 export interface ThreadPoolOptions {
   readonly program?: URL;
   readonly startBytes?: number;
+  readonly carriedBytesMax?: number;
   readonly idleMs?: number;
   /** The CPU time of this process. */
   readonly cpuMs?: () => number;
@@ -58,6 +66,8 @@ export class ThreadPool {
   #logger: Logger | undefined;
   /** Bytes that the event loop has worked on since the last thread ended. */
   #loopBytes = 0;
+  /** Bytes that connections have carried in that time. */
+  #carriedBytes = 0;
   #look = { atMs: 0, cpuMs: 0 };
   #noStartBeforeMs = 0;
   #pauseMs = PAUSE_MS_MIN;
@@ -100,13 +110,14 @@ export class ThreadPool {
   /** A large block needs work. Starts a thread if that is due. */
   demand(bytes: number): void {
     this.#loopBytes += bytes;
-    const isDue =
-      this.#threads.size === 0
-        ? this.#loopBytes >= (this.#options.startBytes ?? START_BYTES)
-        : this.#areBusy();
-    if (!isDue || performance.now() < this.#noStartBeforeMs) return;
+    if (!this.#isDue() || performance.now() < this.#noStartBeforeMs) return;
     this.#sizeMax ??= threadsHere();
     if (this.#threads.size < this.#sizeMax) this.#start();
+  }
+
+  /** A client sends or fetches a large block. */
+  carry(bytes: number): void {
+    this.#carriedBytes += bytes;
   }
 
   /** Ends all threads. Later work starts them again. */
@@ -114,15 +125,22 @@ export class ThreadPool {
     for (const thread of this.#threads) this.#end(thread);
   }
 
+  #isDue(): boolean {
+    if (this.#threads.size > 0) return this.#keepsBusy(this.#threads.size);
+    const { startBytes = START_BYTES, carriedBytesMax = CARRIED_BYTES_MAX } = this.#options;
+    if (this.#loopBytes < startBytes) return false;
+    return this.#carriedBytes >= carriedBytesMax || this.#keepsBusy(FIRST_BUSY_CORES);
+  }
+
   /**
    * A process that waits for its link, or for a core of a busy machine, gains nothing from more.
    */
-  #areBusy(): boolean {
+  #keepsBusy(cores: number): boolean {
     const { atMs, cpuMs } = this.#look;
     const elapsedMs = performance.now() - atMs;
     if (elapsedMs < BUSY_MS || [...this.#threads].some(({ isReady }) => !isReady)) return false;
     this.#beginLook();
-    return this.#look.cpuMs - cpuMs >= elapsedMs * this.#threads.size;
+    return this.#look.cpuMs - cpuMs >= elapsedMs * cores;
   }
 
   #beginLook(): void {
@@ -172,6 +190,7 @@ export class ThreadPool {
     this.#beginLook();
     if (this.#threads.size > 0) return;
     this.#loopBytes = 0;
+    this.#carriedBytes = 0;
     clearInterval(this.#idleTimer);
     this.#idleTimer = undefined;
   }

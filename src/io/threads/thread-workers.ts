@@ -53,7 +53,9 @@ export class ThreadWorkers implements BlockWorkers {
   }
 
   connector(bytes: number): ThreadConnector | undefined {
-    const thread = bytes < THREAD_BYTES_MIN ? undefined : this.#pool.pick();
+    if (bytes < THREAD_BYTES_MIN) return undefined;
+    this.#pool.carry(bytes);
+    const thread = this.#pool.pick();
     return thread && getOrInsert(this.#connectors, thread, () => new ThreadConnector(thread, this.#keys));
   }
 
