@@ -1,5 +1,6 @@
 import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 'node:fs/promises';
 import { join, resolve } from 'node:path';
+import { MIB } from '../../base/limits.ts';
 import { fileSystemSpace } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { ifGone } from '../os/system-errors.ts';
@@ -37,6 +38,11 @@ export interface SegmentFiles {
 
 /** Lies in the folder of the segments. */
 export const QUARANTINE_FOLDER = 'quarantine';
+/**
+ * Linux reads ahead by about the size of a large read. After a whole block that would be the next
+ * block, which its reader may get from another owner. Smaller reads would cost a disk more seeks.
+ */
+const READ_BYTES_MAX = 1 * MIB;
 const NAME = /^seg-(\d{8})\.dat$/;
 
 function fileName(segment: number): string {
@@ -108,7 +114,8 @@ function localFile(handle: FileHandle, direct: FileHandle | undefined, writes: F
     async read(into, offset) {
       let done = 0;
       while (done < into.length) {
-        const { bytesRead } = await handle.read(into, done, into.length - done, offset + done);
+        const length = Math.min(READ_BYTES_MAX, into.length - done);
+        const { bytesRead } = await handle.read(into, done, length, offset + done);
         if (bytesRead === 0) break;
         done += bytesRead;
       }
