@@ -221,9 +221,10 @@ export class BlockClient implements BlockService {
   /** `put` for a block as the nodes have it, so it is not encrypted again. */
   async putStored({ id, data }: HashedBlock): Promise<void> {
     const deadline = this.#deadline('storing a block');
-    const block = { id, ...storedContent(withCompressed(data)), ownsBytes: false };
-    const outgoing = new OutgoingBlock(block, async () => block);
-    await this.#window.run(data.length, deadline, () => this.#put.store(outgoing, deadline));
+    await this.#window.run(data.length, deadline, () => {
+      const block = { id, ...storedContent(withCompressed(data)), ownsBytes: false };
+      return this.#put.store(new OutgoingBlock(block, async () => block), deadline);
+    });
   }
 
   /** The block as the nodes have it, past the caches. Throws as `read` does. */
