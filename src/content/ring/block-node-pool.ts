@@ -10,17 +10,12 @@ import {
   type BlockRequest,
   type NodeOrigin,
 } from '../../gen/ringfs/v1/block.ts';
+import type { ReplyBody, RequestBody } from '../../ports/block-messages.ts';
 import type { StoreFiles } from '../../ports/block-store.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import {
-  type BodyOf,
-  type RpcCallOptions,
-  type RpcConnection,
-  type RpcConnector,
-  RpcError,
-} from '../../ports/rpc.ts';
+import { type RpcCallOptions, type RpcConnection, type RpcConnector, RpcError } from '../../ports/rpc.ts';
 import {
   NODE_BACKOFF_MS_MAX,
   NODE_BACKOFF_MS_MIN,
@@ -32,8 +27,6 @@ import { SilenceWatch } from './silence-watch.ts';
 
 type Connection = RpcConnection<BlockRequest, BlockReply>;
 type Connector = RpcConnector<BlockRequest, BlockReply>;
-type RequestBody = NonNullable<BodyOf<BlockRequest>>;
-type ReplyBody = NonNullable<BodyOf<BlockReply>>;
 
 const CONNECT_TIMEOUT_MS = 1_000;
 const HELLO_TIMEOUT_MS = 2_000;

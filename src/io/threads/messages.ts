@@ -1,14 +1,11 @@
 /** The messages between the event loop and a block thread. */
 
-import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
+import type { ReplyBody, RequestBody } from '../../ports/block-messages.ts';
 import type { DecodedLeaves, EncodedBlock, ReceivedLeaves } from '../../ports/block-workers.ts';
-import type { BodyOf, RpcErrorCode } from '../../ports/rpc.ts';
+import type { RpcErrorCode } from '../../ports/rpc.ts';
 import type { TlsIdentity } from '../../ports/transport-keys.ts';
 import type { Endpoints } from '../grpc/resolved-target.ts';
 import { hasOwnBuffer } from '../os/own-buffer.ts';
-
-export type RequestBody = NonNullable<BodyOf<BlockRequest>>;
-export type ReplyBody = NonNullable<BodyOf<BlockReply>>;
 
 /** The arguments and the result of each kind of task. */
 export interface Tasks {

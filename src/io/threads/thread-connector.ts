@@ -1,4 +1,5 @@
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
+import type { ReplyBody, RequestBody } from '../../ports/block-messages.ts';
 import {
   type RpcCallOptions,
   type RpcConnection,
@@ -10,7 +11,7 @@ import type { TlsKeys } from '../../ports/transport-keys.ts';
 import { endpointsForCalls } from '../grpc/stream-client.ts';
 import { processKeys } from '../tls/process-keys.ts';
 import type { BlockThread } from './block-thread.ts';
-import { buffersOf, copyOf, movable, type ReplyBody, type RequestBody } from './messages.ts';
+import { buffersOf, copyOf, movable } from './messages.ts';
 
 /**
  * A connection whose socket, TLS and messages are on a block thread. Block nodes send no pushes.

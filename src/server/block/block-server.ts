@@ -23,6 +23,7 @@ import {
 } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeReportReply, BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode, type DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
+import type { ReplyBody, RequestBody } from '../../ports/block-messages.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -48,7 +49,7 @@ import { Replication } from './replication.ts';
 import { RingDriver } from './ring-driver.ts';
 import { Scrub, type ScrubOptions } from './scrub.ts';
 import { type TierAdapters, type TierOptions, Tiers } from './tiers/tiers.ts';
-import { errorReply, expectedErrorReply, outcomeOf, type ReplyBody, type RequestBody } from './wire.ts';
+import { errorReply, expectedErrorReply, outcomeOf } from './wire.ts';
 
 export interface BlockServerComponents {
   /** The caller closes it after `stop`. */

@@ -1,6 +1,7 @@
 import { BlockErrorCode, type BlockReply, type BlockRequest } from '../../gen/ringfs/v1/block.ts';
+import type { ReplyBody, RequestBody } from '../../ports/block-messages.ts';
 import type { ReplyMemory, RpcStreamHandler } from '../../ports/rpc.ts';
-import { errorReply, type ReplyBody, type RequestBody } from './wire.ts';
+import { errorReply } from './wire.ts';
 
 /**
  * Handles one stream. Until it brings a hello of this cluster, all other requests are refused.

@@ -5,17 +5,13 @@ import type { Position } from '../../core/chord/identifiers.ts';
 import type { ChordBody, ChordReply, ChordRequest, Member } from '../../core/chord/types.ts';
 import {
   BlockErrorCode,
-  type BlockReply,
-  type BlockRequest,
   type RingExchange,
   type RingExchangeReply,
   type RingMember,
 } from '../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../ports/block-messages.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import { ObjectStoreError } from '../../ports/object-store.ts';
-
-export type RequestBody = NonNullable<BlockRequest['body']>;
-export type ReplyBody = NonNullable<BlockReply['body']>;
 
 const ID_BYTES = 32;
 

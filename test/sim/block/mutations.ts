@@ -1,12 +1,11 @@
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
+import type { ReplyBody, RequestBody } from '../../../src/ports/block-messages.ts';
 import type { BlockStore } from '../../../src/ports/block-store.ts';
 import type { RpcAcceptor, RpcConnector } from '../../../src/ports/rpc.ts';
 import type { BlocksMutation } from './simulation.ts';
 
 type Acceptor = RpcAcceptor<BlockRequest, BlockReply>;
 type Connector = RpcConnector<BlockRequest, BlockReply>;
-type RequestBody = NonNullable<BlockRequest['body']>;
-type ReplyBody = NonNullable<BlockReply['body']>;
 
 /** `answer` replaces the node for the requests that it answers. */
 function answering(answer: (body: RequestBody) => ReplyBody | undefined): (acceptor: Acceptor) => Acceptor {

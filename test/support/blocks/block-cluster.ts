@@ -4,6 +4,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { type BlockErrorCode, BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { ReplyBody, RequestBody } from '../../../src/ports/block-messages.ts';
 import type { RpcConnection } from '../../../src/ports/rpc.ts';
 import { BlockServer } from '../../../src/server/block/block-server.ts';
 import type { TierAdapters } from '../../../src/server/block/tiers/tiers.ts';
@@ -12,9 +13,6 @@ import { MemoryNetwork } from '../net/memory-rpc.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 import { MemoryBlockStore } from './memory-block-store.ts';
 import type { TestBlock } from './test-blocks.ts';
-
-type RequestBody = NonNullable<BlockRequest['body']>;
-type ReplyBody = NonNullable<BlockReply['body']>;
 
 export interface ClusterNode {
   readonly name: string;

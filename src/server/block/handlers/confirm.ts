@@ -1,9 +1,10 @@
 import type { BlockId } from '../../../base/ids.ts';
 import { takesBlocks } from '../../../core/namespace/block-nodes.ts';
 import { BlockErrorCode, type ConfirmReplicas } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
 import { OwnersInOrder } from '../owners-in-order.ts';
-import { BlockRequestError, blockIdFromWire, type ReplyBody } from '../wire.ts';
+import { BlockRequestError, blockIdFromWire } from '../wire.ts';
 
 /**
  * Says which blocks this node owns, has and keeps. The asking node drops its own copies once all

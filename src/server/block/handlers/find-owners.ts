@@ -1,7 +1,8 @@
 import { fromHex } from '../../../base/bytes.ts';
 import { BlockErrorCode, type FindOwners } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
-import { BlockRequestError, memberToWire, positionFromWire, type ReplyBody } from '../wire.ts';
+import { BlockRequestError, memberToWire, positionFromWire } from '../wire.ts';
 
 const EMPTY = new Uint8Array(0);
 

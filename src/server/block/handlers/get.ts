@@ -2,10 +2,11 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { bytesAskedFor, decompressed } from '../../../content/compressed-block.ts';
 import { BlockErrorCode, type GetBlock, type GetReply } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import { BlockStoreError, type LeafRange, type StoredContent } from '../../../ports/block-store.ts';
 import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
-import { BlockRequestError, blockIdFromWire, type ReplyBody } from '../wire.ts';
+import { BlockRequestError, blockIdFromWire } from '../wire.ts';
 
 /** The reader checks the hashes. A check here too would cost a second pass over every byte. */
 export async function get(

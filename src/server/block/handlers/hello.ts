@@ -1,6 +1,7 @@
 import { BlockErrorCode, type BlockHello } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
-import { BlockRequestError, type ReplyBody } from '../wire.ts';
+import { BlockRequestError } from '../wire.ts';
 
 export async function hello(context: BlockContext, request: BlockHello): Promise<ReplyBody> {
   const { clusterId, nodeId, local, registry } = context;

@@ -1,8 +1,9 @@
 import { BLOCK_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { NodeInfo, NodeInfoRequest } from '../../../gen/ringfs/v1/block.ts';
 import { BlockNodeMode, type DrainProgress } from '../../../gen/ringfs/v1/namespace.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
-import { memberToWire, type ReplyBody } from '../wire.ts';
+import { memberToWire } from '../wire.ts';
 
 export async function info(context: BlockContext, request: NodeInfoRequest): Promise<ReplyBody> {
   return { $case: 'info', value: await nodeInfo(context, request) };

@@ -1,7 +1,8 @@
 import { BLOCK_IDS_PER_CALL_MAX } from '../../../base/limits.ts';
 import type { ListBlocks } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
-import { blockIdFromWire, blockIdToWire, type ReplyBody } from '../wire.ts';
+import { blockIdFromWire, blockIdToWire } from '../wire.ts';
 
 export async function list(context: BlockContext, request: ListBlocks): Promise<ReplyBody> {
   const after = request.after.length === 0 ? undefined : blockIdFromWire(request.after);

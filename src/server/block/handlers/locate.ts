@@ -1,6 +1,7 @@
 import type { LocateBlocks, LocateReply } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
-import { blockIdFromWire, type ReplyBody } from '../wire.ts';
+import { blockIdFromWire } from '../wire.ts';
 
 /** Tells a client on this machine where copies lie. Leaves out those that are known to be bad. */
 export async function locate(

@@ -1,8 +1,9 @@
 import { decodeBlock } from '../../../content/block-coding.ts';
 import { receivedContent } from '../../../content/compressed-block.ts';
 import { BlockErrorCode, type PutBlock } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
-import { BlockRequestError, blockIdFromWire, type ReplyBody } from '../wire.ts';
+import { BlockRequestError, blockIdFromWire } from '../wire.ts';
 
 /** Stores a block. For a client (`replicate`), this node also sends it to the other owners. */
 export async function put(

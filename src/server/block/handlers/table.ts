@@ -1,6 +1,6 @@
+import type { ReplyBody, RequestBody } from '../../../ports/block-messages.ts';
 import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
-import type { ReplyBody, RequestBody } from '../wire.ts';
 import { confirm } from './confirm.ts';
 import { deleteBlocks } from './delete.ts';
 import { findOwners } from './find-owners.ts';

@@ -1,8 +1,9 @@
 import { BlockErrorCode } from '../../../gen/ringfs/v1/block.ts';
 import type { FragmentsRequest, TierCall } from '../../../gen/ringfs/v1/tiers.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
 import type { Tiers } from '../tiers/tiers.ts';
-import { BlockRequestError, type ReplyBody } from '../wire.ts';
+import { BlockRequestError } from '../wire.ts';
 
 function tiersOf({ tiers }: BlockContext): Tiers {
   if (tiers === undefined) throw new BlockRequestError(BlockErrorCode.INVALID, 'this node has no tiers');

@@ -1,6 +1,7 @@
 import { CopyState, type VerifyBlocks } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { BlockContext } from '../context.ts';
-import { blockIdFromWire, type ReplyBody } from '../wire.ts';
+import { blockIdFromWire } from '../wire.ts';
 
 const STATES = { good: CopyState.GOOD, missing: CopyState.MISSING, corrupt: CopyState.CORRUPT } as const;
 

@@ -4,9 +4,10 @@ import type { BlockNodePool } from '../../../content/ring/block-node-pool.ts';
 import { toPosition } from '../../../core/chord/identifiers.ts';
 import type { Member } from '../../../core/chord/types.ts';
 import { BlockErrorCode, type GetBlock, type GetReply } from '../../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { HashedBlock } from '../../../ports/block-store.ts';
 import type { RingDriver } from '../ring-driver.ts';
-import { BlockRequestError, blockIdToWire, type ReplyBody } from '../wire.ts';
+import { BlockRequestError, blockIdToWire } from '../wire.ts';
 
 export interface RingCopiesComponents {
   readonly nodeId: string;
