@@ -44,7 +44,14 @@ export async function decodeBlock(
   { bytes, length }: StoredContent,
   cipher?: BlockCipher,
 ): Promise<DecodedBlock | undefined> {
-  const decoded = await workers.decode({ bytes, length, first: 0 }, cipher);
+  return asBlock(await workers.decode({ bytes, length, first: 0 }, cipher));
+}
+
+/** `decodeBlock` on the calling thread, for callers that keep their bytes or have no workers. */
+export const decodeBlockSync = ({ bytes, length }: StoredContent): HashedBlock | undefined =>
+  asBlock(decodeLeaves({ bytes, length, first: 0 }));
+
+function asBlock(decoded: DecodedLeaves | undefined): DecodedBlock | undefined {
   if (decoded === undefined) return undefined;
   const { data, hashes, content, compressed } = decoded;
   return { ...blockWith(data, hashes), content, compressed };

@@ -3,8 +3,9 @@ import type { BlockId } from '../base/ids.ts';
 import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../base/limits.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { ByteRange } from '../ports/object-store.ts';
+import { decodeBlockSync } from './block-coding.ts';
 import { leafHashesBytes, matchesLeaves, provesBlock } from './block-hash.ts';
-import { blockOf, CompressedLeaves, endsBytes } from './compressed-block.ts';
+import { CompressedLeaves, endsBytes } from './compressed-block.ts';
 
 /**
  * A block outside the ring (FORMAT.md, "Tiers"):
@@ -39,7 +40,7 @@ function firstForm(bytes: Uint8Array): { readonly block: HashedBlock; readonly s
   const at = FORM_START_BYTES + leafHashesBytes(lengths.length);
   const size = at + lengths.stored;
   if (bytes.length < size) return undefined;
-  const block = blockOf({ bytes: bytes.subarray(at, size), length: lengths.length });
+  const block = decodeBlockSync({ bytes: bytes.subarray(at, size), length: lengths.length });
   return block && equalBytes(block.leafHashes, bytes.subarray(FORM_START_BYTES, at))
     ? { block, size }
     : undefined;

@@ -4,7 +4,7 @@ import { concatBytes } from '../base/bytes.ts';
 import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../base/limits.ts';
 import type { GetBlock, PutBlock } from '../gen/ringfs/v1/block.ts';
 import type { HashedBlock, StoredContent } from '../ports/block-store.ts';
-import { hashBlock, leafOf } from './block-hash.ts';
+import { leafOf } from './block-hash.ts';
 
 /**
  * The compressed form of a block, in which it is sent and stored:
@@ -78,10 +78,6 @@ export const receivedContent = ({ data, length }: Pick<PutBlock, 'data' | 'lengt
   length: length ?? data.length,
 });
 
-/** The block with the content of a request or a reply. Undefined if the content is damaged. */
-export const receivedBlock = (message: Pick<PutBlock, 'data' | 'length'>): HashedBlock | undefined =>
-  blockOf(receivedContent(message));
-
 /** The content in its original form. Undefined if it is damaged. */
 export function decompressed({ bytes, length }: StoredContent): Uint8Array | undefined {
   if (bytes.length === length) return bytes;
@@ -89,13 +85,6 @@ export function decompressed({ bytes, length }: StoredContent): Uint8Array | und
   // No store could read a compressed form that is longer than the content.
   if (bytes.length < at || bytes.length > length) return undefined;
   return new CompressedLeaves(bytes.subarray(0, at), length).content(0, leavesIn(length), bytes.subarray(at));
-}
-
-/** The block with this content. Undefined if the content is damaged. */
-export function blockOf(stored: StoredContent): HashedBlock | undefined {
-  const content = decompressed(stored);
-  if (content === undefined || content === stored.bytes) return content && hashBlock(content);
-  return { ...hashBlock(content), compressed: stored.bytes };
 }
 
 export function storedContent({ data, compressed }: Content): StoredContent {

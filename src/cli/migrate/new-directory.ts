@@ -3,8 +3,9 @@ import { lchown, mkdir, readdir, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { equalBytes, toHex } from '../../base/bytes.ts';
 import type { BlockId, ServerId } from '../../base/ids.ts';
+import { decodeBlockSync } from '../../content/block-coding.ts';
 import { hashBlock } from '../../content/block-hash.ts';
-import { blockOf, withCompressed } from '../../content/compressed-block.ts';
+import { withCompressed } from '../../content/compressed-block.ts';
 import { IDENTITY_FILE } from '../../daemon/old-release.ts';
 import { type Identity, storeIdentity } from '../../daemon/server/identity.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
@@ -111,7 +112,7 @@ async function verifyBlocks(old: OldServer, store: BlockStore, onProgress: OnPro
   for await (const { oldName, newName } of old.names()) {
     const id = toHex(newName) as BlockId;
     const stored = await store.get(id);
-    const block = stored && blockOf(stored);
+    const block = stored && decodeBlockSync(stored);
     if (block?.id !== id || !equalBytes(oldNameOf(block.data), oldName)) {
       throw differs(`block ${id}`, old.dir);
     }

@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { defined } from '../../base/assert.ts';
 import { fromHex } from '../../base/bytes.ts';
-import { blockOf } from '../../content/compressed-block.ts';
+import { decodeBlockSync } from '../../content/block-coding.ts';
 import { ScratchWriter } from '../../core/namespace/check/scratch.ts';
 import { kindOf } from '../../daemon/old-release.ts';
 import { storedIdentity } from '../../daemon/server/identity.ts';
@@ -74,7 +74,7 @@ async function* namesIn(store: BlockStore): AsyncIterable<BlockName & { readonly
       const stored = await store.get(id).catch((error: unknown) => {
         if (!(error instanceof BlockStoreError && error.code === 'corrupt')) throw error;
       });
-      const block = stored ? blockOf(stored) : undefined;
+      const block = stored ? decodeBlockSync(stored) : undefined;
       if (block?.id === id) yield { oldName: oldNameOf(block.data), newName: fromHex(id), length };
     }
   }

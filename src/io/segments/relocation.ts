@@ -1,5 +1,5 @@
 import type { BlockId } from '../../base/ids.ts';
-import { blockOf } from '../../content/compressed-block.ts';
+import { decodeBlockSync } from '../../content/block-coding.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import type { BlockIndex, IndexEntry } from './block-index.ts';
 import type { Change } from './committer.ts';
@@ -65,7 +65,7 @@ export class Relocation {
         return true;
       }
       const block = await this.#readable(id, before);
-      if (block === undefined || blockOf(block)?.id !== id) return false;
+      if (block === undefined || decodeBlockSync(block)?.id !== id) return false;
       await this.#c.append({ ...before, type: RECORD_MOVE, id, before }, block);
       return true;
     });

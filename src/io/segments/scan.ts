@@ -1,7 +1,7 @@
 import { equalBytes } from '../../base/bytes.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../base/limits.ts';
+import { decodeBlockSync } from '../../content/block-coding.ts';
 import { leafHashesBytes } from '../../content/block-hash.ts';
-import { blockOf } from '../../content/compressed-block.ts';
 import type { SegmentFile } from './files.ts';
 import {
   decodeRecordHeader,
@@ -90,7 +90,7 @@ export async function contentIsGood(
   const hashesBytes = leafHashesBytes(length);
   const stored = buffer.subarray(0, hashesBytes + storedLength(record));
   if ((await file.read(stored, offset + RECORD_HEADER_BYTES)) !== stored.length) return false;
-  const block = blockOf({ bytes: stored.subarray(hashesBytes), length });
+  const block = decodeBlockSync({ bytes: stored.subarray(hashesBytes), length });
   return block?.id === id && equalBytes(block.leafHashes, stored.subarray(0, hashesBytes));
 }
 

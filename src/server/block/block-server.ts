@@ -138,7 +138,7 @@ export class BlockServer {
     const rateLimiter = new RateLimiter({ timers }, options.repairBytesPerSecond);
     const registry = new RegistryView({ logger }, { nodeId, replicas, lineage: options.lineage });
     const scrubOptions = scrubOptionsOf(options);
-    const shared = { ring, pool, local, rateLimiter, timers, logger };
+    const shared = { ring, pool, local, workers, rateLimiter, timers, logger };
     const tiers =
       components.tiers &&
       new Tiers(

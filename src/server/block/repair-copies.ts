@@ -1,12 +1,14 @@
 import { Semaphore } from '../../base/async.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { putRequest, receivedBlock, storedContent } from '../../content/compressed-block.ts';
+import { decodeBlock } from '../../content/block-coding.ts';
+import { putRequest, receivedContent, storedContent } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { toPosition } from '../../core/chord/identifiers.ts';
 import type { Member } from '../../core/chord/types.ts';
 import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
 import { BlockStoreError, type HashedBlock } from '../../ports/block-store.ts';
+import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { REPAIR_COPIES_IN_FLIGHT_MAX, REPAIR_RETRY_MS } from './limits.ts';
@@ -18,6 +20,7 @@ import { blockIdToWire } from './wire.ts';
 export interface RepairComponents {
   readonly ring: RingDriver;
   readonly pool: BlockNodePool;
+  readonly workers: BlockWorkers;
   readonly local: LocalBlocks;
   readonly rateLimiter: RateLimiter;
   /** Those of the blocks that a tier has, and that need no copies. Never rejects. */
@@ -190,7 +193,7 @@ export class RepairCopies {
         const get = { $case: 'get', value } as const;
         const reply = await pool.call(member.address, get, { lane: 'data', signal: this.#signal });
         if (reply.$case !== 'get') continue;
-        const block = receivedBlock(reply.value);
+        const block = await decodeBlock(this.#components.workers, receivedContent(reply.value));
         if (block?.id === id) return { block, uploadedAt: reply.value.uploadedAt ?? 0 };
       } catch (error) {
         logger.debug({ err: error, block: id, from: member.nodeId }, 'a copy could not be fetched');

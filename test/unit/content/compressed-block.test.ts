@@ -3,16 +3,20 @@ import { describe, it } from 'node:test';
 import { compressSync } from 'snappy';
 import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
+import { decodeBlockSync } from '../../../src/content/block-coding.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import {
-  blockOf,
   decompressed,
   putRequest,
-  receivedBlock,
+  receivedContent,
   storedContent,
   withCompressed,
 } from '../../../src/content/compressed-block.ts';
+import type { HashedBlock } from '../../../src/ports/block-store.ts';
 import { compressibleBlock } from '../../support/blocks/test-blocks.ts';
+
+const receivedBlock = (message: Parameters<typeof receivedContent>[0]): HashedBlock | undefined =>
+  decodeBlockSync(receivedContent(message));
 
 describe('the compressed form of a block', () => {
   it('is the one of FORMAT.md', () => {
@@ -61,7 +65,7 @@ describe('the compressed form of a block', () => {
       // The ends and the first bytes of a leaf are where lengths stand.
       const at = random.below(i % 2 === 0 ? 30 : bytes.length);
       bytes[at] = bytes[at]! ^ (1 + random.below(255));
-      const found = blockOf({ bytes: bytes.subarray(0, bytes.length - random.below(3)), length });
+      const found = decodeBlockSync({ bytes: bytes.subarray(0, bytes.length - random.below(3)), length });
       if (found === undefined) refused++;
       else {
         assert.ok(found.data.length === length && (found.id !== id || Buffer.from(data).equals(found.data)));

@@ -1,11 +1,13 @@
 import type { BlockId } from '../../../base/ids.ts';
-import { putRequest, receivedBlock, storedContent } from '../../../content/compressed-block.ts';
+import { decodeBlock } from '../../../content/block-coding.ts';
+import { putRequest, receivedContent, storedContent } from '../../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../../content/ring/block-node-pool.ts';
 import { toPosition } from '../../../core/chord/identifiers.ts';
 import type { Member } from '../../../core/chord/types.ts';
 import { BlockErrorCode, type GetBlock, type GetReply } from '../../../gen/ringfs/v1/block.ts';
 import type { ReplyBody } from '../../../ports/block-messages.ts';
 import type { HashedBlock } from '../../../ports/block-store.ts';
+import type { BlockWorkers } from '../../../ports/block-workers.ts';
 import type { RingDriver } from '../ring-driver.ts';
 import { BlockRequestError, blockIdToWire } from '../wire.ts';
 
@@ -14,6 +16,7 @@ export interface RingCopiesComponents {
   readonly replicas: number;
   readonly ring: RingDriver;
   readonly pool: BlockNodePool;
+  readonly workers: BlockWorkers;
   readonly signal: AbortSignal;
 }
 
@@ -53,7 +56,9 @@ export class RingCopies {
     for (const owner of await this.owners(id)) {
       const value = { blockId: blockIdToWire(id), withUploadedAt: true, compressed: true };
       const reply = await this.#call(owner, { $case: 'get', value });
-      const block = reply?.$case === 'get' ? receivedBlock(reply.value) : undefined;
+      if (reply?.$case !== 'get') continue;
+      // A worker that dies takes the copy with it.
+      const block = await decodeBlock(this.#c.workers, receivedContent(reply.value)).catch(() => undefined);
       if (block?.id === id) return block;
     }
     return undefined;
