@@ -43,6 +43,7 @@ function writeBodyHead(writer: BinaryWriter, { tag, inner, dataTag, data }: Body
 
 export const blockRequestCodec: MessageCodec<BlockRequest> = {
   ...BlockRequest,
+  carriesBlocks: true,
   encodeHead: (message, writer) => {
     const { body } = message;
     if (body?.$case !== 'put' || body.value.data.length < LARGE_BYTES_MIN) return undefined;
@@ -54,6 +55,7 @@ export const blockRequestCodec: MessageCodec<BlockRequest> = {
 
 export const blockReplyCodec: MessageCodec<BlockReply> = {
   ...BlockReply,
+  carriesBlocks: true,
   encodeHead: (message, writer) => {
     const { body } = message;
     if (body?.$case !== 'get' || body.value.data.length < LARGE_BYTES_MIN) return undefined;

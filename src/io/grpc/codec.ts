@@ -9,6 +9,8 @@ export interface MessageCodec<T> {
    * nothing, if the message is left to `encode`.
    */
   readonly encodeHead?: (message: T, writer: BinaryWriter) => Uint8Array | undefined;
+  /** Only streams of such messages get a growing window, and `ReplyMemory`. */
+  readonly carriesBlocks?: true;
 }
 
 /** Returns a view of the encoded bytes, not a copy. */

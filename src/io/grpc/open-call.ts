@@ -26,7 +26,7 @@ export function acceptCall<T>(
   codec: MessageCodec<T>,
   listener: MessageListener<T>,
 ): { readonly stream: MessageStream; readonly reader: MessageReader<T> } {
-  const stream = frameServerCall(call) ?? new CallStream(call);
+  const stream = frameServerCall(call, codec.carriesBlocks) ?? new CallStream(call);
   call.sendMetadata(new Metadata());
   return { stream, reader: new MessageReader(stream, codec, listener) };
 }
@@ -44,9 +44,10 @@ export function openCall(
   path: string,
   listener: CallListener,
   headers = new Metadata(),
+  carriesBlocks = false,
 ): { cancel(): void } {
   const call = client.makeBidiStreamRequest(path, unchanged, unchanged, headers);
-  call.once('metadata', () => listener.onOpen(frameClientCall(call) ?? new CallStream(call)));
+  call.once('metadata', () => listener.onOpen(frameClientCall(call, carriesBlocks) ?? new CallStream(call)));
   call.on('error', () => undefined); // `status` follows each error
   call.once('status', ({ code, details }) => {
     listener.onEnd({ code, details: code === status.OK ? 'the server ended the stream' : details });

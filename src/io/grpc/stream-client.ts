@@ -189,7 +189,7 @@ export class GrpcConnector<Req extends StreamMessage, Res extends StreamMessage>
       };
       const timeoutMs = options.connectTimeoutMs ?? CONNECT_TIMEOUT_MS;
       const timer = setTimeout(() => fail(`no connection within ${timeoutMs} ms`), timeoutMs);
-      const call = openCall(client.client, this.#path, { onOpen, onEnd }, headers);
+      const call = openCall(client.client, this.#path, { onOpen, onEnd }, headers, this.#reply.carriesBlocks);
     });
   }
 }

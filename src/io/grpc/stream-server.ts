@@ -154,7 +154,7 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     this.#inFlight += 1;
     this.#regulate();
     const { id } = request;
-    const memory = new PendingReply(this.#replyRoom);
+    const memory = this.#codec.carriesBlocks && new PendingReply(this.#replyRoom);
     const progress = (): void => {
       if (this.#reportsProgress && id !== 0) this.#send({ id, progress: true });
     };
@@ -164,8 +164,8 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     } catch (error) {
       this.#fail(error);
     }
-    if (body === undefined || id === 0) memory.end(false);
-    else this.#send({ id, body }, (isSent) => memory.end(isSent));
+    if (body === undefined || id === 0) memory?.end(false);
+    else this.#send({ id, body }, memory && ((isSent) => memory.end(isSent)));
     this.#inFlight -= 1;
     if (this.#requestsEnded) this.#closeWhenAnswered();
     this.#regulate();

@@ -114,22 +114,27 @@ export class FramedStream implements MessageStream {
   }
 }
 
-function takeOver(stream: Http2Stream | undefined, encoding: string | undefined): FramedStream | undefined {
+function takeOver(
+  stream: Http2Stream | undefined,
+  encoding: string | undefined,
+  carriesBlocks: boolean,
+): FramedStream | undefined {
   if (stream === undefined || stream.readableDidRead) return undefined;
-  const window = isEnabled('grpc-window') && stream.session ? new ReceiveWindow(stream.session) : undefined;
+  const grows = carriesBlocks && isEnabled('grpc-window');
+  const window = grows && stream.session ? new ReceiveWindow(stream.session) : undefined;
   return new FramedStream(stream.removeAllListeners('data'), encoding, window);
 }
 
 /** Takes the stream of a call that has just arrived. Undefined: grpc-js keeps the messages. */
-export function frameServerCall(call: object): FramedStream | undefined {
+export function frameServerCall(call: object, carriesBlocks = false): FramedStream | undefined {
   if (!isEnabled('grpc-framing')) return undefined;
   const inner = (call as ServerCallInternals).call;
-  return takeOver(inner?.stream, inner?.incomingEncoding);
+  return takeOver(inner?.stream, inner?.incomingEncoding, carriesBlocks);
 }
 
 /** Like `frameServerCall`, for a call whose server has just sent its headers. */
-export function frameClientCall(call: object): FramedStream | undefined {
+export function frameClientCall(call: object, carriesBlocks = false): FramedStream | undefined {
   if (!isEnabled('grpc-framing')) return undefined;
   const attempts = (call as ClientCallInternals).call?.call?.child?.underlyingCalls;
-  return takeOver(attempts?.at(-1)?.call?.child?.http2Stream, REPLY_ENCODING);
+  return takeOver(attempts?.at(-1)?.call?.child?.http2Stream, REPLY_ENCODING, carriesBlocks);
 }
