@@ -23,6 +23,7 @@ import {
 
 const MOUNT_MIB_MAX = 900;
 const THREAD_MIB_MAX = 64;
+const SEEM_BUSY = new URL('../support/processes/seem-busy.js', import.meta.url);
 const SERVER_MIB_MAX = 700;
 const CGROUPS = '/sys/fs/cgroup';
 
@@ -56,6 +57,8 @@ describe('the memory of streams', () => {
   before(async () => {
     useDefaultRing();
     process.env['RINGFS_DISABLE'] = 'local-reads';
+    // The bounds must hold with all threads, and both sizes of files must have the same threads.
+    process.env['NODE_OPTIONS'] = `--import=${SEEM_BUSY}`;
     cluster = await TestCluster.start();
     groups = container();
     metrics = `127.0.0.1:${await freePorts(1)}`;
