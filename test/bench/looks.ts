@@ -157,10 +157,12 @@ def deliver(name):
 def consume(left):
   while left:
     for name in os.listdir("new")[:left] or time.sleep(0.002) or []:
-      try: os.rename("new/" + name, "cur/" + name)
+      # Two mounts can both succeed in a rename to the same name. See SEMANTICS.md.
+      claimed = f"cur/{name}.{mount}"
+      try: os.rename("new/" + name, claimed)
       except FileNotFoundError: continue
-      with open("cur/" + name, "rb") as f: f.read()
-      os.unlink("cur/" + name)
+      with open(claimed, "rb") as f: f.read()
+      os.unlink(claimed)
       left -= 1
 `;
 
