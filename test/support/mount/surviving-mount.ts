@@ -8,6 +8,7 @@ import type { MetaClientComponents } from '../../../src/client/meta/options.ts';
 import type { Vfs } from '../../../src/client/vfs/vfs.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
 import type { Call } from '../../../src/ports/intents.ts';
+import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import { sleepBy } from '../clock/timer-sleep.ts';
 import { type MountOptions, type MountScene, SceneMount } from '../meta/mount-scene.ts';
 import { HeapMemory } from './heap-memory.ts';
@@ -137,11 +138,15 @@ export class SurvivingMount {
       { intents, timers, connector: this.#connector(lives) },
     );
     const { blocks: ring, hooks } = this.#options.blocks ?? this.#scene.blocks;
-const beforePut = async (data: Uint8Array) => { await hooks.beforePut?.(data); if (!lives()) await new Promise(() => undefined); };
-const blocks = new MemoryBlockService(ring, { ...hooks, beforePut });
-const mount = new SceneMount(this.#scene, this.#name, meta, {
+    const beforePut = async (data: Uint8Array) => {
+      await hooks.beforePut?.(data);
+      if (!lives()) await new Promise(() => undefined);
+    };
+    const blocks = new MemoryBlockService(ring, { ...hooks, beforePut });
+    const mount = new SceneMount(this.#scene, this.#name, meta, {
       ...this.#options,
-      blocks, components: { intents, timers },
+      blocks,
+      components: { intents, timers },
     });
     void mount.vfs.takeover.then(() => {
       if (lives()) this.#state = 'serving';
