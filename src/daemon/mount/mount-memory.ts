@@ -43,20 +43,15 @@ export function openMountMemory(folder: string): MountMemory {
 
 /**
  * Moves the pending changes of a mount that no worker continues to the folder of unsent changes,
- * and removes `folder`. That stays if the disk does not take them. Returns their file. Never throws.
+ * and removes `folder`. Returns their file. If it throws, as on a full disk, `folder` stays.
  */
 export function leaveMountMemory(folder: string, logger: Logger): string | undefined {
-  let file: string | undefined;
-  try {
-    const left = readAbandoned(folder, logger);
-    if (left !== undefined)
-      file = writeUnsent(unsentFolder(), left.unsent, new Date(), left.wasBegun ? 'begun' : 'unsent');
-    if (file !== undefined)
-      logger.warn({ file }, 'closed files are kept on the local disk, for the next mount');
-    fs.rmSync(folder, { recursive: true, force: true });
-  } catch (error) {
-    logger.error({ err: error, folder }, 'the intent log of a dead mount stays; the next mount tries again');
-  }
+  const left = readAbandoned(folder, logger);
+  const file =
+    left && writeUnsent(unsentFolder(), left.unsent, new Date(), left.wasBegun ? 'begun' : 'unsent');
+  if (file !== undefined)
+    logger.warn({ file }, 'closed files are kept on the local disk, for the next mount');
+  fs.rmSync(folder, { recursive: true, force: true });
   return file;
 }
 

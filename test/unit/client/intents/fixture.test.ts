@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import fs from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { gunzipSync, gzipSync } from 'node:zlib';
+import { gunzipSync } from 'node:zlib';
 import { F_WRLCK, O_WRONLY } from '../../../../src/base/posix.ts';
 import { IntentLog } from '../../../../src/client/intents/intent-log.ts';
 import { abandonedChanges } from '../../../../src/client/meta/takeover/abandoned-changes.ts';
