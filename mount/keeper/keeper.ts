@@ -139,9 +139,8 @@ export class Keeper implements KeeperCommands {
   }
 
   get #isEnding(): boolean {
-    return (
-      (this.#stopSignal ?? this.#reasonToGiveUp ?? this.#outcome) !== undefined || this.#holder.hasEnded()
-    );
+    const signal = this.#worker.isReleased ? undefined : this.#stopSignal;
+    return (signal ?? this.#reasonToGiveUp ?? this.#outcome) !== undefined || this.#holder.hasEnded();
   }
 
   get #obstacle(): string | undefined {
@@ -170,6 +169,8 @@ export class Keeper implements KeeperCommands {
       removeKept(folder);
       return { exit, report: dead.lastReport };
     }
+    // The directory may be a mount point of this file system again.
+    if (dead.isReleased) this.#stopSignal = undefined;
     if (dead !== this.#candidate && this.#next === undefined) await this.#count(dead, exit);
     while (this.#adoption !== undefined) {
       if (await this.#adoption) {

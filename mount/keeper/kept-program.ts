@@ -55,17 +55,21 @@ interface KeptFile {
 
 /**
  * A program that can still be started after an installation has overwritten its files. So a crash
- * never starts a program that no replacement has checked. Node.js and native packages are not kept.
+ * never starts a program that no replacement has checked. Native packages are not kept.
  */
 export class KeptProgram {
   readonly #installed: Program;
   readonly #root: string;
   readonly #files: readonly KeptFile[];
+  readonly #node: KeptFile;
   #restoredIn: string | undefined;
 
   constructor(installed: Program) {
     this.#installed = installed;
     this.#root = join(installed.entry, '../../..');
+    // A running executable can only be replaced as a whole, so it needs no copy.
+    const { node } = installed;
+    this.#node = { name: node, stamp: stampOf(node), fd: ifReadable(() => openSync(node, 'r')) };
     this.#files = installed.files.map((name) => {
       const file = join(this.#root, name);
       // Without room for a copy, the open file still outlasts a rename, as dpkg and npm make it.
@@ -77,13 +81,15 @@ export class KeptProgram {
   /** Restores changed files below `folder`, if there is room. */
   runnable(folder: string): Program {
     const isUnchanged = this.#files.every(({ name, stamp }) => stampOf(join(this.#root, name)) === stamp);
-    if (isUnchanged) return this.#installed;
+    const { name, stamp, fd } = this.#node;
+    const node = fd === undefined || stampOf(name) === stamp ? name : `/proc/${process.pid}/fd/${fd}`;
+    if (isUnchanged) return { ...this.#installed, node };
     for (const parent of [folder, tmpdir()]) this.#restoredIn ??= ifReadable(() => this.#restore(parent));
-    return { ...this.#installed, entry: join(this.#restoredIn ?? this.#root, ENTRY) };
+    return { ...this.#installed, node, entry: join(this.#restoredIn ?? this.#root, ENTRY) };
   }
 
   close(): void {
-    for (const { fd } of this.#files) if (fd !== undefined) closeSync(fd);
+    for (const { fd } of [...this.#files, this.#node]) if (fd !== undefined) closeSync(fd);
     if (this.#restoredIn !== undefined) rmSync(this.#restoredIn, { recursive: true, force: true });
   }
 

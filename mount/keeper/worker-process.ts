@@ -16,10 +16,13 @@ type Message<Type> = Extract<WorkerMessage, { type: Type }>;
 export interface ParentMessage {
   readonly type?: undefined;
   readonly error?: string;
+  readonly released?: boolean;
 }
 
 /** Time for the last messages and the exit event of a dead worker. One that cannot end has none. */
 const LAST_WORDS_MS = 50;
+/** The same after the end of the mount, when no program waits. */
+const EXIT_STATUS_MS = 5_000;
 
 export function tellParent(message: ParentMessage): Promise<void> {
   return new Promise((resolve) => {
@@ -46,6 +49,8 @@ export class WorkerProcess {
   failure: ParentMessage | undefined;
   /** By performance.now(). */
   servesSinceMs: number | undefined;
+  /** A signal has ended the worker's own mount point, and it stays for others. */
+  isReleased = false;
   /** The fate of the data, if the worker has ended the mount. */
   lastReport: StoreReport | undefined;
 
@@ -56,6 +61,7 @@ export class WorkerProcess {
         ? process.argv.slice(2)
         : ['mount', assignment.settings.source, assignment.settings.mountPoint, '--foreground'];
     const child = spawn(node, [...flags, entry, ...args], {
+      argv0: node.startsWith('/proc/') ? 'node' : node,
       stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
       env: { ...process.env, [WORKER_VARIABLE]: JSON.stringify(assignment) },
       ...(readlinkSync('/proc/self/cwd').endsWith(' (deleted)') && { cwd: '/' }),
@@ -67,7 +73,9 @@ export class WorkerProcess {
       this.failure ??= { error: error.message };
     });
     const closed = new Promise<void>((resolve) => child.once('close', () => resolve()));
-    const harmless = untilHarmless(this.id).then(() => sleep(LAST_WORDS_MS));
+    const harmless = untilHarmless(this.id).then(() =>
+      sleep(this.lastReport === undefined ? LAST_WORDS_MS : EXIT_STATUS_MS),
+    );
     this.ended = Promise.race([closed, harmless]).then(() => this.#end());
   }
 
@@ -98,6 +106,7 @@ export class WorkerProcess {
 
   #receive(message: WorkerMessage | ParentMessage): void {
     if (message.type === undefined) {
+      this.isReleased ||= message.released === true;
       // The parent learns of an error only if the keeper ends with it.
       if (message.error === undefined) void tellParent(message);
       else this.failure = message;

@@ -10,6 +10,7 @@ import { memoryFolder } from '../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../mount/keeper/kept-program.ts';
 import { findMount } from '../../mount/mount-point.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
+import { readProc } from '../../src/io/os/if-readable.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { killWorker } from '../support/processes/kill-worker.ts';
 import { keptAt, killMount, servingWorker } from '../support/processes/mount-processes.ts';
@@ -177,6 +178,23 @@ describe('the keeper of a mount', () => {
     process.kill(server, 'SIGCONT');
     await foreground(RINGFS_SCRIPT, at);
     assert.equal(fs.readFileSync(cluster.path('forced/f'), 'utf8'), 'last\n');
+  });
+
+  it('ends by force while a successor hangs', async (t) => {
+    const [at, keeper] = await mount(t);
+    const { folder, state } = await keptAt(at);
+    // The successor waits for a reader of its log.
+    sh(`rm ${at}.log; mkfifo ${at}.log; kill -9 ${state.worker.pid}`);
+    await until('the successor hangs', async () =>
+      /partner|fifo|pipe/.test(readProc(`${(await keptAt(at)).state.worker.pid}/wchan`)),
+    );
+    fs.rmSync(`${at}.log`);
+    await fails(/already a mount point/, 'mount', cluster.addresses.join(), at);
+    await fails(/no worker had taken over/, 'umount', '--force', at);
+    assert.deepEqual(
+      [await exitOf(keeper), await findMount(at), fs.existsSync(folder)],
+      [1, undefined, false],
+    );
   });
 
   it('leaves the intent log to the next mount if it dies with its worker', async (t) => {

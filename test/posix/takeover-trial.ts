@@ -140,11 +140,14 @@ class Trial {
         [this.#killed, upgrades],
         'no worker has died by itself',
       );
-      const kib = Number(/VmRSS:\s*(\d+)/.exec(readProc(`${state.keeper.pid}/status`))?.[1]);
+      const status = readProc(`${state.keeper.pid}/status`);
+      const [all, own] = [/VmRSS:\s*(\d+)/, /RssAnon:\s*(\d+)/].map((field) =>
+        Math.round(Number(field.exec(status)?.[1]) / 1024),
+      );
       return [
         ...this.#stallLines(),
         rounds,
-        `${this.#killed} workers killed; the keeper has ${(kib / 1024).toFixed(1)} MiB`,
+        `${this.#killed} workers killed; the keeper has ${own} MiB, or ${all} MiB with the shared code of Node.js`,
       ];
     } finally {
       if (load.pid !== undefined) signalAll([-load.pid], 'SIGKILL');

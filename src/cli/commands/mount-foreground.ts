@@ -14,6 +14,7 @@ import { startMount } from '../../daemon/mount/mount-process.ts';
 import type { RunningMount } from '../../daemon/mount/serve-mount.ts';
 import { checkTakeover, takeOver } from '../../daemon/mount/take-over.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
+import { ifReadable } from '../../io/os/if-readable.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { NoServersError } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -69,7 +70,11 @@ export async function runAssigned(
 ): Promise<void> {
   const { folder } = assignment;
   const settings = assignment.settings as MountSettings;
-  const logger = loggerOf(settings);
+  // A deleted folder of the log is no reason to give a mount up.
+  const logger =
+    assignment.role === 'candidate'
+      ? loggerOf(settings)
+      : (ifReadable(() => loggerOf(settings)) ?? loggerOf({ ...settings, log: undefined }));
   if (assignment.role === 'leaver') {
     return await link.send({ type: 'ending', report: leaveAbandoned(folder, assignment.reason, logger) });
   }

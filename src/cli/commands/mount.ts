@@ -39,8 +39,7 @@ export async function runMount(
   if (options.remount) return await remount(mountPoint, options);
   if (flags.foreground === true) {
     // A supervisor repeats its command after the death of the keeper.
-    const orphan = link && (await findOrphan(mountPoint));
-    if (orphan?.state.settings.mountPoint === mountPoint) {
+    if (link !== undefined && (await findOrphan(mountPoint)) !== undefined) {
       return await adoptMount([source, mountPoint], { ...flags, key: settings.key }, foreground);
     }
     await prepareMountPoint(mountPoint);

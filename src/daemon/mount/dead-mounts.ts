@@ -17,11 +17,11 @@ import { ownPidSpace } from '../../io/os/process-state.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { leaveMountMemory } from './mount-memory.ts';
 
-/** The mount on `directory`, if its keeper has died and a new one can adopt it. */
+/** The mount that was started on `directory`, if its keeper has died and a new one can adopt it. */
 export async function findOrphan(directory: string): Promise<KeptMount | undefined> {
   const mounted = await resolveMount(directory);
   const kept = mounted !== undefined && isRingfs(mounted) ? await keptMount(mounted) : undefined;
-  if (kept === undefined || isAlive(kept.state.keeper)) return undefined;
+  if (kept?.state.settings.mountPoint !== directory || isAlive(kept.state.keeper)) return undefined;
   return (await isConnected(kept.folder)) ? kept : undefined;
 }
 

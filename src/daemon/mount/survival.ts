@@ -14,12 +14,17 @@ import {
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import type { Succession } from '../../../mount/keeper/messages.ts';
 import { defined } from '../../base/assert.ts';
+import { settlesWithin } from '../../base/async.ts';
+import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import { keepNoting } from './cluster-note.ts';
 import type { KeeperLink } from './keeper-link.ts';
 import type { Driver } from './mount-driver.ts';
 import type { MountLink } from './mount-link.ts';
 import { createMountMemory, type MountMemory, openMountMemory } from './mount-memory.ts';
+
+/** A new program has proven itself once it has resumed the session, unless the servers are slow. */
+const RESUME_MS_MAX = 5_000;
 
 interface Kept {
   readonly link: KeeperLink;
@@ -141,6 +146,9 @@ export class Survival {
     if (this.#limit === undefined) {
       keepNoting(folder, client);
       link.ask = ask;
+      if (this.inherited !== undefined && link.assignment.role !== 'successor') {
+        await settlesWithin(client.files.takeover, RESUME_MS_MAX, new SystemTimers());
+      }
       const attachment = defined(this.#attachment, 'the mounted device');
       await link.send({ type: 'serving', folder, attachment });
       if (link.assignment.role === 'first') this.#limit = await link.kept;

@@ -14,7 +14,8 @@ export interface ProcessState {
 /** Undefined if there is no such process, or no /proc. */
 export function processState(pid: number): ProcessState | undefined {
   try {
-    const fields = fieldsOf(readFileSync(`/proc/${pid}/stat`, 'latin1'));
+    // Only with UTF-8, Node.js reads without a buffer. A keeper calls this all the time.
+    const fields = fieldsOf(readFileSync(`/proc/${pid}/stat`, 'utf8'));
     return { state: fields[0] ?? '', startTicks: Number(fields[19]) };
   } catch {
     return undefined;

@@ -73,6 +73,18 @@ def mapped(rounds):
     assert read(f"{OTHER}/map") == model
 
 
+def reader(rounds):
+    """Another mount changes cached pages. So some kills fall into a notice to the kernel."""
+    size = 300_000
+    theirs = os.open(f"{OTHER}/both/pages", os.O_WRONLY | os.O_CREAT)
+    ours = os.open(f"{HERE}/both/pages", os.O_RDONLY)
+    for n in rounds(0.1):
+        os.pwrite(theirs, content(n, size), 0)
+        os.fsync(theirs)
+        with open(f"{HERE}/both/pages", "rb") as again:
+            assert again.read() == os.pread(ours, size, 0) == content(n, size)
+
+
 def listing(rounds):
     """Each listing needs many replies, and lasts for several takeovers."""
     names = [f"{i:04}{'x' * 200}" for i in range(600)]
@@ -97,9 +109,9 @@ def locks(rounds):
     """One lock is held and awaited for each pair of mounts."""
     pairs = []
     for i, (holds, waits) in enumerate([(HERE, HERE), (HERE, OTHER), (OTHER, HERE)]):
-        held = open(f"{holds}/locks/{i}", "x")
+        held = open(f"{holds}/both/{i}", "x")
         fcntl.flock(held, fcntl.LOCK_EX)
-        pairs.append((held, subprocess.Popen(["flock", f"{waits}/locks/{i}", "true"])))
+        pairs.append((held, subprocess.Popen(["flock", f"{waits}/both/{i}", "true"])))
     for _ in rounds(0.1):
         statuses = [waiter.poll() for _, waiter in pairs]
         assert statuses == [None] * 3, f"a wait has ended early: {statuses}"
@@ -194,8 +206,8 @@ class Load:
             time.sleep(pause * PACE)
 
 
-os.mkdir(f"{HERE}/locks")
-works = appender, large_files, mapped, listing, locks, git, sqlite, postgresql
+os.mkdir(f"{HERE}/both")
+works = appender, large_files, mapped, reader, listing, locks, git, sqlite, postgresql
 prepared = processes.Barrier(len(works))
 loads = [Load(work) for work in works]
 for line in sys.stdin:
