@@ -5,6 +5,7 @@ import type Koffi from 'koffi';
 /** Values of Linux, the same on every architecture for which koffi has a binary. */
 const AF_UNIX = 1;
 const SOCK_STREAM = 1;
+const SOCK_DGRAM = 2;
 const SOCK_NONBLOCK = 0x800;
 const SOCK_CLOEXEC = 0x8_0000;
 const SOL_SOCKET = 1;
@@ -26,11 +27,15 @@ export interface DescriptorSocket {
   close(): void;
 }
 
+export type SocketKind = 'stream' | 'datagram';
+
 /** System calls that Node.js lacks. None waits. Errors have a `code`. */
 export interface DescriptorCalls {
   readonly openPair: () => DescriptorSocket;
   /** Returns a socket that is connected to the Unix socket at `path`. */
-  readonly connect: (path: string) => number;
+  readonly connect: (path: string, kind: SocketKind) => number;
+  /** Returns a new socket that receives the datagrams for `path`. */
+  readonly openMailbox: (path: string) => number;
   readonly send: (socket: number, fd: number) => void;
   /** Throws if no descriptor has arrived. */
   readonly receive: (socket: number) => number;
@@ -69,8 +74,6 @@ function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
     };
   };
   const socketpair = bind('socketpair', ['int', 'int', 'int', 'void *']);
-  const socket = bind('socket', ['int', 'int', 'int']);
-  const connect = bind('connect', ['int', 'void *', 'uint32_t']);
   const fcntl = bind('fcntl', ['int', 'int', 'int']);
   const flock = libc.func('flock', 'int', ['int', 'int']);
   const poll = libc.func('poll', 'int', ['void *', 'unsigned long', 'int']);
@@ -89,22 +92,32 @@ function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
         },
       };
     },
-    connect(path) {
-      const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
-      const fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
-      try {
-        connect(fd, address, address.length);
-        return fd;
-      } catch (error) {
-        closeSync(fd);
-        throw error;
-      }
-    },
+    ...namedSocketCalls(bind),
     isReadable: (fd) => poll(Int32Array.of(fd, POLLIN), 1, 0) === 1,
     hasFailed: (fd) => poll(Int32Array.of(fd, 0), 1, 0) === 1,
     duplicate: (fd) => fcntl(fd, F_DUPFD_CLOEXEC, 0),
     tryLock: (fd) => flock(fd, LOCK_EX | LOCK_NB) === 0,
   };
+}
+
+function namedSocketCalls(bind: Bind): Pick<DescriptorCalls, 'connect' | 'openMailbox'> {
+  const socket = bind('socket', ['int', 'int', 'int']);
+  const opener = (name: string): ((path: string, kind?: SocketKind) => number) => {
+    const attach = bind(name, ['int', 'void *', 'uint32_t']);
+    return (path, kind) => {
+      const address = Buffer.concat([Buffer.of(AF_UNIX, 0), Buffer.from(`${path}\0`)]);
+      const type = kind === 'stream' ? SOCK_STREAM : SOCK_DGRAM;
+      const fd = socket(AF_UNIX, type | SOCK_CLOEXEC | SOCK_NONBLOCK, 0);
+      try {
+        attach(fd, address, address.length);
+        return fd;
+      } catch (error) {
+        closeSync(fd);
+        throw error;
+      }
+    };
+  };
+  return { connect: opener('connect'), openMailbox: opener('bind') };
 }
 
 function passingCalls(koffi: typeof Koffi, bind: Bind): Pick<DescriptorCalls, 'send' | 'receive'> {

@@ -1,14 +1,17 @@
 /**
  * A holder has the connection of a mount open, and offers it on a socket in the mount's folder. The
  * kernel ends the connection only when the last holder is gone.
+ *
+ * Node.js hides the descriptors of its sockets. So a caller opens a mailbox in the folder, and then
+ * connects. The holder sends the descriptor to each mailbox, and hangs up.
  */
 import { once } from 'node:events';
 import { closeSync, readdirSync, renameSync, rmSync } from 'node:fs';
-import { createServer, type Socket } from 'node:net';
+import { createServer } from 'node:net';
 import { join } from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ifReadable } from '../../src/io/os/if-readable.ts';
-import { type DescriptorCalls, loadDescriptorCalls } from '../descriptor-calls.ts';
+import { type DescriptorCalls, loadDescriptorCalls, type SocketKind } from '../descriptor-calls.ts';
 import { abortDevice } from '../mount-point.ts';
 
 export interface Holder {
@@ -20,28 +23,30 @@ export interface Holder {
   release(): void;
 }
 
-const PREFIX = 'fd-';
+/** Of the sockets of holders, and of mailboxes. */
+const PREFIXES: Readonly<Record<SocketKind, string>> = { stream: 'fd-', datagram: 'to-' };
 /** A holder that is stopped, or was killed and cannot end, never answers. */
 const ANSWER_MS_MAX = 10_000;
 const POLL_MS = 2;
 
-/** Node.js has no public way to the descriptor of a socket. */
-const descriptorOf = (socket: Socket): number =>
-  (socket as unknown as { _handle: { fd: number } })._handle.fd;
+/** Processes in two containers can have the same pid. */
+const newName = (): string => process.hrtime.bigint().toString(36).slice(-8);
 
 /** The holder owns `fd`, and closes it if it rejects. */
 async function offer(folder: string, fd: number, calls: DescriptorCalls): Promise<Holder> {
   const server = createServer((socket) => {
-    // The other process may have taken the answer of another holder.
-    ifReadable(() => calls.send(descriptorOf(socket), fd));
+    for (const mailbox of connectAll(folder, calls, 'datagram')) {
+      // The caller may have taken the answer of another holder.
+      ifReadable(() => calls.send(mailbox, fd));
+      closeSync(mailbox);
+    }
     socket.destroy();
   });
-  // Holders in two containers can have the same pid.
-  const name = process.hrtime.bigint().toString(36).slice(-8);
+  const name = newName();
   try {
     // Between bind(2) and listen(2), the socket looks like that of a dead holder.
     await once(server.listen(join(folder, name)).unref(), 'listening');
-    renameSync(join(folder, name), join(folder, PREFIX + name));
+    renameSync(join(folder, name), join(folder, PREFIXES.stream + name));
   } catch (error) {
     server.close();
     closeSync(fd);
@@ -78,20 +83,21 @@ export async function holdConnection(folder: string): Promise<Holder | undefined
 /** A descriptor that the caller must close. Undefined if no holder answers. */
 export async function fetchConnection(folder: string): Promise<number | undefined> {
   const calls = await loadDescriptorCalls();
-  const sockets = connectAll(folder, calls);
-  const silent = new Set(sockets);
+  const name = newName();
+  const path = join(folder, PREFIXES.datagram + name);
+  const mailbox = ifReadable(() => calls.openMailbox(join(folder, name)));
+  if (mailbox === undefined) return undefined;
+  // During bind(2), a holder would delete the name as that of a dead process.
+  ifReadable(() => renameSync(join(folder, name), path));
+  const holders = connectAll(folder, calls, 'stream');
+  const isSettled = (): boolean => calls.isReadable(mailbox) || holders.every(calls.isReadable);
   try {
-    for (let waitedMs = 0; silent.size > 0 && waitedMs < ANSWER_MS_MAX; waitedMs += POLL_MS) {
+    for (let waitedMs = 0; !isSettled() && waitedMs < ANSWER_MS_MAX; waitedMs += POLL_MS)
       await sleep(POLL_MS);
-      for (const socket of [...silent].filter(calls.isReadable)) {
-        const fd = ifReadable(() => calls.receive(socket));
-        if (fd !== undefined) return fd;
-        silent.delete(socket);
-      }
-    }
-    return undefined;
+    return calls.isReadable(mailbox) ? calls.receive(mailbox) : undefined;
   } finally {
-    for (const socket of sockets) closeSync(socket);
+    for (const socket of [mailbox, ...holders]) closeSync(socket);
+    rmSync(path, { force: true });
   }
 }
 
@@ -106,17 +112,18 @@ export async function isConnected(folder: string): Promise<boolean> {
 
 /** Whether any holder exists, also in another container. */
 export async function hasHolder(folder: string): Promise<boolean> {
-  const sockets = connectAll(folder, await loadDescriptorCalls());
+  const sockets = connectAll(folder, await loadDescriptorCalls(), 'stream');
   for (const socket of sockets) closeSync(socket);
   return sockets.length > 0;
 }
 
-/** Deletes the sockets of dead holders. */
-function connectAll(folder: string, calls: DescriptorCalls): number[] {
-  const names = ifReadable(() => readdirSync(folder))?.filter((name) => name.startsWith(PREFIX)) ?? [];
+/** Deletes the sockets of dead processes. */
+function connectAll(folder: string, calls: DescriptorCalls, kind: SocketKind): number[] {
+  const names =
+    ifReadable(() => readdirSync(folder))?.filter((name) => name.startsWith(PREFIXES[kind])) ?? [];
   return names.flatMap((name) => {
     try {
-      return [calls.connect(join(folder, name))];
+      return [calls.connect(join(folder, name), kind)];
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ECONNREFUSED') {
         rmSync(join(folder, name), { force: true });

@@ -14,17 +14,12 @@ import {
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import type { Succession } from '../../../mount/keeper/messages.ts';
 import { defined } from '../../base/assert.ts';
-import { settlesWithin } from '../../base/async.ts';
-import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import { keepNoting } from './cluster-note.ts';
 import type { KeeperLink } from './keeper-link.ts';
 import type { Driver } from './mount-driver.ts';
 import type { MountLink } from './mount-link.ts';
 import { createMountMemory, type MountMemory, openMountMemory } from './mount-memory.ts';
-
-/** A new program has proven itself once it has resumed the session, unless the servers are slow. */
-const RESUME_MS_MAX = 5_000;
 
 interface Kept {
   readonly link: KeeperLink;
@@ -147,7 +142,8 @@ export class Survival {
       keepNoting(folder, client);
       link.ask = ask;
       if (this.inherited !== undefined && link.assignment.role !== 'successor') {
-        await settlesWithin(client.files.takeover, RESUME_MS_MAX, new SystemTimers());
+        // A new program must show that it can resume the session. The keeper limits the time.
+        await client.files.takeover;
       }
       const attachment = defined(this.#attachment, 'the mounted device');
       await link.send({ type: 'serving', folder, attachment });
