@@ -62,10 +62,10 @@ export class RecordStore {
     if (unshared > 0) throw new DamagedLog('the intent log is incomplete: its file system was full');
     const segments = store.#pool.open();
     for (const segment of segments) segment.load(clock);
-    const found = segments.reduce((sum, segment) => sum + segment.records.size, 0);
+    const found = segments.reduce((sum, segment) => sum + segment.records.length, 0);
     if (found !== records) throw damaged(`it has ${found} of ${records} records`);
     for (const segment of segments.sort((a, b) => b.freeBytes - a.freeBytes)) {
-      if (segment.records.size === 0) store.#pool.give(segment);
+      if (segment.records.length === 0) store.#pool.give(segment);
       else if (store.#active === undefined) store.#active = segment;
       else store.#filled.add(segment);
     }
@@ -84,7 +84,7 @@ export class RecordStore {
   /** The live records, oldest first. */
   records(): StoredRecord[] {
     const segments = [...this.#filled, this.#active];
-    return segments.flatMap((segment) => [...(segment?.records ?? [])]).sort((a, b) => a.id - b.id);
+    return segments.flatMap((segment) => segment?.records ?? []).sort((a, b) => a.id - b.id);
   }
 
   /** Whether `bytes` more would leave a segment for the records that cannot wait. */
@@ -110,7 +110,7 @@ export class RecordStore {
 
   add(kind: number, body: RecordBody): StoredRecord {
     this.begin();
-    const record: StoredRecord = { id: ++this.#state.clock, kind, segment: undefined, at: 0 };
+    const record: StoredRecord = { id: ++this.#state.clock, kind, segment: undefined, at: 0, index: 0 };
     this.#place(record, body, this.#segmentFor(spaceFor(body)));
     this.end();
     return record;
@@ -170,7 +170,7 @@ export class RecordStore {
 
   /** Moves the records of a segment into the active one. They keep their identifiers. */
   #empty(segment: Segment): void {
-    for (const record of segment.records) {
+    for (const record of segment.records.slice()) {
       const body = segment.read(record);
       this.#remove(record, segment);
       this.#place(record, body, this.#active!);

@@ -25,6 +25,8 @@ export interface StoredRecord {
   /** Undefined once the record is freed. */
   segment: Segment | undefined;
   at: number;
+  /** Its position in `records` of the segment. */
+  index: number;
 }
 
 const aligned = (length: number): number => Math.ceil(length / 8) * 8;
@@ -39,7 +41,8 @@ export const spaceFor = ({ message, payload }: RecordBody): number =>
 export class Segment {
   /** Undefined: the memory is not shared. */
   readonly name: string | undefined;
-  readonly records = new Set<StoredRecord>();
+  /** The live ones, in no order. */
+  readonly records: StoredRecord[] = [];
   liveBytes = 0;
   readonly #bytes: Uint8Array;
   readonly #words: Uint32Array;
@@ -92,7 +95,9 @@ export class Segment {
 
   free(record: StoredRecord, clock: number): void {
     this.#numbers[(record.at + DIED) / 8] = clock;
-    this.records.delete(record);
+    const last = this.records.pop()!;
+    last.index = record.index;
+    if (last !== record) this.records[last.index] = last;
     this.liveBytes -= aligned(this.#lengthAt(record.at));
     record.segment = undefined;
   }
@@ -116,13 +121,13 @@ export class Segment {
         throw damaged(`a checksum in ${this.name} does not match`);
       }
       const [id, kind] = [this.#numbers[(at + ID) / 8]!, this.#words[(at + KIND) / 4]!];
-      this.#enter({ id, kind, segment: this, at });
+      this.#enter({ id, kind, segment: this, at, index: 0 });
     }
     this.#words[this.#end / 4] = 0;
   }
 
   #enter(record: StoredRecord): void {
-    this.records.add(record);
+    record.index = this.records.push(record) - 1;
     this.liveBytes += aligned(this.#lengthAt(record.at));
   }
 

@@ -1,3 +1,4 @@
+import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { defined } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
@@ -6,7 +7,7 @@ import type { RecordBody, StoredRecord } from './segment.ts';
 
 /** A generated message type. */
 export interface Codec<T> {
-  encode(value: T): { finish(): Uint8Array };
+  encode(value: T, writer?: BinaryWriter): BinaryWriter;
   decode(bytes: Uint8Array): T;
 }
 
@@ -16,6 +17,18 @@ export interface Inherited<T> {
 }
 
 const bodyOf = (record: StoredRecord): RecordBody => defined(record.segment, 'a live record').read(record);
+
+/** A new writer would allocate a buffer for each record, which costs more than all the rest. */
+let idleWriter: BinaryWriter | undefined;
+
+function encode<T>(codec: Codec<T>, value: T): Uint8Array {
+  const writer = idleWriter ?? new BinaryWriter();
+  // After an error, the writer has a part of the message.
+  idleWriter = undefined;
+  const message = codec.encode(value, writer).finish();
+  idleWriter = writer;
+  return message;
+}
 
 /** The records of one kind. */
 export class IntentTable<T> {
@@ -44,7 +57,7 @@ export class IntentTable<T> {
   }
 
   add(value: T, payload = EMPTY_BYTES): IntentRecord {
-    return this.#store.add(this.#kind, { message: this.#codec.encode(value).finish(), payload });
+    return this.#store.add(this.#kind, { message: encode(this.#codec, value), payload });
   }
 
   /** Frees `record` and adds another one, atomically. */
