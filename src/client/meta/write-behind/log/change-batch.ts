@@ -8,7 +8,7 @@ import type { Delegation, Op, Time } from '../../../../gen/ringfs/v1/namespace.t
 import type { KeptBlocks } from '../../../../ports/meta-service.ts';
 import { BATCH_BYTES_MAX, BATCH_KEPT_BYTES_MAX } from '../../../limits.ts';
 import type { BatchBody } from '../../commits/commit-entry.ts';
-import type { Footprint } from '../../replay/steps.ts';
+import type { AnsweredChange, Footprint } from '../../replay/steps.ts';
 
 /** Room for the fields of an operation, and of an extent, that are not byte strings. */
 const OP_NUMBERS_BYTES = 100;
@@ -31,6 +31,10 @@ export interface PendingChange {
   /** Set for locks. Called if the cluster does not get the locks with their batch. */
   readonly onLost?: (() => void) | undefined;
 }
+
+type TreeChange = PendingChange & AnsweredChange;
+
+export const isTreeChange = (change: PendingChange): change is TreeChange => change.footprint !== undefined;
 
 export interface ChangeBatch {
   readonly changes: PendingChange[];

@@ -8,7 +8,7 @@ import type { CommitResult, Delegation, Op } from '../../../../gen/ringfs/v1/nam
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { CommitPurpose } from '../../../../ports/intents.ts';
 import type { Logger } from '../../../../ports/logger.ts';
-import { atomically, type IntentLog } from '../../../intents/intent-log.ts';
+import type { IntentLog } from '../../../intents/intent-log.ts';
 import {
   BATCH_BYTES_MAX,
   BATCH_DELAY_MS,
@@ -34,22 +34,15 @@ import {
   hasRoomInPack,
   isComplete,
   isEmpty,
+  isTreeChange,
   newBatch,
   type PendingChange,
 } from './change-batch.ts';
 import { type Packer, packableBytesOf } from './packer.ts';
+import type { ReintegrationHooks, Rejected } from './rejected-batches.ts';
+import { RejectedBatches } from './rejected-batches.ts';
 
-type TreeChange = PendingChange & AnsweredChange;
-
-const isTreeChange = (change: PendingChange): change is TreeChange => change.footprint !== undefined;
-
-interface Rejected {
-  readonly number: number;
-  readonly batch: ChangeBatch;
-  readonly maybeApplied: boolean;
-}
-
-export interface ChangeLogHooks {
+export interface ChangeLogHooks extends ReintegrationHooks {
   /**
    * Sends a batch after all earlier ones. Rejects if the batch will never be applied, or if its
    * outcome stays unknown. `uploadAgain` is called if blocks of the batch are missing. It returns
@@ -61,12 +54,8 @@ export interface ChangeLogHooks {
     recorder?: BatchRecorder,
   ): Promise<CommitResult>;
   readonly replay: ReplayPort;
-  /** A reintegration in these inodes begins or ends. Their versions may differ afterwards. */
-  onReplay(inos: readonly number[]): void;
   /** A rejected batch is not pending any more. */
   onReplayed(): void;
-  /** Changes of these inodes were acknowledged to programs, and did not take effect that way. */
-  onLost(inos: readonly number[], error: FsError): void;
 }
 
 /**
@@ -93,10 +82,7 @@ export class ChangeLog {
   readonly #inFlight = new Map<Promise<void>, ChangeBatch>();
   /** The same batches, until the cluster has answered them or their session has ended. */
   readonly #unanswered = new Set<Promise<unknown>>();
-  readonly #rejected: Rejected[] = [];
-  #reintegration: Promise<void> | undefined;
-  /** The reintegration has begun to commit. Before, it may wait for answers and for blocks. */
-  #hasBegunCommits = false;
+  readonly #rejected: RejectedBatches;
   readonly replays: StrandedChanges;
   /** Number of pending changes for each inode. */
   readonly #pendingByIno = new Map<number, number>();
@@ -131,11 +117,21 @@ export class ChangeLog {
     this.#intents = components.records?.log;
     this.#records = this.#intents && new PendingRecords(this.#intents);
     this.replays = new StrandedChanges(hooks.replay, components.logger, components.records);
+    this.#rejected = new RejectedBatches(
+      {
+        replays: this.replays,
+        intents: this.#intents,
+        records: this.#records,
+        allAnswered: () => this.#allAnswered(),
+        lose: (changes, error) => this.#lost(changes, error),
+      },
+      hooks,
+    );
   }
 
   /** Whether a reintegration runs. Write-behind and prefetch then wait until `flush` resolves. */
   get replaying(): boolean {
-    return this.#reintegration !== undefined;
+    return this.#rejected.reintegration !== undefined;
   }
 
   /** Number of changes that the cluster does not have yet. */
@@ -303,7 +299,7 @@ export class ChangeLog {
   }
 
   #unsentBatches(): AnsweredChange[][] {
-    if (this.#hasBegunCommits) return [];
+    if (this.#rejected.hasBegunCommits) return [];
     return this.#batches
       .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
       .filter((changes) => changes.length > 0);
@@ -384,14 +380,13 @@ export class ChangeLog {
       .then((rejected) => {
         this.#unanswered.delete(answer);
         if (rejected === undefined) return false;
-        this.#rejected.push({ number, batch, ...rejected });
-        this.#reintegration ??= this.#reintegrateRejected();
+        this.#rejected.add({ number, batch, ...rejected });
         return true;
       });
     this.#unanswered.add(answer);
     const isRejected = await answer;
     this.answerMs = this.#timers.nowMs() - startMs;
-    if (isRejected) await this.#reintegration;
+    if (isRejected) await this.#rejected.reintegration;
     this.#records?.free([batch]);
     this.#inFlight.delete(done.promise);
     if (endsGroup) this.#groupsInFlight--;
@@ -412,49 +407,12 @@ export class ChangeLog {
     done.resolve();
   }
 
-  /** Never rejects. */
-  async #reintegrateRejected(): Promise<void> {
-    do {
-      // Later batches rely on the same delegations. Those in doubt are judged together.
-      this.seal();
-      do await Promise.all(this.#unanswered);
-      while (this.#unanswered.size > 0);
-      const rejected = this.#rejected.splice(0).sort((a, b) => a.number - b.number);
-      const batches = rejected.map(({ batch }) => batch);
-      await Promise.all(batches.flatMap(({ uploads }) => uploads));
-      assert(!this.#open.changes.some(isTreeChange), 'a reintegration leaves no change unsent');
-      this.#hasBegunCommits = true;
-      this.#records?.completeBases(batches);
-      await this.#reintegrate(rejected);
-      for (const { changes } of batches) for (const { onLost } of changes) onLost?.();
-      atomically(this.#intents, () => {
-        this.#records?.free(batches);
-        this.replays.forgetTranscript();
-      });
-    } while (this.#rejected.length > 0);
-    this.#reintegration = undefined;
-    this.#hasBegunCommits = false;
-  }
-
-  async #reintegrate(rejected: readonly Rejected[]): Promise<void> {
-    const batches = rejected.map(({ batch, maybeApplied }) => ({
-      maybeApplied,
-      changes: batch.changes.filter(isTreeChange),
-    }));
-    const changes = batches.flatMap((batch) => batch.changes);
-    if (changes.length === 0) return;
-    const inos = [...new Set(changes.flatMap((change) => change.inos))];
-    this.#hooks.onReplay(inos);
-    const { conflicts, losses } = await this.replays.replay(batches);
-    this.#hooks.onReplay(inos);
-    const [error] = losses.values();
-    const lost = changes.filter((change) => losses.has(change));
-    if (error !== undefined) this.#lost(lost, error);
-    if (conflicts.length === 0) return;
-    const conflict = new FsError('EIO', `a change conflicts with another one: ${conflicts[0]?.path}`);
-    const conflicting = [...new Set(conflicts.flatMap((each) => each.inos))];
-    this.replays.refuseNext(conflicting, conflict);
-    this.#hooks.onLost(conflicting, conflict);
+  /** Later batches rely on the same delegations as a rejected one. Those in doubt are judged together. */
+  async #allAnswered(): Promise<void> {
+    this.seal();
+    do await Promise.all(this.#unanswered);
+    while (this.#unanswered.size > 0);
+    assert(!this.#open.changes.some(isTreeChange), 'a reintegration leaves no change unsent');
   }
 
   async #uploadAgain(batch: ChangeBatch, change: PendingChange): Promise<void> {
