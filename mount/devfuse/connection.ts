@@ -147,7 +147,7 @@ export class Connection {
     this.#dispatcher.resume(negotiated);
   }
 
-  /** The kernel does not document `isOpenRequest`. So it is tried on INIT, which `answer` ends at once. */
+  /** Tries the undocumented `isOpenRequest` on INIT, which `answer` ends at once. */
   #probe(unique: number, answer: () => void): void {
     this.#awaitsProbe = false;
     const wasOpen = isOpenRequest(this.#device, unique);

@@ -164,7 +164,7 @@ export interface KernelControl {
    * descriptor and a working directory use an inode without opening it.
    */
   evict(inos: readonly Ino[]): Promise<void>;
-  /** Whether the kernel seems to have the inode from an earlier worker. Certain for its open files. */
+  /** Whether the kernel seems to have the inode from an earlier worker. Certain for open files. */
   isInherited?(ino: Ino): boolean;
   /** Asks the kernel whether it still references such an inode, which must be a deleted one. */
   holdsInherited?(ino: Ino): boolean;

@@ -14,7 +14,7 @@ const O_PATH = 0o10000000;
 /** Several buffers of readdir(3). */
 const NAMES = Array.from({ length: 300 }, (_, at) => String(at).padStart(200, '0'));
 
-/** Gets one directory on two mounts. At `yield`, a snapshot is taken or the first mount's worker is killed. */
+/** Gets one directory on two mounts. It yields for a snapshot, and for kills of the first. */
 type Case = (here: string, there: string) => AsyncGenerator<'snapshot' | 'kill', void>;
 
 function readAt(fd: number): string {

@@ -6,8 +6,8 @@ import type { HandlerContext, Request } from './handler.ts';
 /** The checks that the mount repeats, because the kernel may have used old rights. */
 
 /**
- * Root passes all checks. A file system with `access` makes them itself. An inherited call has passed
- * them, and its own effect may have taken its rights.
+ * Root passes all checks. A file system with `access` makes them itself. An inherited call has
+ * passed them, and its own effect may have taken its rights.
  */
 const isExempt = ({ ctx }: Request, { fileSystem }: HandlerContext): boolean =>
   ctx.caller.uid === 0 || fileSystem.access !== undefined || ctx.call?.isInherited === true;

@@ -14,8 +14,9 @@ const set =
   (wait: boolean): Handler =>
   async ({ ctx, ino, body }, { fileSystem, grown, resumed }) => {
     const { handle, request } = decodeLock(body);
-    if (resumed?.isDone === false && request.type !== 'unlock')
+    if (resumed?.isDone === false && request.type !== 'unlock') {
       await interruptible(resumed.done(), ctx.signal);
+    }
     await fileSystem.setlk(ctx, ino, handle, request, wait);
     if (request.type !== 'unlock') await grown.locked(ctx, ino, handle);
     return { message: encodeEmpty() };

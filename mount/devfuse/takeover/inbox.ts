@@ -28,7 +28,7 @@ class KeptRequest implements ReadRequest {
 const isSmall = ({ bytes }: KeptRequest): boolean => bytes.length <= COPIED_REQUEST_BYTES_MAX;
 
 /**
- * Keeps each request in shared memory until its reply. The kernel itself copies it there, so no kill
+ * Keeps each request in shared memory until its reply. The kernel copies it there, so no kill
  * falls between reading and recording. A small request moves into the intent log if its buffer is
  * needed. Most have their reply before that. See docs/internals/takeover.md.
  */

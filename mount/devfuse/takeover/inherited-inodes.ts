@@ -42,7 +42,7 @@ export class InheritedInodes {
     this.#open = new Set(this.files.map(({ ino }) => ino));
   }
 
-  /** Whether the kernel has the inode from an earlier worker. Certain only if it is open or pinned. */
+  /** Whether the kernel has the inode from an earlier worker. Certain if open or pinned. */
   has(ino: number): boolean {
     if (this.#inherited === undefined) return false;
     return this.#inherited.has(ino) || this.#open.has(ino) || this.#pinned.has(ino);
@@ -62,7 +62,7 @@ export class InheritedInodes {
     return this.#pinned.has(ino);
   }
 
-  /** The inodes that the kernel may use although this worker has counted no lookup, then `counted`. */
+  /** The inodes that the kernel may use without a lookup in this worker, then `counted`. */
   *before(counted: Iterable<Ino>): Generator<Ino, void> {
     yield* this.#open as Set<Ino>;
     for (const { ino } of this.#pinned.values()) yield ino as Ino;

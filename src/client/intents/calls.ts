@@ -91,5 +91,5 @@ export class Calls {
   }
 }
 
-/** For a side effect of a request that may run twice. Its result must not pass for the request's. */
+/** For a side effect that may run twice. Its result must not pass for the request's. */
 export const withoutCall = ({ caller, signal }: OpContext): OpContext => ({ caller, signal });

@@ -8,7 +8,7 @@ export async function killWorker(directory: string): Promise<void> {
   await until('the worker is dead', () => !isAlive(pid));
 }
 
-/** Kills each worker after one or two seconds of service. The result stops that, and counts the kills. */
+/** Kills each worker after one or two seconds. The result stops that, and counts the kills. */
 export function keepKillingWorkers(directory: string): () => Promise<number> {
   let isStopped = false;
   const running = (async () => {

@@ -77,7 +77,7 @@ export class PastHandles {
     return this.#inodes.has(handle) ? undefined : this.#records.get(handle)?.names;
   }
 
-  /** A listing may go on at `cookie`. The past does not change, so it has the same cookies again. */
+  /** A listing may go on at `cookie`. The past does not change, so its cookies are the same. */
   async opened(ctx: OpContext, handle: FileHandle, cookie = 0): Promise<Opened> {
     const open = this.#inodes.get(handle);
     if (open === undefined) throw new FsError('EBADF');

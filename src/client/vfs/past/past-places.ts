@@ -71,7 +71,7 @@ export class PastPlaces implements PastUse {
     return places.sort((a, b) => a.usedMs - b.usedMs);
   }
 
-  /** To be called after a change, before its reply. A repeated request counts a reference too many. */
+  /** To be called before the reply. A repeated request counts a reference too many. */
   record(place: Place): void {
     const owned = this.#table && this.#numbers.ownedBy(place);
     if (this.#table === undefined || owned === undefined) return;

@@ -166,8 +166,9 @@ export class Rights {
   }
 
   #requireOwner({ uid }: Attr): void {
-    if (!this.#isAdmitted && uid !== this.#user.uid)
+    if (!this.#isAdmitted && uid !== this.#user.uid) {
       throw new FsError('EPERM', 'the caller is not the owner');
+    }
   }
 
   async #requireWriter(attr: Attr): Promise<void> {

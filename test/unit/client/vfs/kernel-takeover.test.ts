@@ -63,7 +63,7 @@ async function walk(files: FileSystem, path: string, ctx = ROOT): Promise<Ino> {
   return ino;
 }
 
-/** Each request is killed before its reply, and after it. The kernel takes only a part of each reply. */
+/** A kill comes before and after each reply. The kernel takes only a part of each reply. */
 async function* listUnderKills(workers: Workers<FileSystem>, ino: Ino): AsyncGenerator<string> {
   const handle = await workers.current.opendir(ROOT, ino);
   for (let cookie: number | undefined = 0; cookie !== undefined; ) {

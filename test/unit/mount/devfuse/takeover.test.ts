@@ -17,7 +17,7 @@ import { WorkerMemory } from '../../../support/mount/worker-memory.ts';
 const timers = new VirtualTimers();
 const failure = (code: string): Error => Object.assign(new Error(code), { code });
 
-/** A kernel that sends only INIT. `codes` are its errors for the probe, before and after the reply. */
+/** A kernel that sends only INIT. `codes` answer the probe, before and after the reply. */
 function connect(memory: WorkerMemory, codes = ['EINVAL', 'ENOENT'], unique = 2): Connection {
   let replies = 0;
   const device: Device = {
