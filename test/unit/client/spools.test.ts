@@ -46,9 +46,9 @@ function compare(name: string, spool: Spool, mounts: number, ratioMax: number): 
 
 describe('the time of a spool, against plain commits', () => {
   // These runs last less than a second, and pay for the first slices.
-  compare('synced files', ONE_DIRECTORY, 4, 1.15);
-  compare('synced maildir', MAILDIR, 4, 1.2);
-  compare('synced queue', { ...MAILDIR, take }, 4, 1.15);
+  compare('synced files', ONE_DIRECTORY, 4, 1.07);
+  compare('synced maildir', MAILDIR, 4, 1.07);
+  compare('synced queue', { ...MAILDIR, take }, 4, 1.07);
 
   compare('synced maildir', MAILDIR, 2, 0.7);
   compare('synced maildir with links', LINKED_MAILDIR, 2, 0.7);

@@ -234,6 +234,7 @@ export class Contention {
       const writer = this.#used(unit, session);
       if (isBatch) writer.changes += made;
       if (changes.edits.entries.some(({ parent }) => parent === ino)) unit.hasEntries = true;
+      if (isStall && this.#view.isAwaited(ino)) guardOf(unit).beginWithHolder();
       const charge = getOrInsert(charges, guardOf(unit), () => ({ uses: 0, writers: 1 }));
       charge.uses += made;
       // Writers that take locks wait for each other without slices too.

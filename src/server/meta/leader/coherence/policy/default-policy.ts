@@ -43,6 +43,8 @@ export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): Coher
     wantsSlice: (session, unit) => contention.wantsSlice(session, unit),
     furtherUnits: (session, needed) => contention.furtherUnits(session, needed),
     sliceMs: (units, handOverMs) => {
+      // Requests can outlast the slices. Their sessions would then wait for nothing.
+      if (units.every((unit) => contention.hasStalled(unit))) return 0;
       const others = Math.max(1, ...units.map((unit) => contention.members(unit).length - 1));
       const shareMs = Math.max(SLICE_MS_MIN, ROUND_MS / others);
       const wantedMs = Math.max(shareMs, SLICE_HAND_OVERS * handOverMs);

@@ -45,6 +45,11 @@ export class ThrashingGuard {
     this.#counts.uses += uses;
   }
 
+  /** Members wait for a holder that stalls. Its delegation counts as the first slice. */
+  beginWithHolder(): void {
+    if (this.#counts.slices === 0) this.sliceBegan();
+  }
+
   /** `add` for a stall. It costs a use for each of the `writers` that waits. */
   addStall(writers: number, uses: number): void {
     this.add(Math.max(1, (writers - 1) / USES_PER_ENTRY_MIN), uses);
@@ -53,9 +58,9 @@ export class ThrashingGuard {
     if (this.#counts.lostUses >= LOST_USES_MAX && this.#thrashes) this.#judge();
   }
 
-  /** Forgets slices that have lacked a unit. It delays each judgement only once. */
+  /** Forgets slices that have lacked a unit, but not their stalls. It works once per judgement. */
   restart(): void {
-    if (this.#mayRestart) this.#counts = noCounts();
+    if (this.#mayRestart) this.#counts = { ...noCounts(), lostUses: this.#counts.lostUses };
     this.#mayRestart = false;
   }
 
