@@ -68,7 +68,7 @@ export class ReadAhead {
       return undefined;
     }
     run.windowBlocks = Math.min(blocksMax, Math.max(2, run.windowBlocks * 2));
-    const from = Math.max(run.fetchedTo, run.to);
+    const from = Math.max(run.fetchedTo, this.#windowStart(run));
     const to = run.to + run.windowBlocks * this.#blockSizeBytes;
     if (to <= from) return undefined;
     run.fetchedTo = to;
@@ -94,6 +94,11 @@ export class ReadAhead {
     const run = known ?? { from, to, requests: 0, bytes: 0, windowBlocks: 0, fetchedTo: 0 };
     if (this.#runs.unshift(run) > RUNS_MAX) this.#runs.pop();
     return run;
+  }
+
+  /** An inner run has fetched a part of its present block. The whole block would bring it again. */
+  #windowStart({ from, to }: Run): number {
+    return from === 0 ? to : Math.ceil(to / this.#blockSizeBytes) * this.#blockSizeBytes;
   }
 
   #windowBlocksMax(run: Run): number {

@@ -42,6 +42,12 @@ describe('ReadAhead', () => {
     assert.equal(widest, 8 * BLOCK);
   });
 
+  it('does not fetch the block again in which a run inside a file gets its first window', () => {
+    const readAhead = alone(BLOCK, 8);
+    const windows = Array.from({ length: 50 }, (_, i) => readAhead.observe(100_010 + 20 * i, 20));
+    assert.equal(windows.find((window) => window !== undefined)!.from % BLOCK, 0);
+  });
+
   it('follows each of several threads that share a handle', () => {
     const readAhead = alone(BLOCK, 8);
     const starts = [0, 10_000, 20_000, 30_000];
