@@ -30,7 +30,7 @@ const DEFAULTS = {
 /** With more, short pauses would add up to the end of a delegation. */
 const KILLS_IN_A_ROW_MAX = 5;
 /** An idle mount without open files has no record of another kind. */
-const LASTING = ['SESSION', 'WINDOW', 'STRANDED', 'SWAP', 'LOSSES', 'LOST_TENURES'];
+const LASTING = ['SESSION', 'WINDOW', 'STRANDED', 'SWAP', 'LOSSES', 'LOST_TENURES', 'COOKIES'];
 
 /** The programs of `ProgramsRun`, and a loner on each mount. The workers of all mounts but the first are killed. */
 class TakeoverRun extends ProgramsRun {

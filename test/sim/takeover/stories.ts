@@ -151,14 +151,14 @@ export const STORIES = {
       await log.append(' 2');
       await log.fsync();
       await s.put('theirs', 'x', s.other.vfs);
-      await log.append(LARGE);
+      await log.append(LARGE.toUpperCase());
       await log.truncate(9);
       await s.rename('theirs', 'taken');
       await log.append(' 3');
       await log.close();
     },
     seen: [],
-    files: { draft: 'old', old: LARGE, log: 'log 1 2la 3', taken: 'x' },
+    files: { draft: 'old', old: LARGE, log: 'log 1 2LA 3', taken: 'x' },
   },
   'a lock under a delegation': {
     async play(s) {
