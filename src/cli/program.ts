@@ -31,6 +31,7 @@ import { addSync } from './usage/sync.ts';
 import { addTier } from './usage/tier.ts';
 import { addUp } from './usage/up.ts';
 import { addVersion } from './usage/version.ts';
+import { addCsi, addVolume } from './usage/volume.ts';
 import { addWatch } from './usage/watch.ts';
 
 /** As if SIGPIPE had ended the process, like other programs in a pipeline. */
@@ -83,6 +84,8 @@ export function program(): Command {
   addKey(root);
   addClient(root);
   addMcp(root, version);
+  addVolume(root);
+  addCsi(root);
   addVersion(root, version);
   addCompletion(root);
   groupCommands(root);

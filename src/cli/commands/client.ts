@@ -19,10 +19,10 @@ interface ClientFlags extends ClusterFlags, RightsFlags {
 }
 
 /**
- * Adds a client, or replaces its key, and prints the key. The client keeps each right that no flag
+ * Adds a client, or replaces its key, and returns the key. The client keeps each right that no flag
  * names. Throws CliError.
  */
-export async function runClientAdd(name: string, flags: ClientFlags): Promise<void> {
+export async function addClientKey(name: string, flags: ClientFlags): Promise<string> {
   const { clusterKey, contentKey } = clusterKeyInUse();
   const key = issueClientKey(clusterKey, name, Date.now());
   const rightsIn = (clients: readonly ClientState[]): ClientState['rights'] =>
@@ -33,7 +33,11 @@ export async function runClientAdd(name: string, flags: ClientFlags): Promise<vo
   const granted = rightsIn(await change(flags, { $case: 'add', value }));
   process.stderr.write(`ringfs: ${rightsNotice(name, { before, wanted, granted })}\n`);
   const file = `${formatClientKey(key)}${contentKey === undefined ? '' : `${contentKey}\n`}`;
-  printSecret(flags.token === true ? `${clusterKey.tokenOf(key.principal)}\n` : file);
+  return flags.token === true ? `${clusterKey.tokenOf(key.principal)}\n` : file;
+}
+
+export async function runClientAdd(name: string, flags: ClientFlags): Promise<void> {
+  printSecret(await addClientKey(name, flags));
 }
 
 export async function runClientRevoke(name: string, flags: ClientFlags): Promise<void> {

@@ -15,7 +15,7 @@ const STDOUT = 1;
 const newKey = (): string => `${formatClusterKey(systemRandom.bytes(SECRET_BYTES))}\n`;
 
 /** `encrypt`: with a content key. */
-const newKeyFile = (encrypt: boolean): string =>
+export const newKeyFile = (encrypt: boolean): string =>
   encrypt ? `${newKey()}${formatContentKey(systemRandom.bytes(SECRET_BYTES))}\n` : newKey();
 
 /** Prints a secret. If standard output is a file, only its owner keeps access to it. */

@@ -39,7 +39,7 @@ export function withCommandFirst(root: Command, args: readonly string[]): string
 }
 
 /** These have further sources of a key, or go on without one. They choose by themselves. */
-const CHOOSING_ITSELF: readonly string[] = ['server', 'mount', 'debug'];
+const CHOOSING_ITSELF: readonly string[] = ['server', 'mount', 'keeper', 'debug'];
 
 export const getsChosenCluster = (command: Command): boolean =>
   has(command, '--key') && !CHOOSING_ITSELF.includes(command.name());

@@ -19,6 +19,8 @@ export const commands = {
   clusterChange: () => import('../commands/cluster-change.ts'),
   completion: () => import('../commands/completion.ts'),
   cp: () => import('../commands/files/cp.ts'),
+  csi: () => import('../commands/volumes/csi.ts'),
+  csiKeys: () => import('../commands/volumes/keys.ts'),
   debug: () => import('../commands/debug/debug.ts'),
   diff: () => import('../commands/history/diff.ts'),
   doctor: () => import('../commands/doctor/doctor.ts'),
@@ -64,6 +66,8 @@ export const commands = {
   sync: () => import('../commands/sync.ts'),
   umount: () => import('../commands/umount.ts'),
   up: () => import('../commands/up.ts'),
+  volume: () => import('../commands/volumes/volume.ts'),
+  volumePlugin: () => import('../commands/volumes/plugin.ts'),
   watch: () => import('../commands/files/watch.ts'),
   warmup: () => import('../commands/warmup.ts'),
 };

@@ -20,6 +20,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   ],
   'The past:': ['history', 'diff', 'undelete', 'restore', 'clone', 'snapshot', 'retention', 'purge'],
   'Folders and other programs:': ['sync', 'conflicts', 'mcp'],
+  'Containers:': ['volume', 'csi'],
   'Watch and diagnose:': ['status', 'top', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
   'Run a cluster:': ['server', 'cluster', 'node', 'disk', 'tier', 'key', 'client', 'quota'],
   'Against disasters:': ['backup', 'mirror'],

@@ -14,6 +14,7 @@ export const hasFlag = (command: Command, flag: string): boolean =>
 export function requiredWords(command: Command, word = 'x'): string[] {
   const values: Readonly<Record<string, string>> = {
     member: 'x=127.0.0.1:1',
+    addresses: '127.0.0.1:1',
     shell: 'bash',
     id: 'x',
     name: 'x',

@@ -15,6 +15,8 @@ const ONLY_DATA = ['up', 'down', 'migrate', 'meta load', 'meta check', 'meta rec
 /** These work on local files or on a mount point. All others must take all three options. */
 const NO_CLUSTER = [
   ...['umount', 'warmup', 'profile', 'conflicts', 'key new', 'key rotate', 'key for-servers', 'disk add'],
+  // The key of the last one is in a Secret of Kubernetes.
+  ...['volume plugin', 'csi node', 'csi keys'],
   ...['version', 'completion', 'complete'],
 ];
 

@@ -1,0 +1,117 @@
+/** The processes of the CSI driver. Each runs until `stopped`, and throws CliError. */
+import path from 'node:path';
+import { ownUid } from '../../../../mount/user-folder.ts';
+import { deferred } from '../../../base/async.ts';
+import { keyFileInUse } from '../../../daemon/keys.ts';
+import { ControllerService, NodeService } from '../../../gen/ringfs/kubernetes/csi.ts';
+import { RegistrationService } from '../../../gen/ringfs/kubernetes/registration.ts';
+import { CliError, usageError } from '../../../text/cli-error.ts';
+import { CsiController } from '../../../volumes/csi/controller.ts';
+import { csiServer, registration } from '../../../volumes/csi/identity.ts';
+import { CsiNode } from '../../../volumes/csi/node.ts';
+import { podApi } from '../../../volumes/kubernetes/api.ts';
+import { FullClaims } from '../../../volumes/kubernetes/full-claims.ts';
+import { MountRunner, mountProblem } from '../../../volumes/node/mount-runner.ts';
+import { NodeMount } from '../../../volumes/node/node-mount.ts';
+import { SpareHolder } from '../../../volumes/node/spare-holder.ts';
+import { repeat } from '../../../volumes/repeat.ts';
+import { VolumeClient } from '../../../volumes/volume-client.ts';
+import { type ChosenCluster, chosenCluster } from '../../chosen-cluster.ts';
+import { findServers } from '../../find-servers.ts';
+import { describeMount } from '../../local-mounts.ts';
+import { driverLogger, mountPointOf, serving } from './serving.ts';
+
+interface DriverFlags {
+  readonly socket: string;
+  readonly name: string;
+  readonly root: string;
+}
+
+interface NodeFlags extends DriverFlags {
+  readonly reach: string;
+  readonly nodeId: string;
+  readonly hold: number;
+}
+
+const QUOTA_INTERVAL_MS = 30_000;
+const HOLDER_INTERVAL_MS = 500;
+
+function requireRoot(): void {
+  if (ownUid() !== 0) throw new CliError('only root can mount volumes', 'run this in a privileged container');
+}
+
+export async function runController(
+  flags: DriverFlags & ChosenCluster & { readonly events?: boolean },
+  stopped: Promise<string>,
+): Promise<void> {
+  const { socket, name, root, events } = flags;
+  const servers = findServers(flags).map(({ address }) => address);
+  const logger = driverLogger();
+  const claims = events === true ? new FullClaims(podApi(), root) : undefined;
+  await using client = new VolumeClient(async () => ({ servers, keyFile: keyFileInUse(), root }));
+  using _server = await serving(
+    csiServer(name, logger).add(ControllerService, new CsiController(client, logger)),
+    socket,
+  );
+  using _sweeper = client.sweeping(logger);
+  using _watcher =
+    claims &&
+    repeat({ logger, what: 'looking for full volumes', intervalMs: QUOTA_INTERVAL_MS }, async () =>
+      claims.check(await client.use((_, { quotas }) => quotas.list()), performance.now()),
+    );
+  await stopped;
+}
+
+export async function runNode(directory: string, flags: NodeFlags, stopped: Promise<string>): Promise<void> {
+  const { socket, name, root, reach, nodeId, hold } = flags;
+  if (path.relative(reach, root).split('/')[0] === '..')
+    throw usageError(`--root ${root} is outside of --reach ${reach}`);
+  requireRoot();
+  const logger = driverLogger();
+  const mountPoint = mountPointOf(directory);
+  const advice = (): string =>
+    mountProblem(mountPoint) ??
+    `see kubectl describe for RingFS's mount pod on ${nodeId}, and for its keys pod`;
+  const mount = new NodeMount({ logger, describe: describeMount, advice }, { mountPoint, reach, root });
+  const holder = new SpareHolder(logger, mountPoint, hold * 1000);
+  // Kubernetes takes the socket as the sign that the other pod may go. A failure is logged below.
+  await holder.poll().catch(() => {});
+  using _holder = repeat({ logger, what: 'holding the mount', intervalMs: HOLDER_INTERVAL_MS }, () =>
+    holder.poll(),
+  );
+  const refused = deferred<string>();
+  const server = csiServer(name, logger)
+    .add(NodeService, new CsiNode(mount, nodeId))
+    .add(RegistrationService, registration(name, refused.resolve));
+  using _server = await serving(server, socket);
+  // A new socket makes the kubelet try again.
+  const reason = await Promise.race([refused.promise, stopped.then(() => undefined)]);
+  if (reason !== undefined) throw new CliError(`the kubelet refuses the driver: ${reason}`);
+}
+
+export async function runKeeper(
+  directory: string,
+  { options, stateFile, ...named }: ChosenCluster & { readonly options?: string; readonly stateFile: string },
+  stopped: Promise<string>,
+): Promise<void> {
+  requireRoot();
+  const cluster = await chosenCluster(named);
+  const source = findServers(cluster)
+    .map(({ address }) => address)
+    .join(',');
+  const runner = new MountRunner(driverLogger(), {
+    source,
+    keyFile: cluster.key,
+    mountPoint: mountPointOf(directory),
+    options,
+    stateFile,
+  });
+  await Promise.race([runner.run(), stopped]).catch((error: Error) => {
+    throw new CliError(`cannot run the mount: ${error.message}`);
+  });
+  if (await runner.stop()) return;
+  throw new CliError(
+    'not all written data is stored',
+    'keep this node running; its next mount stores what is pending',
+  );
+}

@@ -1,0 +1,85 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { askForClients } from '../../../admin/cluster-client.ts';
+import { useAdministratorKeys } from '../../../daemon/keys.ts';
+import { parseClientKey } from '../../../io/tls/client-key.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { podApi } from '../../../volumes/kubernetes/api.ts';
+import { KeySecret } from '../../../volumes/kubernetes/key-secret.ts';
+import { digest } from '../../../volumes/layout.ts';
+import { VolumeClient, type VolumePlace } from '../../../volumes/volume-client.ts';
+import { asVolumeError } from '../../../volumes/volume-error.ts';
+import { addClientKey } from '../client.ts';
+import { type ClusterFlags, clientOf } from '../cluster.ts';
+import { newKeyFile } from '../key.ts';
+
+interface KeysFlags {
+  readonly clusterSecret: string;
+  readonly nodeSecret: string;
+  readonly newCluster?: boolean;
+  readonly reach: string;
+}
+
+/** New servers start meanwhile. After this time the pod fails, and so shows the reason. */
+const WAIT_SECONDS_MAX = 60;
+
+/** Makes the missing keys of an installation, and checks the others. Throws CliError. */
+export async function runKeys(servers: readonly string[], flags: KeysFlags): Promise<void> {
+  const api = podApi();
+  const ofCluster = new KeySecret(api, flags.clusterSecret, 'cluster.key');
+  const ofNodes = new KeySecret(api, flags.nodeSecret, 'node.key');
+  const nodeKey = await ofNodes.read();
+  // A node key shows that the cluster has had a key. A new one would lock all mounts out.
+  if (flags.newCluster === true && nodeKey === undefined && (await ofCluster.read()) === undefined) {
+    await ofCluster.create(newKeyFile(false));
+  }
+  const clusterKey = await ofCluster.read();
+  if (clusterKey === undefined)
+    throw new CliError(`the Secret ${flags.clusterSecret} is missing`, ofCluster.advice);
+  const keyFile = path.join(mkdtempSync(path.join(tmpdir(), 'ringfs-')), 'cluster.key');
+  try {
+    writeFileSync(keyFile, clusterKey, { mode: 0o600 });
+    useAdministratorKeys(keyFile);
+    await makeRoot({ servers, keyFile, root: flags.reach });
+    const cluster = { servers, timeout: WAIT_SECONDS_MAX };
+    // Several Kubernetes clusters can share one RingFS.
+    const name = `kubernetes-${digest(`${api.authority}${api.namespace}/${flags.nodeSecret}`, 12)}`;
+    if (nodeKey === undefined)
+      await ofNodes.create(await addClientKey(name, { ...cluster, path: flags.reach }));
+    else await checkNodeKey(nodeKey.toString(), cluster, flags);
+  } finally {
+    rmSync(path.dirname(keyFile), { recursive: true });
+  }
+  process.stdout.write(`the keys are in the Secrets ${flags.clusterSecret} and ${flags.nodeSecret}\n`);
+}
+
+async function makeRoot(place: VolumePlace): Promise<void> {
+  await using client = new VolumeClient(async () => place);
+  const endMs = performance.now() + WAIT_SECONDS_MAX * 1000;
+  for (;;) {
+    const error = await client
+      .use((_, tree) => tree.mkdir(place.root, { parents: true }))
+      .catch(asVolumeError);
+    if (error === undefined) return;
+    if (error.code !== 'UNAVAILABLE' || performance.now() > endMs) throw new CliError(error.message);
+    await sleep(1000);
+  }
+}
+
+async function checkNodeKey(
+  key: string,
+  cluster: ClusterFlags,
+  { nodeSecret, reach }: KeysFlags,
+): Promise<void> {
+  const { keyId } = parseClientKey(key).principal;
+  const own = (await askForClients(clientOf(cluster), undefined)).find(
+    ({ rights }) => rights?.keyId === keyId,
+  );
+  const reached = own?.rights?.subtree?.path ?? '/';
+  if (own !== undefined && reached === path.resolve(reach)) return;
+  const problem =
+    own === undefined ? 'is revoked, or of another cluster' : `is for ${reached}, not for ${reach}`;
+  throw new CliError(`the key in the Secret ${nodeSecret} ${problem}`, 'delete that Secret to get a new key');
+}

@@ -1,0 +1,86 @@
+import { keyFileInUse } from '../../../daemon/keys.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { type DryRunFlags, didOrWould, dryRunJson } from '../../../text/dry-run.ts';
+import { formatBytes, printJson, table } from '../../../text/output.ts';
+import { printable } from '../../../text/terminal-text.ts';
+import { VolumeClient } from '../../../volumes/volume-client.ts';
+import { asVolumeError } from '../../../volumes/volume-error.ts';
+import type { Volume, Volumes } from '../../../volumes/volumes.ts';
+import { findServers } from '../../find-servers.ts';
+import type { FileFlags } from '../files/session.ts';
+
+interface VolumeFlags extends FileFlags, DryRunFlags {
+  readonly root: string;
+  readonly deleted?: boolean;
+}
+
+type Listed = Volume & { readonly deleted?: string };
+
+/** Throws CliError. */
+async function withVolumes<T>(flags: VolumeFlags, work: (volumes: Volumes) => Promise<T>): Promise<T> {
+  const servers = findServers(flags).map(({ address }) => address);
+  await using client = new VolumeClient(
+    async () => ({ servers, keyFile: keyFileInUse(), root: flags.root }),
+    flags.timeout * 1000,
+  );
+  return await client.use(work).catch((error: unknown) => {
+    throw new CliError(asVolumeError(error).message);
+  });
+}
+
+const jsonOf = ({ version: _version, id: _id, options: _options, ...shown }: Listed): object => shown;
+
+async function deletedOf(volumes: Volumes): Promise<Listed[]> {
+  const listed: Listed[] = [];
+  for (const { record, directory, deletedMs } of await volumes.trash.list()) {
+    listed.push({
+      ...(await volumes.describe(record, directory)),
+      deleted: new Date(deletedMs).toISOString(),
+    });
+  }
+  return listed;
+}
+
+export async function runList(flags: VolumeFlags): Promise<void> {
+  const problems: string[] = [];
+  const listed = await withVolumes<Listed[]>(flags, (volumes) =>
+    flags.deleted === true ? deletedOf(volumes) : volumes.list(({ message }) => problems.push(message)),
+  );
+  const head = ['handle', 'claim', 'used', 'size', flags.deleted === true ? 'deleted' : 'created'];
+  const rows = listed.map(({ handle, claim = '-', usedBytes, bytes, created, deleted = created }) => [
+    handle,
+    claim,
+    formatBytes(usedBytes),
+    bytes === null ? '-' : formatBytes(bytes),
+    deleted,
+  ]);
+  if (flags.json === true) printJson({ volumes: listed.map(jsonOf) });
+  else process.stdout.write(`${table(head, rows)}\n`);
+  if (problems.length > 0) throw new CliError('the list is incomplete', problems.join('\n  '));
+}
+
+function print(flags: VolumeFlags, volume: Volume, verb: string): void {
+  if (flags.json === true) printJson({ ...jsonOf(volume), ...dryRunJson(flags) });
+  else process.stdout.write(`${verb} ${printable(volume.name)}, with the handle ${volume.handle}\n`);
+}
+
+export function runUndelete(wanted: string, flags: VolumeFlags): Promise<void> {
+  return withVolumes(flags, async (volumes) => {
+    const deleted = await volumes.trash.find(wanted);
+    await volumes.trash.undelete(deleted, flags);
+    const volume = await volumes.describe(
+      deleted.record,
+      flags.dryRun === true ? deleted.directory : undefined,
+    );
+    print(flags, volume, didOrWould(flags, 'brought back', 'bring back'));
+  });
+}
+
+export function runDiscard(wanted: string, flags: VolumeFlags): Promise<void> {
+  return withVolumes(flags, async (volumes) => {
+    const { record, directory } = await volumes.trash.find(wanted);
+    const volume = await volumes.describe(record, directory);
+    if (flags.dryRun !== true) await volumes.trash.discard(directory);
+    print(flags, volume, didOrWould(flags, 'removed', 'remove'));
+  });
+}

@@ -1,0 +1,104 @@
+import { hostname } from 'node:os';
+import { type Command, InvalidArgumentError, Option } from 'commander';
+import { parseDuration } from '../../text/duration.ts';
+import { parseAddresses, parseTreeFolder } from '../../text/values.ts';
+import { askingLeader, commands, lazily, mountOptions, ofCluster, servers, stopSignal } from './common.ts';
+import { dryRun } from './guards.ts';
+
+const VOLUME_HELP = `
+Kubernetes and Docker create and delete volumes. A deleted volume is kept for a day.
+
+Examples:
+  ringfs volume list --deleted
+  ringfs volume undelete default/shared
+  ringfs volume plugin /mnt/ringfs`;
+
+const rootOption = (description = 'directory of the tree that has the volumes'): Option =>
+  new Option('--root <folder>', description)
+    .env('RINGFS_VOLUME_ROOT')
+    .argParser(parseTreeFolder)
+    .default('/volumes');
+
+const reachOption = (): Option =>
+  new Option('--reach <folder>', 'directory of the tree that the mounts of nodes show')
+    .argParser(parseTreeFolder)
+    .default('/');
+
+function parseDriverName(text: string): string {
+  if (/^[a-z0-9]([a-z0-9.-]{0,61}[a-z0-9])?$/.test(text)) return text;
+  throw new InvalidArgumentError('Write a domain name of up to 63 characters, such as csi.ringfs.');
+}
+
+export function addVolume(root: Command): void {
+  const volume = root
+    .command('volume')
+    .description('volumes of containers: list, undelete, discard, and the plugin for Docker')
+    .addHelpText('after', VOLUME_HELP);
+  const add = (name: string): Command =>
+    askingLeader(volume.command(name), 'give up when no server answers for this time').addOption(
+      rootOption(),
+    );
+  const ofDeleted = (name: string): Command =>
+    add(name)
+      .argument('<volume>', 'its name, its handle, or NAMESPACE/NAME of its claim')
+      .addOption(dryRun());
+  add('list')
+    .description('show the volumes with their usage')
+    .option('--deleted', 'show those that can be brought back')
+    .action(lazily(commands.volume, (module) => module.runList));
+  ofDeleted('undelete')
+    .description('bring a deleted volume back')
+    .action(lazily(commands.volume, (module) => module.runUndelete));
+  ofDeleted('discard')
+    .description('remove the files of a deleted volume now')
+    .action(lazily(commands.volume, (module) => module.runDiscard));
+  volume
+    .command('plugin')
+    .description('serve volumes to the Docker engine of this machine')
+    .argument('<directory>', 'a mount of RingFS; the plugin uses its servers and its key')
+    .addOption(rootOption('directory that has the volumes, from the top of the mount'))
+    .option('--socket <file>', 'its name is the name of the driver', '/run/docker/plugins/ringfs.sock')
+    .action(async (directory, flags) =>
+      (await commands.volumePlugin()).runPlugin(directory, flags, stopSignal()),
+    );
+}
+
+export function addCsi(root: Command): void {
+  const csi = root
+    .command('csi')
+    .description('the processes of the driver for Kubernetes, which the Helm chart runs');
+  const serving = (name: string): Command =>
+    csi
+      .command(name)
+      .requiredOption('--socket <file>', 'Unix socket to serve')
+      .option('--name <name>', 'name of the driver', parseDriverName, 'csi.ringfs')
+      .addOption(rootOption());
+  ofCluster(serving('controller').addOption(servers()))
+    .description('create, expand and delete volumes and their snapshots')
+    .option('--events', 'warn the claims of full volumes; only in a pod')
+    .action(async (flags) => (await commands.csi()).runController(flags, stopSignal()));
+  serving('node')
+    .description('give pods their volumes, from the mount of this node')
+    .argument('<directory>', 'that mount')
+    .addOption(reachOption())
+    .option('--node-id <name>', 'name of this node (default: the host name)')
+    .option('--hold <duration>', 'time for which pods wait for a mount without a process', parseDuration, 120)
+    .action(async (directory, flags) =>
+      (await commands.csi()).runNode(directory, { nodeId: hostname(), ...flags }, stopSignal()),
+    );
+  ofCluster(csi.command('keeper').addOption(servers()))
+    .description('run the mount of this node, take it over from an earlier pod, and never unmount it')
+    .argument('<directory>', 'mount point')
+    .addOption(mountOptions('as for ringfs mount'))
+    .requiredOption('--state-file <file>', 'gets the word ready, or the reason against it')
+    .action(async (directory, flags) => (await commands.csi()).runKeeper(directory, flags, stopSignal()));
+  csi
+    .command('keys')
+    .description('make the Secrets with the keys, unless they exist; only in a pod')
+    .argument('<addresses>', 'metadata servers', parseAddresses)
+    .requiredOption('--cluster-secret <name>', 'Secret with the key of the cluster')
+    .requiredOption('--node-secret <name>', 'Secret with the client key of the nodes')
+    .option('--new-cluster', 'make the key of the cluster too')
+    .addOption(reachOption())
+    .action(lazily(commands.csiKeys, (module) => module.runKeys));
+}

@@ -1,0 +1,125 @@
+import { chmod, chown, realpath, stat, statfs } from 'node:fs/promises';
+import path from 'node:path';
+import { findMount, isRingfs } from '../../../mount/mount-point.ts';
+import type * as csi from '../../gen/ringfs/kubernetes/csi.ts';
+import type { UnaryHandlers } from '../../io/grpc/local-server.ts';
+import { fullness } from '../fullness.ts';
+import { BindMounts } from '../node/bind-mounts.ts';
+import type { NodeMount } from '../node/node-mount.ts';
+import { asVolumeError, invalid, VolumeError } from '../volume-error.ts';
+import { featuresOf } from './identity.ts';
+import { parseAccess, required } from './requests.ts';
+import { UnderWay } from './under-way.ts';
+
+const FEATURES = { statistics: 2, condition: 4, singlePod: 5, mountGroup: 6, health: 7 };
+const UNIT = { bytes: 1, inodes: 2 };
+const SEVERITY = { degraded: 1, inaccessible: 2 };
+/** setgid, and all rights for the group. */
+const GROUP_BITS = 0o2070;
+
+interface Examination {
+  readonly amounts: csi.Amount[];
+  readonly findings: csi.Finding[];
+}
+
+const amount = (unit: number, all: number, free: number): csi.Amount => ({
+  unit,
+  all,
+  free,
+  taken: all - free,
+});
+
+/** The path as the mount table has it. The last name is not accessed: it may be a dead mount. */
+async function resolved(target: string): Promise<string> {
+  if (!path.isAbsolute(required('target_path', target))) throw invalid(`${target} is no absolute path`);
+  const parent = path.dirname(target);
+  return path.join(await realpath(parent).catch(() => parent), path.basename(target));
+}
+
+/** Only the top directory changes, so the start of a pod does not depend on the number of files. */
+async function giveToGroup(directory: string, gid: number): Promise<void> {
+  const old = await stat(directory);
+  if (old.gid !== gid) await chown(directory, -1, gid);
+  if ((old.mode & GROUP_BITS) !== GROUP_BITS) await chmod(directory, old.mode | GROUP_BITS);
+}
+
+/** The calls of the kubelet. They need no key, because they only use the node's mount. */
+export class CsiNode implements UnaryHandlers<csi.NodeService> {
+  readonly #mount: NodeMount;
+  readonly #binds: BindMounts;
+  readonly #nodeId: string;
+  readonly #underWay = new UnderWay();
+
+  constructor(mount: NodeMount, nodeId: string) {
+    this.#mount = mount;
+    this.#binds = new BindMounts(mount);
+    this.#nodeId = nodeId;
+  }
+
+  async nodeGetCapabilities(): Promise<csi.Features> {
+    return featuresOf(FEATURES);
+  }
+
+  async nodeGetInfo(): Promise<csi.Reference> {
+    return { id: this.#nodeId };
+  }
+
+  async nodePublishVolume(request: csi.Publication): Promise<csi.Nothing> {
+    const id = required('volume_id', request.id);
+    const { gid, ...flags } = parseAccess(required('volume_capability', request.access));
+    const ro = flags.ro || request.readOnly;
+    const target = await resolved(request.target);
+    await this.#underWay.alone(target, async () => {
+      const source = await this.#mount.sourceOf(id);
+      if (gid !== undefined && !ro) await this.#mount.call(() => giveToGroup(source.directory, gid));
+      await this.#binds.publish(source, target, { ...flags, ro });
+    });
+    return {};
+  }
+
+  async nodeUnpublishVolume(request: csi.Published): Promise<csi.Nothing> {
+    required('volume_id', request.id);
+    const target = await resolved(request.target);
+    await this.#underWay.alone(target, () => this.#binds.unpublish(target));
+    return {};
+  }
+
+  async nodeGetVolumeStats({ id, target }: csi.Published): Promise<csi.Statistics> {
+    const { amounts, findings } = await this.#examine(id, required('volume_path', target));
+    return { amounts, condition: { isAbnormal: findings.length > 0, text: findings[0]?.text ?? 'ok' } };
+  }
+
+  async nodeGetVolumeHealth({ id, target }: csi.Published): Promise<csi.HealthEntry> {
+    return { health: { id, findings: (await this.#examine(id, target || undefined)).findings } };
+  }
+
+  async #examine(id: string, target: string | undefined): Promise<Examination> {
+    this.#mount.directoryOf(required('volume_id', id));
+    const bound = target === undefined ? undefined : await findMount(await resolved(path.resolve(target)));
+    if (target !== undefined && (bound === undefined || !isRingfs(bound))) {
+      throw new VolumeError('NOT_FOUND', `no volume is published at ${target}`);
+    }
+    try {
+      const { device, directory } = await this.#mount.sourceOf(id);
+      if (bound === undefined || bound.device === device) return await this.#measure(directory);
+      throw new VolumeError('UNAVAILABLE', 'the mount that this pod has was aborted', 'delete the pod');
+    } catch (thrown) {
+      const { code, message: text } = asVolumeError(thrown);
+      if (code === 'NOT_FOUND' && bound === undefined) throw thrown;
+      // The kubelet ignores an answer without amounts.
+      const amounts = [amount(UNIT.bytes, 0, 0)];
+      return { amounts, findings: [{ severity: SEVERITY.inaccessible, keyword: 'VolumeUnavailable', text }] };
+    }
+  }
+
+  async #measure(directory: string): Promise<Examination> {
+    const { bsize, blocks, bavail, files, ffree } = await this.#mount.call(() => statfs(directory));
+    const [space, inodes] = [
+      amount(UNIT.bytes, blocks * bsize, bavail * bsize),
+      amount(UNIT.inodes, files, ffree),
+    ];
+    const text = fullness({ bytes: space.all, usedBytes: space.taken, files, usedFiles: inodes.taken });
+    const findings = text === undefined ? [] : [{ severity: SEVERITY.degraded, keyword: 'VolumeFull', text }];
+    return { amounts: [space, inodes], findings };
+  }
+}

@@ -1,0 +1,139 @@
+import { readFile, realpath, stat } from 'node:fs/promises';
+import path from 'node:path';
+import type { MountDescription } from '../../../mount/inspection.ts';
+import { findMount, isRingfs, type MountEntry } from '../../../mount/mount-point.ts';
+import { raceAbort, Semaphore } from '../../base/async.ts';
+import { linkToMount } from '../../daemon/mount/mount-link.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { DATA_FOLDER, isStatic, noVolume, parseHandle, parseRecord, RECORD_FILE } from '../layout.ts';
+import { CHECK_SERVERS, invalid, VolumeError } from '../volume-error.ts';
+
+export interface NodeMountComponents {
+  readonly logger: Logger;
+  /** Undefined if no process answers for the mount. */
+  readonly describe: (mount: MountEntry) => Promise<MountDescription | undefined>;
+  /** What to do about a mount that is missing. */
+  readonly advice: () => string;
+}
+
+export interface NodeMountOptions {
+  /** Absolute, and without symbolic links. */
+  readonly mountPoint: string;
+  /** The directory of the tree that the mount shows. */
+  readonly reach: string;
+  /** The directory of the tree that has the volumes. */
+  readonly root: string;
+}
+
+/** The directory of a volume in the machine's mount. */
+export interface Source {
+  readonly directory: string;
+  /** The mount table has these two for a bind mount of the directory. */
+  readonly device: string;
+  readonly root: string;
+}
+
+/** A call into a stalled mount keeps one of the 16 threads of the pool. */
+const CALLS_AT_ONCE = 8;
+const ANSWER_MS_MAX = 20_000;
+
+/** The one mount from which a machine serves all volumes. The methods throw VolumeError. */
+export class NodeMount {
+  readonly mountPoint: string;
+  readonly #c: NodeMountComponents;
+  readonly #options: NodeMountOptions;
+  readonly #calls = new Semaphore(CALLS_AT_ONCE);
+
+  constructor(components: NodeMountComponents, options: NodeMountOptions) {
+    this.#c = components;
+    this.#options = options;
+    this.mountPoint = options.mountPoint;
+  }
+
+  /** Throws unless a process serves the mount. */
+  async served(): Promise<{ readonly entry: MountEntry; readonly told: MountDescription }> {
+    const entry = await findMount(this.mountPoint);
+    const told = entry !== undefined && isRingfs(entry) ? await this.#c.describe(entry) : undefined;
+    if (entry !== undefined && told !== undefined) return { entry, told };
+    throw new VolumeError('UNAVAILABLE', `no RingFS mount answers at ${this.mountPoint}`, this.#c.advice());
+  }
+
+  /** Runs system calls on the mount. Slowness only fails the request, and changes nothing. */
+  async call<T>(work: () => Promise<T>): Promise<T> {
+    const signal = AbortSignal.timeout(ANSWER_MS_MAX);
+    const inTime = <R>(promise: Promise<R>): Promise<R> =>
+      raceAbort(promise, signal, () => new Error('it does not answer'));
+    try {
+      await this.#calls.acquire(1, inTime);
+      return await inTime(work().finally(() => this.#calls.release()));
+    } catch (error) {
+      if (error instanceof VolumeError) throw error;
+      const { problem = (error as Error).message } = (await this.served()).told;
+      throw new VolumeError(
+        'UNAVAILABLE',
+        `the RingFS mount fails: ${problem}`,
+        `${CHECK_SERVERS} with a valid key`,
+      );
+    }
+  }
+
+  /** Where a volume is, or would be. Does not access the mount. */
+  directoryOf(handle: string): string {
+    const { root, reach } = this.#options;
+    const folder = parseHandle(handle)?.folder;
+    if (folder === undefined && !isStatic(handle)) {
+      throw new VolumeError(
+        'NOT_FOUND',
+        `${handle} is no handle of a volume`,
+        'a static volume needs a path that begins with /',
+      );
+    }
+    const below = path.relative(reach, folder === undefined ? handle : path.join(root, folder, DATA_FOLDER));
+    if (below.split('/')[0] !== '..') return path.join(this.mountPoint, below);
+    throw invalid(
+      `${handle} is outside of ${reach}, which is all that nodes reach`,
+      'move it there with: ringfs mv',
+    );
+  }
+
+  /** Throws unless the volume exists in a working mount. It never creates a directory. */
+  async sourceOf(handle: string): Promise<Source> {
+    const directory = this.directoryOf(handle);
+    const { device, root } = (await this.served()).entry;
+    await this.call(() =>
+      checkVolume(handle, directory).catch((error: NodeJS.ErrnoException) => {
+        if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error;
+        if (!isStatic(handle)) throw noVolume(handle);
+        throw new VolumeError('NOT_FOUND', `there is no directory ${handle}`, 'create it with: ringfs mkdir');
+      }),
+    );
+    return { directory, device, root: path.join(root, path.relative(this.mountPoint, directory)) };
+  }
+
+  /** Waits until the servers have all written data, because the machine may be removed next. */
+  async store(mountPoint = this.mountPoint): Promise<void> {
+    const link = await linkToMount(mountPoint);
+    const report = await link.ask('store').finally(link.close);
+    if (report.state === 'pending') {
+      const problem = `written data is not stored yet, because ${report.reason}`;
+      throw new VolumeError('UNAVAILABLE', problem, 'keep this machine running, and see: ringfs status');
+    }
+    // A mount reports a loss for the rest of its life, and waiting would not undo it.
+    if (report.state !== 'stored') this.#c.logger.error({ ...report }, 'the mount has not stored all data');
+  }
+}
+
+async function checkVolume(handle: string, directory: string): Promise<void> {
+  if (!isStatic(handle)) {
+    const file = path.join(directory, '..', RECORD_FILE);
+    if (parseRecord(await readFile(file, 'utf8'), file).id !== parseHandle(handle)?.id)
+      throw noVolume(handle);
+  }
+  // A link could lead to another volume, or to the files of the machine.
+  if ((await realpath(directory)) !== directory || !(await stat(directory)).isDirectory()) {
+    throw invalid(
+      `${handle} is a file, or leads through a symbolic link`,
+      'name a directory by its real path',
+    );
+  }
+}

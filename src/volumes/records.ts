@@ -1,0 +1,19 @@
+import { posix } from 'node:path';
+import { unless } from '../base/errno.ts';
+import type { Files } from '../library/index.ts';
+import { parseRecord, RECORD_FILE, type VolumeRecord } from './layout.ts';
+
+/** Undefined if the directory is no volume. Throws VolumeError for a record that is unreadable. */
+export async function readRecord(tree: Files, directory: string): Promise<VolumeRecord | undefined> {
+  const file = posix.join(directory, RECORD_FILE);
+  const text = await tree.readText(file).catch(unless('ENOENT', 'ENOTDIR'));
+  return text === undefined ? undefined : parseRecord(text, file);
+}
+
+/** In byte order. A missing directory has none. */
+export async function subdirectories(tree: Files, directory: string): Promise<string[]> {
+  const names: string[] = [];
+  if (!(await tree.exists(directory))) return names;
+  for await (const { name, type } of tree.list(directory)) if (type === 'directory') names.push(name);
+  return names;
+}
