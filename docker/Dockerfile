@@ -5,7 +5,7 @@ ARG BASE=node:24-bookworm-slim
 FROM ${BASE} AS system
 RUN apt-get update && apt-get install -y --no-install-recommends libfuse2 fuse3 mount
 
-# Compiles. The image takes only node, node_modules and dist from /build.
+# Compiles. The image takes only /opt/ringfs, which has the same files as the archive.
 FROM system AS build
 RUN apt-get update && apt-get install -y --no-install-recommends binutils
 WORKDIR /build
@@ -19,8 +19,9 @@ COPY src src
 COPY mount mount
 COPY scripts/bundle.mjs scripts/native-packages.mjs scripts/
 RUN node scripts/bundle.mjs
-COPY docker/prune-packages.mjs docker/prune.sh docker/
-RUN node docker/prune-packages.mjs && sh docker/prune.sh && strip -o /build/node "$(command -v node)"
+COPY ringfs mount.ringfs umount.ringfs LICENSE ./
+COPY scripts/assemble.mjs scripts/
+RUN node scripts/assemble.mjs /opt/ringfs
 
 # The system without documentation and build tools. The database of dpkg stays for security scanners
 # and Dockerfile.rig.
@@ -33,13 +34,8 @@ RUN groupadd --gid 7400 ringfs \
       /usr/local/bin/corepack /usr/local/bin/yarn /usr/local/bin/yarnpkg /usr/local/share/doc /usr/local/share/man \
       /usr/share/doc /usr/share/man /usr/share/info /usr/share/locale /usr/share/i18n /usr/share/lintian \
       /var/lib/apt/lists/* /var/cache/apt /var/cache/debconf /var/log/* /tmp/* /root/.npm /root/.cache
-COPY --from=build /build/node /usr/local/bin/node
-WORKDIR /opt/ringfs
-COPY --from=build /build/node_modules node_modules
-COPY --from=build /build/dist/cli dist/cli
-COPY src/protocols/http/page src/protocols/http/page
-COPY package.json ringfs mount.ringfs LICENSE ./
-RUN ln -s /opt/ringfs/ringfs /usr/local/bin/ringfs
+COPY --from=build /opt/ringfs /opt/ringfs
+RUN ln -sf /opt/ringfs/ringfs /opt/ringfs/node/bin/node /usr/local/bin/
 
 # A single layer: files that a later layer deletes would still be part of the image.
 FROM scratch

@@ -19,6 +19,7 @@ done
 node_bin=$(sh "$(dirname "$0")/../scripts/node-version.sh" 24)
 mkdir -p "$root/fs/usr/local/bin" "$root/fs/usr/local/lib/node_modules"
 cp "$node_bin" "$root/fs/usr/local/bin/node"
+cp "${node_bin%/bin/node}/LICENSE" "$root/fs/usr/local"
 npm_dir=$(dirname "$(dirname "$(readlink -f "$(command -v npm)")")")
 cp -r "$npm_dir" "$root/fs/usr/local/lib/node_modules/npm"
 ln -s ../lib/node_modules/npm/bin/npm-cli.js "$root/fs/usr/local/bin/npm"

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds a Debian package with all npm packages in it, for the architecture of this machine.
+# Builds a Debian package with the files of the archive and the library, for the architecture of this machine.
 # usage: scripts/build-deb.sh [FOLDER]      prints the path of the package; default folder: dist
 set -eu
 # The services run as another user.
@@ -18,14 +18,15 @@ chmod 755 "$stage"
 lib="$stage/usr/lib/ringfs"
 mkdir -p "$lib" "$stage/DEBIAN" "$stage/usr/bin" "$stage/usr/sbin" "$stage/lib/systemd/system" "$stage/etc/ringfs/mount" \
   "$stage/usr/share/doc/ringfs/examples"
+# Programs can import the library from this folder, so it gets all npm packages.
 packed=$(npm pack --silent --pack-destination "$stage")
 tar -xzf "$stage/$packed" --strip-components=1 -C "$lib"
 rm "$stage/$packed"
 # The lock file gives the package the versions that the tests have seen.
 cp package-lock.json .npmrc "$lib"
 npm install --prefix "$lib" --omit=dev --ignore-scripts --no-audit --no-fund --loglevel=error >&2
-sh scripts/rocksdb-binary.sh "$lib"
 rm -f "$lib/package-lock.json" "$lib/.npmrc"
+sh scripts/build-folder.sh "$lib"
 
 ln -s ../lib/ringfs/ringfs "$stage/usr/bin/ringfs"
 # fstab(5) has the first type. For a remount or a bind mount, the type of the mount table counts.
@@ -44,8 +45,9 @@ Architecture: $arch
 Maintainer: The RingFS authors <maintainers@ringfs.invalid>
 Section: admin
 Priority: optional
-Depends: nodejs (>= 20.15), adduser, mount, libc6 (>= 2.34), libgcc-s1, libstdc++6 (>= 12)
+Depends: adduser, mount, libc6 (>= 2.34), libgcc-s1, libstdc++6 (>= 12)
 Recommends: fuse3
+Suggests: nodejs (>= 20.15)
 Installed-Size: $(du -sk "$stage/usr" | cut -f 1)
 Description: distributed file system that is mounted as a local directory
  Names and attributes are kept by a Raft cluster, file content as blocks on a

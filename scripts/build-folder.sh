@@ -1,0 +1,9 @@
+#!/bin/sh
+# Builds this clone, and fills a folder with the command and its Node.js (see assemble.mjs).
+# usage: scripts/build-folder.sh ABSOLUTE_FOLDER
+# RINGFS_NODE names the binary of an official Node.js. Default: the newest 24, from the npm registry.
+set -eu
+cd "$(dirname "$0")/.."
+sh scripts/setup.sh
+node=${RINGFS_NODE:-$(sh scripts/node-version.sh 24)}
+exec "$node" scripts/assemble.mjs "$1"
