@@ -1,0 +1,42 @@
+{{- if and .Values.page.enabled (not .Values.externalServers) }}
+{{- $labels := include "ringfs.labels" (list . "page") }}
+{{- $host := printf "%s-page" (include "ringfs.name" .) }}
+{{- $hosts := list $host (printf "%s.%s" $host .Release.Namespace) (printf "%s.%s.svc" $host .Release.Namespace) }}
+apiVersion: v1
+kind: Service
+metadata: {{ include "ringfs.metadata" (list . "page") }}
+spec:
+  selector: { {{ $labels }} }
+  ports: [{ name: http, port: 8080 }]
+---
+apiVersion: apps/v1
+kind: Deployment
+metadata: {{ include "ringfs.metadata" (list . "page") }}
+spec:
+  selector: { matchLabels: { {{ $labels }} } }
+  template:
+    metadata: { labels: { {{ $labels }} } }
+    spec:
+      {{- include "ringfs.userPod" . | nindent 6 }}
+      automountServiceAccountToken: false
+      nodeSelector: {{ toJson .Values.controller.nodeSelector }}
+      tolerations: {{ toJson .Values.controller.tolerations }}
+      containers:
+        - name: page
+          {{- include "ringfs.container" . | nindent 10 }}
+          {{- include "ringfs.confined" . | nindent 10 }}
+          command: [ringfs, server, --id=page, --roles=gateway, --http-login, '--http-listen=0.0.0.0:8080']
+          args: [--http-hosts, {{ concat $hosts .Values.page.hosts | join "," | quote }}]
+          env:
+            - { name: RINGFS_SERVERS, value: {{ include "ringfs.servers" . | quote }} }
+            - { name: RINGFS_KEY_FILE, value: /keys/cluster.key }
+            - { name: RINGFS_METRICS_LISTEN, value: '0.0.0.0:7480' }
+          ports: [{ name: http, containerPort: 8080 }, { name: metrics, containerPort: 7480 }]
+          # The page must stay reachable while the cluster is unhealthy.
+          readinessProbe: { tcpSocket: { port: http }, periodSeconds: 5 }
+          resources: { requests: { cpu: 10m, memory: 128Mi } }
+          volumeMounts: [{ name: key, mountPath: /keys }, { name: tmp, mountPath: /tmp }]
+      volumes:
+        - {{ include "ringfs.keyVolume" . }}
+        - { name: tmp, emptyDir: {} }
+{{- end }}

@@ -1,0 +1,89 @@
+# docs/start/kubernetes.md has the guide. "Fixed" values cannot change after the installation.
+
+image:
+  # Required. Build the image with docker/image.sh, and push it to your registry.
+  repository: ""
+  # Default: the version of the chart.
+  tag: ""
+  pullPolicy: IfNotPresent
+  pullSecrets: []
+
+# Metadata servers of a cluster outside, as host:port. The chart then runs no servers.
+externalServers: []
+# A Secret whose entry cluster.key has the key of the cluster. Default: a job makes one.
+keySecret: ""
+
+servers:
+  # Servers with metadata and blocks: 1, 3 or 5. Fixed.
+  count: 3
+  # Further servers, with only blocks. Drain one before you lower the number.
+  blockNodes: 0
+  # The claim of each server. Fixed; expand the claims themselves.
+  size: 20Gi
+  # Its class, which must not be RingFS. Default: the default class. Fixed.
+  storageClass: ""
+  # With `required`, a server waits rather than share a node with another.
+  spread: preferred
+  # More flags of `ringfs server`.
+  args: []
+  resources: { requests: { cpu: 100m, memory: 512Mi } }
+  nodeSelector: {}
+  tolerations: []
+
+volumes:
+  # The directory of the tree that has the volumes. Fixed.
+  root: /volumes
+  # The directory that the key of the nodes opens. It contains `root` and all static volumes.
+  # Default: `root`. Fixed.
+  reach: ""
+
+driver:
+  # Each installation in one Kubernetes needs its own. Fixed.
+  name: csi.ringfs
+  kubeletDir: /var/lib/kubelet
+  priorityClassName: system-node-critical
+  nodeSelector: { kubernetes.io/os: linux }
+
+# The one mount of each node.
+mount:
+  # As for `ringfs mount -o`. `cache-dir=/var/lib/ringfs/cache` gives a cache on the node's disk.
+  options: [timeout=120]
+  # Pods wait this long for a mount whose pod is gone. Then their calls fail.
+  holdSeconds: 120
+  # The chart sets no limits, because a kill would stall all volumes of the node.
+  requests: { cpu: 100m, memory: 512Mi }
+
+controller:
+  replicas: 1
+  nodeSelector: {}
+  tolerations: []
+  provisionerImage: registry.k8s.io/sig-storage/csi-provisioner:v6.0.0
+  resizerImage: registry.k8s.io/sig-storage/csi-resizer:v2.0.0
+  snapshotterImage: registry.k8s.io/sig-storage/csi-snapshotter:v8.4.0
+
+storageClass:
+  create: true
+  # Also the name of the VolumeSnapshotClass.
+  name: ringfs
+  isDefault: false
+  reclaimPolicy: Delete
+  # files, uid, gid and mode, as texts.
+  parameters: {}
+
+# true, false, or `auto`: if Kubernetes has the resource VolumeSnapshot.
+snapshots: auto
+
+# The web page, with a login. Only with the chart's own servers.
+page:
+  enabled: true
+  # Further names under which browsers reach it.
+  hosts: []
+
+monitoring:
+  # These two need the Prometheus operator.
+  podMonitor: false
+  rules: false
+  # A ConfigMap with the label grafana_dashboard.
+  dashboard: false
+  # By which your Prometheus selects them.
+  labels: {}
