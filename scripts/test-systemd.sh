@@ -6,20 +6,11 @@
 set -eu
 cd "$(dirname "$0")/.."
 [ "$(id -u)" = 0 ] || { echo 'test-systemd: this needs root' >&2 && exit 2; }
-RINGFS_SETUP_EXTRA=$(command -v mmdebstrap >/dev/null || echo mmdebstrap) sh scripts/setup.sh
+sh scripts/setup.sh
 node_modules/@typescript/native/bin/tsc -b
 
 export RINGFS_DEBIAN="${RINGFS_DEBIAN:-/var/cache/ringfs-test/trixie}"
-if [ ! -d "$RINGFS_DEBIAN" ]; then
-  partial=$RINGFS_DEBIAN.partial
-  rm -rf --one-file-system "$partial"
-  mkdir -p "$partial"
-  # Without a mirror of this machine, mmdebstrap takes its default.
-  mirror=$(apt-get indextargets --format '$(REPO_URI)' 'Label: Debian' | head -n 1)
-  unshare --mount mmdebstrap --quiet --variant=minbase --include=systemd-sysv,dbus,nodejs,adduser,fuse3,procps \
-    trixie "$partial" $mirror </dev/null
-  mv "$partial" "$RINGFS_DEBIAN"
-fi
+sh scripts/debian-root.sh "$RINGFS_DEBIAN" trixie systemd-sysv dbus nodejs adduser fuse3 procps
 
 [ -n "${RINGFS_DEB:-}" ] || RINGFS_DEB=$(DPKG_DEB_COMPRESSOR_TYPE=none sh scripts/build-deb.sh dist/test)
 export RINGFS_DEB
