@@ -11,16 +11,10 @@ import { ownProgram } from '../../mount/keeper/kept-program.ts';
 import { findMount } from '../../mount/mount-point.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { killWorker } from '../support/processes/kill-worker.ts';
 import { keptAt, killMount, servingWorker } from '../support/processes/mount-processes.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
-import {
-  isAlive,
-  RINGFS_SCRIPT,
-  sh,
-  shAsync,
-  TestCluster,
-  until,
-} from '../support/processes/test-cluster.ts';
+import { RINGFS_SCRIPT, sh, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const CLONE = path.dirname(RINGFS_SCRIPT);
 /** Lets a program pass its checks, and end when it is told to take over. */
@@ -30,8 +24,9 @@ const FAILS_LATE = `{ const emit = process.emit;
 /** A copy of the program, as a package would install it. */
 function install(): { readonly ringfs: string; readonly overwrite: (prefix: string) => void } {
   const root = fs.mkdtempSync(path.join(tmpdir(), 'package-'));
-  for (const name of [...ownProgram().files, 'dist/cli/keeper.cjs', 'ringfs'])
+  for (const name of [...ownProgram().files, 'dist/cli/keeper.cjs', 'ringfs']) {
     fs.cpSync(path.join(CLONE, name), path.join(root, name));
+  }
   fs.symlinkSync(path.join(CLONE, 'node_modules'), path.join(root, 'node_modules'));
   const file = path.join(root, 'dist/cli/program.cjs');
   const text = fs.readFileSync(file, 'utf8');
@@ -39,12 +34,6 @@ function install(): { readonly ringfs: string; readonly overwrite: (prefix: stri
     ringfs: path.join(root, 'ringfs'),
     overwrite: (prefix) => fs.writeFileSync(file, `"use strict";${prefix};${text}`),
   };
-}
-
-async function killWorker(directory: string): Promise<void> {
-  const pid = await until('a worker serves', () => servingWorker(directory));
-  process.kill(pid, 'SIGKILL');
-  await until('the worker is dead', () => !isAlive(pid));
 }
 
 const exitOf = async (child: ChildProcess): Promise<unknown> =>
@@ -108,8 +97,9 @@ describe('the keeper of a mount', () => {
     });
     assert.match(fs.readFileSync(`${at}.new`, 'utf8'), /the program is replaced/);
     const metrics = await (await fetch(`http://${address}/metrics`)).text();
-    for (const name of ['restarts_total', 'upgrades_total', 'has_keeper'])
+    for (const name of ['restarts_total', 'upgrades_total', 'has_keeper']) {
       assert.match(metrics, new RegExp(`^ringfs_mount_${name} 1$`, 'm'));
+    }
     assert.match(
       await succeeds('doctor', '--data', cluster.data),
       new RegExp(`${at} runs RingFS \\S+, with 1 restart`),
