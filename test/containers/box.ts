@@ -58,7 +58,7 @@ export class Box {
 
   /** Runs a script in /root, and returns its output. Throws with the output if it fails. */
   run(script: string): Promise<string> {
-    return this.#call('run', 'bash', '-euc', script);
+    return this.#call('run', 'bash', '--norc', '-euc', script);
   }
 
   /** Repeats a script until it succeeds. */

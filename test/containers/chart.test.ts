@@ -19,7 +19,7 @@ const render = (values: string): Rendered[] =>
   );
 
 it('the chart renders the same each time, with its monitoring, and never a Secret', () => {
-  helm('lint --strict --set image.repository=image');
+  helm('lint . --strict --set image.repository=image');
   const values = 'monitoring.rules=true,monitoring.dashboard=true,monitoring.podMonitor=true,snapshots=true';
   const objects = render(values);
   assert.deepEqual(render(values), objects);
