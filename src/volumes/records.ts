@@ -2,6 +2,7 @@ import { posix } from 'node:path';
 import { unless } from '../base/errno.ts';
 import type { Files } from '../library/index.ts';
 import { parseRecord, RECORD_FILE, type VolumeRecord } from './layout.ts';
+import { VolumeError } from './volume-error.ts';
 
 /** Undefined if the directory is no volume. Throws VolumeError for a record that is unreadable. */
 export async function readRecord(tree: Files, directory: string): Promise<VolumeRecord | undefined> {
@@ -17,3 +18,14 @@ export async function subdirectories(tree: Files, directory: string): Promise<st
   for await (const { name, type } of tree.list(directory)) if (type === 'directory') names.push(name);
   return names;
 }
+
+export type OnUnreadable = (error: VolumeError) => void;
+
+/** For `catch` in a listing, so that one unreadable record hides no other volume. */
+export const skipping =
+  (onUnreadable: OnUnreadable) =>
+  (error: unknown): undefined => {
+    if (error instanceof VolumeError) onUnreadable(error);
+    else unless('ENOENT')(error);
+    return undefined;
+  };

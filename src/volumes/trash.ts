@@ -2,7 +2,7 @@ import { posix } from 'node:path';
 import { unless } from '../base/errno.ts';
 import type { Files } from '../library/index.ts';
 import { folderOf, handleOf, noVolume, parseStamped, stamped, type VolumeRecord } from './layout.ts';
-import { readRecord, subdirectories } from './records.ts';
+import { type OnUnreadable, readRecord, skipping, subdirectories } from './records.ts';
 import { invalid, VolumeError } from './volume-error.ts';
 
 /** The time for which a deleted volume can be brought back. */
@@ -62,10 +62,10 @@ export class Trash {
       .catch(unless('ENOENT'));
   }
 
-  async list(): Promise<DeletedVolume[]> {
+  async list(onUnreadable: OnUnreadable = () => {}): Promise<DeletedVolume[]> {
     const found: DeletedVolume[] = [];
     for (const { directory, stamp } of await this.#entries(DELETED)) {
-      const record = await readRecord(this.#tree, directory);
+      const record = await readRecord(this.#tree, directory).catch(skipping(onUnreadable));
       if (record !== undefined) found.push({ record, directory, deletedMs: stamp });
     }
     return found.sort((a, b) => a.deletedMs - b.deletedMs);

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { FsError, unless } from '../base/errno.ts';
+import { FsError } from '../base/errno.ts';
 import type { RingFs } from '../library/index.ts';
 import { formatBytes } from '../text/output.ts';
 import {
@@ -17,7 +17,7 @@ import {
   type VolumeRecord,
 } from './layout.ts';
 import type { VolumeOptions } from './options.ts';
-import { readRecord, subdirectories } from './records.ts';
+import { type OnUnreadable, readRecord, skipping, subdirectories } from './records.ts';
 import { Trash } from './trash.ts';
 import { invalid, VolumeError } from './volume-error.ts';
 import { VolumeSnapshots } from './volume-snapshots.ts';
@@ -113,18 +113,12 @@ export class Volumes {
     return isStatic(handle) ? await this.#tree.exists(handle) : (await this.#find(handle)) !== undefined;
   }
 
-  /** One unreadable record hides no other volume: its error goes to `onUnreadable`. */
-  async list(onUnreadable: (error: VolumeError) => void): Promise<Volume[]> {
+  async list(onUnreadable: OnUnreadable): Promise<Volume[]> {
     const volumes: Volume[] = [];
     for (const folder of await subdirectories(this.#tree, this.#root)) {
       if (folderOf(folder) !== folder) continue;
-      try {
-        const volume = await this.named(folder).catch(unless('ENOENT'));
-        if (volume !== undefined) volumes.push(volume);
-      } catch (error) {
-        if (!(error instanceof VolumeError)) throw error;
-        onUnreadable(error);
-      }
+      const volume = await this.named(folder).catch(skipping(onUnreadable));
+      if (volume !== undefined) volumes.push(volume);
     }
     return volumes;
   }

@@ -1,7 +1,9 @@
 import { readFile, realpath, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { MountDescription } from '../../../mount/inspection.ts';
 import { findMount, isRingfs, type MountEntry } from '../../../mount/mount-point.ts';
+import { isServed } from '../../../mount/serving-process.ts';
 import { raceAbort, Semaphore } from '../../base/async.ts';
 import { linkToMount } from '../../daemon/mount/mount-link.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -36,6 +38,7 @@ export interface Source {
 /** A call into a stalled mount keeps one of the 16 threads of the pool. */
 const CALLS_AT_ONCE = 8;
 const ANSWER_MS_MAX = 20_000;
+const POLL_MS = 200;
 
 /** The one mount from which a machine serves all volumes. The methods throw VolumeError. */
 export class NodeMount {
@@ -50,11 +53,15 @@ export class NodeMount {
     this.mountPoint = options.mountPoint;
   }
 
-  /** Throws unless a process serves the mount. */
+  /** Throws unless a process serves the mount. Waits for a worker that is being replaced. */
   async served(): Promise<{ readonly entry: MountEntry; readonly told: MountDescription }> {
-    const entry = await findMount(this.mountPoint);
-    const told = entry !== undefined && isRingfs(entry) ? await this.#c.describe(entry) : undefined;
-    if (entry !== undefined && told !== undefined) return { entry, told };
+    for (const endMs = performance.now() + ANSWER_MS_MAX; performance.now() < endMs; await sleep(POLL_MS)) {
+      const entry = await findMount(this.mountPoint);
+      if (entry === undefined || !isRingfs(entry)) break;
+      const told = await this.#c.describe(entry);
+      if (told !== undefined) return { entry, told };
+      if (!(await isServed(entry.device))) break;
+    }
     throw new VolumeError('UNAVAILABLE', `no RingFS mount answers at ${this.mountPoint}`, this.#c.advice());
   }
 

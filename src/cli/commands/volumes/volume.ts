@@ -3,6 +3,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { type DryRunFlags, didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { formatBytes, printJson, table } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { OnUnreadable } from '../../../volumes/records.ts';
 import { VolumeClient } from '../../../volumes/volume-client.ts';
 import { asVolumeError } from '../../../volumes/volume-error.ts';
 import type { Volume, Volumes } from '../../../volumes/volumes.ts';
@@ -30,9 +31,9 @@ async function withVolumes<T>(flags: VolumeFlags, work: (volumes: Volumes) => Pr
 
 const jsonOf = ({ version: _version, id: _id, options: _options, ...shown }: Listed): object => shown;
 
-async function deletedOf(volumes: Volumes): Promise<Listed[]> {
+async function deletedOf(volumes: Volumes, onUnreadable: OnUnreadable): Promise<Listed[]> {
   const listed: Listed[] = [];
-  for (const { record, directory, deletedMs } of await volumes.trash.list()) {
+  for (const { record, directory, deletedMs } of await volumes.trash.list(onUnreadable)) {
     listed.push({
       ...(await volumes.describe(record, directory)),
       deleted: new Date(deletedMs).toISOString(),
@@ -43,8 +44,9 @@ async function deletedOf(volumes: Volumes): Promise<Listed[]> {
 
 export async function runList(flags: VolumeFlags): Promise<void> {
   const problems: string[] = [];
+  const note: OnUnreadable = ({ message }) => problems.push(message);
   const listed = await withVolumes<Listed[]>(flags, (volumes) =>
-    flags.deleted === true ? deletedOf(volumes) : volumes.list(({ message }) => problems.push(message)),
+    flags.deleted === true ? deletedOf(volumes, note) : volumes.list(note),
   );
   const head = ['handle', 'claim', 'used', 'size', flags.deleted === true ? 'deleted' : 'created'];
   const rows = listed.map(({ handle, claim = '-', usedBytes, bytes, created, deleted = created }) => [
