@@ -6,74 +6,58 @@ tests:
       - { series: 'up{job="ringfs-good"}', values: "1x40" }
       - { series: 'up{job="other"}', values: "0x40" }
     promql_expr_test:
-      - {
-          expr: &firing 'count by (alertname, job) (ALERTS{alertstate="firing"})',
-          eval_time: 0m,
-          exp_samples: [],
-        }
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsUnreachable",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: &firing 'count by (alertname, job) (ALERTS{alertstate="firing"})'
+        eval_time: 0m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsUnreachable",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_healthy{job="ringfs-bad"}', values: "0x40" }
       - { series: 'ringfs_healthy{job="ringfs-good"}', values: "1x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 0m, exp_samples: [] }
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsUnhealthy",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsUnhealthy",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_raft_is_leader{job="ringfs-bad"}', values: "0x40" }
       - { series: 'ringfs_raft_is_leader{job="ringfs-good"}', values: "1x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 0m, exp_samples: [] }
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsNoLeader",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsNoLeader",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_raft_leader_changes_total{job="ringfs-bad"}', values: "0+1x40" }
       - { series: 'ringfs_raft_leader_changes_total{job="ringfs-good"}', values: "5x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsLeaderChanges",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsLeaderChanges",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_raft_commit_index{job="ringfs-bad"}', values: "20000x40" }
       - { series: 'ringfs_raft_commit_index{job="ringfs-good"}', values: "20000x40" }
       - { series: 'ringfs_raft_applied_index{job="ringfs-bad"}', values: "9000x40" }
       - { series: 'ringfs_raft_applied_index{job="ringfs-good"}', values: "11000x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsReplicaBehind",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsReplicaBehind",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_meta_room_bytes{job="ringfs-bad"}', values: "900000000x40" }
       - { series: 'ringfs_meta_room_bytes{job="ringfs-good"}', values: "1100000000x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsMetadataSpace",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsMetadataSpace",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_raft_state_diverged{job="ringfs-bad"}', values: "1x40" }
       - { series: 'ringfs_raft_state_diverged{job="ringfs-good"}', values: "0x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsReplicaDiverged",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsReplicaDiverged",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - {
           series: 'ringfs_raft_log_write_duration_seconds_bucket{job="ringfs-bad",le="0.1"}',
@@ -101,163 +85,129 @@ tests:
         }
     promql_expr_test:
       - { expr: *firing, eval_time: 4m, exp_samples: [] }
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsSlowLog",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsSlowLog",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_blocks_under_replicated{job="ringfs-bad"}', values: "1x40" }
       - { series: 'ringfs_blocks_under_replicated{job="ringfs-good"}', values: "0x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 29m, exp_samples: [] }
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsCopiesMissing",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsCopiesMissing",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_blocks_bad{job="ringfs-bad"}', values: "1x40" }
       - { series: 'ringfs_blocks_bad{job="ringfs-good"}', values: "0x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsBadBlocks",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsBadBlocks",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_disk_up{job="ringfs-bad"}', values: "0x40" }
       - { series: 'ringfs_disk_up{job="ringfs-good"}', values: "1x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsDiskDown",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsDiskDown",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_mirror_late{job="ringfs-bad"}', values: "1x40" }
       - { series: 'ringfs_mirror_late{job="ringfs-good"}', values: "0x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsMirrorLate",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsMirrorLate",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_tier_margin{job="ringfs-bad"}', values: "0x40" }
       - { series: 'ringfs_tier_margin{job="ringfs-good"}', values: "1x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsTierMargin",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsTierMargin",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_tier_problem{job="ringfs-bad"}', values: "1x40" }
       - { series: 'ringfs_tier_problem{job="ringfs-good"}', values: "0x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 9m, exp_samples: [] }
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsTierProblem",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsTierProblem",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_blocks_corrupted_total{job="ringfs-bad"}', values: "0+1x40" }
       - { series: 'ringfs_blocks_corrupted_total{job="ringfs-good"}', values: "5x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsDiskCorrupts",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsDiskCorrupts",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_blocks_available_bytes{job="ringfs-bad"}', values: "9x40" }
       - { series: 'ringfs_blocks_available_bytes{job="ringfs-good"}', values: "11x40" }
       - { series: 'ringfs_blocks_capacity_bytes{job="ringfs-bad"}', values: "100x40" }
       - { series: 'ringfs_blocks_capacity_bytes{job="ringfs-good"}', values: "100x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsBlockSpace",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsBlockSpace",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_scrub_last_pass_timestamp_seconds{job="ringfs-bad"}', values: "-700000x40" }
       - { series: 'ringfs_scrub_last_pass_timestamp_seconds{job="ringfs-good"}', values: "-700000x40" }
       - { series: 'process_start_time_seconds{job="ringfs-bad"}', values: "-800000x40" }
       - { series: 'process_start_time_seconds{job="ringfs-good"}', values: "0x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsScrubLate",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsScrubLate",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_mount_lost_changes_total{job="ringfs-bad"}', values: "0+1x40" }
       - { series: 'ringfs_mount_lost_changes_total{job="ringfs-good"}', values: "5x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsLostChanges",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsLostChanges",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_mount_conflicts_total{job="ringfs-bad"}', values: "0+1x40" }
       - { series: 'ringfs_mount_conflicts_total{job="ringfs-good"}', values: "5x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsConflicts",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsConflicts",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_mount_lost_bytes_total{job="ringfs-bad"}', values: "0+1x40" }
       - { series: 'ringfs_mount_lost_bytes_total{job="ringfs-good"}', values: "5x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsLostData",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsLostData",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_fuse_requests_total{job="ringfs-bad",errno="EIO"}', values: "0+1x40" }
       - { series: 'ringfs_fuse_requests_total{job="ringfs-good",errno="EIO"}', values: "1x40" }
       - { series: 'ringfs_fuse_requests_total{job="ringfs-bad",errno="ENOENT"}', values: "0+1x40" }
       - { series: 'ringfs_fuse_requests_total{job="ringfs-good",errno="ENOENT"}', values: "0+1x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsCallsFail",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsCallsFail",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_meta_revocations_total{job="ringfs-bad"}', values: "0+1x40" }
       - { series: 'ringfs_meta_revocations_total{job="ringfs-good"}', values: "5x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsMountStalled",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsMountStalled",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'ringfs_mount_has_leader{job="ringfs-bad"}', values: "0x40" }
       - { series: 'ringfs_mount_has_leader{job="ringfs-good"}', values: "1x40" }
     promql_expr_test:
       - { expr: *firing, eval_time: 0m, exp_samples: [] }
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsMountWithoutLeader",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsMountWithoutLeader",job="ringfs-bad"}', value: 1 }]
   - input_series:
       - { series: 'nodejs_eventloop_lag_p99_seconds{job="ringfs-bad"}', values: "0.6x40" }
       - { series: 'nodejs_eventloop_lag_p99_seconds{job="ringfs-good"}', values: "0.4x40" }
       - { series: 'nodejs_eventloop_lag_p99_seconds{job="other"}', values: "0.6x40" }
     promql_expr_test:
-      - {
-          expr: *firing,
-          eval_time: 35m,
-          exp_samples: [{ labels: '{alertname="RingfsOverloaded",job="ringfs-bad"}', value: 1 }],
-        }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsOverloaded",job="ringfs-bad"}', value: 1 }]

@@ -78,7 +78,9 @@ function theManual(): void {
 
   step('restores a snapshot, and clones a volume', async () => {
     await follow('Snapshots and clones');
-    assert.equal(await inPod('one', 'echo later >/data/file; ls -A /data/.snapshots/snapshot-*'), 'file');
+    await box.run(`${RINGFS} snapshot create / whole-tree`);
+    const past = 'echo later >/data/file; cd /data/.snapshots/whole-tree; cat *; ls -A; ls -A ../..';
+    assert.equal(await inPod('one', past), 'hello\nfile\nfile');
     await claim('clone', 'ringfs', { dataSource: { kind: 'PersistentVolumeClaim', name: 'shared' } });
     await pod('restored', 'restored');
     await pod('clone', 'clone', { subPath: 'sub' }, { runAsUser: 1000, fsGroup: 2000 });

@@ -14,7 +14,7 @@ interface Panel {
 /**
  * The integration test of the metrics compares docs/operate/metrics.md with what processes serve.
  */
-it('the Grafana dashboard uses only metrics that exist', () => {
+it('the Grafana dashboard and the alerts use only metrics that exist', () => {
   const documented = new Set(
     [...text('docs/operate/metrics.md').matchAll(/^\| `(ringfs_\w+)` /gm)].map(([, name]) => name),
   );
@@ -23,6 +23,8 @@ it('the Grafana dashboard uses only metrics that exist', () => {
     targets.flatMap(({ expr }) => (expr.match(/ringfs_\w+/g) ?? []).map((name) => ({ title, name }))),
   );
   assert.ok(used.length > 20);
+  const alerts = text('packaging/helm/ringfs/files/alerts.yaml').match(/ringfs_\w+/g)!;
+  used.push(...alerts.map((name) => ({ title: 'alerts.yaml', name })));
   for (const { title, name } of used) {
     assert.ok(documented.has(name) || documented.has(name.replace(/_bucket$/, '')), `${title}: ${name}`);
   }
