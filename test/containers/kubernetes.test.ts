@@ -74,7 +74,9 @@ function theManual(): void {
     assert.match(await inPod('one', `wget -O- --header "Authorization: Bearer ${token}" ${url}`), /volumes/);
   });
 
-  step('expands a volume', async () => assert.match(await follow('Size'), / 2\.0G /));
+  step('expands a volume', async () => {
+    assert.match(await follow('Size'), / 2\.0G /);
+  });
 
   step('restores a snapshot, and clones a volume', async () => {
     await follow('Snapshots and clones');
@@ -105,6 +107,8 @@ function theManual(): void {
     });
     await claim('bad', 'bad');
     await described('pvc bad', 'is unknown; use only these');
+    await box.until(`printf 'GET /metrics HTTP/1.0\\r\\n\\r\\n' | openssl s_client -quiet -connect 127.0.0.1:15250 |
+      grep '^kubelet_volume_stats_capacity_bytes.*"clone"} 2.097152e+06'`);
     await described('pvc clone', 'VolumeFull.*raise the storage request');
     await box.run('kubectl delete pvc/bad pod/reader pod/restored pod/clone pod/two');
   });
@@ -141,6 +145,7 @@ function disturbances(): void {
 
   step('hides an upgrade with a bad option, and its rollback, from a writer', () =>
     underWriter(box, 'kubectl exec one --', async () => {
+      await assert.rejects(box.run(`${UPGRADE} --set servers.count=1`), /would stop several servers/);
       await assert.rejects(box.run(`${UPGRADE} --set servers.count=5`), /servers.count is fixed at 3/);
       await box.run(`${UPGRADE} --set 'mount.options={cahce=1G}'`);
       await described(`-n ringfs pod ${part('mount')}`, 'probe failed.*cahce');
@@ -149,13 +154,13 @@ function disturbances(): void {
     }),
   );
 
-  step('loses no write when both pods of a node are killed, and serves new pods', async () => {
-    await inPod('one', 'exec 3>/data/open; echo answered >&3; sleep 9999 >/dev/null 2>&1 &');
+  step('loses no closed file when both pods of a node are killed, and serves new pods', async () => {
+    await inPod('one', 'echo answered >/data/closed');
     await box.run("kill -KILL $(pgrep -f '/run/csi/[m]nt')");
     await assert.rejects(inPod('one', 'touch /data/new'), /not connected/);
     await box.run('kubectl delete pod one');
     await pod('one', 'shared');
-    assert.equal(await inPod('one', 'cat /data/open'), 'answered');
+    assert.equal(await inPod('one', 'cat /data/closed'), 'answered');
   });
 }
 

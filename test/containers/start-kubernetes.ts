@@ -23,6 +23,7 @@ export async function startKubernetes(box: Box): Promise<void> {
     '/opt/snapshotter': cached('snapshotter'),
     '/opt/sidecar.cjs': outfile,
     '/opt/kubernetes.sh': inRepository('test/containers/kubernetes.sh'),
+    '/root/docs': inRepository('docs'),
     '/root/packaging': inRepository('packaging'),
   });
   await box.run('bash /opt/kubernetes.sh boot');

@@ -210,6 +210,21 @@ describe('a line of fstab', () => {
   });
 });
 
+describe('the plugin for Docker', () => {
+  it("makes a volume in its mount, with the package's own Node.js", async () => {
+    const call =
+      '{ socketPath: "/run/docker/plugins/ringfs.sock", method: "POST", path: "/VolumeDriver.Create" }';
+    await run(`systemctl enable --now ringfs-docker@main
+      test /proc/$(systemctl show -P MainPID ringfs-docker@main)/exe -ef /usr/lib/ringfs/node/bin/node
+      node -e 'http.request(${call}).end(JSON.stringify({ Name: "v" }))'; test -d ${MAIN}/volumes/v/data`);
+  });
+});
+
+describe('the library of the package', () => {
+  it("loads in the system's Node.js", () =>
+    run(`node -e 'import("/usr/lib/ringfs/dist/src/library/index.js")'`).then(() => {}));
+});
+
 describe('the removal of the package', () => {
   it('ends all processes and mounts, and keeps the data', async () => {
     await run(`dpkg -r ringfs; rmdir ${MAIN}; test -f /var/lib/ringfs/ringfs.json; ! pgrep -x node`);

@@ -32,7 +32,7 @@ function parseDriverName(text: string): string {
 export function addVolume(root: Command): void {
   const volume = root
     .command('volume')
-    .description('volumes of containers: list, undelete, discard, and the plugin for Docker')
+    .description('volumes of containers: list, delete, undelete, discard, and the plugin for Docker')
     .addHelpText('after', VOLUME_HELP);
   const add = (name: string): Command =>
     askingLeader(volume.command(name), 'give up when no server answers for this time').addOption(
@@ -46,6 +46,11 @@ export function addVolume(root: Command): void {
     .description('show the volumes with their usage')
     .option('--deleted', 'show those that can be brought back')
     .action(lazily(commands.volume, (module) => module.runList));
+  add('delete')
+    .description('delete a volume that Kubernetes has retained; it can be brought back for a day')
+    .argument('<handle>', 'as ringfs volume list shows it')
+    .addOption(dryRun())
+    .action(lazily(commands.volume, (module) => module.runDelete));
   ofDeleted('undelete')
     .description('bring a deleted volume back')
     .action(lazily(commands.volume, (module) => module.runUndelete));

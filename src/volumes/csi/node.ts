@@ -1,4 +1,4 @@
-import { chmod, chown, realpath, stat, statfs } from 'node:fs/promises';
+import { realpath } from 'node:fs/promises';
 import path from 'node:path';
 import { findMount, isRingfs } from '../../../mount/mount-point.ts';
 import type * as csi from '../../gen/ringfs/kubernetes/csi.ts';
@@ -37,10 +37,10 @@ async function resolved(target: string): Promise<string> {
 }
 
 /** Only the top directory changes, so the start of a pod does not depend on the number of files. */
-async function giveToGroup(directory: string, gid: number): Promise<void> {
-  const old = await stat(directory);
-  if (old.gid !== gid) await chown(directory, -1, gid);
-  if ((old.mode & GROUP_BITS) !== GROUP_BITS) await chmod(directory, old.mode | GROUP_BITS);
+async function giveToGroup(mount: NodeMount, directory: string, gid: number): Promise<void> {
+  const [oldGid, mode = ''] = (await mount.run('stat', ['-c', '%g %a'], directory)).split(' ');
+  if (Number(oldGid) !== gid) await mount.run('chgrp', [`+${gid}`], directory);
+  if ((Number.parseInt(mode, 8) & GROUP_BITS) !== GROUP_BITS) await mount.run('chmod', ['g+rwxs'], directory);
 }
 
 /** The calls of the kubelet. They need no key, because they only use the node's mount. */
@@ -71,7 +71,7 @@ export class CsiNode implements UnaryHandlers<csi.NodeService> {
     const target = await resolved(request.target);
     await this.#underWay.alone(target, async () => {
       const source = await this.#mount.sourceOf(id);
-      if (gid !== undefined && !ro) await this.#mount.call(() => giveToGroup(source.directory, gid));
+      if (gid !== undefined && !ro) await giveToGroup(this.#mount, source.directory, gid);
       await this.#binds.publish(source, target, { ...flags, ro });
     });
     return {};
@@ -113,7 +113,8 @@ export class CsiNode implements UnaryHandlers<csi.NodeService> {
   }
 
   async #measure(directory: string): Promise<Examination> {
-    const { bsize, blocks, bavail, files, ffree } = await this.#mount.call(() => statfs(directory));
+    const numbers = await this.#mount.run('stat', ['-f', '-c', '%S %b %a %c %d'], directory);
+    const [bsize = 0, blocks = 0, bavail = 0, files = 0, ffree = 0] = numbers.split(' ').map(Number);
     const [space, inodes] = [
       amount(UNIT.bytes, blocks * bsize, bavail * bsize),
       amount(UNIT.inodes, files, ffree),

@@ -1,8 +1,7 @@
-import { readFile, realpath, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { MountDescription } from '../../../mount/inspection.ts';
-import { findMount, isRingfs, type MountEntry } from '../../../mount/mount-point.ts';
+import { findMount, isRingfs, type MountEntry, runCommand } from '../../../mount/mount-point.ts';
 import { isServed } from '../../../mount/serving-process.ts';
 import { raceAbort, Semaphore } from '../../base/async.ts';
 import { linkToMount } from '../../daemon/mount/mount-link.ts';
@@ -35,7 +34,7 @@ export interface Source {
   readonly root: string;
 }
 
-/** A call into a stalled mount keeps one of the 16 threads of the pool. */
+/** Bounds the processes that wait for a stalled mount. */
 const CALLS_AT_ONCE = 8;
 const ANSWER_MS_MAX = 20_000;
 const POLL_MS = 200;
@@ -65,14 +64,23 @@ export class NodeMount {
     throw new VolumeError('UNAVAILABLE', `no RingFS mount answers at ${this.mountPoint}`, this.#c.advice());
   }
 
-  /** Runs system calls on the mount. Slowness only fails the request, and changes nothing. */
-  async call<T>(work: () => Promise<T>): Promise<T> {
+  /**
+   * Runs a program on a path of the mount, and returns its output. Slowness only fails the request.
+   *
+   * This process must not access the mount itself, because it may be the last holder of the
+   * connection. A thread that waits for an answer would then keep it open, even after SIGKILL.
+   */
+  async run(program: string, args: readonly string[], file: string): Promise<string> {
     const signal = AbortSignal.timeout(ANSWER_MS_MAX);
     const inTime = <R>(promise: Promise<R>): Promise<R> =>
       raceAbort(promise, signal, () => new Error('it does not answer'));
     try {
       await this.#calls.acquire(1, inTime);
-      return await inTime(work().finally(() => this.#calls.release()));
+      const running = runCommand(program, [...args, '--', file], { timeoutMs: ANSWER_MS_MAX });
+      const { failed, output } = await inTime(running.finally(() => this.#calls.release()));
+      if (!failed) return output;
+      const isMissing = /: (No such file or directory|Not a directory)$/.test(output);
+      throw isMissing ? new VolumeError('NOT_FOUND', output) : new Error(output);
     } catch (error) {
       if (error instanceof VolumeError) throw error;
       const { problem = (error as Error).message } = (await this.served()).told;
@@ -107,14 +115,24 @@ export class NodeMount {
   async sourceOf(handle: string): Promise<Source> {
     const directory = this.directoryOf(handle);
     const { device, root } = (await this.served()).entry;
-    await this.call(() =>
-      checkVolume(handle, directory).catch((error: NodeJS.ErrnoException) => {
-        if (error.code !== 'ENOENT' && error.code !== 'ENOTDIR') throw error;
-        if (!isStatic(handle)) throw noVolume(handle);
-        throw new VolumeError('NOT_FOUND', `there is no directory ${handle}`, 'create it with: ringfs mkdir');
-      }),
-    );
+    await this.#check(handle, directory).catch((error: VolumeError) => {
+      if (error.code !== 'NOT_FOUND') throw error;
+      if (!isStatic(handle)) throw noVolume(handle);
+      throw new VolumeError('NOT_FOUND', `there is no directory ${handle}`, 'create it with: ringfs mkdir');
+    });
     return { directory, device, root: path.join(root, path.relative(this.mountPoint, directory)) };
+  }
+
+  async #check(handle: string, directory: string): Promise<void> {
+    if (!isStatic(handle)) {
+      const file = path.join(directory, '..', RECORD_FILE);
+      const { id } = parseRecord(await this.run('cat', [], file), file);
+      if (id !== parseHandle(handle)?.id) throw noVolume(handle);
+    }
+    // A link could lead to another volume, or to the files of the machine.
+    if ((await this.run('realpath', ['-ez'], `${directory}/`)) !== `${directory}\0`) {
+      throw invalid(`${handle} leads through a symbolic link`, 'name the directory by its real path');
+    }
   }
 
   /** Waits until the servers have all written data, because the machine may be removed next. */
@@ -127,20 +145,5 @@ export class NodeMount {
     }
     // A mount reports a loss for the rest of its life, and waiting would not undo it.
     if (report.state !== 'stored') this.#c.logger.error({ ...report }, 'the mount has not stored all data');
-  }
-}
-
-async function checkVolume(handle: string, directory: string): Promise<void> {
-  if (!isStatic(handle)) {
-    const file = path.join(directory, '..', RECORD_FILE);
-    if (parseRecord(await readFile(file, 'utf8'), file).id !== parseHandle(handle)?.id)
-      throw noVolume(handle);
-  }
-  // A link could lead to another volume, or to the files of the machine.
-  if ((await realpath(directory)) !== directory || !(await stat(directory)).isDirectory()) {
-    throw invalid(
-      `${handle} is a file, or leads through a symbolic link`,
-      'name a directory by its real path',
-    );
   }
 }

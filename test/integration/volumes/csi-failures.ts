@@ -5,8 +5,12 @@ import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import { statfs } from 'node:fs/promises';
 import { it } from 'node:test';
 import { findMount } from '../../../mount/mount-point.ts';
+import { keptMount } from '../../../mount/serving-process.ts';
+import { settlesWithin } from '../../../src/base/async.ts';
 import { newKeyFile } from '../../../src/cli/commands/key.ts';
+import { readRun } from '../../../src/daemon/local-cluster/run-state.ts';
 import { createLogger } from '../../../src/io/log/pino-logger.ts';
+import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { digest } from '../../../src/volumes/layout.ts';
 import { SpareHolder } from '../../../src/volumes/node/spare-holder.ts';
 import { VolumeClient } from '../../../src/volumes/volume-client.ts';
@@ -84,6 +88,28 @@ export function csiFailures(driver: () => CsiDriver, cluster: () => TestCluster)
       /aborted; delete the pod/,
     );
     assert.equal(readFileSync(`${await d.publish(id, 'dead')}/file`, 'utf8'), 'content');
+  });
+
+  it('let the plugin die as the last holder, while one of its calls waits for the mount', async () => {
+    const d = driver();
+    await d.nodeProcess.killAndRestart();
+    const server = readRun(cluster().data)!.servers[0]!.pid;
+    process.kill(server, 'SIGSTOP');
+    try {
+      // The mount answers from its cache until its lease ends.
+      let publishing: Promise<unknown> | undefined;
+      await until('a call waits for the mount', async () => {
+        publishing = assert.rejects(d.publish('/missing', 'waiting'));
+        return !(await settlesWithin(publishing, 1000, new SystemTimers()));
+      });
+      const { keeper } = (await keptMount((await findMount(d.mountPoint))!))!.state;
+      await d.keepers.at(-1)!.stop('SIGKILL');
+      process.kill(-keeper.pid, 'SIGKILL');
+      await d.nodeProcess.stop('SIGKILL');
+      await publishing;
+    } finally {
+      process.kill(server, 'SIGCONT');
+    }
   });
 }
 

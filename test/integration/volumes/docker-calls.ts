@@ -62,8 +62,9 @@ export function dockerCalls(cluster: () => TestCluster): void {
     await assert.rejects(call('Get', 'copy'), /there is no volume copy/);
     const place = ['--data', cluster().data, '--root', '/docker'];
     assert.match(await succeeds('volume', 'discard', 'copy', '--dry-run', ...place), /^would remove copy/);
-    await succeeds('volume', 'undelete', 'copy', ...place);
+    const { handle } = JSON.parse(await succeeds('volume', 'undelete', 'copy', '--json', ...place));
     assert.equal(readFileSync(`${(await call('Mount', 'copy')).Mountpoint}/file`, 'utf8'), 'content');
+    await succeeds('volume', 'delete', handle, ...place);
 
     await assert.rejects(call('Create', 'v', { size: '2M', uid: '7', mode: '750' }), /another size/);
     await assert.rejects(call('Create', 'w', { sise: '1G' }), /'sise' is unknown; use only these: size/);
@@ -71,7 +72,7 @@ export function dockerCalls(cluster: () => TestCluster): void {
     await assert.rejects(call('Create', 5), /no request of Docker/);
     assert.deepEqual(
       (await call('List')).Volumes.map(({ Name }) => Name),
-      ['copy', 'v'],
+      ['v'],
     );
   });
 

@@ -16,6 +16,11 @@
 {{- if and $own (or (eq .Values.servers.storageClass .Values.storageClass.name) (and .Values.storageClass.isDefault (not .Values.servers.storageClass))) }}
 {{- fail "the servers would store their data in RingFS itself: set servers.storageClass to a class of disks" }}
 {{- end }}
+{{- with lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-server" $name) }}
+{{- if gt (sub .spec.replicas (add $.Values.servers.count $.Values.servers.blockNodes)) 1 }}
+{{- fail "this would stop several servers, which may have all copies of a block: keep servers.count, and lower servers.blockNodes by one after ringfs node drain" }}
+{{- end }}
+{{- end }}
 
 {{- $count := ternary (toString .Values.servers.count) "external" $own }}
 {{- $fixed := dict "servers.count" $count "volumes.root" .Values.volumes.root "volumes.reach" $reach "driver.name" .Values.driver.name }}

@@ -66,6 +66,14 @@ function print(flags: VolumeFlags, volume: Volume, verb: string): void {
   else process.stdout.write(`${verb} ${printable(volume.name)}, with the handle ${volume.handle}\n`);
 }
 
+export function runDelete(handle: string, flags: VolumeFlags): Promise<void> {
+  return withVolumes(flags, async (volumes) => {
+    const volume = await volumes.get(handle);
+    if (flags.dryRun !== true) await volumes.delete(handle);
+    print(flags, volume, didOrWould(flags, 'deleted', 'delete'));
+  });
+}
+
 export function runUndelete(wanted: string, flags: VolumeFlags): Promise<void> {
   return withVolumes(flags, async (volumes) => {
     const deleted = await volumes.trash.find(wanted);
