@@ -111,8 +111,9 @@ export class Trash {
       ...(await this.#entries(DELETED)),
       ...(await this.#entries(UNFINISHED)),
     ]) {
-      if (stamp > limitMs || (await this.#hasChanged(directory, limitMs).catch(unless('ENOENT'))) !== false)
+      if (stamp > limitMs || (await this.#hasChanged(directory, limitMs).catch(unless('ENOENT'))) !== false) {
         continue;
+      }
       await this.discard(directory).then(() => removed.push(directory), unless('ENOENT'));
     }
     for (const { directory } of await this.#entries(DOOMED)) await this.#remove(directory);

@@ -61,8 +61,9 @@ export class VolumeClient {
   /** Empties the trash in the background, until the result is disposed. */
   sweeping(logger: Logger): Disposable {
     return repeat({ logger, what: 'removing old volumes', intervalMs: SWEEP_INTERVAL_MS }, async () => {
-      for (const path of await this.use(({ trash }) => trash.sweep()))
+      for (const path of await this.use(({ trash }) => trash.sweep())) {
         logger.info({ path }, 'removed an old volume');
+      }
     });
   }
 

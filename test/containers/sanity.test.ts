@@ -52,8 +52,9 @@ it('a node takes 100 volumes, and then 100 more pods at once', async (t) => {
   const targets = await Promise.all(ids.map((id, n) => driver.publish(id, `second-${n}`)));
   assert.equal(sh(`cat ${targets.map((target) => `${target}/file`).join(' ')}`), sh('seq 0 99'));
   for (const [n, id] of ids.entries()) {
-    for (const pod of ['first', 'second'])
+    for (const pod of ['first', 'second']) {
       await driver.node.nodeUnpublishVolume({ id, target: driver.path(`${pod}-${n}`) });
+    }
     await driver.controller.deleteVolume({ id });
   }
   assert.equal(

@@ -17,8 +17,9 @@ export function required<T>(field: string, value: T | undefined): T {
 
 export function parseAccess({ mount, mode }: Access): BindFlags & { readonly gid: number | undefined } {
   if (mount === undefined) throw invalid('RingFS has no block devices', 'use volumeMode: Filesystem');
-  if (mode === undefined || mode.value < 1 || mode.value > MODE_MAX)
+  if (mode === undefined || mode.value < 1 || mode.value > MODE_MAX) {
     throw invalid('the access mode is unknown');
+  }
   if (!['', 'ringfs'].includes(mount.type)) {
     throw invalid(`a volume of RingFS cannot have the type ${mount.type}`, 'leave fsType out');
   }

@@ -27,8 +27,9 @@ async function create(client: VolumeClient, { name, options: texts }: DockerRequ
   if (name === '') throw invalid('the request lacks a name');
   const { size, from, ...others } = texts;
   const bytes = size === undefined ? undefined : parseNamed('the parameter size', size, parseSize);
-  if (bytes !== undefined && bytes < BYTES_MIN)
+  if (bytes !== undefined && bytes < BYTES_MIN) {
     throw invalid(`the size ${size} is below 64K`, 'add a unit, as in 10G');
+  }
   const options = {
     ...parseOptions(others, ['size', 'from']),
     ...(from !== undefined && { fromVolume: (await existing(client, from)).handle }),

@@ -37,8 +37,9 @@ export class FullClaims {
         'GET',
         `/api/v1/persistentvolumes/${name}`,
       );
-      if (volume?.spec.claimRef !== undefined)
+      if (volume?.spec.claimRef !== undefined) {
         await warnOf(this.#api, volume.spec.claimRef, 'VolumeFull', text);
+      }
     }
   }
 }

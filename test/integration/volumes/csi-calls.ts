@@ -117,8 +117,9 @@ export function csiCalls(driver: () => CsiDriver): void {
     const restored = await d.publish(await d.create('back', ofSnapshot(taken)), 'back');
     assert.equal(sh(`cat ${restored}/file ${clone}/file`), 'first\nsecond\n');
     const namesake = await d.publish(await d.create('past'), 'namesake');
-    for (const other of [namesake, restored, clone])
+    for (const other of [namesake, restored, clone]) {
       assert.equal(existsSync(`${other}/.snapshots/${taken}`), false);
+    }
     await assert.rejects(d.publish(id, 'past'), { code: 'NOT_FOUND' });
   });
 
@@ -163,8 +164,9 @@ export function csiCalls(driver: () => CsiDriver): void {
       [{ size: { bytesMin: 2, bytesMax: 1 } }, /no size lies between/],
       [ofVolume('/static'), /static volume; manage it with/],
     ];
-    for (const [more, message] of cases)
+    for (const [more, message] of cases) {
       await assert.rejects(driver().create('bad', more), { code: 'INVALID_ARGUMENT', message });
+    }
     await assert.rejects(driver().create('a', { parameters: { uid: '1' } }), { code: 'ALREADY_EXISTS' });
     await assert.rejects(driver().create('bad', ofSnapshot('none')), { code: 'NOT_FOUND' });
   });

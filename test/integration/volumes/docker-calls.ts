@@ -44,8 +44,9 @@ export function dockerCalls(cluster: () => TestCluster): void {
         await call('Remove', 'old'),
         await call('Create', 'v', { size: '1M', uid: '7', mode: '750' }),
       ];
-      for (const name of ['Create', 'Get', 'List', 'Path', 'Mount', 'Unmount', 'Capabilities'])
+      for (const name of ['Create', 'Get', 'List', 'Path', 'Mount', 'Unmount', 'Capabilities']) {
         replies.push(await call(name, 'v'));
+      }
       return replies;
     };
     const first = await all();
@@ -79,8 +80,9 @@ export function dockerCalls(cluster: () => TestCluster): void {
   it('are neither made on the local disk nor denied while the mount is missing', async () => {
     const local = mkdtempSync(`${tmpdir()}/local-`);
     await using _plugin = await new DriverProcess(...words(local)).start();
-    for (const name of ['Create', 'Mount', 'Remove'])
+    for (const name of ['Create', 'Mount', 'Remove']) {
       await assert.rejects(call(name, 'v'), /no RingFS mount answers.*mount it/);
+    }
     await assert.rejects(call('Get', 'v'), { code: 'ECONNRESET' });
     assert.deepEqual(readdirSync(local), []);
   });

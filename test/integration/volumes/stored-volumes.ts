@@ -50,8 +50,9 @@ export function storedVolumes(cluster: () => TestCluster): void {
       await volumes.delete(handle);
     }
     await new Volumes(tree, '/killed', tomorrow).trash.sweep();
-    for (const folder of ['.new', '.deleted', '.removing'])
+    for (const folder of ['.new', '.deleted', '.removing']) {
       assert.deepEqual(await subdirectories(tree, `/killed/${folder}`), []);
+    }
     assert.equal(await tree.readText(`${source.path}/file`), 'content');
   });
 

@@ -64,8 +64,9 @@ export async function runController(
 
 export async function runNode(directory: string, flags: NodeFlags, stopped: Promise<string>): Promise<void> {
   const { socket, name, root, reach, nodeId, hold } = flags;
-  if (path.relative(reach, root).split('/')[0] === '..')
+  if (path.relative(reach, root).split('/')[0] === '..') {
     throw usageError(`--root ${root} is outside of --reach ${reach}`);
+  }
   requireRoot();
   const logger = driverLogger();
   const mountPoint = mountPointOf(directory);

@@ -36,8 +36,9 @@ export async function runKeys(servers: readonly string[], flags: KeysFlags): Pro
     await ofCluster.create(newKeyFile(false));
   }
   const clusterKey = await ofCluster.read();
-  if (clusterKey === undefined)
+  if (clusterKey === undefined) {
     throw new CliError(`the Secret ${flags.clusterSecret} is missing`, ofCluster.advice);
+  }
   const keyFile = path.join(mkdtempSync(path.join(tmpdir(), 'ringfs-')), 'cluster.key');
   try {
     writeFileSync(keyFile, clusterKey, { mode: 0o600 });
@@ -46,9 +47,9 @@ export async function runKeys(servers: readonly string[], flags: KeysFlags): Pro
     const cluster = { servers, timeout: WAIT_SECONDS_MAX };
     // Several Kubernetes clusters can share one RingFS.
     const name = `kubernetes-${digest(`${api.authority}${api.namespace}/${flags.nodeSecret}`, 12)}`;
-    if (nodeKey === undefined)
+    if (nodeKey === undefined) {
       await ofNodes.create(await addClientKey(name, { ...cluster, path: flags.reach }));
-    else await checkNodeKey(nodeKey.toString(), cluster, flags);
+    } else await checkNodeKey(nodeKey.toString(), cluster, flags);
   } finally {
     rmSync(path.dirname(keyFile), { recursive: true });
   }
