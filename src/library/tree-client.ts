@@ -148,8 +148,8 @@ export class TreeClient {
   /**
    * Without `keys`, connections have the keys of this process. `signal` ends the search for
    * servers. Throws NoServersError, KeyError without the content key of the cluster, and FsError
-   * ENOENT without the snapshot or the directory. With an inherited intent log, it needs no server, and also
-   * throws TakeoverError.
+   * ENOENT without the snapshot or the directory. With an inherited intent log, it needs no server,
+   * and also throws TakeoverError.
    */
   static async connect(
     {

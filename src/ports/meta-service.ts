@@ -318,7 +318,9 @@ export interface InheritedCommit {
 }
 
 export interface Takeover {
-  /** Identifiers of the recorded writes that belong to pending changes. The others are unflushed. */
+  /**
+   * Identifiers of the recorded writes that belong to pending changes. The others are unflushed.
+   */
   readonly keptWrites: ReadonlySet<number>;
   readonly commits: readonly InheritedCommit[];
   /** Resolves when reads show all that the earlier worker has done. */

@@ -6,7 +6,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmdirSync, rmSync, writeFileSync } from 'node:fs';
 import { availableParallelism, tmpdir } from 'node:os';
 import path from 'node:path';
-import { after, before, describe, it, type TestContext } from 'node:test';
+import { after, afterEach, before, describe, it, type TestContext } from 'node:test';
 import { setTimeout } from 'node:timers/promises';
 import { MIB } from '../../src/base/limits.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
@@ -81,6 +81,9 @@ describe('the memory of streams', () => {
     Number(
       new RegExp(`^${name} (\\d+)$`, 'm').exec(await (await fetch(`http://${metrics}/metrics`)).text())![1],
     );
+
+  // A takeover would hide a kill for lack of memory.
+  afterEach(async () => assert.equal(await metric('ringfs_mount_restarts_total'), 0));
 
   function checkPeaks(t: TestContext): Record<string, number> {
     const run = readRun(cluster.data)!;

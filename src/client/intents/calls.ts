@@ -84,7 +84,9 @@ export class Calls {
     return inherited;
   }
 
-  /** The front end has begun all open requests of its predecessor. So the others have their reply. */
+  /**
+   * The front end has begun all open requests of its predecessor. So the others have their reply.
+   */
   resumed(): void {
     for (const call of this.#inherited.values()) call.answered();
     this.#inherited.clear();

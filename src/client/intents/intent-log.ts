@@ -42,7 +42,10 @@ export class IntentLog {
     return new IntentLog(RecordStore.open(components), true);
   }
 
-  /** Grows with each record. Numbers that are recorded before their use stay unique if they begin here. */
+  /**
+   * Grows with each record. Numbers that are recorded before their use stay unique if they begin
+   * here.
+   */
   get nextId(): number {
     return this.#store.nextId;
   }

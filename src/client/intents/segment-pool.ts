@@ -9,7 +9,9 @@ export interface PoolSizes {
   readonly segmentsMax: number;
 }
 
-/** A segment takes four of the kernel's largest writes. All of them take the dirty data of a mount. */
+/**
+ * A segment takes four of the kernel's largest writes. All of them take the dirty data of a mount.
+ */
 export const POOL_SIZES: PoolSizes = { segmentBytes: 4 * MIB + 64 * KIB, segmentsMax: 32 };
 /** One is being filled, one is being flushed, and one is for the records that cannot wait. */
 const SEGMENTS_MIN = 3;
@@ -19,7 +21,9 @@ const IDLE_MS = 5_000;
 const FULL_PAUSE_MS = 100;
 const PREFIX = 'intents-';
 
-/** The shared segments of a log. It keeps empty ones, because new pages cost more than their use. */
+/**
+ * The shared segments of a log. It keeps empty ones, because new pages cost more than their use.
+ */
 export class SegmentPool {
   readonly segmentBytes: number;
   readonly #segmentsMax: number;
@@ -64,7 +68,9 @@ export class SegmentPool {
     return true;
   }
 
-  /** An empty segment with room for `bytes`, also beyond the limit. Undefined: the memory is full. */
+  /**
+   * An empty segment with room for `bytes`, also beyond the limit. Undefined: the memory is full.
+   */
   take(bytes: number): Segment | undefined {
     if (bytes + END_BYTES > this.segmentBytes) return this.#make(bytes + END_BYTES);
     const segment = this.#empty.pop() ?? this.#make(this.segmentBytes);

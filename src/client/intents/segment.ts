@@ -108,7 +108,10 @@ export class Segment {
     this.#end = 0;
   }
 
-  /** Finds the records that were live at `clock`, and undoes all later changes. Throws TakeoverError. */
+  /**
+   * Finds the records that were live at `clock`, and undoes all later changes. Throws
+   * TakeoverError.
+   */
   load(clock: number): void {
     for (let at = 0; this.#lengthAt(at) !== 0; at = this.#end) {
       const length = this.#lengthAt(at);

@@ -53,7 +53,10 @@ export class HandleTable {
     if (call !== undefined) this.#openedBy.set(call, handle);
   }
 
-  /** The handle that an earlier worker has made for the call, if it is one of `ino`. It is returned once. */
+  /**
+   * The handle that an earlier worker has made for the call, if it is one of `ino`. It is returned
+   * once.
+   */
   takeOpenedBy(call: Call | undefined, ino?: Ino): FileHandle | undefined {
     const handle = call?.isInherited === true ? this.#openedBy.get(call) : undefined;
     if (handle === undefined) return undefined;

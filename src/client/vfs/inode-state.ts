@@ -3,6 +3,7 @@ import type { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isBefore } from '../../base/instant.ts';
 import { withoutSuidSgid } from '../../base/posix.ts';
+import { DirtyBuffer } from '../../content/dirty-buffer.ts';
 import type { Piece } from '../../content/extents.ts';
 import type { WriteMemory } from '../../content/write-memory.ts';
 import type { WriteIntent } from '../../gen/ringfs/v1/intents.ts';
@@ -11,7 +12,6 @@ import type { Instant } from '../../ports/clock.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import type { IntentLog } from '../intents/intent-log.ts';
 import type { Inherited } from '../intents/table.ts';
-import { DirtyBuffer } from '../../content/dirty-buffer.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
   VFS_RUNS_PER_SLICE_MAX,

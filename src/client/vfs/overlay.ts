@@ -1,5 +1,5 @@
-import type { Piece } from '../../content/extents.ts';
 import type { DirtyBuffer } from '../../content/dirty-buffer.ts';
+import type { Piece } from '../../content/extents.ts';
 
 /**
  * Uncommitted writes over the committed file. In an append, offsets are relative to the end of the

@@ -63,8 +63,9 @@ export async function commitSlices(
       signal: commit.signal,
       ...content.options(commit.unstored),
       onDoubt: (outcome) => {
-        if (group.length + truncated.size > 0)
+        if (group.length + truncated.size > 0) {
           state.doubt = { group, truncated, sizeBefore, outcome, purpose };
+        }
       },
       applied: (ok) => {
         state.appending = undefined;

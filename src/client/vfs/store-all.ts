@@ -9,8 +9,8 @@ type Parts = Pick<VfsContext, 'core' | 'writeBack'>;
 
 /**
  * Resolves when nothing that was written or changed before the call is pending any more: it is
- * durable, or counted in `core.losses.counts`. Throws the error that keeps data here, and ETIMEDOUT if
- * nothing was stored for the close timeout. The data then stays, and is tried again.
+ * durable, or counted in `core.losses.counts`. Throws the error that keeps data here, and ETIMEDOUT
+ * if nothing was stored for the close timeout. The data then stays, and is tried again.
  */
 export async function storeAll(parts: Parts, signal?: AbortSignal): Promise<void> {
   const over = new AbortController();

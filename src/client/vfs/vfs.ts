@@ -118,7 +118,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     if (intents?.isInherited === true) this.#takeover = new VfsTakeover(parts, intents);
   }
 
-  /** Resolves when all that an earlier worker has left is settled. Calls wait for it by themselves. */
+  /**
+   * Resolves when all that an earlier worker has left is settled. Calls wait for it by themselves.
+   */
   get takeover(): Promise<void> {
     return this.#takeover?.done ?? Promise.resolve();
   }

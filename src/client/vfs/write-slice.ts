@@ -1,9 +1,9 @@
 import type { FsError } from '../../base/errno.ts';
 import type { BlockUpload } from '../../content/block-upload.ts';
+import type { DirtyBuffer } from '../../content/dirty-buffer.ts';
 import type { Instant } from '../../ports/clock.ts';
 import type { CommitPurpose, IntentRecord } from '../../ports/intents.ts';
 import type { LateOutcome } from '../../ports/meta-service.ts';
-import type { DirtyBuffer } from '../../content/dirty-buffer.ts';
 import type { Layer } from './overlay.ts';
 
 /** New writes to an inode, until they are frozen into a slice. */

@@ -49,8 +49,9 @@ export function leaveMountMemory(folder: string, logger: Logger): string | undef
   const left = readAbandoned(folder, logger);
   const file =
     left && writeUnsent(unsentFolder(), left.unsent, new Date(), left.wasBegun ? 'begun' : 'unsent');
-  if (file !== undefined)
+  if (file !== undefined) {
     logger.warn({ file }, 'closed files are kept on the local disk, for the next mount');
+  }
   fs.rmSync(folder, { recursive: true, force: true });
   return file;
 }

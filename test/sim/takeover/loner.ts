@@ -50,13 +50,15 @@ export class Loner {
     this.#steps++;
     if (random.below(10) === 0) await this.#mount.pause(random.below(random.below(5) === 0 ? 8_000 : 700));
     if (random.below(40) === 0) await this.#meetError();
-    else if (this.#open.length === 0 || random.below(3) === 0)
+    else if (this.#open.length === 0 || random.below(3) === 0) {
       await this.#changeName(pick(random, NAMES), pick(random, NAMES));
-    else await this.#useFile(pick(random, this.#open));
+    } else await this.#useFile(pick(random, this.#open));
     if (this.#keepsUnnamed) return;
-    for (const open of this.#open)
-      if (![...this.#names.values()].includes(open.file))
+    for (const open of this.#open) {
+      if (![...this.#names.values()].includes(open.file)) {
         await this.#close(open.handle).catch(unless('ESTALE'));
+      }
+    }
   }
 
   async #changeName(name: string, otherName: string): Promise<void> {
@@ -158,8 +160,9 @@ export class Loner {
     const names: string[] = [];
     for await (const { name } of files.list(path)) names.push(name);
     expect(`the names in ${path}`, names.sort().join(), [...this.#names.keys()].sort().join());
-    for (const [name, { content }] of this.#names)
+    for (const [name, { content }] of this.#names) {
       expect(name, text(await readPath(vfs, `${path}/${name}`)), content);
+    }
   }
 }
 

@@ -12,8 +12,9 @@ describe('programs on mounts whose workers are killed at random', () => {
         assert.equal(violation, undefined, `seed ${seed}: ${violation?.message}`);
         addCounts(total, counts);
       }
-      for (const name of ['kills', 'killsInTakeovers', 'repeatedCalls', 'steps'])
+      for (const name of ['kills', 'killsInTakeovers', 'repeatedCalls', 'steps']) {
         assert.ok(total[name], name);
+      }
     });
   }
 });

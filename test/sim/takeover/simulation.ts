@@ -32,7 +32,10 @@ const KILLS_IN_A_ROW_MAX = 5;
 /** An idle mount without open files has no record of another kind. */
 const LASTING = ['SESSION', 'WINDOW', 'STRANDED', 'SWAP', 'LOSSES', 'LOST_TENURES', 'COOKIES'];
 
-/** The programs of `ProgramsRun`, and a loner on each mount. The workers of all mounts but the first are killed. */
+/**
+ * The programs of `ProgramsRun`, and a loner on each mount. The workers of all mounts but the first
+ * are killed.
+ */
 class TakeoverRun extends ProgramsRun {
   readonly #world: World;
   readonly #options: typeof DEFAULTS;
@@ -42,8 +45,8 @@ class TakeoverRun extends ProgramsRun {
 
   constructor(world: World, options: typeof DEFAULTS) {
     super(world, options);
-// With it, close(2) does not wait for the blocks.
-this.scene.cluster.addBlockNode();
+    // With it, close(2) does not wait for the blocks.
+    this.scene.cluster.addBlockNode();
     this.#world = world;
     this.#options = options;
     this.#hasOutages = OUTAGES.some((fault) => options[fault] > 0);
@@ -94,11 +97,12 @@ this.scene.cluster.addBlockNode();
       loner = new Loner(mount, directory, random, (line) => this.trace(`${name} ${line}`), this.#onlyPauses);
       for (let step = 0; step < 4 * this.#options.steps; step++) {
         // A reader makes the leader revoke the delegations of a dead worker.
-        if (random.below(15) === 0)
+        if (random.below(15) === 0) {
           other
             .pause(random.below(3_000))
             .then(() => other.files.stat(`/${name}/a`))
             .catch(() => undefined);
+        }
         await loner.step();
       }
       await loner.checkOpenFiles();
@@ -121,8 +125,9 @@ this.scene.cluster.addBlockNode();
   override async run(): Promise<void> {
     await super.run();
     const { failures, replayed } = this.counts;
-    if (this.#onlyPauses && failures + replayed > 0)
+    if (this.#onlyPauses && failures + replayed > 0) {
       throw new Violation('error', `${failures} steps have failed, and ${replayed} changes were replayed`);
+    }
     const judge = await this.scene.mount('judge');
     for (const [path, loner] of this.#loners) await loner.end(judge, path);
     addCounts(this.counts, { loners: this.#loners.size });

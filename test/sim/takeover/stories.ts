@@ -1,4 +1,6 @@
-/** Short runs with one possible outcome. A kill after any record, send or reply must not change it. */
+/**
+ * Short runs with one possible outcome. A kill after any record, send or reply must not change it.
+ */
 
 import { asFsError, FsError, unless } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
@@ -25,13 +27,12 @@ export class Stage {
 
   async begin(vfs: Partial<VfsOptions> = SMALL): Promise<void> {
     const { scene } = this;
-// With it, close(2) does not wait for the blocks.
-scene.cluster.addBlockNode();
+    // With it, close(2) does not wait for the blocks.
+    scene.cluster.addBlockNode();
     const blocks = new MemoryBlockService(scene.blocks.blocks, {
       beforePut: async (data) => {
-        
         await this.mount.pause(3);
-        if (text(data) === POISON ) throw new FsError('EPERM');
+        if (text(data) === POISON) throw new FsError('EPERM');
       },
     });
     this.other = await scene.mount('other', { worksAhead: false, vfs });

@@ -31,7 +31,9 @@ interface Worker {
   readonly mount: SceneMount;
 }
 
-/** A mount whose worker can be killed. Like the kernel, it keeps each request until it has a reply. */
+/**
+ * A mount whose worker can be killed. Like the kernel, it keeps each request until it has a reply.
+ */
 export class SurvivingMount {
   /** Called after each record, send and reply. It may call `kill`. */
   onEvent: (point: KillPoint) => void = () => undefined;
@@ -46,8 +48,9 @@ export class SurvivingMount {
   readonly meta = {
     stats: () => {
       const stats = { ...this.#worker.mount.meta.stats() };
-      for (const name of ['conflicts', 'unknownOutcomes', 'changesReplayed'] as const)
+      for (const name of ['conflicts', 'unknownOutcomes', 'changesReplayed'] as const) {
         stats[name] += this.#earlier?.[name] ?? 0;
+      }
       return stats;
     },
     lookup: (parent: Ino, name: Uint8Array, signal?: AbortSignal) =>

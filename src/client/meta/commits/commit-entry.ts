@@ -10,7 +10,9 @@ import type { LeaderLink } from '../connection/leader-connection.ts';
 /** The content of a batch. CommitQueue adds the session and the sequence. */
 export type BatchBody = Pick<Batch, 'reliesOn' | 'changes' | 'giveBack' | 'giveBackAll'>;
 
-/** How a commit has left its sequence number. Empty: it had no effect, and may get another number. */
+/**
+ * How a commit has left its sequence number. Empty: it had no effect, and may get another number.
+ */
 export interface CommitEnding {
   readonly result?: CommitResult | undefined;
   readonly error?: FsError;

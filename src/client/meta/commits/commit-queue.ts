@@ -201,7 +201,10 @@ export class CommitQueue {
     return await answer;
   }
 
-  /** Goes on with the numbers of an earlier worker. Its commits and batches follow, and then `resumed`. */
+  /**
+   * Goes on with the numbers of an earlier worker. Its commits and batches follow, and then
+   * `resumed`.
+   */
   resume(position: WindowPosition): void {
     this.#window.resume(position);
   }
@@ -390,8 +393,9 @@ export class CommitQueue {
       this.#queueAgain(entry);
       return;
     }
-    if (entry.isOrdinary && !entry.inherited)
+    if (entry.isOrdinary && !entry.inherited) {
       this.#hooks.onAnswer(entry.body, result, entry.token, entry.abandoned);
+    }
     if (isStranded(result)) {
       this.#stranded++;
       // The commits in flight must wait for the replay, unless they were applied already.

@@ -104,7 +104,10 @@ export class CommitWindow {
     this.#lastBatch = lastBatch;
   }
 
-  /** Adds an entry under the number that an earlier worker has given it. `encodeInherited` must follow. */
+  /**
+   * Adds an entry under the number that an earlier worker has given it. `encodeInherited` must
+   * follow.
+   */
   inherit(entry: Entry, { sequence, after }: NumberedBatch): void {
     assert(sequence < this.#nextSequence, 'a number is recorded together with its commit');
     entry.session = this.#session;

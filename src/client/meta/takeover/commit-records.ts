@@ -58,8 +58,9 @@ export class CommitRecords {
       for (const { records } of slices) this.#log.free(records.splice(0));
     } else if (maybeApplied === true) {
       recordResult(purpose, undefined);
-      if (slices.some(({ records }) => records.length > 0))
+      if (slices.some(({ records }) => records.length > 0)) {
         purpose.doubt = this.#table.add(intentOf(purpose, 0));
+      }
     }
   }
 }

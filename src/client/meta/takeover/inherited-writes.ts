@@ -2,6 +2,7 @@ import { toHex, totalLength } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { getOrInsert } from '../../../base/get-or-insert.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../../../base/limits.ts';
+import { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 import { WriteMemory } from '../../../content/write-memory.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
 import { IntentKind, type SliceWrites, WriteIntent } from '../../../gen/ringfs/v1/intents.ts';
@@ -9,9 +10,10 @@ import type { Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SliceRecords } from '../../../ports/intents.ts';
 import type { IntentLog } from '../../intents/intent-log.ts';
 import type { Inherited, IntentTable } from '../../intents/table.ts';
-import { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 
-/** The written bytes that an earlier worker has left, for the commits and changes that name them. */
+/**
+ * The written bytes that an earlier worker has left, for the commits and changes that name them.
+ */
 export class InheritedWrites {
   readonly #table: IntentTable<WriteIntent>;
   readonly #byId: ReadonlyMap<number, Inherited<WriteIntent>>;
@@ -31,8 +33,9 @@ export class InheritedWrites {
     return slices.flatMap(({ records, op }) => {
       const written = this.#bufferOf(records);
       const byBlock = new Map<string, Extent[]>();
-      for (const extent of extentsSentBy(ops[op!]!))
+      for (const extent of extentsSentBy(ops[op!]!)) {
         getOrInsert(byBlock, toHex(extent.blockId), () => []).push(extent);
+      }
       return [...byBlock.values()].map((extents) => blockOf(extents, written));
     });
   }
@@ -42,8 +45,9 @@ export class InheritedWrites {
     const writes = ids
       .flatMap((id) => this.#byId.get(id) ?? [])
       .sort((a, b) => a.value.order - b.value.order);
-    for (const { record, value } of writes)
+    for (const { record, value } of writes) {
       buffer.write(value.offset ?? buffer.end, this.#table.payloadOf(record));
+    }
     return buffer;
   }
 }
@@ -53,8 +57,9 @@ function blockOf(extents: readonly Extent[], written: DirtyBuffer): Uint8Array {
   const block = new Uint8Array(Math.max(...extents.map(({ blockOffset, length }) => blockOffset + length)));
   for (const { offset, length, blockOffset } of extents) {
     const pieces = written.pieces(offset, offset + length);
-    if (totalLength(pieces.map(({ data }) => data)) < length)
+    if (totalLength(pieces.map(({ data }) => data)) < length) {
       throw new FsError('ENODATA', 'the intent log lacks the bytes of a change');
+    }
     for (const piece of pieces) block.set(piece.data, blockOffset + piece.offset - offset);
   }
   return block;

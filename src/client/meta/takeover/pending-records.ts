@@ -29,8 +29,9 @@ export class PendingRecords {
   completeBases(batches: readonly ChangeBatch[]): void {
     for (const batch of batches) {
       for (const [index, change] of batch.changes.entries()) {
-        if (change.footprint?.bases.some(({ chunks }) => chunks.length > 0))
+        if (change.footprint?.bases.some(({ chunks }) => chunks.length > 0)) {
           this.of(batch).update(index, change);
+        }
       }
     }
   }

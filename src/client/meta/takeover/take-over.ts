@@ -31,8 +31,9 @@ export function takeOver(state: ClientState, target: BlockTarget): Takeover {
     writeBehind.delegations.lastIno = session.lastIno;
     for (const batch of batches) resend(writeBehind, batch, writes, target);
     writeBehind.takeOver();
-  } else if (batches.length > 0)
+  } else if (batches.length > 0) {
     throw new TakeoverError('a mount with durable=always cannot send pending changes');
+  }
   commits.resumed();
   const settled = settle(state, outcomes);
   const kept = batches.flatMap(({ changes }) => changes.flatMap(({ slices }) => slices));
@@ -44,7 +45,9 @@ export function takeOver(state: ClientState, target: BlockTarget): Takeover {
   };
 }
 
-/** The callers of these commits are gone. Those that have not taken effect run again from the start. */
+/**
+ * The callers of these commits are gone. Those that have not taken effect run again from the start.
+ */
 function withdrawCommits(
   state: ClientState,
   records: MetaRecords,
@@ -64,8 +67,9 @@ function withdrawCommits(
     }
     const call = value.call === undefined ? undefined : records.log.calls.inherit(value.call);
     const purpose = { call, step, sizeBefore, slices: value.slices.map((slice) => writes.recordsOf(slice)) };
-    if (sequence === 0)
+    if (sequence === 0) {
       return { purpose: { ...purpose, doubt: record }, outcome: () => Promise.resolve('unknown' as const) };
+    }
     const outcome = withdraw(records.commits.recorder(purpose, record));
     return { purpose, outcome: () => state.deadline('commit', undefined).race(outcome) };
   });

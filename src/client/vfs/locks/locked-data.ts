@@ -77,8 +77,9 @@ export class LockedData {
         return await this.#flushFile(owner, state);
       } catch (thrown) {
         const error = asFsError(thrown);
-        if (error.code === 'ENOSPC' || error.code === 'EDQUOT')
+        if (error.code === 'ENOSPC' || error.code === 'EDQUOT') {
           return void this.#core.dropUnflushed(state, error);
+        }
         await this.#core.timers.sleep(LOCK_RELEASE_RETRY_MS);
       }
     } while (!this.#isClosed());

@@ -68,7 +68,10 @@ export class Locks {
     core.meta.onLocks((event) => this.#onEvent(event));
   }
 
-  /** Restores the owners of an earlier worker. After `settled`, the cluster is brought in line with them. */
+  /**
+   * Restores the owners of an earlier worker. After `settled`, the cluster is brought in line with
+   * them.
+   */
   takeOver(stateOf: (ino: number, directory: number) => InodeState, settled: Promise<void>): void {
     for (const inherited of this.#owners.records?.inherited() ?? []) {
       const owner = this.#owners.inherit(stateOf(inherited.value.ino, inherited.value.directory), inherited);

@@ -64,8 +64,9 @@ export class HandleRecords {
 
   /** Handles of the inode have got an error, have lost their locks, or have become stale. */
   failed(ino: number): void {
-    for (const recorded of this.#byIno.get(ino) ?? [])
+    for (const recorded of this.#byIno.get(ino) ?? []) {
       this.#update(recorded, errnoOf(recorded.open) || recorded.value.errno);
+    }
   }
 
   /** The kernel has got an error. Only now may the log forget the errors that were reported. */

@@ -1,13 +1,13 @@
 /** Turns the writes of an earlier worker into unflushed data again. */
 
 import { defined } from '../../../base/assert.ts';
+import { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 import { IntentKind, WriteIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
 import type { InheritedCommit, Takeover } from '../../../ports/meta-service.ts';
 import type { IntentLog } from '../../intents/intent-log.ts';
 import type { Inherited, IntentTable } from '../../intents/table.ts';
 import type { VfsCore } from '../core.ts';
-import { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 import type { InodeState } from '../inode-state.ts';
 import type { OpenSlice, WriteSlice } from '../write-slice.ts';
 import type { InheritedInodes } from './inherited-inodes.ts';
@@ -41,7 +41,10 @@ export function restoreWrites(
   core.budget.take(core.inodes.memory.dirtyBytes);
 }
 
-/** The slices of a commit in flight are the oldest of their file. They are in doubt, as after a timeout. */
+/**
+ * The slices of a commit in flight are the oldest of their file. They are in doubt, as after a
+ * timeout.
+ */
 function restoreCommit(
   parts: Parts,
   { purpose, outcome }: InheritedCommit,

@@ -18,7 +18,9 @@ import type { WriteBack } from '../write-back.ts';
 import { InheritedInodes } from './inherited-inodes.ts';
 import { restoreWrites } from './restore-writes.ts';
 
-/** Pause before the attributes of open files are read again, after the servers have not answered. */
+/**
+ * Pause before the attributes of open files are read again, after the servers have not answered.
+ */
 const RETRY_MS = 100;
 
 interface Parts {

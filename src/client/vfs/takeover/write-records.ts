@@ -1,10 +1,10 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { getOrInsert } from '../../../base/get-or-insert.ts';
+import type { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 import { IntentKind, WriteIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
 import type { IntentLog } from '../../intents/intent-log.ts';
 import type { Inherited, IntentTable } from '../../intents/table.ts';
-import type { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 
 /** Stands for the records that only the last slice of the open writes may take. */
 const NO_WINDOW = -1;

@@ -57,8 +57,9 @@ describe('an intent log', () => {
   it('of version 1 is read whole', () => {
     const memory = new HeapMemory();
     const regions: Record<string, string> = JSON.parse(gunzipSync(fs.readFileSync(FIXTURE)).toString());
-    for (const [name, bytes] of Object.entries(regions))
+    for (const [name, bytes] of Object.entries(regions)) {
       memory.regions.set(name, new Uint8Array(Buffer.from(bytes, 'base64')));
+    }
     const log = IntentLog.open({ memory, timers: new VirtualTimers() });
     const changes = abandonedChanges(log)!.unsent.batches.flatMap((batch) => batch.changes);
     assert.deepEqual(

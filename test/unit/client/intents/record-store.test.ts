@@ -65,8 +65,9 @@ describe('the records of an intent log', () => {
     for (const [name, bytes] of memory.regions) {
       check((regions) => regions.delete(name));
       for (let at = 0; at < bytes.length; at++) {
-        for (const mask of [1, 0xff])
+        for (const mask of [1, 0xff]) {
           check((regions) => regions.set(name, bytes.with(at, bytes[at]! ^ mask)));
+        }
         check((regions) => regions.set(name, bytes.slice(0, at)));
       }
     }
@@ -94,7 +95,7 @@ describe('the records of an intent log', () => {
     for (const record of records) store.free(record);
     await timers.advance(15_000);
     // The first record moves only when the active segment has room for it.
-assert.equal(memory.bytes, idleBytes + sizes.segmentBytes);
+    assert.equal(memory.bytes, idleBytes + sizes.segmentBytes);
     assert.equal(timers.waiting, 0);
   });
 

@@ -40,8 +40,9 @@ it('each slice has the records of exactly its bytes, also if a flush divides a w
     for (const { buffer, records } of state.slices) {
       const ids = new Set(records.map(({ id }) => id));
       const [recorded, written] = [Buffer.alloc(25_000), Buffer.alloc(25_000)];
-      for (const { record, value } of writes)
+      for (const { record, value } of writes) {
         if (ids.has(record.id)) recorded.set(table.payloadOf(record), value.offset);
+      }
       for (const { offset, data } of buffer.pieces(0, written.length)) written.set(data, offset);
       assert.ok(recorded.equals(written), `seed ${seed}`);
     }

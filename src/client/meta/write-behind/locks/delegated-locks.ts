@@ -328,7 +328,10 @@ export class DelegatedLocks {
     this.recordDelegations();
   }
 
-  /** A file may have come under another delegation. A successor must report its locks under that one. */
+  /**
+   * A file may have come under another delegation. A successor must report its locks under that
+   * one.
+   */
   recordDelegations(): void {
     for (const [ino, recorded] of this.#records?.entries() ?? []) {
       const file = this.#files.get(ino);
@@ -337,8 +340,9 @@ export class DelegatedLocks {
   }
 
   #record(file: LockedFile): void {
-    if (this.#files.get(file.ino) === file)
+    if (this.#files.get(file.ino) === file) {
       this.#records?.save(file, this.#c.delegations.delegationOf(file.unit));
+    }
   }
 
   takeOver(): void {

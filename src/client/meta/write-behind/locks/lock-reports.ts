@@ -146,7 +146,9 @@ export class LockReports {
     this.#hooks.onReported(file);
   }
 
-  /** A pending report of an earlier worker. If it is refused, all locks in its inode count as lost. */
+  /**
+   * A pending report of an earlier worker. If it is refused, all locks in its inode count as lost.
+   */
   inherit(time: Time, ops: readonly Op[]): PendingChange {
     const locks = ops.flatMap((op) => lockRequestedBy(op) ?? []);
     const inos = locks.slice(0, 1).map(({ ino }) => ino);

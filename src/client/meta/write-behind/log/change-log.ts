@@ -222,7 +222,9 @@ export class ChangeLog {
     this.changes++;
   }
 
-  /** Goes on with a batch of an earlier worker. These come in their order, before any own change. */
+  /**
+   * Goes on with a batch of an earlier worker. These come in their order, before any own change.
+   */
   inherit(records: BatchRecords, changes: readonly PendingChange[], reliesOn: readonly Delegation[]): void {
     const batch = newBatch();
     this.#records?.inherit(batch, records);
@@ -407,7 +409,10 @@ export class ChangeLog {
     done.resolve();
   }
 
-  /** Later batches rely on the same delegations as a rejected one. Those in doubt are judged together. */
+  /**
+   * Later batches rely on the same delegations as a rejected one. Those in doubt are judged
+   * together.
+   */
   async #allAnswered(): Promise<void> {
     this.seal();
     do await Promise.all(this.#unanswered);
