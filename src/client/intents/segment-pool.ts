@@ -10,9 +10,10 @@ export interface PoolSizes {
 }
 
 /**
- * A segment takes four of the kernel's largest writes. All of them take the dirty data of a mount.
+ * A segment takes four of the kernel's largest writes. The log holds more than the blocks in
+ * transit, and still leaves a mount with 64 streams inside a container of 1 GiB.
  */
-export const POOL_SIZES: PoolSizes = { segmentBytes: 4 * MIB + 64 * KIB, segmentsMax: 32 };
+export const POOL_SIZES: PoolSizes = { segmentBytes: 4 * MIB + 64 * KIB, segmentsMax: 24 };
 /** One is being filled, one is being flushed, and one is for the records that cannot wait. */
 const SEGMENTS_MIN = 3;
 /** A segment that was not needed for so long is given back. */
