@@ -18,7 +18,8 @@ async function problemOfStep(
   limitMs: number,
 ): Promise<string | undefined> {
   if (await settlesWithin(step, limitMs, timers)) {
-    return candidate.exit === undefined ? undefined : `the new program ${candidate.fate}`;
+    if (candidate.exit === undefined) return undefined;
+    return candidate.failure?.error ?? `the new program ${candidate.fate}`;
   }
   candidate.signal('SIGKILL');
   await candidate.ended;

@@ -224,6 +224,15 @@ describe('the keeper of a mount', () => {
     );
   });
 
+  it('warns of a deleted intent log, and so does the next mount', async (t) => {
+    const [at] = await mount(t);
+    sh('rm *', memoryFolder((await keptAt(at)).folder));
+    assert.match(await succeeds('doctor', '--data', cluster.data), /survives no crash: .*intent log/);
+    await killMount(at);
+    const again = `${RINGFS_SCRIPT} mount ${cluster.addresses.join()} ${at} -o log=${at}.log`;
+    assert.match(await shAsync(again), new RegExp(`${at} has lost its intent log`));
+  });
+
   it('is left out with nointentlog, and with a full /run', async (t) => {
     const [at, only] = await mount(t, 'nointentlog');
     await fails(/has no keeper, .* nointentlog/, 'mount', '--replace', at);

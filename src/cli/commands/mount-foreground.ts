@@ -7,7 +7,7 @@ import { contactAdvice } from '../../admin/no-servers.ts';
 import { administratorName, useKeys } from '../../daemon/keys.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
 import { listenForMetrics, listenOnceFree } from '../../daemon/metrics-listener.ts';
-import { leaveAbandoned } from '../../daemon/mount/dead-mounts.ts';
+import { leaveAbandoned, leaveDeadMounts } from '../../daemon/mount/dead-mounts.ts';
 import type { KeeperLink } from '../../daemon/mount/keeper-link.ts';
 import { notStored } from '../../daemon/mount/mount-link.ts';
 import { startMount } from '../../daemon/mount/mount-process.ts';
@@ -39,13 +39,14 @@ export async function runForeground(settings: MountSettings, foreground: Foregro
   useKeys(options.key, 'admin', administratorName())?.watch(new SystemTimers(), logger);
   const metrics = await listenForMetrics(options.metricsListen, logger);
   try {
+    const warnings = await leaveDeadMounts(logger);
     const orphaned = link === undefined ? [] : [link.gone.then(() => 'the end of its keeper')];
     const start = (signal: AbortSignal): Promise<RunningMount> =>
       startMount(options, { logger, link, settings }, signal);
     const mounted = await mountOrExplain(settings.mountPoint, start, Promise.race([stopped, ...orphaned]));
     metrics?.serve(mounted);
     const letGo = link?.letGo ?? new Promise<void>((resolve) => process.once('disconnect', resolve));
-    announce(mounted, settings, foreground);
+    announce(mounted, settings, foreground, warnings);
     // If another process serves this mount point, this one stays only for a supervisor or for its
     // metrics.
     const unneeded =
@@ -105,11 +106,13 @@ function announce(
   { driver, limits, sharedWith }: RunningMount,
   settings: MountSettings,
   { link, json }: Foreground,
+  warnings: readonly string[] = [],
 ): void {
   const assignment = link?.assignment ?? { role: 'first', prints: process.send === undefined };
   if (assignment.role !== 'first') return;
   const ready = {
     driver,
+    ...(warnings.length > 0 && { warnings }),
     ...(limits.length > 0 && { limits }),
     ...(sharedWith === undefined ? {} : { sharedWith }),
   };

@@ -122,7 +122,8 @@ async function plan(
   const changed = changedFixedOptions(old, wanted, isShared);
   if (isShared && !hasFlags(mounted, optionsOf(wanted))) changed.push('ro, suid, dev and exec');
   if (changed.length > 0) {
-    throw usageError(`${changed.join(', ')} cannot change while ${directory} is mounted`, REMOUNT);
+    const advice = `${REMOUNT}; root can change ro, suid, dev and exec with -o remount`;
+    throw usageError(`${changed.join(', ')} cannot change in a replacement of ${directory}`, advice);
   }
   const settings = isShared ? old : { ...wanted, mountPoint: old.mountPoint, key: wanted.key ?? old.key };
   for (const file of [

@@ -5,6 +5,7 @@ import { driverText } from '../../daemon/mount/mount-limits.ts';
 import { ownService } from '../../daemon/mount/systemd.ts';
 import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { KEY_VARIABLE } from '../../text/settings.ts';
+import { warn } from '../../text/terminal-text.ts';
 import type { ChosenCluster } from '../chosen-cluster.ts';
 import { mountRequest } from '../mount-source.ts';
 import { type ParsedOptions, parseMountOptions, squashOf } from './mount-options.ts';
@@ -96,9 +97,10 @@ export function foregroundArguments({
 
 export function printReady(
   { mountPoint, addresses }: MountSettings,
-  { driver, limits, sharedWith, log }: Record<string, unknown>,
+  { driver, limits, sharedWith, log, warnings }: Record<string, unknown>,
   json = false,
 ): void {
+  for (const warning of Array.isArray(warnings) ? warnings : []) warn(String(warning));
   const how =
     sharedWith === undefined
       ? `${driverText(driver, limits)}${log === undefined ? '' : `, log ${String(log)}`}`

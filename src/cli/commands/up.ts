@@ -101,7 +101,8 @@ class LocalCluster {
     });
     const serving = this.#gateway?.start();
     this.saveRun();
-    const [{ driver, limits }] = await Promise.all([mounting, serving]);
+    const [{ driver, limits, warnings }] = await Promise.all([mounting, serving]);
+    if (warnings !== undefined) this.#logger.warn({ warnings }, 'an earlier mount may have lost data');
     if (typeof driver === 'string') this.#driver = driver;
     this.saveRun();
     return this.#readyLine(limits);

@@ -1,4 +1,6 @@
 /** What becomes of a kept mount that has lost its processes. */
+
+import { existsSync } from 'node:fs';
 import type { StoreReport } from '../../../mount/control-socket.ts';
 import { ifUnlocked } from '../../../mount/keeper/folder-lock.ts';
 import { hasHolder, isConnected } from '../../../mount/keeper/holder.ts';
@@ -13,7 +15,11 @@ import {
 } from '../../../mount/keeper/kept-mount.ts';
 import { isRingfs, resolveMount } from '../../../mount/mount-point.ts';
 import { keptMount } from '../../../mount/serving-process.ts';
+import { DamagedLog } from '../../client/intents/head.ts';
+import { IntentLog } from '../../client/intents/intent-log.ts';
+import { MappedFolder } from '../../io/os/mapped-folder.ts';
 import { ownPidSpace } from '../../io/os/process-state.ts';
+import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { leaveMountMemory } from './mount-memory.ts';
 
@@ -28,19 +34,34 @@ export async function findOrphan(directory: string): Promise<KeptMount | undefin
 /** For a keeper that gives up. If this throws, the next mount tries again. */
 export function leaveAbandoned(folder: string, reason: string, logger: Logger): StoreReport {
   logger.error({ reason }, 'the mount is given up; all calls fail until it is mounted again');
-  const file = leave(folder, logger);
+  // The folder of a lost log stays, so that the next mount tells its user.
+  const file = hasLostLog(folder) ? undefined : leave(folder, logger);
   return { state: 'lost', reason, ...(file !== undefined && { file }) };
 }
 
-/** Turns the intent logs of this user's dead mounts into unsent changes. Never rejects. */
-export async function leaveDeadMounts(logger: Logger): Promise<void> {
+/**
+ * Turns the intent logs of this user's dead mounts into unsent changes. Returns warnings for the
+ * user. Never rejects.
+ */
+export async function leaveDeadMounts(logger: Logger): Promise<string[]> {
+  const warnings: string[] = [];
   for (const kept of keptMounts()) {
     const { folder, state } = kept;
     try {
       // The log is never synced, so a disk has only parts of it after a crash of the machine.
       if (state.bootId !== bootId()) removeKept(folder);
       else if (await isAbandoned(kept)) {
-        await ifUnlocked(folder, async () => readKept(folder) && leave(folder, logger));
+        await ifUnlocked(folder, async () => {
+          if (readKept(folder) === undefined) return;
+          if (state.attachment !== undefined && hasLostLog(folder)) {
+            const { mountPoint } = state.settings;
+            logger.error({ mountPoint }, 'the intent log of a dead mount is lost');
+            warnings.push(
+              `the dead mount on ${mountPoint} has lost its intent log; changes without fsync may be missing`,
+            );
+          }
+          leave(folder, logger);
+        });
       }
     } catch (error) {
       logger.error(
@@ -48,6 +69,20 @@ export async function leaveDeadMounts(logger: Logger): Promise<void> {
         'the intent log of a dead mount stays; the next mount tries again',
       );
     }
+  }
+  return warnings;
+}
+
+function hasLostLog(folder: string): boolean {
+  if (!existsSync(memoryFolder(folder))) return true;
+  const memory = new MappedFolder(memoryFolder(folder));
+  try {
+    IntentLog.open({ memory, timers: new SystemTimers() }).close();
+    return false;
+  } catch (error) {
+    return error instanceof DamagedLog;
+  } finally {
+    memory.close();
   }
 }
 

@@ -17,7 +17,6 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import { unsentFolder } from '../../io/os/unsent-folder.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { leaveDeadMounts } from './dead-mounts.ts';
 import { endDeadSessions, recordingSessions } from './dead-sessions.ts';
 import type { KeeperLink } from './keeper-link.ts';
 import { cacheOf, clientNameOf, connect, type MountOptions, servedFileSystem } from './mount-client.ts';
@@ -31,7 +30,7 @@ import { untilStored } from './until-stored.ts';
 /**
  * Mounts the cluster: as a new file system of this process, or as another mount of an existing one
  * (shared-mount.ts). `signal` ends the search for servers. Rejects with MountError, with
- * NoServersError, or with the error of the servers.
+ * NoServersError, or with the error of the servers. Call leaveDeadMounts() first.
  */
 export async function startMount(
   options: MountOptions,
@@ -48,7 +47,6 @@ export async function startMount(
   const { mountPoint, intentLog } = options;
   const isRoot = ownUid() === 0;
   checkDriver(driver, options);
-  await leaveDeadMounts(logger);
   const survival = Survival.ofNewMount(link, settings, { driver, intentLog });
   const kept = survival.folder;
   const onSession = recordingSessions(logger, kept);

@@ -1,3 +1,4 @@
+import { existsSync } from 'node:fs';
 import type { StoreReport } from '../../../mount/control-socket.ts';
 import type { KernelConnection } from '../../../mount/devfuse/front-end.ts';
 import { fetchConnection, type Holder, offerConnection } from '../../../mount/keeper/holder.ts';
@@ -15,11 +16,12 @@ import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import type { Succession } from '../../../mount/keeper/messages.ts';
 import { defined } from '../../base/assert.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
+import { keyFileInUse } from '../keys.ts';
 import { keepNoting } from './cluster-note.ts';
 import type { KeeperLink } from './keeper-link.ts';
 import type { Driver } from './mount-driver.ts';
 import type { MountLink } from './mount-link.ts';
-import { createMountMemory, type MountMemory, openMountMemory } from './mount-memory.ts';
+import { checkMountMemory, createMountMemory, type MountMemory, openMountMemory } from './mount-memory.ts';
 
 interface Kept {
   readonly link: KeeperLink;
@@ -94,12 +96,18 @@ export class Survival {
 
   /** Why the mount would end with this process. */
   get limit(): string | undefined {
-    return (
-      this.#limit ??
-      (this.#kept?.link.isAlive
-        ? undefined
-        : 'its keeper has ended, and ringfs mount --replace starts a new one')
-    );
+    if (this.#limit !== undefined || this.#kept === undefined) return this.#limit;
+    const { link, folder } = this.#kept;
+    if (!link.isAlive) return 'its keeper has ended, and ringfs mount --replace starts a new one';
+    if (readKept(folder) === undefined) return `the files in ${folder} were deleted`;
+    const key = keyFileInUse();
+    if (key !== undefined && !existsSync(key)) return `its key file ${key} is missing`;
+    try {
+      checkMountMemory(memoryFolder(folder));
+      return undefined;
+    } catch (error) {
+      return (error as Error).message;
+    }
   }
 
   /** For the front end. */

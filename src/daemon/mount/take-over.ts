@@ -47,7 +47,7 @@ export async function checkTakeover(folder: string, options: MountOptions, logge
   const old = hasWorker(kept) ? await ControlClient.connect(placeOf(kept), timers) : undefined;
   const report = await old?.ask('store');
   old?.close();
-  if (report?.state === 'pending') throw new Error(`the written data cannot be stored: ${report.reason}`);
+  if (report?.state === 'pending') throw new Error(`the old worker cannot store its data: ${report.reason}`);
 }
 
 /** Needs no server. If it rejects, the session and the intent log stay for the next worker. */
