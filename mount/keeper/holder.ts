@@ -92,8 +92,9 @@ export async function fetchConnection(folder: string): Promise<number | undefine
   const holders = connectAll(folder, calls, 'stream');
   const isSettled = (): boolean => calls.isReadable(mailbox) || holders.every(calls.isReadable);
   try {
-    for (let waitedMs = 0; !isSettled() && waitedMs < ANSWER_MS_MAX; waitedMs += POLL_MS)
+    for (let waitedMs = 0; !isSettled() && waitedMs < ANSWER_MS_MAX; waitedMs += POLL_MS) {
       await sleep(POLL_MS);
+    }
     return calls.isReadable(mailbox) ? calls.receive(mailbox) : undefined;
   } finally {
     for (const socket of [mailbox, ...holders]) closeSync(socket);
