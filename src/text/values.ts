@@ -40,7 +40,7 @@ const UNIT_BYTES: Readonly<Record<string, number>> = {
 
 /** `512M`, `1.5G`, `1048576`. */
 export function parseSize(text: string): number {
-  const match = /^(\d+(?:\.\d+)?)\s*([KMGTP]?)(?:i?B)?$/i.exec(text.trim());
+  const match = /^(\d+(?:\.\d+)?)\s*([KMGTP]?)(?:i?B|(?<=[KMGTP])i)?$/i.exec(text.trim());
   const unit = match?.[2] === undefined ? undefined : UNIT_BYTES[match[2].toUpperCase()];
   if (match?.[1] === undefined || unit === undefined) {
     throw new InvalidArgumentError('Write a number of bytes, or one with K, M, G, T or P, such as 512M.');

@@ -7,13 +7,24 @@ const FULL_RATIO = 0.95;
 /** What to tell the user of a volume that is full, or nearly so. */
 export function fullness(
   usage: Pick<Volume, 'bytes' | 'files' | 'usedBytes' | 'usedFiles'>,
+  path = 'PATH',
 ): string | undefined {
   const { bytes, files, usedBytes, usedFiles } = usage;
   if (bytes !== null && usedBytes >= bytes * FULL_RATIO) {
     return `the volume has used ${formatBytes(usedBytes)} of ${formatBytes(bytes)}, and writes beyond that fail; delete files, or raise the storage request of its claim`;
   }
   if (files !== null && usedFiles >= files * FULL_RATIO) {
-    return `the volume has ${usedFiles} of at most ${files} files; delete files, or raise the limit with: ringfs quota set`;
+    return `the volume has ${usedFiles} of at most ${files} files; delete files, or raise the limit with: ringfs quota set ${path} --files N`;
   }
   return undefined;
+}
+
+/** What to tell the operator of a volume that has lost its quota, as by a restore from a backup. */
+export function lostLimits({ path, bytes, files, requestedBytes, options }: Volume): string | undefined {
+  const flags = [
+    ...(bytes === null && requestedBytes !== undefined ? [`--bytes ${requestedBytes}`] : []),
+    ...(files === null && typeof options['files'] === 'number' ? [`--files ${options['files']}`] : []),
+  ];
+  if (flags.length === 0) return undefined;
+  return `a volume has lost its limit; set it again with: ringfs quota set ${path} ${flags.join(' ')}`;
 }

@@ -23,6 +23,8 @@ const RECORD = z.object({
   id: z.string().regex(new RegExp(`^${ID}$`)),
   created: z.string(),
   claim: z.string().optional(),
+  /** The size that was last asked for. Only the quota binds, but a backup has no quotas. */
+  requestedBytes: z.number().optional(),
   /** The request that made the volume, to recognize its repetition. */
   options: z.record(z.string(), z.unknown()),
 });

@@ -11,6 +11,10 @@ export async function readRecord(tree: Files, directory: string): Promise<Volume
   return text === undefined ? undefined : parseRecord(text, file);
 }
 
+export async function writeRecord(tree: Files, directory: string, record: VolumeRecord): Promise<void> {
+  await tree.write(posix.join(directory, RECORD_FILE), `${JSON.stringify(record)}\n`);
+}
+
 /** In byte order. A missing directory has none. */
 export async function subdirectories(tree: Files, directory: string): Promise<string[]> {
   const names: string[] = [];

@@ -1,6 +1,7 @@
 import { FsError } from '../base/errno.ts';
 import { connect, type RingFs } from '../library/index.ts';
 import type { Logger } from '../ports/logger.ts';
+import { lostLimits } from './fullness.ts';
 import { repeat } from './repeat.ts';
 import { Volumes } from './volumes.ts';
 
@@ -58,12 +59,14 @@ export class VolumeClient {
     }
   }
 
-  /** Empties the trash in the background, until the result is disposed. */
+  /** Empties the trash, and logs volumes that need care, until the result is disposed. */
   sweeping(logger: Logger): Disposable {
     return repeat({ logger, what: 'removing old volumes', intervalMs: SWEEP_INTERVAL_MS }, async () => {
       for (const path of await this.use(({ trash }) => trash.sweep())) {
         logger.info({ path }, 'removed an old volume');
       }
+      const all = await this.use((volumes) => volumes.list(({ message }) => logger.warn({}, message)));
+      for (const text of all.flatMap((volume) => lostLimits(volume) ?? [])) logger.warn({}, text);
     });
   }
 

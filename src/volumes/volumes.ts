@@ -12,12 +12,11 @@ import {
   isStatic,
   noVolume,
   parseHandle,
-  RECORD_FILE,
   RECORD_VERSION,
   type VolumeRecord,
 } from './layout.ts';
 import type { VolumeOptions } from './options.ts';
-import { type OnUnreadable, readRecord, skipping, subdirectories } from './records.ts';
+import { type OnUnreadable, readRecord, skipping, subdirectories, writeRecord } from './records.ts';
 import { Trash } from './trash.ts';
 import { invalid, VolumeError } from './volume-error.ts';
 import { VolumeSnapshots } from './volume-snapshots.ts';
@@ -146,14 +145,22 @@ export class Volumes {
     const fill = await this.#filler(request);
     const id = this.#home + randomBytes(8).toString('hex');
     const created = new Date(this.#nowMs()).toISOString();
-    const record = { version: RECORD_VERSION, name, id, created, claim, options: { ...options } };
+    const record = {
+      version: RECORD_VERSION,
+      name,
+      id,
+      created,
+      claim,
+      requestedBytes: bytes,
+      options: { ...options },
+    };
     const workspace = await this.trash.workspace(record);
     const path = posix.join(workspace, DATA_FOLDER);
     try {
       await fill(path);
       await this.#tree.setAttributes(path, attributes);
       if ((bytes ?? files) !== undefined) await this.#tree.quotas.set({ path }, { bytes, files });
-      await this.#tree.write(posix.join(workspace, RECORD_FILE), `${JSON.stringify(record)}\n`);
+      await writeRecord(this.#tree, workspace, record);
       await this.#tree.rename(workspace, this.#directoryOf(name), { noReplace: true });
     } catch (error) {
       // If this fails too, a sweep removes the workspace.
@@ -185,10 +192,19 @@ export class Volumes {
     return (path) => this.#tree.snapshots.restore(fromSnapshot, { to: path });
   }
 
-  /** Returns the new size. A volume never shrinks, and one without a limit gets none. */
-  async expand({ path, bytes: old }: Volume, bytes: number): Promise<number> {
-    if (old !== null && old < bytes) await this.#tree.quotas.set({ path }, { bytes }, { force: true });
-    return Math.max(old ?? 0, bytes);
+  /** Returns the new size. A volume never shrinks, and one that never had a limit gets none. */
+  async expand(handle: string, wanted: number): Promise<number> {
+    const record = await this.#find(handle);
+    if (record === undefined) throw noVolume(handle);
+    const { path, bytes: quota } = await this.describe(record);
+    const old = quota ?? record.requestedBytes;
+    if (old === undefined) return wanted;
+    const bytes = Math.max(old, wanted);
+    if (bytes !== quota) await this.#tree.quotas.set({ path }, { bytes }, { force: true });
+    if (bytes !== record.requestedBytes) {
+      await writeRecord(this.#tree, posix.dirname(path), { ...record, requestedBytes: bytes });
+    }
+    return bytes;
   }
 
   /** Moves a volume into the trash. Idempotent. */

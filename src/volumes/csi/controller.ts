@@ -126,7 +126,7 @@ export class CsiController implements UnaryHandlers<csi.ControllerService> {
     required('volume_id', id);
     const bytes = required('capacity_range', bytesIn(size));
     return await this.#change('expanded a volume', id, async (volumes) => ({
-      bytes: await volumes.expand(await volumes.get(id), bytes),
+      bytes: await volumes.expand(id, bytes),
     }));
   }
 

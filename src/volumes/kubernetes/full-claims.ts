@@ -23,7 +23,8 @@ export class FullClaims {
     const full = new Map<string, string>();
     for (const quota of quotas) {
       const name = folderOf(posix.basename(posix.dirname(quota.path ?? '/')));
-      const text = quota.path === posix.join(this.#root, name, DATA_FOLDER) ? fullness(quota) : undefined;
+      const text =
+        quota.path === posix.join(this.#root, name, DATA_FOLDER) ? fullness(quota, quota.path) : undefined;
       if (text !== undefined) full.set(name, text);
     }
     for (const [name, warnedMs] of this.#warnedMs) {

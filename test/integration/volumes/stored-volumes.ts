@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, it } from 'node:test';
 import { connect, type RingFs } from '../../../src/library/index.ts';
+import { lostLimits } from '../../../src/volumes/fullness.ts';
 import { subdirectories } from '../../../src/volumes/records.ts';
 import { KEPT_MS } from '../../../src/volumes/trash.ts';
 import { type VolumeRequest, Volumes } from '../../../src/volumes/volumes.ts';
@@ -89,6 +90,17 @@ export function storedVolumes(cluster: () => TestCluster): void {
     );
     await tree.mkdir('/trash/.deleted/of-an-operator');
     assert.deepEqual(await new Volumes(tree, '/trash', tomorrow).trash.sweep(), [directory]);
+  });
+
+  it('remember their limits when the quota is lost', async () => {
+    const volumes = new Volumes(tree, '/lost');
+    const { handle, path } = await volumes.create(request('v', { files: 9 }));
+    await volumes.expand(handle, 200_000);
+    assert.equal(lostLimits(await volumes.get(handle)), undefined);
+    await tree.quotas.remove({ path });
+    assert.match(lostLimits(await volumes.get(handle))!, /set \/lost\/v\/data --bytes 200000 --files 9$/);
+    await volumes.expand(handle, 300_000);
+    assert.equal((await volumes.get(handle)).bytes, 300_000);
   });
 
   it('never take or delete what is not theirs', async () => {

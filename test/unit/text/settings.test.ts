@@ -97,6 +97,7 @@ describe('values', () => {
   it('parses sizes', () => {
     assert.equal(parseSize('512M'), 512 * 2 ** 20);
     assert.equal(parseSize('1.5GiB'), 1.5 * 2 ** 30);
+    assert.equal(parseSize('1Gi'), 2 ** 30);
     assert.equal(parseSize('100'), 100);
     for (const bad of ['', 'M', '-1', '5X', '1 2']) {
       assert.throws(() => parseSize(bad), InvalidArgumentError, bad);

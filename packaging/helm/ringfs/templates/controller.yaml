@@ -24,6 +24,7 @@ spec:
           # The commands of `kubectl exec` use these too.
           env:
             - { name: RINGFS_SERVERS, value: {{ include "ringfs.servers" . | quote }} }
+            - { name: HOME, value: /tmp }
             - { name: RINGFS_KEY_FILE, value: /keys/cluster.key }
             - { name: RINGFS_VOLUME_ROOT, value: {{ quote .Values.volumes.root }} }
           resources: { requests: { cpu: 10m, memory: 128Mi } }

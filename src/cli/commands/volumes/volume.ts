@@ -2,7 +2,8 @@ import { keyFileInUse } from '../../../daemon/keys.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { type DryRunFlags, didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { formatBytes, printJson, table } from '../../../text/output.ts';
-import { printable } from '../../../text/terminal-text.ts';
+import { printable, warn } from '../../../text/terminal-text.ts';
+import { lostLimits } from '../../../volumes/fullness.ts';
 import type { OnUnreadable } from '../../../volumes/records.ts';
 import { VolumeClient } from '../../../volumes/volume-client.ts';
 import { asVolumeError } from '../../../volumes/volume-error.ts';
@@ -48,8 +49,8 @@ export async function runList(flags: VolumeFlags): Promise<void> {
   const listed = await withVolumes<Listed[]>(flags, (volumes) =>
     flags.deleted === true ? deletedOf(volumes, note) : volumes.list(note),
   );
-  const head = ['handle', 'claim', 'used', 'size', flags.deleted === true ? 'deleted' : 'created'];
-  const rows = listed.map(({ handle, claim = '-', usedBytes, bytes, created, deleted = created }) => [
+  const head = ['handle', 'claim or name', 'used', 'size', flags.deleted === true ? 'deleted' : 'created'];
+  const rows = listed.map(({ handle, name, claim = name, usedBytes, bytes, created, deleted = created }) => [
     handle,
     claim,
     formatBytes(usedBytes),
@@ -58,6 +59,7 @@ export async function runList(flags: VolumeFlags): Promise<void> {
   ]);
   if (flags.json === true) printJson({ volumes: listed.map(jsonOf) });
   else process.stdout.write(`${table(head, rows)}\n`);
+  for (const text of listed.flatMap((volume) => lostLimits(volume) ?? [])) warn(text);
   if (problems.length > 0) throw new CliError('the list is incomplete', problems.join('\n  '));
 }
 
