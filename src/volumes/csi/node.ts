@@ -72,7 +72,8 @@ export class CsiNode implements UnaryHandlers<csi.NodeService> {
     await this.#underWay.alone(target, async () => {
       const source = await this.#mount.sourceOf(id);
       if (gid !== undefined && !ro) await giveToGroup(this.#mount, source.directory, gid);
-      await this.#binds.publish(source, target, { ...flags, ro });
+      const publish = (): Promise<void> => this.#binds.publish(source, target, { ...flags, ro });
+      await (flags.isExclusive ? this.#underWay.alone(source.directory, publish) : publish());
     });
     return {};
   }

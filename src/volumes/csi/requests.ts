@@ -7,6 +7,7 @@ import { invalid, VolumeError } from '../volume-error.ts';
 /** Access modes are numbered from 1. Two of them are for readers. */
 const MODE_MAX = 7;
 const READER_MODES: readonly number[] = [2, 3];
+const SINGLE_POD_MODE = 6;
 const FLAGS: readonly string[] = ['ro', 'rw', 'noexec', 'exec', 'nosuid', 'nodev', 'noatime', 'relatime'];
 
 export function required<T>(field: string, value: T | undefined): T {
@@ -34,6 +35,7 @@ export function parseAccess({ mount, mode }: Access): BindFlags & { readonly gid
   return {
     ro: flags.includes('ro') || READER_MODES.includes(mode.value),
     noexec: flags.includes('noexec'),
+    isExclusive: mode.value === SINGLE_POD_MODE,
     gid: mount.group === '' ? undefined : parseNamed('fsGroup', mount.group, parseUserId),
   };
 }

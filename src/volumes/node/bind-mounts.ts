@@ -4,6 +4,7 @@ import {
   findMount,
   isRingfs,
   type MountEntry,
+  readMounts,
   runCommand,
 } from '../../../mount/mount-point.ts';
 import { Semaphore } from '../../base/async.ts';
@@ -14,6 +15,8 @@ import type { NodeMount, Source } from './node-mount.ts';
 export interface BindFlags {
   readonly ro: boolean;
   readonly noexec: boolean;
+  /** No other target on this node may have the volume. */
+  readonly isExclusive: boolean;
 }
 
 /** Each bind runs mount(8), and a node may start hundreds of pods at once. */
@@ -21,9 +24,12 @@ const BINDS_AT_ONCE = 4;
 const BIND_MS_MAX = 30_000;
 
 /** The kernel marks the root of a bind mount as deleted after any failed lookup of its name. */
-const shows = (entry: MountEntry | undefined, { device, root }: Source, { ro, noexec }: BindFlags): boolean =>
-  entry?.device === device &&
-  entry.root.replace(/\/\/deleted$/, '') === root &&
+const isOf = (entry: MountEntry, { device, root }: Source): boolean =>
+  entry.device === device && entry.root.replace(/\/\/deleted$/, '') === root;
+
+const shows = (entry: MountEntry | undefined, source: Source, { ro, noexec }: BindFlags): boolean =>
+  entry !== undefined &&
+  isOf(entry, source) &&
   entry.flags.includes('ro') === ro &&
   entry.flags.includes('noexec') === noexec;
 
@@ -60,6 +66,7 @@ export class BindMounts {
           'delete the pod',
         );
       }
+      if (flags.isExclusive) await this.#refuseIfPublished(source);
       // A bind mount of an earlier mount is dead.
       await clear(target);
       const options = ['bind,nosuid,nodev', flags.ro ? 'ro' : 'rw', flags.noexec ? 'noexec' : 'exec'];
@@ -71,6 +78,15 @@ export class BindMounts {
         await clear(draft);
       }
     });
+  }
+
+  async #refuseIfPublished(source: Source): Promise<void> {
+    const other = (await readMounts()).find(
+      (entry) => isOf(entry, source) && entry.mountPoint !== this.#mount.mountPoint,
+    );
+    if (other === undefined) return;
+    const problem = `the volume is for one pod, and is in use at ${other.mountPoint}`;
+    throw new VolumeError('FAILED_PRECONDITION', problem, 'stop that pod, or use ReadWriteMany');
   }
 
   async unpublish(target: string): Promise<void> {

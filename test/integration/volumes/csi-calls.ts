@@ -141,6 +141,14 @@ export function csiCalls(driver: () => CsiDriver): void {
     assert.equal(existsSync(d.path('none')), false);
   });
 
+  it('go to one pod only, if their access mode says so', async () => {
+    const id = await driver().create('single');
+    const publish = (pod: string): Promise<string> =>
+      driver().publish(id, pod, { access: { ...access(), mode: { value: 6 } } });
+    assert.equal(await publish('single'), await publish('single'));
+    await assert.rejects(publish('second'), { code: 'FAILED_PRECONDITION' });
+  });
+
   it('neither cover nor delete local files at a target', async () => {
     const d = driver();
     const [id, target] = [await d.create('a'), d.path('local')];
