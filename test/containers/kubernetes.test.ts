@@ -147,6 +147,11 @@ function disturbances(): void {
     underWriter(box, 'kubectl exec one --', async () => {
       await assert.rejects(box.run(`${UPGRADE} --set servers.count=1`), /would stop several servers/);
       await assert.rejects(box.run(`${UPGRADE} --set servers.count=5`), /servers.count is fixed at 3/);
+      await assert.rejects(box.run(`${UPGRADE} --set keySecret=typo`), /Secret typo is missing/);
+      await assert.rejects(
+        box.run(`${UPGRADE} --set-string storageClass.parameters.mode=770`),
+        /delete storageclass/,
+      );
       await box.run(`${UPGRADE} --set 'mount.options={cahce=1G}'`);
       await described(`-n ringfs pod ${part('mount')}`, 'probe failed.*cahce');
       await box.run('helm rollback -n ringfs ringfs');

@@ -127,6 +127,8 @@ describe('commands for a running cluster', () => {
     // A server is refused by its peers, and the other two report the cause among their findings.
     const names = allCommands(program())
       .filter(([name, command]) => hasFlag(command, '--key') && !['server', 'doctor', 'debug'].includes(name))
+      // These stay, and give the cause to Kubernetes: see volumes/csi-failures.ts.
+      .filter(([name]) => !['csi controller', 'csi keeper'].includes(name))
       // These ask no server.
       .filter(([name]) => !/^backup (list|ls|verify|repair|prune)$/.test(name))
       .map(([name, command]) => [

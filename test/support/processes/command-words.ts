@@ -14,6 +14,8 @@ const GROUPS: readonly string[] = [
   'retention',
   'snapshot',
   'tier',
+  'volume',
+  'csi',
 ];
 
 /** The words that name the command of `args`, such as `meta check`, or '' if there are none. */

@@ -21,6 +21,16 @@
 {{- fail "this would stop several servers, which may have all copies of a block: keep servers.count, and lower servers.blockNodes by one after ringfs node drain" }}
 {{- end }}
 {{- end }}
+{{- $secret := include "ringfs.keySecret" . }}
+{{- if and (lookup "v1" "Secret" .Release.Namespace (printf "%s-node-key" $name)) (not (lookup "v1" "Secret" .Release.Namespace $secret)) }}
+{{- fail (printf "the Secret %s is missing: set keySecret to the one with this cluster's key" $secret) }}
+{{- end }}
+{{- $class := .Values.storageClass }}
+{{- with and $class.create (lookup "storage.k8s.io/v1" "StorageClass" "" $class.name) }}
+{{- if or (ne .reclaimPolicy $class.reclaimPolicy) (ne (toJson (.parameters | default dict)) (toJson ($class.parameters | default dict))) }}
+{{- fail (printf "Kubernetes cannot change a StorageClass: run kubectl delete storageclass %s first; its volumes stay" $class.name) }}
+{{- end }}
+{{- end }}
 
 {{- $count := ternary (toString .Values.servers.count) "external" $own }}
 {{- $fixed := dict "servers.count" $count "volumes.root" .Values.volumes.root "volumes.reach" $reach "driver.name" .Values.driver.name }}

@@ -1,4 +1,6 @@
+import { contactAdvice } from '../../../admin/no-servers.ts';
 import { keyFileInUse } from '../../../daemon/keys.ts';
+import { NoServersError } from '../../../library/index.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { type DryRunFlags, didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { formatBytes, printJson, table } from '../../../text/output.ts';
@@ -26,6 +28,7 @@ async function withVolumes<T>(flags: VolumeFlags, work: (volumes: Volumes) => Pr
     flags.timeout * 1000,
   );
   return await client.use(work).catch((error: unknown) => {
+    if (error instanceof NoServersError) throw new CliError(error.message, contactAdvice(error));
     throw new CliError(asVolumeError(error).message);
   });
 }
