@@ -19,8 +19,8 @@ const GROUPS: readonly string[] = [
 ];
 
 /** The words that name the command of `args`, such as `meta check`, or '' if there are none. */
-export function commandWords(args: readonly string[], groups = GROUPS): string {
+export function commandWords(args: readonly string[]): string {
   const [word = '', ...rest] = args.slice(leadingOptions(args));
   if (!/^[a-z-]+$/.test(word) || word.startsWith('-')) return '';
-  return groups.includes(word) ? `${word} ${commandWords(rest, [])}`.trimEnd() : word;
+  return GROUPS.includes(word) ? `${word} ${commandWords(rest).split(' ')[0]}`.trimEnd() : word;
 }
