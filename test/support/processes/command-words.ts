@@ -14,11 +14,13 @@ const GROUPS: readonly string[] = [
   'retention',
   'snapshot',
   'tier',
+  'volume',
+  'csi',
 ];
 
 /** The words that name the command of `args`, such as `meta check`, or '' if there are none. */
 export function commandWords(args: readonly string[]): string {
   const [word = '', ...rest] = args.slice(leadingOptions(args));
   if (!/^[a-z-]+$/.test(word) || word.startsWith('-')) return '';
-  return GROUPS.includes(word) ? `${word} ${commandWords(rest)}`.trimEnd() : word;
+  return GROUPS.includes(word) ? `${word} ${commandWords(rest).split(' ')[0]}`.trimEnd() : word;
 }
