@@ -11,6 +11,7 @@ import { connect } from '../../src/library/index.ts';
 import { cliError } from '../support/cli/cli-errors.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { withWorkers } from '../support/processes/mount-processes.ts';
 import { ServerHandle } from '../support/processes/server-group.ts';
 import {
   environment,
@@ -140,7 +141,7 @@ describe('a cluster that a release has left behind in a crash', () => {
     );
     const file = path.join(old.data, 'run.json');
     const run = JSON.parse(readFileSync(file, 'utf8')) as { startTicks: object };
-    const pids = Object.keys(run.startTicks).map(Number);
+    const pids = [...new Set(Object.keys(run.startTicks).map(Number).flatMap(withWorkers))];
     rmSync(file);
     const { stopped } = json('down', '--data', old.data) as { stopped: number[] };
     assert.deepEqual(stopped.sort(), pids.sort());

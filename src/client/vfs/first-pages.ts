@@ -11,7 +11,7 @@ export const FIRST_PAGES_BYTES_MAX = 128 * KIB;
 export function firstPages(core: VfsCore, { state, writable }: OpenFile): Uint8Array[] | undefined {
   const { ino, size, dataVersion } = state.attr;
   if (writable || size === 0 || size > FIRST_PAGES_BYTES_MAX || state.dirty || state.stale) return undefined;
-  if (state.handles > 1 || !core.kernel.awaitsFirstPages(ino, dataVersion)) return undefined;
+  if (!core.kernel.awaitsFirstPages(ino, dataVersion, state.handles)) return undefined;
   // Only a lease tells of the next change.
   if (core.meta.cached?.attr(ino)?.dataVersion !== dataVersion) return undefined;
   const pieces: Uint8Array[] = [];

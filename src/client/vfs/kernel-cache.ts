@@ -142,8 +142,9 @@ export class KernelCache {
   }
 
   /** Whether the last `opened` was the kernel's first open of the inode, and at `dataVersion`. */
-  awaitsFirstPages(ino: number, dataVersion: number): boolean {
-    return this.#opens.get(ino) === 1 && this.#pages.peek(ino) === dataVersion;
+  awaitsFirstPages(ino: number, dataVersion: number, handles: number): boolean {
+    // After a takeover, `#opens` can be too low. The number of handles is exact.
+    return handles === 1 && this.#opens.get(ino) === 1 && this.#pages.peek(ino) === dataVersion;
   }
 
   /**

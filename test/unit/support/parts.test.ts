@@ -6,7 +6,7 @@ import { it } from 'node:test';
 import { REPOSITORY } from '../../support/releases/fixtures.ts';
 
 /** These layers have commands of their own. */
-const SEPARATE = /^(conformance|store|systemd)\//;
+const SEPARATE = /^(conformance|containers|store|systemd)\//;
 
 const read = (file: string): string => readFileSync(path.join(REPOSITORY, file), 'utf8');
 

@@ -209,7 +209,7 @@ describe('an inherited file', () => {
     kernel.control = KERNEL;
     kernel.lookedUp(5);
     assert.deepEqual(
-      [kernel.opened(5, 1, 10), kernel.awaitsFirstPages(5, 1), kernel.opened(5, 1, 11)],
+      [kernel.opened(5, 1, 10), kernel.awaitsFirstPages(5, 1, 1), kernel.opened(5, 1, 11)],
       [false, false, false],
     );
     kernel.used(5, 10);

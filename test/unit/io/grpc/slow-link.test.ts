@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import type { BlockReply, BlockRequest } from '../../../../src/gen/ringfs/v1/block.ts';
 import { blockConnector } from '../../../../src/io/grpc/connectors.ts';
+import { ReceiveWindow } from '../../../../src/io/grpc/receive-window.ts';
 import { GrpcServer } from '../../../../src/io/grpc/server.ts';
 import type { RpcConnection } from '../../../../src/ports/rpc.ts';
 import {
@@ -52,7 +53,9 @@ async function connectSlowly(): Promise<{
 }
 
 describe('a slow link', () => {
-  it('carries blocks that take several times the silence limit', async () => {
+  it('carries blocks that take several times the silence limit', async (t) => {
+    // A late ping on a busy machine looks like a long link, whose window outlasts SILENCE_MS.
+    t.mock.method(ReceiveWindow.prototype, 'received', () => undefined);
     const { connection } = await connectSlowly();
     const options = { silenceMs: SILENCE_MS };
     const [first, second] = await Promise.all([connection.call(put, options), connection.call(put, options)]);
