@@ -43,7 +43,7 @@ describe('streams through block threads', () => {
     await until('a thread runs', async () => (await metric(metrics, 'ringfs_block_threads')) > 0);
     const deaths = () => metric(metrics, 'ringfs_block_thread_deaths_total');
     const earlier = await deaths();
-    process.kill(pid, 'SIGUSR2');
+    process.kill(pid, 'SIGURG');
     await until('a thread has died', async () => (await deaths()) > earlier);
   }
 

@@ -62,7 +62,8 @@ describe('ringfs up --detach', () => {
       assert.match(again.stderr, /in use by running processes.*\n.*ringfs down/);
       const down = ringfs('down', '--data', cluster.data, '--json');
       assert.equal(down.status, 0, down.stderr);
-      assert.equal((JSON.parse(down.stdout) as { stopped: number[] }).stopped.length, 3);
+      // The supervisor, the server, and the keeper and the worker of the mount.
+      assert.equal((JSON.parse(down.stdout) as { stopped: number[] }).stopped.length, 4);
       assert.equal(ringfs('down', '--data', cluster.data).status, 0);
     } finally {
       await cluster.remove();

@@ -1,8 +1,8 @@
-/** Loaded into a process with `--import`. SIGUSR2 then ends all its threads, as a crash would. */
+/** Loaded into a process with `--import`. SIGURG then ends all its threads, as a crash would. */
 
 const threads = new Set<{ terminate(): unknown }>();
 process.on('worker', (thread) => threads.add(thread));
-process.on('SIGUSR2', () => {
+process.on('SIGURG', () => {
   for (const thread of threads) thread.terminate();
   threads.clear();
 });
