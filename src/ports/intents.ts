@@ -37,6 +37,8 @@ export interface SliceRecords {
 export interface CommitPurpose {
   readonly call?: Call | undefined;
   readonly step?: string | undefined;
+  /** The reply to the call has no attributes, so its result needs none. */
+  readonly omitsAttr?: boolean;
   /** Oldest first. */
   readonly slices?: readonly SliceRecords[];
   /** Of the file with the slices. */

@@ -4,9 +4,10 @@ import { IntentKind, ResultIntent } from '../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import { TakeoverError } from '../../ports/shared-memory.ts';
 import { Calls } from './calls.ts';
+import type { Codec } from './encode.ts';
 import { RecordStore, type StoreComponents } from './record-store.ts';
 import type { StoredRecord } from './segment.ts';
-import { type Codec, IntentSlot, IntentTable } from './table.ts';
+import { IntentSlot, IntentTable } from './table.ts';
 
 const KINDS: ReadonlySet<number> = new Set(Object.values(IntentKind));
 

@@ -1,15 +1,9 @@
-import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { defined } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
+import { type Codec, encode } from './encode.ts';
 import type { RecordStore } from './record-store.ts';
 import type { RecordBody, StoredRecord } from './segment.ts';
-
-/** A generated message type. */
-export interface Codec<T> {
-  encode(value: T, writer?: BinaryWriter): BinaryWriter;
-  decode(bytes: Uint8Array): T;
-}
 
 export interface Inherited<T> {
   readonly record: IntentRecord;
@@ -17,18 +11,6 @@ export interface Inherited<T> {
 }
 
 const bodyOf = (record: StoredRecord): RecordBody => defined(record.segment, 'a live record').read(record);
-
-/** A new writer would allocate a buffer for each record, which costs more than all the rest. */
-let idleWriter: BinaryWriter | undefined;
-
-function encode<T>(codec: Codec<T>, value: T): Uint8Array {
-  const writer = idleWriter ?? new BinaryWriter();
-  // After an error, the writer has a part of the message.
-  idleWriter = undefined;
-  const message = codec.encode(value, writer).finish();
-  idleWriter = writer;
-  return message;
-}
 
 /** The records of one kind. */
 export class IntentTable<T> {

@@ -3,6 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import { COMMAND_BYTES_MAX, SESSION_WINDOW_MAX } from '../../../base/limits.ts';
 import type { NumberedBatch, WindowIntent } from '../../../gen/ringfs/v1/intents.ts';
 import { Command, type Op, type Precondition, type Time } from '../../../gen/ringfs/v1/namespace.ts';
+import { encode } from '../../intents/encode.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
 import type { BatchBody, CommitBody, Entry } from './commit-entry.ts';
 
@@ -157,7 +158,7 @@ export class CommitWindow {
     assert(after < sequence && ackedBelow <= sequence, 'a commit refers only to earlier ones');
     if (batch !== undefined) {
       const value = { session, sequence, ackedBelow, after, ...(entry.withdrawn ? NO_BATCH : batch) };
-      return Command.encode({ body: { $case: 'batch', value: this.#numbers.toCluster(value) } }).finish();
+      return encode(Command, { body: { $case: 'batch', value: this.#numbers.toCluster(value) } });
     }
     const value = {
       session,
@@ -170,7 +171,7 @@ export class CommitWindow {
       uploadedAt,
       uid,
     };
-    return Command.encode({ body: { $case: 'commit', value: this.#numbers.toCluster(value) } }).finish();
+    return encode(Command, { body: { $case: 'commit', value: this.#numbers.toCluster(value) } });
   }
 
   #lowestUnanswered(): number {

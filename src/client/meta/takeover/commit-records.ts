@@ -66,8 +66,8 @@ export class CommitRecords {
 }
 
 /** Of the changed inodes, a reply has only that of the last operation. */
-export function recordResult({ call, step = '' }: CommitPurpose, ok: CommitOk | undefined): void {
-  const ino = ok?.results.at(-1)?.ino;
+export function recordResult({ call, step = '', omitsAttr }: CommitPurpose, ok: CommitOk | undefined): void {
+  const ino = omitsAttr === true ? 0 : ok?.results.at(-1)?.ino;
   call?.record(
     step,
     ok && { results: ok.results, touched: ok.touched.filter(({ attr }) => attr?.ino === ino) },

@@ -5,6 +5,8 @@ import type { CommitOk, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Call, CommitPurpose } from '../../../ports/intents.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 
+const WITHOUT_ATTR: ReadonlySet<string | undefined> = new Set(['unlink', 'removeDir', 'rename']);
+
 /** Tells the commits of one call apart. Only a truncation and a hole have several of one kind. */
 function stepOf({ body }: Op): string {
   if (body?.$case === 'setAttr') return `setAttr ${body.value.size ?? ''}`;
@@ -14,7 +16,7 @@ function stepOf({ body }: Op): string {
 
 export function purposeOf(call: Call | undefined, ops: readonly Op[]): CommitPurpose | undefined {
   const last = ops.at(-1);
-  return call && last && { call, step: stepOf(last) };
+  return call && last && { call, step: stepOf(last), omitsAttr: WITHOUT_ATTR.has(last.body?.$case) };
 }
 
 /** The result that `ops` had for an earlier worker. Undefined: they had no effect. Throws EIO. */
