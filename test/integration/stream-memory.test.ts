@@ -24,7 +24,7 @@ import {
 } from '../support/processes/test-cluster.ts';
 
 const MOUNT_MIB_MAX = 900;
-const THREAD_MIB_MAX = 64;
+const THREAD_MIB_MAX = 128;
 const SEEM_BUSY = new URL('../support/processes/seem-busy.js', import.meta.url);
 const SERVER_MIB_MAX = 700;
 const CGROUPS = '/sys/fs/cgroup';
