@@ -100,14 +100,14 @@ export class SurvivingMount {
   kill(pauseMs = 100, lingerMs = 0): void {
     if (this.#state === 'dead') return;
     const { timers } = this.#scene.cluster;
-    const stats = this.meta.stats();
     this.counts.kills++;
     if (this.#state === 'taking over') this.counts.killsInTakeovers++;
     this.#state = 'dead';
     this.memory = this.memory.copy();
     for (const connection of this.#connections.splice(0)) timers.after(lingerMs, () => connection.close());
     timers.after(pauseMs, () => {
-      this.#earlier = stats;
+      // Not at the kill, which can fall between the record of an event and its count.
+      this.#earlier = this.meta.stats();
       this.#worker = this.#start();
       if (this.#state === 'dead') return;
       for (const [number, request] of this.#inbox) void this.#serve(number, request);
