@@ -194,11 +194,7 @@ export class VfsCore {
   /** Gives up the unflushed data of a file. The caller records `error` for its handles. */
   dropUnflushed(state: InodeState, error: FsError): number {
     // The loss is recorded before the data goes.
-    this.logLoss(
-      state,
-      state.layers().reduce((bytes, { buffer }) => bytes + buffer.bytes, 0),
-      error,
-    );
+    this.logLoss(state, state.dirtyBytes, error);
     return this.dropSilently(state);
   }
 

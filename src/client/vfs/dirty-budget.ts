@@ -64,8 +64,7 @@ export class DirtyBudget {
     if (leftBytes < 0 || this.#memory.dirtyRuns >= VFS_MOUNT_RUNS_MAX) return false;
     const lightBytesMax = this.#limitBytes * LIGHT_FILE_PART_MAX;
     if (leftBytes >= this.#limitBytes * HEADROOM_PART && this.#canRecord(bytes + lightBytesMax)) return true;
-    const fileBytes = file.layers().reduce((sum, { buffer }) => sum + buffer.bytes, bytes);
-    return fileBytes <= lightBytesMax && this.#canRecord(bytes);
+    return file.dirtyBytes + bytes <= lightBytesMax && this.#canRecord(bytes);
   }
 
   /** Other writes may have reserved room, and have no records yet. */

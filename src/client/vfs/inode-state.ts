@@ -119,6 +119,11 @@ export class InodeState {
     return this.open !== undefined || this.slices.length > 0;
   }
 
+  /** Number of unflushed bytes. */
+  get dirtyBytes(): number {
+    return this.slices.reduce((sum, { bytes }) => sum + bytes, this.open?.buffer.bytes ?? 0);
+  }
+
   /** The inode has no name: it was unlinked, or created with O_TMPFILE. */
   get unnamed(): boolean {
     return this.attr.nlink === 0;
@@ -168,8 +173,6 @@ export class InodeState {
     if (!this.dirty) return this.attr;
     const layers = this.layers();
     const newest = layers.at(-1)!;
-    let bytes = 0;
-    for (const layer of layers) bytes += layer.buffer.bytes;
     const { mtime, writtenAt } = newest;
     const changedAt = { sec: this.attr.ctimeSec, nsec: this.attr.ctimeNsec };
     const ctime = isBefore(writtenAt, changedAt) ? changedAt : writtenAt;
@@ -177,7 +180,7 @@ export class InodeState {
       ...this.attr,
       mode: layers.some((l) => l.clearSuidSgid) ? withoutSuidSgid(this.attr.mode) : this.attr.mode,
       size: sizeWithLayers(layers, this.attr.size),
-      allocatedBytes: this.attr.allocatedBytes + bytes,
+      allocatedBytes: this.attr.allocatedBytes + this.dirtyBytes,
       mtimeSec: mtime.sec,
       mtimeNsec: mtime.nsec,
       ctimeSec: ctime.sec,
