@@ -7,15 +7,16 @@ import {
 } from '../../../../src/server/meta/leader/coherence/time-slices.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
-const [A, B] = [7, 8];
+const [A, B, C] = [7, 8, 9];
 const [HELD, FREE] = [1, 2];
 
-/** Both sessions are members everywhere. A holds a directory, until the test gives it back. */
+/** All sessions are members everywhere. A holds a directory, until the test gives it back. */
 function start() {
   const timers = new VirtualTimers();
   const granted: [session: number, inos: number[]][] = [];
   const wanted: number[] = [];
   const holders = new Map([[HELD, A]]);
+  const holds = new Map<number, number>();
   const recalls = new Map<number, Deferred<void>>();
   const recall = (ino: number) => {
     if (!recalls.has(ino)) recalls.set(ino, deferred());
@@ -36,7 +37,7 @@ function start() {
       wantsSlice: () => true,
       sliceMs: () => 50,
       furtherUnits: () => wanted,
-      members: () => [A, B],
+      members: () => [A, B, C],
       observe: () => undefined,
     },
     delegations: {
@@ -45,7 +46,10 @@ function start() {
       heldByOthers: (session: number, inos: number[]) =>
         inos.filter((ino) => (holders.get(ino) ?? session) !== session),
       isFree: (ino: number) => !holders.has(ino),
-      recall: (inos: number[]) => Promise.all(inos.map(recall)),
+      recall: (inos: number[], holdMs: number) => {
+        for (const ino of inos) if (!recalls.has(ino)) holds.set(ino, holdMs);
+        return Promise.all(inos.map(recall));
+      },
     },
     admission: {
       accepts: () => true,
@@ -57,6 +61,8 @@ function start() {
   };
   return {
     timers,
+    holders,
+    holds,
     granted,
     wanted,
     giveBack,
@@ -83,13 +89,24 @@ test('a slice brings a unit that has got slices during the wait', async () => {
   assert.equal(slices.isAwaited(FREE), false);
 });
 
-test('a slice that has grown ends as a whole', async () => {
-  const { timers, granted, giveBack, slices } = start();
-  void slices.take(B, [HELD, FREE]);
-  await timers.resolve(slices.takeForRead(A, [FREE])!);
-  await giveBack(HELD);
-  void slices.take(A, [HELD]);
+for (const waiters of [[B], [B, C]]) {
+  test(`a slice that has grown ends as a whole, with ${waiters.length} waiters`, async () => {
+    const { timers, granted, giveBack, slices } = start();
+    for (const waiter of waiters) void slices.take(waiter, [HELD, FREE]);
+    await timers.resolve(slices.takeForRead(A, [FREE])!);
+    await giveBack(HELD);
+    void slices.take(A, [HELD]);
+    await timers.advance(1);
+    await giveBack(FREE);
+    assert.deepEqual(granted.slice(1), [[B, [HELD, FREE]]]);
+  });
+}
+
+test('a holder that waits for its next slice keeps no rest of the last one', async () => {
+  const { timers, holders, holds, slices } = start();
+  holders.set(FREE, B);
+  void slices.take(A, [FREE]);
+  void slices.take(C, [HELD]);
   await timers.advance(1);
-  await giveBack(FREE);
-  assert.deepEqual(granted.slice(1), [[B, [HELD, FREE]]]);
+  assert.deepEqual([holds.get(FREE), holds.get(HELD)], [50, 0]);
 });

@@ -131,12 +131,15 @@ export class TimeSlices {
     return [...new Set(units)].filter((unit) => this.#queued(session, unit) === undefined);
   }
 
-  /** Whether other sessions wait for a unit of this session. It must not wait for them then. */
+  /**
+   * Whether other sessions wait for the present slice of this session. It must not wait for them
+   * then. Once a request is due, that slice is over. Going first would then split the units.
+   */
   #isAwaitedHolder(session: number): boolean {
-    const isWaiting = (request: Request): boolean => request.session !== session && !request.isDue;
-    return [...this.#queues].some(
-      ([unit, requests]) => this.#c.delegations.holderOf(unit) === session && requests.some(isWaiting),
-    );
+    const waiting = [...this.#queues]
+      .flatMap(([unit, requests]) => (this.#c.delegations.holderOf(unit) === session ? requests : []))
+      .filter((request) => request.session !== session);
+    return waiting.length > 0 && !waiting.some(({ isDue }) => isDue);
   }
 
   #enqueue(session: number, units: readonly number[], goesFirst: boolean): Request {
@@ -198,17 +201,26 @@ export class TimeSlices {
   /** Resolves with the time at which the last slice has probably ended. */
   async #waitForSlices(request: Request): Promise<number> {
     const { policy, timers } = this.#c;
-    const { units } = request;
+    const { session, units } = request;
     const askedMs = timers.nowMs();
     const { toldMs, handOverMs } = this.#lastSlices.peek(units[0]!) ?? { toldMs: askedMs, handOverMs: 0 };
     const holdMs = policy.sliceMs(units, handOverMs);
     assert(Number.isInteger(holdMs) && holdMs >= 0, 'a time slice lasts whole milliseconds');
+    // A holder that waits for its own next slice cannot use the rest of the last one.
+    void this.#recall({ session, units: units.filter((unit) => this.#holderWaits(unit)) }, 0);
     await this.#recall(request, holdMs);
     return Math.min(Math.max(askedMs, toldMs + holdMs), timers.nowMs());
   }
 
+  #holderWaits(unit: number): boolean {
+    const holder = this.#c.delegations.holderOf(unit);
+    return [...this.#queues.values()].some((requests) =>
+      requests.some(({ session, isDue }) => session === holder && !isDue),
+    );
+  }
+
   /** A file is not delegated while another session has its directory. So that is recalled too. */
-  #recall({ session, units }: Request, holdMs: number): Promise<void> {
+  #recall({ session, units }: Pick<Request, 'session' | 'units'>, holdMs: number): Promise<void> {
     const { delegations, directoryOf } = this.#c;
     const needed = new Set([...units, ...units.flatMap((unit) => directoryOf(unit) ?? [])]);
     return delegations.recall(delegations.heldByOthers(session, [...needed]), holdMs);
