@@ -76,6 +76,16 @@ test('a directory that a stranger has changed leaves its group', () => {
   assert.deepEqual([groups.has(110), groups.has(111)], [true, false]);
 });
 
+test('a directory stays out of its group while a stranger is busy there', () => {
+  const { groups, commit, roam } = start();
+  roam([1, 2]);
+  commit(3, 111);
+  roam([1, 2]);
+  assert.equal(groups.has(111), false);
+  roam([1, 2], FOLDERS, BUSY_MS / 10);
+  assert.equal(groups.has(111), true);
+});
+
 test('two groups become one when their members cross', () => {
   const { groups, roam } = start();
   roam([1, 2]);

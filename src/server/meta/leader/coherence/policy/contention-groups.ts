@@ -27,6 +27,11 @@ const ROUNDS_JUDGED = 8;
 
 type Directory = Pick<Attr, 'ino' | 'parent'>;
 
+interface Change {
+  readonly session: number;
+  readonly atMs: number;
+}
+
 interface Group {
   /** The time of each member's last use of the group. */
   readonly members: Map<number, number>;
@@ -58,7 +63,9 @@ interface Trail {
 export class ContentionGroups {
   readonly #view: LeaderView;
   readonly #groups = new Set<Group>();
-  readonly #lastChanges = new LruMap<number, { session: number; atMs: number }>(DELEGATION_MEMORY_MAX);
+  readonly #lastChanges = new LruMap<number, Change>(DELEGATION_MEMORY_MAX);
+  /** The last change of each directory by a session that was in no group. */
+  readonly #outsiders = new LruMap<number, Change>(DELEGATION_MEMORY_MAX);
   readonly #trails = new LruMap<number, Trail>(DELEGATION_MEMORY_MAX);
 
   constructor(view: LeaderView) {
@@ -110,9 +117,11 @@ export class ContentionGroups {
       if (inode.removed || !hasNewData(inode)) continue;
       const last = this.#lastChanges.peek(ino);
       this.#lastChanges.set(ino, { session, atMs });
+      if (group === undefined && this.#groups.size > 0) this.#outsiders.set(ino, { session, atMs });
       if (last === undefined || last.session === session || atMs - last.atMs > CROSSING_MS) continue;
-      if (group?.members.has(last.session) === true) this.#crossed(group, { ino, parent });
-      else if (!isBatch && this.#roams(trail, { ino, parent }, last.session)) {
+      if (group?.members.has(last.session) === true) {
+        if (!this.#hasOutsider(group, ino)) this.#crossed(group, { ino, parent });
+      } else if (!isBatch && this.#roams(trail, { ino, parent }, last.session)) {
         this.#unite(session, last.session);
       }
     }
@@ -136,6 +145,14 @@ export class ContentionGroups {
   /** Another session needs the directory. The time slices go on without it. */
   recalled(directory: number): void {
     this.#activeGroupOf(directory)?.directories.delete(directory);
+  }
+
+  /** Whether another session is busy in the directory. It would recall it from each time slice. */
+  #hasOutsider({ members }: Group, directory: number): boolean {
+    const last = this.#outsiders.peek(directory);
+    return (
+      last !== undefined && !members.has(last.session) && this.#view.timers.nowMs() - last.atMs <= BUSY_MS
+    );
   }
 
   /** Notes a crossing. A rival that has stood still since the last one does not work beside it. */
