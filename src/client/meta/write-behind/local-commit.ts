@@ -6,7 +6,7 @@ import { CommitContext, fail } from '../../../core/namespace/context.ts';
 import { splitAtChunks } from '../../../core/namespace/extents.ts';
 import { chunkKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
-import { nodeMadeBy } from '../../../core/namespace/operations.ts';
+import { entriesNamedBy, inodeUsedBy, nodeMadeBy } from '../../../core/namespace/operations.ts';
 import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
 import type { Attr, Chunk, Delegation, Dentry, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
@@ -53,6 +53,9 @@ export function commitLocally(
   { sameSession: underLock = false, guard }: CommitOptions,
 ): LocalCommit | undefined {
   if (removesFullDirectory(cache, original)) fail('ENOTEMPTY');
+  // In a shared directory, each commit would pay for an attempt and its exception.
+  const first = original[0] && (entriesNamedBy(original[0])[0]?.parent ?? inodeUsedBy(original[0]));
+  if (first !== undefined && ownAttr(first) === undefined) return undefined;
   const ops = numbered(original, delegations.nextIno);
   if (ops === undefined) return undefined;
   const reliesOn: Delegation[] = [];
