@@ -332,7 +332,9 @@ for (const [at, [name, run]] of Object.entries(CASES).entries()) {
   if (!only.some((part) => name.includes(part))) continue;
   const results = systems.map((): number[] => []);
   for (let round = 0; round < Number(values.rounds); round++) {
-    for (const [system, { a, b, more }] of systems.entries()) {
+    // The order alternates, because the system that follows another finds the servers warm.
+    const order = [...systems.entries()];
+    for (const [system, { a, b, more }] of round % 2 === 0 ? order : order.reverse()) {
       const place = `${top}/${at}-${round}`;
       fs.mkdirSync(`${a}/${place}`, { recursive: true });
       results[system]!.push(

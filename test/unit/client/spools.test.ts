@@ -34,10 +34,10 @@ async function take(program: Program, name: string): Promise<boolean> {
 }
 
 /** The time with delegations must be at most `ratioMax` of the time with plain commits. */
-function compare(name: string, spool: Spool, mounts: number, ratioMax: number): void {
+function compare(name: string, spool: Spool, mounts: number, ratioMax: number, load = {}): void {
   it(`${mounts} mounts, ${name}: at most ${ratioMax}`, async (t) => {
-    const plain = await runSpool(spool, { ...LOAD, mounts }, false);
-    const delegated = await runSpool(spool, { ...LOAD, mounts }, true);
+    const plain = await runSpool(spool, { ...LOAD, ...load, mounts }, false);
+    const delegated = await runSpool(spool, { ...LOAD, ...load, mounts }, true);
     const ratio = delegated.ms / plain.ms;
     t.diagnostic(`ratio ${ratio.toFixed(2)}`);
     assert.ok(ratio <= ratioMax, JSON.stringify({ plain, delegated }));
@@ -45,11 +45,13 @@ function compare(name: string, spool: Spool, mounts: number, ratioMax: number): 
 }
 
 describe('the time of a spool, against plain commits', () => {
-  // These runs last less than a second, and pay for the first slices.
-  compare('synced files', ONE_DIRECTORY, 4, 1.07);
-  compare('synced maildir', MAILDIR, 4, 1.07);
-  compare('synced queue', { ...MAILDIR, take }, 4, 1.07);
+  // Commits are faster here. These runs last a few seconds, and pay for a trial of slices.
+  compare('synced files', ONE_DIRECTORY, 4, 1.02, { files: 200 });
+  compare('synced maildir', MAILDIR, 4, 1.02, { files: 200 });
 
+  compare('synced queue', { ...MAILDIR, take }, 4, 0.9, { files: 200 });
+  compare('synced files', ONE_DIRECTORY, 2, 0.9, { files: 100 });
+  compare('synced maildir', MAILDIR, 3, 0.9, { files: 100 });
   compare('synced maildir', MAILDIR, 2, 0.7);
   compare('synced maildir with links', LINKED_MAILDIR, 2, 0.7);
 });

@@ -144,7 +144,7 @@ describe('busy mounts in one directory', () => {
   });
 
   it('stop taking turns that save no commits, until one of them is alone', async () => {
-    const { cluster, timers, clients, repeat, create, all, recalls } = await scene(2);
+    const { cluster, timers, clients, repeat, create, all, recalls } = await scene(4);
     const synced = async (client: MetaClient, name: string): Promise<void> => {
       await create(client, name);
       await client.durable();

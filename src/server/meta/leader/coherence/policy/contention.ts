@@ -91,8 +91,8 @@ export class Contention {
   readonly #lastCommits = new LruMap<number, { directories: readonly number[]; atMs: number }>(
     DELEGATION_MEMORY_MAX,
   );
-  /** The sessions whose batches have written a file since their last commit or slice began. */
-  readonly #batchSenders = new LruMap<number, true>(DELEGATION_MEMORY_MAX);
+  /** When each session's last batch has written a file, unless a commit or slice has followed. */
+  readonly #batchMs = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
 
   constructor(view: LeaderView, pauseLeftMs: (directory: number) => number) {
     this.#view = view;
@@ -210,7 +210,8 @@ export class Contention {
   }
 
   #applied(session: number, changes: ChangeSet, isBatch: boolean): void {
-    const isStall = this.#noteEntry(session, changes, isBatch);
+    const stallMs = this.#noteEntry(session, changes, isBatch);
+    const isStall = stallMs !== undefined;
     this.#groups.applied(session, changes, isBatch, isStall);
     const isVisit = (file: number, directory: number): boolean => {
       if (this.#units.peek(directory)?.lastSlice !== session || this.isWriter(session, file)) return false;
@@ -241,18 +242,19 @@ export class Contention {
       if (!writer.hasLocked) charge.writers = Math.max(charge.writers, this.#writersOf(unit).length);
     }
     for (const [guard, { uses, writers }] of charges) {
+      guard.measure(changes.edits.entries.length, stallMs);
       if (isStall) guard.addStall(writers, uses);
       else guard.add(1, uses);
     }
   }
 
-  /** Returns whether the entry is a stall. A commit forces a batch too, so it ends the sequence. */
-  #noteEntry(session: number, changes: ChangeSet, isBatch: boolean): boolean {
-    if (!isBatch) this.#batchSenders.delete(session);
-    if (!isBatch || !writesFile(changes)) return false;
-    const isStall = this.#batchSenders.has(session);
-    this.#batchSenders.set(session, true);
-    return isStall;
+  /** Returns the duration of a stall. A commit forces a batch too, so it ends the sequence. */
+  #noteEntry(session: number, changes: ChangeSet, isBatch: boolean): number | undefined {
+    if (!isBatch) this.#batchMs.delete(session);
+    if (!isBatch || !writesFile(changes)) return undefined;
+    const [lastMs, nowMs] = [this.#batchMs.peek(session), this.#view.timers.nowMs()];
+    this.#batchMs.set(session, nowMs);
+    return lastMs === undefined ? undefined : nowMs - lastMs;
   }
 
   #locked(session: number, requests: number): void {
@@ -287,7 +289,7 @@ export class Contention {
   }
 
   #sliceBegan(session: number, inos: readonly number[]): void {
-    this.#batchSenders.delete(session);
+    this.#batchMs.delete(session);
     const units = inos.flatMap((ino) => this.#ungrouped(ino) ?? []);
     for (const unit of units) {
       this.#writer(unit, session).resumedMs = this.#view.timers.nowMs();
@@ -315,6 +317,12 @@ export class Contention {
   hasStalled(ino: number): boolean {
     const unit = this.#units.peek(ino);
     return unit !== undefined && guardOf(unit).isPausedByStalls && this.#writersOf(unit).length > 1;
+  }
+
+  /** See `ThrashingGuard.hasResumed`. */
+  hasResumed(ino: number): boolean {
+    const unit = this.#units.peek(ino);
+    return unit !== undefined && guardOf(unit).hasResumed;
   }
 
   /** Whether stalls have paused the slices of the session. It probably syncs each file then. */

@@ -6,7 +6,7 @@ import { coveringDirectory } from '../../../../../core/namespace/delegations.ts'
 import type { ChangeSet } from '../../../../../core/namespace/types.ts';
 import type { Attr } from '../../../../../gen/ringfs/v1/namespace.ts';
 import { DELEGATION_MEMORY_MAX, DELEGATION_PAUSE_MS_MIN } from '../../../limits.ts';
-import { LOSS_PAUSE_MS_MIN, nextPause, type Pause } from './pause.ts';
+import { endedPause, LOSS_PAUSE_MS_MIN, nextPause, type Pause } from './pause.ts';
 import type { GrantOccasion, LeaderView, PolicyEvent } from './policy.ts';
 
 /** Consecutive uses of its files or attributes after which a directory is delegated. */
@@ -185,10 +185,9 @@ export class GrantChoice {
     return uses;
   }
 
-  /** The length of the pause is kept, so the next pause still doubles. */
   #endPause(directory: number): void {
     if (this.pauseLeftMs(directory) === 0) return;
-    this.#pauses.set(directory, { ...this.#pauses.peek(directory)!, untilMs: this.#view.timers.nowMs() });
+    this.#pauses.set(directory, endedPause(this.#pauses.peek(directory)!, this.#view.timers.nowMs()));
   }
 
   #isWorthGranting(session: number, directory: number, ignoresPause = false): boolean {

@@ -21,3 +21,6 @@ export function nextPause(
   const lengthMs = Math.max(lengthMsMin, recent ? Math.min(last.lengthMs * 2, DELEGATION_PAUSE_MS_MAX) : 0);
   return { untilMs: nowMs + lengthMs, lengthMs };
 }
+
+/** The length of the pause is kept, so the next pause still doubles. */
+export const endedPause = (pause: Pause, nowMs: number): Pause => ({ ...pause, untilMs: nowMs });
