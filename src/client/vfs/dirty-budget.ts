@@ -63,7 +63,9 @@ export class DirtyBudget {
     const leftBytes = this.#limitBytes - this.#used - bytes;
     if (leftBytes < 0 || this.#memory.dirtyRuns >= VFS_MOUNT_RUNS_MAX) return false;
     const lightBytesMax = this.#limitBytes * LIGHT_FILE_PART_MAX;
-    if (leftBytes >= this.#limitBytes * HEADROOM_PART && this.#canRecord(bytes + lightBytesMax)) return true;
+    // The intent log may be much smaller than the budget, so its headroom follows the use.
+    const sparedBytes = Math.max(lightBytesMax, this.#used * HEADROOM_PART);
+    if (leftBytes >= this.#limitBytes * HEADROOM_PART && this.#canRecord(bytes + sparedBytes)) return true;
     return file.dirtyBytes + bytes <= lightBytesMax && this.#canRecord(bytes);
   }
 

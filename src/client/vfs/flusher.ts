@@ -274,12 +274,15 @@ export class Flusher {
     const group: WriteSlice[] = [];
     const extentsMax = state.fullChunkAttempts > 0 ? VFS_RUNS_PER_SLICE_MAX : VFS_EXTENTS_PER_COMMIT_MAX;
     let extents = 0;
+    let bytes = 0;
     let aheadBytes = 0;
     for (const slice of state.slices.slice()) {
       if (truncated.has(slice)) continue;
       if (slice.sequence > through && extra.length > 0) break;
       if (!isStored(slice)) {
         if (slice.sequence > through) break;
+        // The commit frees memory, which a stream refills while its later blocks are stored.
+        if (bytes - aheadBytes >= this.#core.options.commitBytesMin) break;
         const goesAhead = ahead && (await this.#uploads.mayGoAhead(state, slice, aheadBytes));
         if (goesAhead) aheadBytes += slice.bytes;
         const failure = goesAhead ? undefined : await this.#uploads.done(state, slice);
@@ -293,6 +296,7 @@ export class Flusher {
       if (group.length > 0 && (followsAppend || extents + slice.buffer.runCount > extentsMax)) break;
       group.push(slice);
       extents += slice.buffer.runCount;
+      bytes += slice.bytes;
       if (group.length >= VFS_SLICES_PER_COMMIT_MAX) break;
     }
     return group.filter((slice) => state.slices.includes(slice));

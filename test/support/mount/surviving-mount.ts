@@ -21,6 +21,8 @@ const WITHOUT_REPLY = ['stats', 'forget'];
 
 export type KillPoint = 'record' | 'send' | 'reply';
 
+type Options = MountOptions & { readonly sizes?: typeof SIZES };
+
 interface Request {
   run(vfs: Vfs, call: Call): Promise<unknown>;
   readonly reply: Deferred<unknown>;
@@ -58,7 +60,7 @@ export class SurvivingMount {
   };
   readonly #scene: MountScene;
   readonly #name: string;
-  readonly #options: MountOptions;
+  readonly #options: Options;
   readonly #inbox = new Map<number, Request>();
   readonly #connections: { close(): void }[] = [];
   #worker: Worker;
@@ -66,14 +68,14 @@ export class SurvivingMount {
   #state: 'dead' | 'taking over' | 'serving' = 'dead';
   #requests = 0;
 
-  private constructor(scene: MountScene, name: string, options: MountOptions) {
+  private constructor(scene: MountScene, name: string, options: Options) {
     this.#scene = scene;
     this.#name = name;
     this.#options = options;
     this.#worker = this.#start();
   }
 
-  static async start(scene: MountScene, name: string, options: MountOptions = {}): Promise<SurvivingMount> {
+  static async start(scene: MountScene, name: string, options: Options = {}): Promise<SurvivingMount> {
     const mount = new SurvivingMount(scene, name, options);
     while (!mount.meta.stats().leaseHeld) await mount.pause(5);
     return mount;
@@ -93,7 +95,11 @@ export class SurvivingMount {
 
   /** The log as a successor would find it now. */
   readLog(): IntentLog {
-    return IntentLog.open({ memory: this.memory.copy(), timers: this.#scene.cluster.timers, sizes: SIZES });
+    return IntentLog.open({
+      memory: this.memory.copy(),
+      timers: this.#scene.cluster.timers,
+      sizes: this.#options.sizes ?? SIZES,
+    });
   }
 
   /** The successor starts after `pauseMs`. Messages under way arrive for `lingerMs`. */
@@ -130,7 +136,7 @@ export class SurvivingMount {
     const store = {
       memory: this.memory,
       timers,
-      sizes: SIZES,
+      sizes: this.#options.sizes ?? SIZES,
       onCommit: () => lives() && this.onEvent('record'),
     };
     const intents = kills === 0 ? IntentLog.create(store) : IntentLog.open(store);
