@@ -48,6 +48,11 @@ export const READ_AHEAD_ENTRIES_MAX = 32_768;
  */
 export const BLOCK_LEAF_BYTES = 64 * KIB;
 export const BLOCK_LEAVES_MAX = BLOCK_SIZE_BYTES_MAX / BLOCK_LEAF_BYTES;
+/**
+ * A transfer of so many bytes is a bulk transfer. Smaller ones do not queue behind it. They also
+ * stay on the event loop, because they would wait longer for a thread than they take.
+ */
+export const BULK_BYTES_MIN = 256 * KIB;
 /** Threads for blocks that an operator may give one process. */
 export const BLOCK_THREADS_MAX = 64;
 /** Keeps every offset and size an exact JavaScript integer, with room for sums. */

@@ -402,21 +402,19 @@ export class BlockClient implements BlockService {
       for (const reader of this.#readers.get(question.id) ?? []) reader.progress();
     };
     deadline.onProgress = tellReaders;
-    const slots = Math.ceil(bytesAskedFor(question.request) / PARTIAL_READ_BYTES_MAX);
-    if (!this.#getSlots.tryAcquire(slots)) await this.#getSlots.acquire(slots, deadline);
-    deadline.onProgress = () => {
-      tellReaders();
-      this.#getSlots.progress();
-    };
-    try {
-      const fetched = await this.#get.fetch(question, deadline);
-      this.#counts.fetchedBytes += fetched.content.data.length;
-      if (question.request.leaves !== undefined) this.#counts.partialFetches++;
-      this.#c.leafCache?.write(question.id, fetched.content);
-      return fetched;
-    } finally {
-      this.#getSlots.release(slots);
-    }
+    const bytes = bytesAskedFor(question.request);
+    const units = Math.ceil(bytes / PARTIAL_READ_BYTES_MAX);
+    const fetched = await this.#getSlots.run({ units, bytes, deadline }, () => {
+      deadline.onProgress = () => {
+        tellReaders();
+        this.#getSlots.progress();
+      };
+      return this.#get.fetch(question, deadline);
+    });
+    this.#counts.fetchedBytes += fetched.content.data.length;
+    if (question.request.leaves !== undefined) this.#counts.partialFetches++;
+    this.#c.leafCache?.write(question.id, fetched.content);
+    return fetched;
   }
 
   async #fromDisk({ id, request, check }: Question<CheckedLeaves>): Promise<CheckedLeaves | undefined> {

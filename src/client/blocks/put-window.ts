@@ -26,16 +26,16 @@ export class PutWindow {
    * Runs `store` when the window has room for `bytes`. Throws EINTR or ETIMEDOUT of the deadline,
    * and the errors of `store`.
    */
-  async run<T>(bytes: number, deadline: Deadline, store: () => Promise<T>): Promise<T> {
-    await this.#semaphore.acquire(bytes, deadline);
-    deadline.onProgress = () => this.#semaphore.progress();
-    const startMs = this.#timers.nowMs();
-    try {
-      return await store();
-    } finally {
-      this.#adapt(bytes, this.#timers.nowMs() - startMs);
-      this.#semaphore.release(bytes);
-    }
+  run<T>(bytes: number, deadline: Deadline, store: () => Promise<T>): Promise<T> {
+    return this.#semaphore.run({ units: bytes, bytes, deadline }, async () => {
+      deadline.onProgress = () => this.#semaphore.progress();
+      const startMs = this.#timers.nowMs();
+      try {
+        return await store();
+      } finally {
+        this.#adapt(bytes, this.#timers.nowMs() - startMs);
+      }
+    });
   }
 
   #adapt(bytes: number, tookMs: number): void {

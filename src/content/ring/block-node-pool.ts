@@ -1,7 +1,7 @@
 import { Backoff } from '../../base/backoff.ts';
 import { FsError } from '../../base/errno.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import { SMALL_RING_NODES_MAX } from '../../base/limits.ts';
+import { BULK_BYTES_MIN, SMALL_RING_NODES_MAX } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import {
   BlockErrorCode,
@@ -31,8 +31,8 @@ type Connector = RpcConnector<BlockRequest, BlockReply>;
 const CONNECT_TIMEOUT_MS = 1_000;
 const HELLO_TIMEOUT_MS = 2_000;
 const PROBE_HELLO_TIMEOUT_MS = 1_000;
-/** After a worker has failed to connect, the lanes carry the blocks of that node for this long. */
-const WORKER_RETRY_MS = 5_000;
+/** After a bulk connection has failed, the lanes carry the blocks of that node for this long. */
+const BULK_RETRY_MS = 5_000;
 
 /**
  * Each lane has a connection of its own. Block nodes send blocks to each other on the lane `data`.
@@ -43,7 +43,7 @@ type Lane = 'control' | 'data';
 export interface NodeCallOptions extends RpcCallOptions {
   /** Default: `control`. */
   readonly lane?: Lane;
-  /** Size of the block in the request or its reply, at most. A worker may carry such a call. */
+  /** Size of the block in the request or its reply, at most. It chooses the connection. */
   readonly blockBytes?: number;
 }
 
@@ -77,7 +77,7 @@ class Node {
   readonly address: string;
   readonly backoff: Backoff;
   readonly watch: SilenceWatch;
-  /** By lane, or by the connector of a worker. */
+  /** By lane, or by the connector of a bulk connection. */
   readonly connections = new Map<Lane | Connector, Connection>();
   readonly connecting = new Map<Lane | Connector, Promise<Connection>>();
   /** Id of the node that answered the last hello on the control lane. */
@@ -96,8 +96,8 @@ class Node {
   stalled = false;
   /** No new connection is opened before this time. */
   retryAtMs = 0;
-  /** No worker opens a connection before this time. */
-  workersRetryAtMs = 0;
+  /** No bulk connection is opened before this time. */
+  bulkRetryAtMs = 0;
   refused: FsError | undefined;
 
   constructor(address: string, backoff: Backoff, watch: SilenceWatch) {
@@ -183,10 +183,8 @@ export class BlockNodePool {
     node.wasCalled = true;
     this.#closeIdleLater();
     try {
-      const worker = this.#c.workers?.connector(blockBytes);
-      const connection = await (worker
-        ? this.#bestConnection(node, lane, worker)
-        : this.#connection(node, lane));
+      const bulk = this.#bulkConnector(node, lane, blockBytes);
+      const connection = await (bulk ? this.#bestConnection(node, lane, bulk) : this.#connection(node, lane));
       if (options.signal?.aborted) throw new RpcError('cancelled', 'the call was aborted');
       const onProgress = (): void => {
         node.watch.heard();
@@ -347,37 +345,46 @@ export class BlockNodePool {
     }
   }
 
-  /** While the worker connects, an open lane carries the blocks. Throws as `#connection` does. */
-  async #bestConnection(node: Node, lane: Lane, worker: Connector): Promise<Connection> {
-    const existing = node.connections.get(worker);
+  /**
+   * Bulk transfers get a connection of their own, so that small ones do not wait behind them. It is
+   * that of a worker, or else a second one of the event loop.
+   */
+  #bulkConnector(node: Node, lane: Lane, bytes: number): Connector | undefined {
+    const hasSecond = bytes >= BULK_BYTES_MIN && node.connections.has(lane);
+    return this.#c.workers?.connector(bytes) ?? (hasSecond ? this.#c.connector : undefined);
+  }
+
+  /** While `bulk` connects, an open lane carries the blocks. Throws as `#connection` does. */
+  async #bestConnection(node: Node, lane: Lane, bulk: Connector): Promise<Connection> {
+    const existing = node.connections.get(bulk);
     if (existing?.open === true) return existing;
-    const connecting = this.#connectWorker(node, worker);
+    const connecting = this.#connectBulk(node, bulk);
     const connection = node.connections.get(lane)?.open === true ? undefined : await connecting;
     return connection ?? (await this.#connection(node, lane));
   }
 
   /**
-   * Undefined if the worker has no connection to the node. That may be the worker's fault, so only
+   * Undefined if there is no such connection to the node. That may be a worker's fault, so only
    * the lanes tell whether a node lives.
    */
-  async #connectWorker(node: Node, worker: Connector): Promise<Connection | undefined> {
+  async #connectBulk(node: Node, bulk: Connector): Promise<Connection | undefined> {
     const { timers, logger } = this.#c;
-    if (this.#closed || timers.nowMs() < Math.max(node.retryAtMs, node.workersRetryAtMs)) return undefined;
+    if (this.#closed || timers.nowMs() < Math.max(node.retryAtMs, node.bulkRetryAtMs)) return undefined;
     const connect = async (): Promise<Connection> => {
       const onClose = (): void => {
-        if (node.connections.get(worker)?.open === false) node.connections.delete(worker);
+        if (node.connections.get(bulk)?.open === false) node.connections.delete(bulk);
       };
-      const opened = await this.#open(worker, node.address, onClose, HELLO_TIMEOUT_MS);
-      node.add(worker, opened);
+      const opened = await this.#open(bulk, node.address, onClose, HELLO_TIMEOUT_MS);
+      node.add(bulk, opened);
       return opened.connection;
     };
     try {
-      return await getOrInsert(node.connecting, worker, () =>
-        connect().finally(() => node.connecting.delete(worker)),
+      return await getOrInsert(node.connecting, bulk, () =>
+        connect().finally(() => node.connecting.delete(bulk)),
       );
     } catch (error) {
-      node.workersRetryAtMs = timers.nowMs() + WORKER_RETRY_MS;
-      logger.debug({ err: error, address: node.address }, 'a worker could not connect to a block node');
+      node.bulkRetryAtMs = timers.nowMs() + BULK_RETRY_MS;
+      logger.debug({ err: error, address: node.address }, 'a bulk connection to a block node has failed');
       return undefined;
     }
   }

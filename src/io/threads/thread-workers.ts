@@ -1,5 +1,5 @@
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import { KIB } from '../../base/limits.ts';
+import { BULK_BYTES_MIN } from '../../base/limits.ts';
 import { decodeLeaves, encodeBlock } from '../../content/block-coding.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import type {
@@ -14,11 +14,6 @@ import type { BlockThread } from './block-thread.ts';
 import { buffersOf, copyOf, movable } from './messages.ts';
 import { ThreadConnector } from './thread-connector.ts';
 import { BLOCK_THREADS, type ThreadPool } from './thread-pool.ts';
-
-/**
- * The event loop works on fewer bytes itself. They would wait longer for a thread than they take.
- */
-const THREAD_BYTES_MIN = 256 * KIB;
 
 /** Gives large blocks to the threads of a pool. While none runs, the event loop does the work. */
 export class ThreadWorkers implements BlockWorkers {
@@ -53,14 +48,14 @@ export class ThreadWorkers implements BlockWorkers {
   }
 
   connector(bytes: number): ThreadConnector | undefined {
-    if (bytes < THREAD_BYTES_MIN) return undefined;
+    if (bytes < BULK_BYTES_MIN) return undefined;
     this.#pool.carry(bytes);
     const thread = this.#pool.pick();
     return thread && getOrInsert(this.#connectors, thread, () => new ThreadConnector(thread, this.#keys));
   }
 
   #threadFor(bytes: number): BlockThread | undefined {
-    if (bytes < THREAD_BYTES_MIN) return undefined;
+    if (bytes < BULK_BYTES_MIN) return undefined;
     this.#pool.demand(bytes);
     return this.#pool.pick();
   }

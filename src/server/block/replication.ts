@@ -162,7 +162,11 @@ export class Replication {
       }
       const put = putRequest(storedContent(upload.block), { blockId, replicate: false, uploadedAt });
       const options = progress === undefined ? {} : { onProgress: progress };
-      const reply = await pool.call(owner.address, put, { lane: 'data', ...options });
+      const reply = await pool.call(owner.address, put, {
+        lane: 'data',
+        blockBytes: upload.block.data.length,
+        ...options,
+      });
       if (reply.$case === 'put') return 'durable';
       if (reply.$case === 'error' && reply.value.code === BlockErrorCode.NO_SPACE) return 'no-space';
       logger.warn({ block: id, to: owner.nodeId, reply: reply.$case }, 'an owner did not store a block');

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { BULK_BYTES_MIN } from '../../../../src/base/limits.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { BlockNodePool } from '../../../../src/content/ring/block-node-pool.ts';
 import { NODE_BACKOFF_MS_MAX } from '../../../../src/content/ring/limits.ts';
@@ -46,6 +47,24 @@ describe('BlockNodePool', () => {
     }
     assert.equal(ring.asked('hello').length, 2);
     assert.equal(pool.nodeAt(NODE), NODE);
+    assert.deepEqual(events, [`up ${NODE}`]);
+    pool.close();
+  });
+
+  it('opens a second connection for bulk transfers, and loses none while that fails', async () => {
+    const { timers, ring, pool, events } = rig();
+    const hellosAfter = async (blockBytes: number) => {
+      for (let i = 0; i < 3; i++)
+        assert.equal((await timers.resolve(pool.call(NODE, get, { blockBytes }))).$case, 'get');
+      await timers.advance(100);
+      return ring.asked('hello').length;
+    };
+    assert.equal(await hellosAfter(BULK_BYTES_MIN - 1), 1);
+    ring.clusterId = 'c2';
+    assert.equal(await hellosAfter(BULK_BYTES_MIN), 2);
+    ring.clusterId = 'c1';
+    await timers.advance(10_000);
+    assert.deepEqual([await hellosAfter(BULK_BYTES_MIN), await hellosAfter(BULK_BYTES_MIN)], [3, 3]);
     assert.deepEqual(events, [`up ${NODE}`]);
     pool.close();
   });
