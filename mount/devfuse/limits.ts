@@ -14,12 +14,12 @@ export const MAX_READAHEAD_BYTES = 1 * MIB;
  */
 export const READERS_DEFAULT = 2;
 /** Simultaneous requests that the kernel sends on its own: read-ahead, direct I/O, releases. */
-export const MAX_BACKGROUND = 64;
+export const MAX_BACKGROUND = 144;
 /**
- * With more background requests than this, the kernel considers the device congested and reads less
- * ahead.
+ * From this number of background requests on, the kernel drops its read-ahead, and streams are read
+ * page by page. Each stream keeps two requests in flight, so this allows 64 streams.
  */
-export const CONGESTION_THRESHOLD = 48;
+export const CONGESTION_THRESHOLD = 136;
 /**
  * Requests without a reply. At the limit the readers pause until one is answered. Waits for locks
  * do not count, because only a later request ends them. Each of them has a thread of a program.
