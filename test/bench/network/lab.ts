@@ -52,7 +52,7 @@ const recipes = [
 ];
 const systems = recipes.map((recipe) => ({ name: recipe.name, version: versionOf(recipe), ...recipe.setup }));
 
-const far = await connect(options.rttMs, `${scratch}/link.log`);
+const far = await connect(options, `${scratch}/link.log`);
 const link = await measureLink(far, options.rttMs);
 console.error(
   `a round trip takes ${link.roundTripMs.toFixed(2)} ms; TCP carries ${Math.round(link.mibPerS)} MiB/s`,

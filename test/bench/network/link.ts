@@ -8,6 +8,7 @@ import { connect as connectTcp } from 'node:net';
 import { MIB } from '../../../src/base/limits.ts';
 import type { Link } from '../compare/results.ts';
 import { median } from '../systems.ts';
+import type { Options } from './options.ts';
 import { Side } from './side.ts';
 
 const [NEAR_ADDRESS, FAR_ADDRESS] = ['198.18.0.1', '198.18.0.2'];
@@ -19,7 +20,7 @@ export const addAddress = (side: Side, address: string): Promise<void> =>
   side.run('ip', 'address', 'add', `${address}/15`, 'dev', 'link0');
 
 /** Returns the servers' end. */
-export async function connect(rttMs: number, log: string): Promise<Side> {
+export async function connect({ rttMs, mbitPerS }: Options, log: string): Promise<Side> {
   const [near, far] = [await Side.open([], log), await Side.open(['--net'], log)];
   const relay = spawn(
     process.execPath,
@@ -39,6 +40,9 @@ export async function connect(rttMs: number, log: string): Promise<Side> {
     await addAddress(side, address);
     await side.run('ip', 'link', 'set', 'lo', 'up');
     await side.run('ip', 'link', 'set', 'link0', 'txqueuelen', QUEUE_PACKETS, 'up');
+    if (mbitPerS === undefined) continue;
+    const bucket = ['tbf', 'rate', `${mbitPerS}mbit`, 'burst', '256k', 'latency', '10ms'];
+    await side.run('tc', 'qdisc', 'add', 'dev', 'link0', 'root', ...bucket);
   }
   return far;
 }

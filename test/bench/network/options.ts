@@ -9,6 +9,7 @@ export const USAGE = `usage: npm run bench -- [OPTION...]
   --mib N          the size of a stream in the groups bytes and latency (${PLAN_OPTIONS.mib.default})
   --scale X        multiplies the sizes in the groups one-mount and two-mounts (${PLAN_OPTIONS.scale.default})
   --rtt MS         the delay of a round trip between mounts and servers (1)
+  --mbit N         limits the link to so many Mbit/s in each direction; implies --no-write
   --only A,B       groups, or parts of the names of cases; implies --no-write
   --systems A,B    what runs beside ringfs (all but moosefs-sync):
                    ${Object.keys(PEERS).join(', ')}
@@ -20,6 +21,7 @@ export const USAGE = `usage: npm run bench -- [OPTION...]
 
 export interface Options extends Plan {
   readonly rttMs: number;
+  readonly mbitPerS: number | undefined;
   /** Keys of `PEERS`. */
   readonly peers: readonly string[];
   readonly other: string | undefined;
@@ -35,6 +37,7 @@ export function optionsOf(args: string[]): Options | 'help' | 'render' {
     options: {
       ...PLAN_OPTIONS,
       rtt: { type: 'string', default: '1' },
+      mbit: { type: 'string' },
       systems: { type: 'string', default: 'moosefs,seaweedfs,juicefs,cephfs' },
       other: { type: 'string' },
       directory: { type: 'string', default: '/var/tmp' },
@@ -48,16 +51,19 @@ export function optionsOf(args: string[]): Options | 'help' | 'render' {
   if (values.render) return 'render';
   const rttMs = Number(values.rtt);
   if (!(rttMs >= 0 && rttMs <= 1000)) throw new Error('--rtt takes 0 to 1000 milliseconds');
+  const mbitPerS = values.mbit === undefined ? undefined : Number(values.mbit);
+  if (mbitPerS !== undefined && !(mbitPerS >= 1)) throw new Error('--mbit takes a number from 1 on');
   const peers = [...new Set(values.systems.split(','))].filter((key) => key !== 'ringfs');
   const unknown = peers.find((key) => !Object.hasOwn(PEERS, key));
   if (unknown !== undefined) throw new Error(`no system is named '${unknown}'; see --help`);
   return {
     ...planOf(values),
     rttMs,
+    mbitPerS,
     peers,
     other: values.other && path.resolve(values.other),
     directory: path.resolve(values.directory),
     json: values.json,
-    writes: !values['no-write'] && values.only === undefined,
+    writes: !values['no-write'] && values.only === undefined && mbitPerS === undefined,
   };
 }

@@ -14,7 +14,7 @@ const UNITS: Record<Group, string> = {
 };
 const HEADS: Record<Group, string> = {
   bytes: 'MiB/s (slowest–fastest round)',
-  latency: 'ms: 99th percentile (median, creates)',
+  latency: 'ms: 99th percentile (median, calls)',
   'one-mount': 'one mount, per second',
   'two-mounts': 'two mounts, per second',
 };
