@@ -347,11 +347,14 @@ export class BlockNodePool {
 
   /**
    * Bulk transfers get a connection of their own, so that small ones do not wait behind them. It is
-   * that of a worker, or else a second one of the event loop.
+   * that of a worker, or else a second one of the event loop. That one is opened once calls
+   * overlap.
    */
   #bulkConnector(node: Node, lane: Lane, bytes: number): Connector | undefined {
-    const hasSecond = bytes >= BULK_BYTES_MIN && node.connections.has(lane);
-    return this.#c.workers?.connector(bytes) ?? (hasSecond ? this.#c.connector : undefined);
+    const { workers, connector } = this.#c;
+    const isWorthwhile =
+      node.connections.has(connector) || (node.outstanding > 1 && node.connections.has(lane));
+    return workers?.connector(bytes) ?? (bytes >= BULK_BYTES_MIN && isWorthwhile ? connector : undefined);
   }
 
   /** While `bulk` connects, an open lane carries the blocks. Throws as `#connection` does. */

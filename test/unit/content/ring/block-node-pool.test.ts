@@ -53,13 +53,14 @@ describe('BlockNodePool', () => {
 
   it('opens a second connection for bulk transfers, and loses none while that fails', async () => {
     const { timers, ring, pool, events } = rig();
-    const hellosAfter = async (blockBytes: number) => {
-      for (let i = 0; i < 3; i++)
-        assert.equal((await timers.resolve(pool.call(NODE, get, { blockBytes }))).$case, 'get');
+    const hellosAfter = async (blockBytes: number, length = 3) => {
+      const calls = Array.from({ length }, () => pool.call(NODE, get, { blockBytes }));
+      for (const { $case } of await timers.resolve(Promise.all(calls))) assert.equal($case, 'get');
       await timers.advance(100);
       return ring.asked('hello').length;
     };
     assert.equal(await hellosAfter(BULK_BYTES_MIN - 1), 1);
+    assert.equal(await hellosAfter(BULK_BYTES_MIN, 1), 1);
     ring.clusterId = 'c2';
     assert.equal(await hellosAfter(BULK_BYTES_MIN), 2);
     ring.clusterId = 'c1';
