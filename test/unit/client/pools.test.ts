@@ -4,7 +4,7 @@ import type { Ino } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { CROSSING_MS } from '../../../src/server/meta/leader/coherence/policy/contention-groups.ts';
-import { ROUND_MS } from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
+import { ROUND_MS } from '../../../src/server/meta/leader/coherence/policy/slice-length.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import { withoutRequests } from '../../support/meta/holder-mistakes.ts';
 import type { ClientChoices } from '../../support/meta/meta-cluster.ts';

@@ -50,7 +50,7 @@ describe('the time of a spool, against plain commits', () => {
   compare('synced maildir', MAILDIR, 4, 1.02, { files: 200 });
 
   compare('synced queue', { ...MAILDIR, take }, 4, 0.9, { files: 200 });
-  compare('synced files', ONE_DIRECTORY, 2, 0.9, { files: 100 });
+  compare('synced files', ONE_DIRECTORY, 2, 0.9, { files: 150 });
   compare('synced maildir', MAILDIR, 3, 0.9, { files: 100 });
   compare('synced maildir', MAILDIR, 2, 0.7);
   compare('synced maildir with links', LINKED_MAILDIR, 2, 0.7);

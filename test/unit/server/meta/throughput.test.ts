@@ -36,6 +36,23 @@ it('slices stay paused if commits are about as fast', () => {
   assert.ok(guard.isPaused);
 });
 
+it('a short slowdown of the commits resumes no slices, and a lasting one does', () => {
+  const short = paused();
+  short.commits(60, 1.6 * STALL_MS);
+  short.commits(500, STALL_MS);
+  assert.ok(short.guard.isPaused);
+  const lasting = paused();
+  lasting.commits(300, 1.6 * STALL_MS);
+  assert.ok(lasting.guard.hasResumed);
+});
+
+it('resumed slices that are only as fast as the commits pause again', () => {
+  const { guard, commits, stalls } = paused();
+  commits(50, 2 * STALL_MS);
+  stalls(50, 1.95 * STALL_MS);
+  assert.ok(guard.isPausedByStalls);
+});
+
 it('an idle time does not count as slow commits', () => {
   const { guard, commits } = paused();
   for (let burst = 0; burst < 8; burst++) {

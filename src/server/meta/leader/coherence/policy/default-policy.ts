@@ -4,14 +4,8 @@ import { GrantChoice } from './grant-choice.ts';
 import { LockRivals } from './lock-rivals.ts';
 import type { CoherencePolicy, LeaderView } from './policy.ts';
 import { SharedFilesChoice } from './shared-files-choice.ts';
-import { directoriesUsedBy, SLICE_HAND_OVERS, unitsOfFile } from './units.ts';
-
-/** The time slices of all other members together, for which one member waits. */
-export const ROUND_MS = 50;
-/** A shorter time slice would spend most of its time on the hand-over. */
-const SLICE_MS_MIN = 15;
-/** The largest factor by which slow hand-overs lengthen a time slice. */
-export const SLICE_STRETCH_MAX = 3;
+import { longestSliceMs, sliceMs } from './slice-length.ts';
+import { directoriesUsedBy, unitsOfFile } from './units.ts';
 
 /** The heuristics of docs/internals/coherence-policy.md. */
 export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): CoherencePolicy {
@@ -43,12 +37,9 @@ export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): Coher
     sliceMs: (units, handOverMs) => {
       // Requests can outlast the slices. Their sessions would then wait for nothing.
       if (units.every((unit) => contention.hasStalled(unit))) return 0;
-      const others = Math.max(1, ...units.map((unit) => contention.members(unit).length - 1));
-      const shareMs = Math.max(SLICE_MS_MIN, ROUND_MS / others);
-      // A holder that syncs each file would get only a few files for one hand-over.
-      if (units.some((unit) => contention.hasResumed(unit))) return Math.floor(SLICE_STRETCH_MAX * shareMs);
-      const wantedMs = Math.max(shareMs, SLICE_HAND_OVERS * handOverMs);
-      return Math.floor(Math.min(wantedMs, SLICE_STRETCH_MAX * shareMs));
+      const members = Math.max(0, ...units.map((unit) => contention.members(unit).length));
+      const hasResumed = units.some((unit) => contention.hasResumed(unit));
+      return hasResumed ? longestSliceMs(members) : sliceMs(members, handOverMs);
     },
     downgradesOf: (holder) => new DowngradePace(view, holder),
     keepsFilesShared: (holder, directory, cause) => sharedFiles.keeps(holder, directory, cause),

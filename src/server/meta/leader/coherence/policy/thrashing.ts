@@ -29,6 +29,8 @@ export class ThrashingGuard {
   #counts = noCounts();
   #pause: Pause | undefined;
   #hasStalled = false;
+  /** Number of writers at the last stall. */
+  #writers = 1;
   #mayRestart = true;
 
   constructor(clock: Pick<Clock, 'nowMs'>) {
@@ -71,6 +73,7 @@ export class ThrashingGuard {
 
   /** `add` for a stall. It costs a use for each of the `writers` that waits. */
   addStall(writers: number, uses: number): void {
+    this.#writers = writers;
     if (this.#throughput.hasResumedSlices && writers > 1) {
       this.add(0, uses);
       if (!this.hasResumed) this.#judge(true);
@@ -105,7 +108,7 @@ export class ThrashingGuard {
     if (pauses) {
       const { entries, uses, lostUses } = this.#counts;
       this.#hasStalled = lostUses >= LOST_USES_MAX || this.#throughput.hasResumedSlices;
-      this.#throughput.pause();
+      this.#throughput.pause(this.#writers);
       // The first slices of a queue can be that poor by chance.
       const hasLost = this.#hasStalled || (uses < entries && this.#pause !== undefined);
       this.#pause = nextPause(this.#pause, this.#clock.nowMs(), hasLost ? LOSS_PAUSE_MS_MIN : undefined);

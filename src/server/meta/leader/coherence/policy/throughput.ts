@@ -1,5 +1,6 @@
 import type { Clock } from '../../../../../ports/clock.ts';
-import { BUSY_MS, SLICE_HAND_OVERS } from './units.ts';
+import { handOverPart } from './slice-length.ts';
+import { BUSY_MS } from './units.ts';
 
 /** Number of log entries that a measurement skips. They have waited for the change of mode. */
 const ENTRIES_SKIPPED = 12;
@@ -7,8 +8,13 @@ const ENTRIES_SKIPPED = 12;
 const ENTRIES_MEASURED_MIN = 36;
 /** Number of stalls that predict the slices. The first ones wait behind other writers' commits. */
 const STALLS_TIMED_MIN = 2;
-/** Time slices make each writer wait for the others. So they must promise this speed-up. */
+/** Time slices make each writer wait for the others. So they must bring this speed-up. */
 const SPEED_UP_MIN = 1.1;
+/**
+ * The relative error of a measurement is about this number, divided by the root of its log entries.
+ * Commits are judged after each entry, so a chance slowdown would otherwise resume the slices.
+ */
+const ERROR_FACTOR = 2.5;
 /** The throughput of commits is measured again after this time, because the load changes. */
 export const COMMITS_KNOWN_MS = 5_000;
 
@@ -23,6 +29,11 @@ class Meter {
   get perMs(): number | undefined {
     if (this.#logEntries < ENTRIES_SKIPPED + ENTRIES_MEASURED_MIN) return undefined;
     return this.#changes / (this.#lastMs - this.#startMs);
+  }
+
+  /** The relative error of `perMs`. */
+  get error(): number {
+    return ERROR_FACTOR / Math.sqrt(this.#logEntries - ENTRIES_SKIPPED);
   }
 
   add(changes: number, nowMs: number): void {
@@ -62,11 +73,12 @@ export class Throughput {
     return this.#commits !== undefined;
   }
 
-  /** Whether resumed slices are no slower than the commits were, and that figure is recent. */
+  /** Whether resumed slices are faster than the commits were, and that figure is recent. */
   get favoursSlices(): boolean {
     if (this.#commits === undefined) return false;
     const { perMs, atMs } = this.#commits;
-    return (this.#meter.perMs ?? perMs) >= perMs && this.#clock.nowMs() - atMs <= COMMITS_KNOWN_MS;
+    const isFaster = (this.#meter.perMs ?? Number.POSITIVE_INFINITY) >= perMs * SPEED_UP_MIN;
+    return isFaster && this.#clock.nowMs() - atMs <= COMMITS_KNOWN_MS;
   }
 
   /** A log entry has changed directory entries. A stall came `stallMs` after the batch before. */
@@ -78,8 +90,8 @@ export class Throughput {
   }
 
   /** The slices pause. If they were too few to measure, the holder's speed predicts them. */
-  pause(): void {
-    const predicted = this.#stalls.perMsMax / (1 + 1 / SLICE_HAND_OVERS);
+  pause(writers: number): void {
+    const predicted = this.#stalls.perMsMax / (1 + handOverPart(writers));
     this.#slicesPerMs = this.hasResumedSlices ? (this.#meter.perMs ?? predicted) : predicted;
     this.#commits = undefined;
     this.#stalls = { count: 0, perMsMax: 0 };
@@ -88,8 +100,8 @@ export class Throughput {
 
   /** Returns true if the commits of this pause are slower than the slices. These then resume. */
   tryResume(): boolean {
-    const { perMs } = this.#meter;
-    if (perMs === undefined || perMs * SPEED_UP_MIN > this.#slicesPerMs) return false;
+    const { perMs, error } = this.#meter;
+    if (perMs === undefined || perMs * Math.max(SPEED_UP_MIN, 1 + error) > this.#slicesPerMs) return false;
     this.#commits = { perMs, atMs: this.#clock.nowMs() };
     this.#meter = new Meter();
     return true;

@@ -20,8 +20,6 @@ export const BUSY_MS = 250;
 export const WRITER_MS = 1_000;
 /** More writers would wait too long for their slices. Their commits share the log's writes. */
 export const MEMBERS_MAX = 8;
-/** Ratio of a time slice to the last hand-over, during which no member works. */
-export const SLICE_HAND_OVERS = 4;
 
 /** The directories whose entries the operations change. */
 export function directoriesUsedBy(ops: readonly Op[]): number[] {
