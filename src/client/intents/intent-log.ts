@@ -1,10 +1,10 @@
 import { assert } from '../../base/assert.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
+import type { Codec } from '../../core/encode.ts';
 import { IntentKind, ResultIntent } from '../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import { TakeoverError } from '../../ports/shared-memory.ts';
 import { Calls } from './calls.ts';
-import type { Codec } from './encode.ts';
 import { RecordStore, type StoreComponents } from './record-store.ts';
 import type { StoredRecord } from './segment.ts';
 import { IntentSlot, IntentTable } from './table.ts';

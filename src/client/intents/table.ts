@@ -1,7 +1,7 @@
 import { defined } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { type Codec, encode } from '../../core/encode.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
-import { type Codec, encode } from './encode.ts';
 import type { RecordStore } from './record-store.ts';
 import type { RecordBody, StoredRecord } from './segment.ts';
 

@@ -1,4 +1,4 @@
-import { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
 import { Descent } from '../../gen/ringfs/v1/descent.ts';
 import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
 import { MirrorRow } from '../../gen/ringfs/v1/mirror.ts';
@@ -41,6 +41,7 @@ import {
 } from '../../gen/ringfs/v1/rows.ts';
 import { Form, TiersRow } from '../../gen/ringfs/v1/tiers.ts';
 import { DirectoryUsageRow, Quota, Usage, UsageQueueRow, UsageStateRow } from '../../gen/ringfs/v1/usage.ts';
+import { encodeWith } from '../encode.ts';
 import { withStamp } from './stamp.ts';
 import type { RowCodec } from './types.ts';
 
@@ -51,12 +52,6 @@ import type { RowCodec } from './types.ts';
  */
 
 const readable = (value: number): number => Math.min(value, Number.MAX_SAFE_INTEGER);
-
-class RowWriter extends BinaryWriter {
-  override uint64(value: number): this {
-    return super.uint64(readable(value));
-  }
-}
 
 class SaturatingReader extends BinaryReader {
   override uint64(): bigint {
@@ -79,7 +74,7 @@ function decodeRow<T>(message: MessageFns<T>, bytes: Uint8Array): T {
 
 function codec<T>(message: MessageFns<T>): RowCodec<T> {
   return {
-    encode: (value) => message.encode(value, new RowWriter()).finish(),
+    encode: (value) => encodeWith((writer) => message.encode(value, writer), true),
     decode: (bytes) => decodeRow(message, bytes),
   };
 }
@@ -104,10 +99,11 @@ function stampedCodec<T extends object>(
 ): RowCodec<Stamped<T>> {
   return {
     encode(value) {
-      const writer = new RowWriter();
       const { born, kept = 0, noted, notedAttributes } = value;
-      if (born !== undefined) Stamp.encode({ born, kept, noted, notedAttributes }, writer);
-      return message.encode(value, writer).finish();
+      return encodeWith((writer) => {
+        if (born !== undefined) Stamp.encode({ born, kept, noted, notedAttributes }, writer);
+        message.encode(value, writer);
+      }, true);
     },
     decode(bytes) {
       const value = decodeRow(message, bytes) as Stamped<T>;

@@ -1,5 +1,6 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { encode } from '../../core/encode.ts';
 import { BlockReply, BlockRequest, GetReply, PutBlock } from '../../gen/ringfs/v1/block.ts';
 import type { MessageCodec } from './codec.ts';
 
@@ -47,7 +48,7 @@ export const blockRequestCodec: MessageCodec<BlockRequest> = {
   encodeHead: (message, writer) => {
     const { body } = message;
     if (body?.$case !== 'put' || body.value.data.length < LARGE_BYTES_MIN) return undefined;
-    const inner = PutBlock.encode({ ...body.value, data: EMPTY_BYTES }).finish();
+    const inner = encode(PutBlock, { ...body.value, data: EMPTY_BYTES });
     BlockRequest.encode({ ...message, body: undefined }, writer);
     return writeBodyHead(writer, { tag: PUT_TAG, inner, dataTag: PUT_DATA_TAG, data: body.value.data });
   },
@@ -59,7 +60,7 @@ export const blockReplyCodec: MessageCodec<BlockReply> = {
   encodeHead: (message, writer) => {
     const { body } = message;
     if (body?.$case !== 'get' || body.value.data.length < LARGE_BYTES_MIN) return undefined;
-    const inner = GetReply.encode({ ...body.value, data: EMPTY_BYTES }).finish();
+    const inner = encode(GetReply, { ...body.value, data: EMPTY_BYTES });
     BlockReply.encode({ ...message, body: undefined }, writer);
     return writeBodyHead(writer, { tag: GET_TAG, inner, dataTag: GET_DATA_TAG, data: body.value.data });
   },

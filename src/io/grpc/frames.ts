@@ -1,5 +1,5 @@
-import { BinaryWriter } from '@bufbuild/protobuf/wire';
 import { status } from '@grpc/grpc-js';
+import { encodeWith } from '../../core/encode.ts';
 import { MESSAGE_BYTES_MAX } from '../limits.ts';
 import type { MessageCodec } from './codec.ts';
 
@@ -34,10 +34,12 @@ export const tooLarge = (bytes: number): FrameError =>
 
 /** Throws FrameError if the message is too large. */
 export function frameOf<T>(codec: MessageCodec<T>, message: T): Frame {
-  const writer = new BinaryWriter().raw(EMPTY_PREFIX);
-  const tail = codec.encodeHead?.(message, writer);
-  if (tail === undefined) codec.encode(message, writer);
-  const head = writer.finish();
+  let tail: Uint8Array | undefined;
+  const head = encodeWith((writer) => {
+    writer.raw(EMPTY_PREFIX);
+    tail = codec.encodeHead?.(message, writer);
+    if (tail === undefined) codec.encode(message, writer);
+  });
   const bytes = head.length + (tail?.length ?? 0);
   const length = bytes - FRAME_PREFIX_BYTES;
   if (length > MESSAGE_BYTES_MAX) throw tooLarge(length);

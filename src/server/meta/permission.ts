@@ -1,4 +1,5 @@
 import { FsError } from '../../base/errno.ts';
+import { encode } from '../../core/encode.ts';
 import { answerKey, sessionGrantsKey } from '../../core/namespace/keys.ts';
 import { findAttrs } from '../../core/namespace/read.ts';
 import { SESSION_GRANTS } from '../../core/namespace/rows.ts';
@@ -159,7 +160,7 @@ export async function permitted(
   );
   const value = { ...changes.value, changes: left };
   return {
-    command: Command.encode({ body: { $case: 'batch', value } }).finish(),
+    command: encode(Command, { body: { $case: 'batch', value } }),
     refused: [...refused].map(([change, { errno, reason }]) => ({ change, errno, detail: reason })),
   };
 }

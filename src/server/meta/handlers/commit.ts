@@ -1,5 +1,6 @@
 import { errnoName, FsError } from '../../../base/errno.ts';
 import { F_UNLCK, isRegular } from '../../../base/posix.ts';
+import { encode } from '../../../core/encode.ts';
 import { editsForAnswer } from '../../../core/namespace/change-set.ts';
 import {
   entriesNamedBy,
@@ -142,7 +143,7 @@ function withFileGrants(
   const delegatesFiles =
     makesFile && admission.acceptsFiles(session.id) && policy.delegatesNewFiles(session.id);
   if (!delegatesFiles) return request.command;
-  return Command.encode({ body: { $case, value: { ...value, delegatesFiles } } }).finish();
+  return encode(Command, { body: { $case, value: { ...value, delegatesFiles } } });
 }
 
 /** No quota refuses a batch, a reintegration, or a commit that a quota grant has paid for. */

@@ -1,5 +1,6 @@
 import type { ServerId } from '../../../base/ids.ts';
 import { crc32 } from '../../../content/checksum.ts';
+import { encode } from '../../../core/encode.ts';
 import { numberKey, putU32, readU32, readU64 } from '../../../core/namespace/keys.ts';
 import type { HardState } from '../../../core/raft/types.ts';
 import { RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
@@ -55,7 +56,7 @@ export function unseal(key: Uint8Array, sealed: Uint8Array): Uint8Array {
 }
 
 export function encodeEntry(entry: RaftEntry): Uint8Array {
-  return RaftEntry.encode(entry).finish();
+  return encode(RaftEntry, entry);
 }
 
 export function decodeEntry(content: Uint8Array): RaftEntry {
@@ -63,7 +64,7 @@ export function decodeEntry(content: Uint8Array): RaftEntry {
 }
 
 export function encodeSnapshotMeta(meta: RaftSnapshotMeta): Uint8Array {
-  return RaftSnapshotMeta.encode(meta).finish();
+  return encode(RaftSnapshotMeta, meta);
 }
 
 export function decodeSnapshotMeta(content: Uint8Array): RaftSnapshotMeta {

@@ -1,4 +1,5 @@
 import { assert, defined } from '../../../base/assert.ts';
+import { encode } from '../../../core/encode.ts';
 import { addHash, hashText, NO_ROWS_HASH, rowHash } from '../../../core/namespace/row-hash.ts';
 import type { BlockingStore } from '../../../core/namespace/row-view.ts';
 import { RaftConfState, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
@@ -264,7 +265,7 @@ export class StateInstall {
         `the rows of the snapshot at index ${meta.index} have the hash ${actual}, but the sender expected ${expected}: the state of the sender is damaged`,
       );
     }
-    const installed = RaftSnapshotMeta.encode(meta).finish();
+    const installed = encode(RaftSnapshotMeta, meta);
     await this.#kv.write(
       [
         putApplied({ index: meta.index, term: meta.term, confState, stateHash }),
@@ -310,7 +311,7 @@ async function readPrivateRows(storage: MetaStorage, name: string, kv: KvStore):
 }
 
 function putApplied(mark: AppliedMark): KvWrite {
-  return { type: 'put', key: APPLIED_KEY, value: RaftSnapshotMeta.encode(mark).finish() };
+  return { type: 'put', key: APPLIED_KEY, value: encode(RaftSnapshotMeta, mark) };
 }
 
 function decodeApplied(value: Uint8Array): AppliedMark {
