@@ -12,12 +12,15 @@ const BUSY_MS = 500;
 /** The first thread needs this part of a core. The event loop then comes close to its limit. */
 const FIRST_BUSY_CORES = 0.8;
 /**
- * A client that has carried so many bytes gets its first thread without being busy. The start then
- * costs a few percent of the work so far, and small requests no longer wait behind blocks.
+ * A client that has carried so many bytes gets its first thread without being busy. Without it,
+ * each small request waits for the blocks of a whole turn of the event loop.
  */
-const CARRIED_BYTES_MAX = 16 * START_BYTES;
-/** A thread ends after one to two times this long without tasks, and gives its memory back. */
-const IDLE_MS = 120_000;
+const CARRIED_BYTES_MAX = 4 * START_BYTES;
+/**
+ * A thread ends after one to two times this long without tasks, and gives its memory back. It
+ * outlasts the pauses of a job that saves checkpoints every few minutes.
+ */
+const IDLE_MS = 300_000;
 /** After a thread has died, none starts for this long. The time doubles with each further death. */
 const PAUSE_MS_MIN = 1_000;
 const PAUSE_MS_MAX = 600_000;
