@@ -6,8 +6,10 @@ import { KIB, MIB } from '../../src/base/limits.ts';
 export const MAX_WRITE_BYTES = 1 * MIB;
 /**
  * Read-ahead of the kernel for a sequential reader. Also needs a larger read_ahead_kb of the mount.
+ * A reader of columns fetches this much in vain behind each one. A page fault fetches no more, so
+ * less would slow mapped files down. Streams rely on the mount's own prefetch.
  */
-export const MAX_READAHEAD_BYTES = 1 * MIB;
+export const MAX_READAHEAD_BYTES = 512 * KIB;
 /**
  * Each waiting reader occupies a thread of libuv's pool. With two, one reads while the request of
  * the other is decoded.

@@ -113,7 +113,7 @@ describe('devfuse and the kernel', { skip }, () => {
 
   it('sets the read-ahead to 1 MiB', async () => {
     const { device } = (await findMount(mounted.directory))!;
-    assert.equal((await readFile(`/sys/class/bdi/${device}/read_ahead_kb`, 'utf8')).trim(), '1024');
+    assert.equal((await readFile(`/sys/class/bdi/${device}/read_ahead_kb`, 'utf8')).trim(), '512');
   });
 
   it('logs no warning', () => {
