@@ -335,7 +335,8 @@ for (const [at, [name, run]] of Object.entries(CASES).entries()) {
     // The order alternates, because the system that follows another finds the servers warm.
     const order = [...systems.entries()];
     for (const [system, { a, b, more }] of round % 2 === 0 ? order : order.reverse()) {
-      const place = `${top}/${at}-${round}`;
+      // Two systems may be mounts of one cluster, with different options.
+      const place = `${top}/${at}-${round}-${system}`;
       fs.mkdirSync(`${a}/${place}`, { recursive: true });
       results[system]!.push(
         await run(
