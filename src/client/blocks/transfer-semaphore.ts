@@ -35,7 +35,7 @@ export class TransferSemaphore {
     for (const { deadline } of this.#waiters) deadline.progress();
   }
 
-  /** Runs `work` when its turn has come. Before that, it throws EINTR or ETIMEDOUT of the deadline. */
+  /** Runs `work` in its turn. Before that, it throws EINTR or ETIMEDOUT of the deadline. */
   run<T>(transfer: Transfer, work: () => Promise<T>): Promise<T> {
     if (transfer.bytes >= BULK_BYTES_MIN) {
       this.#bulk++;

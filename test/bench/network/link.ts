@@ -8,7 +8,6 @@ import { connect as connectTcp } from 'node:net';
 import { MIB } from '../../../src/base/limits.ts';
 import type { Link } from '../compare/results.ts';
 import { median } from '../systems.ts';
-import type { Options } from './options.ts';
 import { Side } from './side.ts';
 
 const [NEAR_ADDRESS, FAR_ADDRESS] = ['198.18.0.1', '198.18.0.2'];
@@ -19,8 +18,13 @@ const QUEUE_PACKETS = '10000';
 export const addAddress = (side: Side, address: string): Promise<void> =>
   side.run('ip', 'address', 'add', `${address}/15`, 'dev', 'link0');
 
+export interface LinkOptions {
+  readonly rttMs: number;
+  readonly mbitPerS: number | undefined;
+}
+
 /** Returns the servers' end. */
-export async function connect({ rttMs, mbitPerS }: Options, log: string): Promise<Side> {
+export async function connect({ rttMs, mbitPerS }: LinkOptions, log: string): Promise<Side> {
   const [near, far] = [await Side.open([], log), await Side.open(['--net'], log)];
   const relay = spawn(
     process.execPath,

@@ -1,6 +1,7 @@
 import path from 'node:path';
 import { parseArgs } from 'node:util';
 import { PLAN_OPTIONS, type Plan, planOf } from '../compare/plan.ts';
+import type { LinkOptions } from './link.ts';
 import { PEERS } from './systems/peers.ts';
 
 export const USAGE = `usage: npm run bench -- [OPTION...]
@@ -19,9 +20,7 @@ export const USAGE = `usage: npm run bench -- [OPTION...]
   --no-write       only print the tables, and leave the documents alone
   --render         write the documents from docs/reference/benchmarks.json, without measuring`;
 
-export interface Options extends Plan {
-  readonly rttMs: number;
-  readonly mbitPerS: number | undefined;
+export interface Options extends Plan, LinkOptions {
   /** Keys of `PEERS`. */
   readonly peers: readonly string[];
   readonly other: string | undefined;

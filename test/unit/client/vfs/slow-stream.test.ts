@@ -1,4 +1,4 @@
-/** A stream that is faster than its link, in virtual time. All sizes are a 256th of the real ones. */
+/** A stream that is faster than its link, in virtual time. Sizes are a 256th of the real ones. */
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { Semaphore } from '../../../../src/base/async.ts';
