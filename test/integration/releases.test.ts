@@ -99,8 +99,10 @@ describe('a cluster that a release has left behind in a crash', () => {
     assertMountShowsAll(old);
     await addHistoryAndStandby(old);
 
-    await until('the gateway has seen a comparison of the replicas', async () => {
-      return (await (await fetch(`http://${addresses.gateway}/v1/activity`)).text()).includes('"agreed":["');
+    // The gateway answers with its last report, which can be some seconds old.
+    await until('the gateway has seen the standby and a comparison of the replicas', async () => {
+      const activity = await (await fetch(`http://${addresses.gateway}/v1/activity`)).text();
+      return activity.includes('"standbys":[{') && activity.includes('"agreed":["');
     });
     // Nothing names the key.
     const folder = old.path('folder');
