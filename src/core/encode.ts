@@ -3,13 +3,13 @@
  * `encode(value).finish()`, which grows a new buffer for each message.
  */
 
-import { BinaryWriter } from '@bufbuild/protobuf/wire';
+import { type BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
 import { KIB } from '../base/limits.ts';
 
 /** A generated message type. */
 export interface Codec<T> {
   encode(value: T, writer?: BinaryWriter): BinaryWriter;
-  decode(bytes: Uint8Array): T;
+  decode(input: BinaryReader | Uint8Array): T;
 }
 
 /** The writer of a larger message is not used again, because it would keep its buffer. */
@@ -33,17 +33,17 @@ class SmallNumberWriter extends BinaryWriter {
   }
 }
 
-let idleWriter: SmallNumberWriter | undefined;
+/** There is one for each level at which messages are encoded inside others. */
+const idleWriters: SmallNumberWriter[] = [];
 
 /** The bytes that `write` writes. With `saturates`, a uint64 above 2^53 - 1 becomes 2^53 - 1. */
 export function encodeWith(write: (writer: BinaryWriter) => void, saturates = false): Uint8Array {
-  const writer = idleWriter ?? new SmallNumberWriter();
-  // `write` may encode another message. If it throws, the writer keeps a part of this one.
-  idleWriter = undefined;
+  // If `write` throws, the writer keeps a part of the message, and is not used again.
+  const writer = idleWriters.pop() ?? new SmallNumberWriter();
   writer.saturates = saturates;
   write(writer);
   const bytes = writer.finish();
-  if (bytes.length <= REUSED_BYTES_MAX) idleWriter = writer;
+  if (bytes.length <= REUSED_BYTES_MAX) idleWriters.push(writer);
   return bytes;
 }
 

@@ -1,4 +1,4 @@
-import { BinaryReader, type BinaryWriter } from '@bufbuild/protobuf/wire';
+import { BinaryReader } from '@bufbuild/protobuf/wire';
 import { Descent } from '../../gen/ringfs/v1/descent.ts';
 import { AuthorRow, JournalRow } from '../../gen/ringfs/v1/journal.ts';
 import { MirrorRow } from '../../gen/ringfs/v1/mirror.ts';
@@ -41,7 +41,7 @@ import {
 } from '../../gen/ringfs/v1/rows.ts';
 import { Form, TiersRow } from '../../gen/ringfs/v1/tiers.ts';
 import { DirectoryUsageRow, Quota, Usage, UsageQueueRow, UsageStateRow } from '../../gen/ringfs/v1/usage.ts';
-import { encodeWith } from '../encode.ts';
+import { type Codec, encodeWith } from '../encode.ts';
 import { withStamp } from './stamp.ts';
 import type { RowCodec } from './types.ts';
 
@@ -59,12 +59,7 @@ class SaturatingReader extends BinaryReader {
   }
 }
 
-interface MessageFns<T> {
-  encode(message: T, writer: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array): T;
-}
-
-function decodeRow<T>(message: MessageFns<T>, bytes: Uint8Array): T {
+function decodeRow<T>(message: Codec<T>, bytes: Uint8Array): T {
   try {
     return message.decode(bytes);
   } catch {
@@ -72,7 +67,7 @@ function decodeRow<T>(message: MessageFns<T>, bytes: Uint8Array): T {
   }
 }
 
-function codec<T>(message: MessageFns<T>): RowCodec<T> {
+function codec<T>(message: Codec<T>): RowCodec<T> {
   return {
     encode: (value) => encodeWith((writer) => message.encode(value, writer), true),
     decode: (bytes) => decodeRow(message, bytes),
@@ -94,7 +89,7 @@ export function bornOfStamped(bytes: Uint8Array): number {
 }
 
 function stampedCodec<T extends object>(
-  message: MessageFns<T>,
+  message: Codec<T>,
   addStamp: (value: T, stamp: Stamp) => Stamped<T> = Object.assign,
 ): RowCodec<Stamped<T>> {
   return {

@@ -1,9 +1,8 @@
-import type { BinaryReader, BinaryWriter } from '@bufbuild/protobuf/wire';
+import type { BinaryWriter } from '@bufbuild/protobuf/wire';
+import type { Codec } from '../../core/encode.ts';
 
-/** The part that is used here of what ts-proto generates for each message. */
-export interface MessageCodec<T> {
-  encode(message: T, writer?: BinaryWriter): BinaryWriter;
-  decode(input: BinaryReader | Uint8Array, length?: number): T;
+/** A generated message type, with what a stream needs to know of it. */
+export interface MessageCodec<T> extends Codec<T> {
   /**
    * Writes the message without its last bytes, and returns these. Returns undefined, and writes
    * nothing, if the message is left to `encode`.
