@@ -111,7 +111,7 @@ describe('devfuse and the kernel', { skip }, () => {
     });
   });
 
-  it('sets the read-ahead to 1 MiB', async () => {
+  it('sets the read-ahead to 512 KiB', async () => {
     const { device } = (await findMount(mounted.directory))!;
     assert.equal((await readFile(`/sys/class/bdi/${device}/read_ahead_kb`, 'utf8')).trim(), '512');
   });
