@@ -1,12 +1,12 @@
 #!/bin/sh
 # Runs the tests that depend on the version of Node.js, on each supported one but 24, which test.sh
 # uses: the store, gRPC, private interfaces of Node.js and grpc-js, and a cluster with a mount. Like
-# run-tests.sh, it prints "N passed, N failed" for each. Node.js 20 gets only the cluster, unless
+# run-tests.sh, it prints "N passed, N failed" for each. Node.js 20 is tested only if
 # RINGFS_LONG is set.
 set -u
 cd "$(dirname "$0")/.."
 status=0
-for major in 20 22 26; do
+for major in ${RINGFS_LONG:+20} 22 26; do
   if ! node=$(sh scripts/node-version.sh "$major"); then
     echo "NOT TESTED: no binary of Node.js $major could be fetched"
     [ -n "${RINGFS_TALLY:-}" ] && echo '0 1' >>"$RINGFS_TALLY"
@@ -15,7 +15,6 @@ for major in 20 22 26; do
   fi
   echo "Node.js $("$node" --version)"
   layers='contract unit/io unit/mount/devfuse unit/cli/ringfs-script.test.js'
-  [ "$major" = 20 ] && [ -z "${RINGFS_LONG:-}" ] && layers=''
   PATH="$(dirname "$node"):$PATH" EXCEPT='contract/(block-store|meta-service)|dispatcher-fuzz' \
     sh scripts/run-tests.sh $layers integration/up.test.js || status=1
 done

@@ -10,8 +10,7 @@ case "$*" in
 esac
 . scripts/stages.sh
 unset EXCEPT ISOLATE JOBS PART RINGFS_IMAGE
-# npm run test:long has these too: the POSIX cases on the local disk, rings that change under load, and large streams.
-long_only='/(posix/local-disk|integration/(churn|drain|stream-memory))\.test'
+long_only=$(sed -n 's|^\([^#].*\)\.ts$|/\1|p' test/long.txt | paste -sd '|')
 [ -n "${RINGFS_LONG:-}" ] || export EXCEPT="$long_only"
 # The factor for the time that a rig holds a fault.
 if [ -n "${RINGFS_LONG:-}" ]; then holds=1; else holds=0.3; fi
@@ -25,13 +24,13 @@ with_clusters() (
 
 # These tests only compute. They use the time in which real processes wait for timers and disks.
 without_clusters() (
-  export PART="$part" JOBS=3
+  export PART="$part" JOBS="$1"
   tests sim unit model contract
 )
 
 main() {
   linters
-  in_background without_clusters
+  in_background without_clusters 3
   with_clusters 2
   join_background
 }
@@ -41,10 +40,11 @@ matrix() {
   sh docker/rig-image.sh >/dev/null 2>&1 &
   images=$!
   check 'compilation' $tsc -b
-  in_background without_clusters
+  # The matrix has few and long processes of this kind. All start at once, so that none is left alone at the end.
+  in_background without_clusters 8
   stage 'tests: other versions of Node.js'
   sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
-  # These files often wait for timeouts, and the background ends before them.
+  # These files often wait for timeouts.
   with_clusters 3
   [ -z "${RINGFS_LONG:-}" ] || check 'rig: a mount is killed' node dist/test/rig/main.js kill-mount
   stage 'images of the containers'

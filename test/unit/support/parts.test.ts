@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { readdirSync, readFileSync } from 'node:fs';
+import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
 import { REPOSITORY } from '../../support/releases/fixtures.ts';
@@ -34,5 +34,13 @@ it('each line of matrix.txt names a test file', () => {
     read('test/matrix.txt')
       .match(/^[^#\n].*/gm)
       ?.sort(),
+  );
+});
+
+it('each line of long.txt names a test file', () => {
+  const files = read('test/long.txt').match(/^[^#\n].*/gm)!;
+  assert.deepEqual(
+    files.filter((file) => !existsSync(path.join(REPOSITORY, 'test', file))),
+    [],
   );
 });
