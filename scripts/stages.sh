@@ -48,7 +48,6 @@ tsc=node_modules/@typescript/native/bin/tsc
 linters_of_imports() {
   check 'import boundaries' node_modules/.bin/depcruise --config .dependency-cruiser.cjs src mount test
   check 'unused code' node_modules/.bin/knip
-  check 'generated code is up to date' sh scripts/check-generated.sh
 }
 
 linters() {
@@ -57,6 +56,7 @@ linters() {
   check 'compilation' $tsc -b
   check 'lint with types' node_modules/.bin/oxlint src mount test
   check 'types of the web page' $tsc -p src/protocols/http/page
+  check 'generated code is up to date' sh scripts/check-generated.sh
   check 'lock file names no registry' sh -c '! grep -q "\"resolved\"" package-lock.json'
   join_background
 }
