@@ -14,8 +14,7 @@ for major in ${RINGFS_LONG:+20} 22 26; do
     continue
   fi
   echo "Node.js $("$node" --version)"
-  layers='contract unit/io unit/mount/devfuse unit/cli/ringfs-script.test.js'
   PATH="$(dirname "$node"):$PATH" EXCEPT='contract/(block-store|meta-service)|dispatcher-fuzz' \
-    sh scripts/run-tests.sh $layers integration/up.test.js || status=1
+    sh scripts/run-tests.sh contract unit/io unit/mount/devfuse unit/cli/ringfs-script.test.js integration/up.test.js || status=1
 done
 exit $status

@@ -10,6 +10,8 @@ const SEPARATE = /^(conformance|containers|store|systemd)\//;
 
 const read = (file: string): string => readFileSync(path.join(REPOSITORY, file), 'utf8');
 
+const listedIn = (list: string) => read(`test/${list}`).match(/^[^#\n].*/gm)!;
+
 /** The sources of the files that scripts/test.sh selects for a part. */
 function filesOf(part: 'main' | 'matrix'): string[] {
   const layers = read('scripts/test.sh')
@@ -29,18 +31,12 @@ it('each test file is in exactly one of npm test and the matrix', () => {
 });
 
 it('each line of matrix.txt names a test file', () => {
-  assert.deepEqual(
-    filesOf('matrix').sort(),
-    read('test/matrix.txt')
-      .match(/^[^#\n].*/gm)
-      ?.sort(),
-  );
+  assert.deepEqual(filesOf('matrix').sort(), listedIn('matrix.txt').sort());
 });
 
 it('each line of long.txt names a test file', () => {
-  const files = read('test/long.txt').match(/^[^#\n].*/gm)!;
   assert.deepEqual(
-    files.filter((file) => !existsSync(path.join(REPOSITORY, 'test', file))),
+    listedIn('long.txt').filter((file) => !existsSync(path.join(REPOSITORY, 'test', file))),
     [],
   );
 });
