@@ -39,6 +39,7 @@ import {
   logIndex,
   nothing,
 } from './fields.ts';
+import { peerReport, serverHealth } from './health.ts';
 import { CLIENT_NAME_BYTES_MAX, PATH_LENGTH_MAX, PRINCIPAL_LENGTH_MAX } from './limits.ts';
 import { mirrorRequest } from './mirror.ts';
 import {
@@ -160,6 +161,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
       }),
     ),
     resting: free,
+    peers: optional(peerReport),
   }),
   commit: message({
     command: bytesUpTo(COMMAND_BYTES_MAX),
@@ -231,6 +233,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     known,
     holdsBlocks: free,
     levelMax: free,
+    health: optional(serverHealth),
     disk: optional(message({ id: clusterId, availableBytes: free })),
   }),
   looked: message({

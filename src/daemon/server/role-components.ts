@@ -2,12 +2,14 @@ import type { Random } from '../../base/random.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
+import type { OwnHealth } from '../../server/health/own-health.ts';
 
 /** Components that all roles of a process share. */
 export interface RoleComponents {
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
+  readonly ownHealth: OwnHealth;
   readonly audit: Audit;
   /** The file system of the blocks, and the free bytes that the metadata needs there. */
   readonly blockDisk: { readonly id: string; readonly keptBytes: () => number };

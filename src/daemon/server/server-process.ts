@@ -28,6 +28,7 @@ import { isEnabled, logSwitches } from '../../io/unstable/switches.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts';
 import { afterHello } from '../../server/block/greeting.ts';
+import { OwnHealth } from '../../server/health/own-health.ts';
 import { changeMembers } from '../../server/meta/change-members.ts';
 import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../server/meta/limits.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -63,6 +64,7 @@ export class ServerProcess implements MetricsSource {
   readonly #eventLoop: IntervalHistogram = monitorEventLoopDelay({ resolution: LOOP_PROBE_MS });
   readonly #grpc: GrpcServer;
   readonly #disks: ServerDisks;
+  readonly #ownHealth = new OwnHealth();
   readonly #startedMs: number;
   #firstStart: FirstStart | undefined;
   #listening = false;
@@ -138,6 +140,7 @@ export class ServerProcess implements MetricsSource {
       random: this.#random,
       logger: this.#logger,
       audit: this.#audit,
+      ownHealth: this.#ownHealth,
       blockDisk: {
         id: disks.blockDiskId,
         keptBytes: () => (disks.blocksShareMetadataDisk ? (this.#meta?.replica.disk?.keptBytes ?? 0) : 0),
@@ -269,6 +272,7 @@ export class ServerProcess implements MetricsSource {
       choices: this.#choices(),
       suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,
+      ownHealth: this.#ownHealth.report(),
       cluster: await this.#stamp(),
       // A leader that has just stepped down has no grace period to tell.
       grace: await this.#meta?.server.grace().catch(() => undefined),

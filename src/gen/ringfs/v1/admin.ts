@@ -7,6 +7,7 @@
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { NodeInfo } from "./block.ts";
+import { HealthFindings, ServerHealth } from "./health.ts";
 import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
 import { MirrorRow } from "./mirror.ts";
 import { BlockNodeMode, ClientRights, ClusterStamp, LockRange, Time } from "./namespace.ts";
@@ -271,6 +272,11 @@ export interface ServerStatus {
   tiers: TierStatus[];
   /** the same; absent if the cluster has no part in a mirror */
   mirror?: MirrorStatus | undefined;
+  ownHealth?:
+    | ServerHealth
+    | undefined;
+  /** on the leader */
+  findings?: HealthFindings | undefined;
 }
 
 export interface MirrorStatus {
@@ -1905,6 +1911,8 @@ function createBaseServerStatus(): ServerStatus {
     history: undefined,
     tiers: [],
     mirror: undefined,
+    ownHealth: undefined,
+    findings: undefined,
   };
 }
 
@@ -1996,6 +2004,12 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.mirror !== undefined) {
       MirrorStatus.encode(message.mirror, writer.uint32(514).fork()).join();
+    }
+    if (message.ownHealth !== undefined) {
+      ServerHealth.encode(message.ownHealth, writer.uint32(1362).fork()).join();
+    }
+    if (message.findings !== undefined) {
+      HealthFindings.encode(message.findings, writer.uint32(1370).fork()).join();
     }
     return writer;
   },
@@ -2243,6 +2257,22 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.mirror = MirrorStatus.decode(reader, reader.uint32());
+            continue;
+          }
+          case 170: {
+            if (tag !== 1362) {
+              break;
+            }
+
+            message.ownHealth = ServerHealth.decode(reader, reader.uint32());
+            continue;
+          }
+          case 171: {
+            if (tag !== 1370) {
+              break;
+            }
+
+            message.findings = HealthFindings.decode(reader, reader.uint32());
             continue;
           }
         }

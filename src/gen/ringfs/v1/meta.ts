@@ -6,6 +6,7 @@
 
 /* eslint-disable */
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
+import { HealthVerdict, PeerReport, ServerHealth } from "./health.ts";
 import { ChangesPage, ReadChanges } from "./journal.ts";
 import { MirrorReply, MirrorRequest } from "./mirror.ts";
 import {
@@ -262,7 +263,11 @@ export interface Ping {
     | ClientCounts
     | undefined;
   /** the client wants no lease, and its next ping comes within 4 s */
-  resting?: boolean | undefined;
+  resting?:
+    | boolean
+    | undefined;
+  /** at most once a second; it counts for 10 s */
+  peers?: PeerReport | undefined;
 }
 
 /** What a client tells of itself, for `ringfs status` and `ringfs sessions`. Counts begin at its start. */
@@ -322,7 +327,11 @@ export interface PingReply {
     | boolean
     | undefined;
   /** there are many sessions; one that is idle so long should rest */
-  restAfterMs?: number | undefined;
+  restAfterMs?:
+    | number
+    | undefined;
+  /** absent: it names no node */
+  verdict?: HealthVerdict | undefined;
 }
 
 /** The metadata servers of now. With them, a process outlives the servers that it was started with. */
@@ -685,6 +694,7 @@ export interface BlockNodeReport {
     | undefined;
   /** of its copy; absent: it wants all nodes each time */
   registry?: RegistryVersion | undefined;
+  health?: ServerHealth | undefined;
 }
 
 /** The file system of a block node. Nodes that share it have the same id. */
@@ -706,7 +716,11 @@ export interface BlockNodeReportReply {
   /** absent if the cluster has never had one */
   tiers?: TiersState | undefined;
   cluster?: ClusterStamp | undefined;
-  registry?: RegistryUpdate | undefined;
+  registry?:
+    | RegistryUpdate
+    | undefined;
+  /** as in PingReply */
+  verdict?: HealthVerdict | undefined;
 }
 
 export interface Recall {
@@ -2651,7 +2665,7 @@ export const HelloReply: MessageFns<HelloReply> = {
 };
 
 function createBasePing(): Ping {
-  return { counts: undefined, resting: undefined };
+  return { counts: undefined, resting: undefined, peers: undefined };
 }
 
 export const Ping: MessageFns<Ping> = {
@@ -2661,6 +2675,9 @@ export const Ping: MessageFns<Ping> = {
     }
     if (message.resting !== undefined) {
       writer.uint32(16).bool(message.resting);
+    }
+    if (message.peers !== undefined) {
+      PeerReport.encode(message.peers, writer.uint32(1362).fork()).join();
     }
     return writer;
   },
@@ -2692,6 +2709,14 @@ export const Ping: MessageFns<Ping> = {
             }
 
             message.resting = reader.bool();
+            continue;
+          }
+          case 170: {
+            if (tag !== 1362) {
+              break;
+            }
+
+            message.peers = PeerReport.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -2874,6 +2899,7 @@ function createBasePingReply(): PingReply {
     spareMetadata: undefined,
     readOnly: undefined,
     restAfterMs: undefined,
+    verdict: undefined,
   };
 }
 
@@ -2905,6 +2931,9 @@ export const PingReply: MessageFns<PingReply> = {
     }
     if (message.restAfterMs !== undefined) {
       writer.uint32(1280).uint32(message.restAfterMs);
+    }
+    if (message.verdict !== undefined) {
+      HealthVerdict.encode(message.verdict, writer.uint32(1362).fork()).join();
     }
     return writer;
   },
@@ -2992,6 +3021,14 @@ export const PingReply: MessageFns<PingReply> = {
             }
 
             message.restAfterMs = reader.uint32();
+            continue;
+          }
+          case 170: {
+            if (tag !== 1362) {
+              break;
+            }
+
+            message.verdict = HealthVerdict.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -5494,6 +5531,7 @@ function createBaseBlockNodeReport(): BlockNodeReport {
     holdsBlocks: undefined,
     levelMax: undefined,
     registry: undefined,
+    health: undefined,
   };
 }
 
@@ -5534,6 +5572,9 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
     }
     if (message.registry !== undefined) {
       RegistryVersion.encode(message.registry, writer.uint32(1282).fork()).join();
+    }
+    if (message.health !== undefined) {
+      ServerHealth.encode(message.health, writer.uint32(1362).fork()).join();
     }
     return writer;
   },
@@ -5647,6 +5688,14 @@ export const BlockNodeReport: MessageFns<BlockNodeReport> = {
             message.registry = RegistryVersion.decode(reader, reader.uint32());
             continue;
           }
+          case 170: {
+            if (tag !== 1362) {
+              break;
+            }
+
+            message.health = ServerHealth.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5727,6 +5776,7 @@ function createBaseBlockNodeReportReply(): BlockNodeReportReply {
     tiers: undefined,
     cluster: undefined,
     registry: undefined,
+    verdict: undefined,
   };
 }
 
@@ -5755,6 +5805,9 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
     }
     if (message.registry !== undefined) {
       RegistryUpdate.encode(message.registry, writer.uint32(1282).fork()).join();
+    }
+    if (message.verdict !== undefined) {
+      HealthVerdict.encode(message.verdict, writer.uint32(1362).fork()).join();
     }
     return writer;
   },
@@ -5834,6 +5887,14 @@ export const BlockNodeReportReply: MessageFns<BlockNodeReportReply> = {
             }
 
             message.registry = RegistryUpdate.decode(reader, reader.uint32());
+            continue;
+          }
+          case 170: {
+            if (tag !== 1362) {
+              break;
+            }
+
+            message.verdict = HealthVerdict.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -32,6 +32,7 @@ import {
   UpgradeRequest,
 } from "./admin.ts";
 import { BlockReply, BlockRequest } from "./block.ts";
+import { HealthReply, HealthRequest } from "./health.ts";
 import { MetaReply, MetaRequest } from "./meta.ts";
 import { RaftAck, RaftEnvelope, SnapshotDone, SnapshotPart } from "./raft.ts";
 
@@ -104,6 +105,23 @@ export const BlockService = {
 
 export interface BlockServer extends UntypedServiceImplementation {
   exchange: handleBidiStreamingCall<BlockRequest, BlockReply>;
+}
+
+export type HealthService = typeof HealthService;
+export const HealthService = {
+  checks: {
+    path: "/ringfs.v1.Health/Checks" as const,
+    requestStream: true as const,
+    responseStream: true as const,
+    requestSerialize: (value: HealthRequest): Buffer => Buffer.from(HealthRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): HealthRequest => HealthRequest.decode(value),
+    responseSerialize: (value: HealthReply): Buffer => Buffer.from(HealthReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): HealthReply => HealthReply.decode(value),
+  },
+} as const;
+
+export interface HealthServer extends UntypedServiceImplementation {
+  checks: handleBidiStreamingCall<HealthRequest, HealthReply>;
 }
 
 export type AdminService = typeof AdminService;

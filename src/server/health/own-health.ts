@@ -1,0 +1,38 @@
+import { DISK_TEXT_LENGTH_MAX } from '../../core/rules/health.ts';
+import type { DiskHealth, PeerHealth, ServerHealth } from '../../gen/ringfs/v1/health.ts';
+
+/** The parts of a process that know something of its health. None of them may wait. */
+export interface HealthSources {
+  disks(): readonly DiskHealth[];
+  lagMs(): number;
+  transfers(): readonly PeerHealth[];
+  checks(): readonly PeerHealth[];
+  repairing(): boolean;
+  mayLead(): boolean;
+}
+
+/** What a server says of itself. Each role adds its sources when it opens. */
+export class OwnHealth {
+  #sources: Partial<HealthSources> = {};
+
+  /** A source replaces an earlier one of the same name. */
+  add(sources: Partial<HealthSources>): void {
+    this.#sources = { ...this.#sources, ...sources };
+  }
+
+  report(): ServerHealth {
+    const { disks, lagMs, transfers, checks, repairing, mayLead } = this.#sources;
+    return {
+      disks: (disks?.() ?? []).map((disk) => ({
+        ...disk,
+        path: disk.path.slice(-DISK_TEXT_LENGTH_MAX),
+        error: disk.error.slice(0, DISK_TEXT_LENGTH_MAX),
+      })),
+      lagMs: lagMs?.() ?? 0,
+      transfers: [...(transfers?.() ?? [])],
+      checks: [...(checks?.() ?? [])],
+      repairing: repairing?.() ?? false,
+      mayLead: mayLead?.() ?? false,
+    };
+  }
+}
