@@ -35,4 +35,5 @@ export const serverHealth: Rule<ServerHealth> = message({
   checks: peers,
   repairing: free,
   mayLead: free,
+  leftRing: free,
 });

@@ -9,6 +9,7 @@ export interface HealthSources {
   checks(): readonly PeerHealth[];
   repairing(): boolean;
   mayLead(): boolean;
+  leftRing(): boolean;
 }
 
 /** What a server says of itself. Each role adds its sources when it opens. */
@@ -21,7 +22,7 @@ export class OwnHealth {
   }
 
   report(): ServerHealth {
-    const { disks, lagMs, transfers, checks, repairing, mayLead } = this.#sources;
+    const { disks, lagMs, transfers, checks, repairing, mayLead, leftRing } = this.#sources;
     return {
       disks: (disks?.() ?? []).map((disk) => ({
         ...disk,
@@ -33,6 +34,7 @@ export class OwnHealth {
       checks: [...(checks?.() ?? [])],
       repairing: repairing?.() ?? false,
       mayLead: mayLead?.() ?? false,
+      leftRing: leftRing?.() ?? false,
     };
   }
 }

@@ -6,6 +6,7 @@ import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
+import type { ClusterHealth } from '../../ports/cluster-health.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
 import type { ClientRegistry } from './client-registry.ts';
@@ -38,6 +39,8 @@ export interface MetaServerComponents {
   readonly hasCopies?: HasCopies;
   /** Undefined: this server cannot erase garbage. */
   readonly listCopies?: ListCopies;
+  /** Undefined: reports of health are ignored. */
+  readonly health?: ClusterHealth | undefined;
 }
 
 /** The context of every request. */
@@ -54,6 +57,7 @@ export interface ServerContext {
   readonly unleased: UnleasedReads;
   readonly connector: RpcConnector<MetaRequest, MetaReply> | undefined;
   readonly clients: ClientRegistry;
+  readonly health?: ClusterHealth | undefined;
   /** Of the asking client, if it has a key of its own. */
   readonly rights?: ClientRights | undefined;
 }

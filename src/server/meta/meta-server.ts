@@ -20,7 +20,13 @@ import type {
   UpgradeReply,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
-import type { ClientCounts, HistoryStatus, MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
+import type {
+  BlockNodeState,
+  ClientCounts,
+  HistoryStatus,
+  MetaReply,
+  MetaRequest,
+} from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
 import { ClientRegistry } from './client-registry.ts';
@@ -105,6 +111,7 @@ export class MetaServer {
       timers,
       unleased,
       connector: components.connector,
+      health: components.health,
       cluster: () => this.#readCluster(),
       leadership: () => this.#leadership,
       clients: new ClientRegistry({
@@ -164,6 +171,11 @@ export class MetaServer {
   /** Sums of what the clients have counted. Undefined: this server does not lead. */
   clientCounts(): ClientCounts | undefined {
     return this.#leadership?.sessions.counts();
+  }
+
+  /** The registered block nodes, removed ones included. None if this server does not lead. */
+  async nodeStates(): Promise<readonly BlockNodeState[]> {
+    return (await this.#leadership?.registry.states()) ?? [];
   }
 
   /** Undefined if this server does not lead. */

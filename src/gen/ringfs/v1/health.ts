@@ -36,6 +36,22 @@ export namespace DiskState {
   export type HUNG = typeof DiskState.HUNG;
 }
 
+export const HealthDetail = {
+  /** UNSPECIFIED - no report */
+  UNSPECIFIED: 0,
+  /** BRIEF - a report without texts and transfers, which fits into a small frame */
+  BRIEF: 1,
+  FULL: 2,
+} as const;
+
+export type HealthDetail = typeof HealthDetail[keyof typeof HealthDetail];
+
+export namespace HealthDetail {
+  export type UNSPECIFIED = typeof HealthDetail.UNSPECIFIED;
+  export type BRIEF = typeof HealthDetail.BRIEF;
+  export type FULL = typeof HealthDetail.FULL;
+}
+
 /** What a server says of one of its own disks. A disk with both uses is reported twice. */
 export interface DiskHealth {
   use: DiskUse;
@@ -83,6 +99,8 @@ export interface ServerHealth {
   repairing: boolean;
   /** its replica runs, and is sound */
   mayLead: boolean;
+  /** its block node is out of the ring, as a verdict has told it */
+  leftRing: boolean;
 }
 
 /** The decisions that clients and block nodes act on. Each verdict replaces the last one. */
@@ -106,7 +124,11 @@ export interface HealthFinding {
   ageMs: number;
   /** What the cluster has done: left-ring | kept-in-ring | avoided | handed-over | kept-lead */
   actions: string[];
-  disk?: DiskUse | undefined;
+  disk?:
+    | DiskUse
+    | undefined;
+  /** times that the fault has come back soon after its end */
+  relapses: number;
 }
 
 export interface HealthFindings {
@@ -127,7 +149,7 @@ export interface HealthReply {
 export interface HealthCheck {
   padding: Uint8Array;
   replyPaddingBytes: number;
-  withReport: boolean;
+  detail: HealthDetail;
 }
 
 export interface HealthCheckReply {
@@ -137,7 +159,7 @@ export interface HealthCheckReply {
   health?:
     | ServerHealth
     | undefined;
-  /** only from the leader */
+  /** from the leader, and for some seconds from its predecessor */
   leader?: LeaderHealth | undefined;
 }
 
@@ -146,6 +168,7 @@ export interface LeaderHealth {
   findings: HealthFinding[];
   /** servers whose bandwidth shall be measured */
   targets: HealthTarget[];
+  leads: boolean;
 }
 
 export interface HealthTarget {
@@ -402,7 +425,7 @@ export const PeerReport: MessageFns<PeerReport> = {
 };
 
 function createBaseServerHealth(): ServerHealth {
-  return { disks: [], lagMs: 0, transfers: [], checks: [], repairing: false, mayLead: false };
+  return { disks: [], lagMs: 0, transfers: [], checks: [], repairing: false, mayLead: false, leftRing: false };
 }
 
 export const ServerHealth: MessageFns<ServerHealth> = {
@@ -424,6 +447,9 @@ export const ServerHealth: MessageFns<ServerHealth> = {
     }
     if (message.mayLead !== false) {
       writer.uint32(48).bool(message.mayLead);
+    }
+    if (message.leftRing !== false) {
+      writer.uint32(56).bool(message.leftRing);
     }
     return writer;
   },
@@ -487,6 +513,14 @@ export const ServerHealth: MessageFns<ServerHealth> = {
             }
 
             message.mayLead = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.leftRing = reader.bool();
             continue;
           }
         }
@@ -560,7 +594,7 @@ export const HealthVerdict: MessageFns<HealthVerdict> = {
 };
 
 function createBaseHealthFinding(): HealthFinding {
-  return { server: "", part: "", kind: "", detail: "", ageMs: 0, actions: [], disk: undefined };
+  return { server: "", part: "", kind: "", detail: "", ageMs: 0, actions: [], disk: undefined, relapses: 0 };
 }
 
 export const HealthFinding: MessageFns<HealthFinding> = {
@@ -585,6 +619,9 @@ export const HealthFinding: MessageFns<HealthFinding> = {
     }
     if (message.disk !== undefined) {
       writer.uint32(56).int32(message.disk);
+    }
+    if (message.relapses !== 0) {
+      writer.uint32(64).uint32(message.relapses);
     }
     return writer;
   },
@@ -656,6 +693,14 @@ export const HealthFinding: MessageFns<HealthFinding> = {
             }
 
             message.disk = reader.int32() as any;
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.relapses = reader.uint32();
             continue;
           }
         }
@@ -836,7 +881,7 @@ export const HealthReply: MessageFns<HealthReply> = {
 };
 
 function createBaseHealthCheck(): HealthCheck {
-  return { padding: new Uint8Array(0), replyPaddingBytes: 0, withReport: false };
+  return { padding: new Uint8Array(0), replyPaddingBytes: 0, detail: 0 };
 }
 
 export const HealthCheck: MessageFns<HealthCheck> = {
@@ -847,8 +892,8 @@ export const HealthCheck: MessageFns<HealthCheck> = {
     if (message.replyPaddingBytes !== 0) {
       writer.uint32(16).uint32(message.replyPaddingBytes);
     }
-    if (message.withReport !== false) {
-      writer.uint32(24).bool(message.withReport);
+    if (message.detail !== 0) {
+      writer.uint32(24).int32(message.detail);
     }
     return writer;
   },
@@ -887,7 +932,7 @@ export const HealthCheck: MessageFns<HealthCheck> = {
               break;
             }
 
-            message.withReport = reader.bool();
+            message.detail = reader.int32() as any;
             continue;
           }
         }
@@ -994,7 +1039,7 @@ export const HealthCheckReply: MessageFns<HealthCheckReply> = {
 };
 
 function createBaseLeaderHealth(): LeaderHealth {
-  return { findings: [], targets: [] };
+  return { findings: [], targets: [], leads: false };
 }
 
 export const LeaderHealth: MessageFns<LeaderHealth> = {
@@ -1004,6 +1049,9 @@ export const LeaderHealth: MessageFns<LeaderHealth> = {
     }
     for (const v of message.targets) {
       HealthTarget.encode(v!, writer.uint32(18).fork()).join();
+    }
+    if (message.leads !== false) {
+      writer.uint32(24).bool(message.leads);
     }
     return writer;
   },
@@ -1035,6 +1083,14 @@ export const LeaderHealth: MessageFns<LeaderHealth> = {
             }
 
             message.targets.push(HealthTarget.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.leads = reader.bool();
             continue;
           }
         }

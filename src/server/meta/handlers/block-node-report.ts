@@ -15,6 +15,7 @@ export async function blockNodeReport(
   const cluster = await ctx.cluster();
   const stamp = cluster && (await ctx.lead.nodeGate.admit(node.id, report, cluster));
   ctx.lead.check();
+  if (report.health !== undefined) ctx.health?.noteServer(node.id, report.health);
   const isNew = await ctx.lead.registry.report(node, {
     placedAt: placedAt ?? 0,
     drain,
@@ -43,5 +44,6 @@ export async function blockNodeReport(
     replicas: cluster?.replicas ?? 0,
     clients: list.version === clientsVersion ? undefined : list,
     members: memberAddresses(ctx.replica),
+    verdict: ctx.health?.verdict(),
   };
 }

@@ -6,9 +6,10 @@ import { METADATA_BYTES_LARGE } from '../limits.ts';
  * Keeps the session alive. While no other leader can exist, it also extends the lease time by
  * LEASE_TTL_MS, unless the client rests.
  */
-export function pingSession(ctx: SessionContext, { counts, resting = false }: Ping): PingReply {
-  const { lead, session, replica, timers } = ctx;
+export function pingSession(ctx: SessionContext, { counts, peers, resting = false }: Ping): PingReply {
+  const { lead, session, replica, timers, health } = ctx;
   lead.sessions.counted(session, counts);
+  if (peers !== undefined) health?.noteClient(ctx.rights?.name ?? `#${session.id}`, peers.peers);
   session.restingPings = resting ? session.restingPings + 1 : 0;
   const leaseValid =
     !resting &&
@@ -19,11 +20,13 @@ export function pingSession(ctx: SessionContext, { counts, resting = false }: Pi
     session.link !== undefined &&
     !session.expiring;
   if (leaseValid && session.holder !== undefined) lead.leases.grant(session.holder);
+  const verdict = health?.verdict();
   return {
     time: clusterTime(timers),
     leaseValid,
     appliedIndex: replica.appliedIndex(),
     members: memberAddresses(replica),
+    ...(verdict && { verdict }),
     ...(replica.stateBytes() >= METADATA_BYTES_LARGE && { spareMetadata: true }),
     ...(lead.mirror.isReadOnly && { readOnly: true }),
     ...(lead.sessions.size > lead.resting.awakeMax && { restAfterMs: lead.resting.afterMs }),
