@@ -9,7 +9,7 @@ import { RealStore } from '../support/objects/real-store.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
 import { environment, RINGFS_MAIN, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
-import { FIXTURES } from '../support/releases/fixtures.ts';
+import { ReleaseData } from '../support/releases/fixtures.ts';
 
 useCommandThread();
 
@@ -122,25 +122,33 @@ describe('backups of a cluster', () => {
     await succeeds(...args);
   });
 
-  it('of release 0.2.0 are read, repaired and pruned', async () => {
-    await shAsync(`tar -xzf ${FIXTURES}/a24003d2.backups.tar.gz -C ${store.root}`);
-    const [{ name }] = await json('list', local('plain'));
-    for (const [tree, ...choice] of [['first', '--backup', name], ['second']]) {
-      await succeeds(...backup('restore', local('plain'), '--to', `/${tree}`, ...choice));
-      await shAsync(`diff -r --no-dereference ${local(`${tree}/src`)} ${cluster.path(tree)}`);
-    }
-    for (const place of [[local('plain')], [local('encrypted'), '--key', local('encrypted.key')]]) {
-      assert.match(await succeeds('backup', 'verify', ...place), /of 2 backups, in .*: no damage/);
-      rmSync(`${place[0]}/index`, { recursive: true });
-      await fails(/ringfs backup repair/, 'backup', 'verify', ...place);
-      await succeeds('backup', 'repair', ...place);
-      assert.match(await succeeds('backup', 'prune', ...place, '--keep', '1'), /deleted 1 backup; 1 left/);
-      assert.deepEqual(
-        (await succeeds('backup', 'ls', '-R', ...place)).trim().split('\n'),
-        ['added', 'empty', 'kept', 'kept/large', 'link', 'small'].map((each) => `/src/${each}`),
-      );
-    }
-  });
+  for (const release of ['a24003d2', '1140d1bb'] as const) {
+    it(`of commit ${release} are read, repaired and pruned`, async (t) => {
+      const old = new ReleaseData(release, 'backups');
+      t.after(() => old.remove());
+      const [{ name }] = await json('list', old.path('plain'));
+      for (const [tree, ...choice] of [['first', '--backup', name], ['second']]) {
+        await succeeds(...backup('restore', old.path('plain'), '--to', `/${release}-${tree}`, ...choice));
+        await shAsync(
+          `diff -r --no-dereference ${old.path(`${tree}/src`)} ${cluster.path(`${release}-${tree}`)}`,
+        );
+      }
+      for (const place of [
+        [old.path('plain')],
+        [old.path('encrypted'), '--key', old.path('encrypted.key')],
+      ]) {
+        assert.match(await succeeds('backup', 'verify', ...place), /of 2 backups, in .*: no damage/);
+        rmSync(`${place[0]}/index`, { recursive: true });
+        await fails(/ringfs backup repair/, 'backup', 'verify', ...place);
+        await succeeds('backup', 'repair', ...place);
+        assert.match(await succeeds('backup', 'prune', ...place, '--keep', '1'), /deleted 1 backup; 1 left/);
+        assert.deepEqual(
+          (await succeeds('backup', 'ls', '-R', ...place)).trim().split('\n'),
+          ['added', 'empty', 'kept', 'kept/large', 'link', 'small'].map((each) => `/src/${each}`),
+        );
+      }
+    });
+  }
 
   it('of an encrypted cluster show neither names nor content, and need its key', async (t) => {
     const encrypted = await TestCluster.startSingle('--encrypt');

@@ -4,7 +4,7 @@ import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'nod
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { whileLocked } from '../../src/cli/migrate/old-directory.ts';
-import { LEVEL, LEVEL_MAX } from '../../src/core/namespace/level.ts';
+import { LEVEL_MAX } from '../../src/core/namespace/level.ts';
 import { ownClusters, ownKeyFile } from '../../src/io/os/own-clusters.ts';
 import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { connect } from '../../src/library/index.ts';
@@ -151,7 +151,7 @@ describe('a cluster that a release has left behind in a crash', () => {
   });
 });
 
-describe('the servers of a24003d2 after a crash', () => {
+function serversAfterACrash(release: Release, itsLevel: number): void {
   let old: ReleaseData;
   let source: string;
   let standby: string;
@@ -161,9 +161,9 @@ describe('the servers of a24003d2 after a crash', () => {
   /** The past has inode numbers of its own. */
   const ofThePast = (tree: Tree) => Object.entries(tree).map(([name, entry]) => ({ ...entry, name, ino: 0 }));
 
-  /** The release rounded times down, so that they named the state before the snapshot. */
+  /** RingFS 0.2.0 rounded times down, so that they named the state before the snapshot. */
   const roundedUp = (field: string, value: string): unknown =>
-    field === 'taken' ? new Date(Date.parse(value) + 1).toISOString() : value;
+    field === 'taken' && release === 'a24003d2' ? new Date(Date.parse(value) + 1).toISOString() : value;
 
   /** Unlike `ringfs up`, it does not raise the level. Returns the addresses. */
   async function start(data: string, count: number): Promise<string> {
@@ -200,7 +200,7 @@ describe('the servers of a24003d2 after a crash', () => {
   }
 
   before(async () => {
-    old = new ReleaseData('a24003d2');
+    old = new ReleaseData(release);
     writeFileSync(old.path('key'), ringfs('key', 'new').stdout, { mode: 0o600 });
     Object.assign(process.env, { RINGFS_KEY_FILE: old.path('key'), RINGFS_UNSENT_DIR: old.path('unsent') });
     [source, standby] = [await start('data', 4), await start('standby', 1)];
@@ -224,9 +224,12 @@ describe('the servers of a24003d2 after a crash', () => {
   it('have all that at the level of this release too', () => {
     for (const each of [standby, source]) {
       const raised = json('cluster', 'upgrade', '--servers', each) as { before: number; level: number };
-      assert.deepEqual([raised.before, raised.level], [LEVEL.tiers, LEVEL_MAX]);
+      assert.deepEqual([raised.before, raised.level], [itsLevel, LEVEL_MAX]);
     }
     writeFileSync(old.path('mnt/kept/new'), 'for the next delta');
     assertWhole();
   });
-});
+}
+
+describe('the servers of a24003d2 after a crash', () => serversAfterACrash('a24003d2', 4));
+describe('the servers of 1140d1bb after a crash', () => serversAfterACrash('1140d1bb', 5));

@@ -29,7 +29,11 @@ import { forcedRecovery, restoreDump } from './recoveries.ts';
 import { rollingRestart } from './rolling-restart.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import { slowNode } from './slow-node.ts';
-import { upgradeFromOlderRelease, upgradeFromRelease } from './upgrade-from-release.ts';
+import {
+  upgradeFromFirstRelease,
+  upgradeFromRelease,
+  upgradeFromSecondRelease,
+} from './upgrade-from-release.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
   killLeader,
@@ -52,7 +56,8 @@ export const SCENARIOS: readonly Scenario[] = [
   rollingRestart,
   rollingUpgrade,
   upgradeFromRelease,
-  upgradeFromOlderRelease,
+  upgradeFromSecondRelease,
+  upgradeFromFirstRelease,
   changeMetas,
   changeBlockNodes,
   loseBlockVolume,

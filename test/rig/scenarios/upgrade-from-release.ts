@@ -31,8 +31,11 @@ const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenari
     const upgrade = () => rig.operate(rig.metas, 'cluster', 'upgrade', '--json');
     await replace(stage, 's1', 'this');
     await lead(stage, 's1');
-    await assert.rejects(upgrade(), /unknown to the RingFS on s2, s3/);
-    stage.note('cluster upgrade is refused');
+    const hasNewLevel = itsLevel < LEVEL_MAX;
+    if (hasNewLevel) {
+      await assert.rejects(upgrade(), /unknown to the RingFS on s2, s3/);
+      stage.note('cluster upgrade is refused');
+    }
     await replace(stage, 's1', release);
     await lead(stage, 's1');
     for (const server of ['s2', 's3', 's1']) await replace(stage, server, 'this');
@@ -40,6 +43,7 @@ const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenari
     assert.deepEqual([before, level], [itsLevel, LEVEL_MAX]);
     stage.note(`raised the cluster to level ${level}`);
     await lead(stage, 's2');
+    if (!hasNewLevel) return;
     await rig.stop('s3');
     rig.install('s3', release);
     await rig.start('s3');
@@ -52,9 +56,6 @@ const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenari
   },
 });
 
-export const upgradeFromRelease: Scenario = upgradeFrom('upgrade-from-release', 'a24003d2', LEVEL.tiers);
-export const upgradeFromOlderRelease: Scenario = upgradeFrom(
-  'upgrade-from-older-release',
-  'd28b2845',
-  LEVEL.base,
-);
+export const upgradeFromRelease: Scenario = upgradeFrom('upgrade-from-release', '1140d1bb', LEVEL.safetyNets);
+export const upgradeFromSecondRelease: Scenario = upgradeFrom('upgrade-from-0.2.0', 'a24003d2', LEVEL.tiers);
+export const upgradeFromFirstRelease: Scenario = upgradeFrom('upgrade-from-0.1.0', 'd28b2845', LEVEL.base);

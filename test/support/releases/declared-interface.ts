@@ -17,6 +17,7 @@ export const DECLARED_KINDS = [
   'export',
   'redis-command',
   'mcp-tool',
+  'chart-value',
 ] as const;
 
 type Module = Record<string, unknown>;
@@ -63,6 +64,7 @@ export async function declaredInterface(root: string, mountOptions: readonly str
     ...matches(sourcesIn(root, 'src/protocols/mcp', 'src/mcp'), /registerTool\(\s*'(\w+)'/g).map(
       (name) => `mcp-tool ${name}`,
     ),
+    ...chartLines(root),
   ];
 }
 
@@ -137,4 +139,22 @@ function exportLines(library: Module): string[] {
     }
     return lines;
   });
+}
+
+interface Schema {
+  readonly type?: string | readonly string[];
+  readonly enum?: readonly unknown[];
+  readonly properties?: Readonly<Record<string, Schema>>;
+}
+
+/** Each value of the Helm chart, with each type and choice that its schema allows. */
+function chartLines(root: string): string[] {
+  const file = path.join(root, 'packaging/helm/ringfs/values.schema.json');
+  const linesOf = (name: string, { type = [], enum: choices = [], properties = {} }: Schema): string[] => [
+    `chart-value ${name}`,
+    ...[type].flat().map((each) => `chart-value ${name}:${each}`),
+    ...choices.map((choice) => `chart-value ${name}=${JSON.stringify(choice)}`),
+    ...Object.entries(properties).flatMap(([key, schema]) => linesOf(`${name}.${key}`, schema)),
+  ];
+  return existsSync(file) ? linesOf('.Values', JSON.parse(readFileSync(file, 'utf8')) as Schema) : [];
 }

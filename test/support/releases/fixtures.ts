@@ -5,7 +5,7 @@ import path from 'node:path';
 
 /** What each release has written and offered. See test/fixtures/releases/README.md. */
 
-export const RELEASES = ['bfeb8cb6', 'd28b2845', 'a24003d2'] as const;
+export const RELEASES = ['bfeb8cb6', 'd28b2845', 'a24003d2', '1140d1bb'] as const;
 export type Release = (typeof RELEASES)[number];
 
 export const REPOSITORY = path.resolve(import.meta.dirname, '../../../..');
@@ -35,8 +35,10 @@ export class ReleaseData {
   readonly dump = this.path('dump');
   readonly servers = ['s1', 's2', 's3', 's4'].map((id) => path.join(this.data, id));
 
-  constructor(release: Release) {
-    execFileSync('tar', ['-xzf', path.join(FIXTURES, `${release}.tar.gz`), '-C', this.root]);
+  /** `part` names another archive of the release. */
+  constructor(release: Release, part?: 'mount' | 'backups') {
+    const archive = part === undefined ? `${release}.tar.gz` : `${release}.${part}.tar.gz`;
+    execFileSync('tar', ['-xzf', path.join(FIXTURES, archive), '-C', this.root]);
   }
 
   path(...names: string[]): string {

@@ -5,26 +5,26 @@ import { decodeDump } from '../../../src/server/meta/maintenance/dump-format.ts'
 import { copyRows, readDumpHeader } from '../../../src/server/meta/maintenance/load-dump.ts';
 import { NamespaceMachine } from '../namespace/namespace-machine.ts';
 import { MemoryObjectStore } from '../objects/memory-object-store.ts';
-import { FIXTURES } from './fixtures.ts';
+import { FIXTURES, type Release } from './fixtures.ts';
 
-/** A bucket, a source and its standby, as RingFS 0.2.0 has written them. See make-tiers.sh. */
+/** A bucket, a source and its standby, as a release has written them. See make-tiers.sh. */
 
-const ARCHIVE = path.join(FIXTURES, 'a24003d2.tiers.tar.gz');
+const archiveOf = (release: Release): string => path.join(FIXTURES, `${release}.tiers.tar.gz`);
 
-export const releasedFile = (name: string): Uint8Array =>
-  new Uint8Array(execFileSync('tar', ['-xzOf', ARCHIVE, name]));
+export const releasedFile = (release: Release, name: string): Uint8Array =>
+  new Uint8Array(execFileSync('tar', ['-xzOf', archiveOf(release), name]));
 
-export function releasedBucket(): MemoryObjectStore {
-  const names = execFileSync('tar', ['-tzf', ARCHIVE], { encoding: 'utf8' }).match(
+export function releasedBucket(release: Release): MemoryObjectStore {
+  const names = execFileSync('tar', ['-tzf', archiveOf(release)], { encoding: 'utf8' }).match(
     /(?<=^bucket\/).*[^/\n]$/gm,
   )!;
-  return new MemoryObjectStore(new Map(names.map((name) => [name, releasedFile(`bucket/${name}`)])));
+  return new MemoryObjectStore(new Map(names.map((name) => [name, releasedFile(release, `bucket/${name}`)])));
 }
 
 /** The rows as they were on the disk of the server. */
-export async function releasedRows(of: 'source' | 'standby'): Promise<NamespaceMachine> {
+export async function releasedRows(release: Release, of: 'source' | 'standby'): Promise<NamespaceMachine> {
   const machine = new NamespaceMachine();
-  const parts = decodeDump(Readable.from([releasedFile(`${of}.dump`)]));
+  const parts = decodeDump(Readable.from([releasedFile(release, `${of}.dump`)]));
   machine.skipIndexes((await readDumpHeader(parts)).meta!.index);
   await copyRows(parts, machine.store);
   return machine;

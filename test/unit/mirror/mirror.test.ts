@@ -433,7 +433,7 @@ describe('a source from an older disk', () => {
 
   it('is told from the right one by the rows of RingFS 0.2.0 too', async () => {
     const stateOf = async (of: 'source' | 'standby') => {
-      const { store } = await releasedRows(of);
+      const { store } = await releasedRows('a24003d2', of);
       return { row: await readMirror(store), identity: (await readCluster(store))!.identity! };
     };
     const [source, standby] = [await stateOf('source'), await stateOf('standby')];
@@ -445,6 +445,19 @@ describe('a source from an older disk', () => {
       assert.equal(relationOf(as(source), as(standby)), 'set-back');
     })();
   });
+
+  it(
+    'is not suspected in a pair of RingFS 0.3.0',
+    Pair.test(async (p) => {
+      const side = await sideOf(p.source, undefined);
+      const released = async (of: 'source' | 'standby'): Promise<Side> => {
+        const { store } = await releasedRows('1140d1bb', of);
+        const { identity } = (await readCluster(store))!;
+        return { ...side, state: { ...side.state, row: await readMirror(store), identity: identity! } };
+      };
+      assert.equal(relationOf(await released('source'), await released('standby')), 'standby');
+    }),
+  );
 });
 
 describe('a block that the source has lost', () => {

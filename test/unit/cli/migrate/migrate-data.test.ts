@@ -240,7 +240,7 @@ describe('data of commit bfeb8cb', () => {
 });
 
 describe('data of later releases', () => {
-  for (const release of ['d28b2845', 'a24003d2'] as const) {
+  for (const release of ['d28b2845', 'a24003d2', '1140d1bb'] as const) {
     it(`of ${release} needs no migration, and its directories and dumps are whole`, async (t) => {
       const old = new ReleaseData(release);
       t.after(() => old.remove());

@@ -142,10 +142,33 @@ it('a node starts with a damaged list of suspects', async () => {
   assert.deepEqual([await site.reads(ONE), site.work.problem], [true, '']);
 });
 
+describe('a bucket of RingFS 0.3.0', () => {
+  it('is read by a copy, and written only by its cluster', async () => {
+    const block = hashBlock(releasedFile('1140d1bb', 'file'));
+    const bucket = releasedBucket('1140d1bb');
+    // The marker names the address of the owner, and simulated nodes have other addresses.
+    const marker = Buffer.from(bucket.objects.get('ringfs-tier.json')!).toString();
+    bucket.objects.set('ringfs-tier.json', Buffer.from(marker.replace('127.0.0.1:17400', 's1:1')));
+    const owner = new TierSite(['s1'], bucket, await releasedRows('1140d1bb', 'source'));
+    for (const [site, forms] of [
+      [owner.copy('spare', 'drill'), 1],
+      [owner, 2],
+    ] as const) {
+      await site.pass(2);
+      await site.put(ONE);
+      assert.deepEqual([await site.reads(block), site.formNames.length], [true, forms]);
+    }
+  });
+});
+
 describe('a bucket of RingFS 0.2.0', () => {
   it('is read by a copy, and owned by the upgraded cluster', async () => {
-    const block = hashBlock(releasedFile('file'));
-    const upgraded = new TierSite(['s1'], releasedBucket(), await releasedRows('source'));
+    const block = hashBlock(releasedFile('a24003d2', 'file'));
+    const upgraded = new TierSite(
+      ['s1'],
+      releasedBucket('a24003d2'),
+      await releasedRows('a24003d2', 'source'),
+    );
     const copy = upgraded.copy('spare', 'drill');
     for (const [site, forms] of [
       [copy, 1],
