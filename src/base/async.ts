@@ -85,6 +85,15 @@ export class QueueFullError extends Error {
   override readonly name = 'QueueFullError';
 }
 
+/** Limits of the calls that wait for a semaphore. Default: none. */
+export interface QueueLimits {
+  readonly waitersMax?: number;
+  readonly waitingUnitsMax?: number;
+}
+
+/** Waits for a turn in a queue. A rejection gives the place up. */
+export type Wait = (turn: Promise<void>) => Promise<void>;
+
 interface Waiter {
   readonly units: number;
   readonly grant: () => void;
@@ -97,13 +106,16 @@ interface Waiter {
 export class Semaphore {
   #capacity: number;
   readonly #waitersMax: number;
+  readonly #waitingUnitsMax: number;
   readonly #waiters = new Set<Waiter>();
+  #waitingUnits = 0;
   #used = 0;
 
-  constructor(capacity: number, options: { readonly waitersMax?: number } = {}) {
+  constructor(capacity: number, options: QueueLimits = {}) {
     assert(capacity > 0, 'a semaphore has units');
     this.#capacity = capacity;
     this.#waitersMax = options.waitersMax ?? Number.POSITIVE_INFINITY;
+    this.#waitingUnitsMax = options.waitingUnitsMax ?? Number.POSITIVE_INFINITY;
   }
 
   get used(): number {
@@ -131,17 +143,20 @@ export class Semaphore {
    * Takes the units; `release` gives them back. `wait` can end the wait early by a rejection, for
    * example with `raceAbort`: then nothing is taken. Throws QueueFullError.
    */
-  async acquire(units = 1, wait: (turn: Promise<void>) => Promise<void> = (turn) => turn): Promise<void> {
+  async acquire(units = 1, wait: Wait = (turn) => turn): Promise<void> {
     if (this.tryAcquire(units)) return;
-    if (this.#waiters.size >= this.#waitersMax) throw new QueueFullError('too many requests are waiting');
+    if (this.#waiters.size >= this.#waitersMax || this.#waitingUnits >= this.#waitingUnitsMax) {
+      throw new QueueFullError('too many requests are waiting');
+    }
     const turn = deferred();
     const waiter: Waiter = { units, grant: turn.resolve };
     this.#waiters.add(waiter);
+    this.#waitingUnits += units;
     try {
       await wait(turn.promise);
     } catch (error) {
       // The turn may have come just before the wait ended.
-      if (this.#waiters.delete(waiter)) this.#grant();
+      if (this.#dequeue(waiter)) this.#grant();
       else this.release(units);
       throw error;
     }
@@ -153,9 +168,9 @@ export class Semaphore {
     this.#grant();
   }
 
-  /** Runs `task` while it holds `units`. Throws QueueFullError. */
-  async run<T>(task: () => Promise<T>, units = 1): Promise<T> {
-    if (!this.tryAcquire(units)) await this.acquire(units);
+  /** Runs `task` while it holds `units`. Throws as `acquire` does. */
+  async run<T>(task: () => Promise<T>, units = 1, wait?: Wait): Promise<T> {
+    if (!this.tryAcquire(units)) await this.acquire(units, wait);
     try {
       return await task();
     } finally {
@@ -167,10 +182,16 @@ export class Semaphore {
     return this.#used === 0 || this.#used + units <= this.#capacity;
   }
 
+  #dequeue(waiter: Waiter): boolean {
+    const wasWaiting = this.#waiters.delete(waiter);
+    if (wasWaiting) this.#waitingUnits -= waiter.units;
+    return wasWaiting;
+  }
+
   #grant(): void {
     for (const waiter of this.#waiters) {
       if (!this.#fits(waiter.units)) return;
-      this.#waiters.delete(waiter);
+      this.#dequeue(waiter);
       this.#used += waiter.units;
       waiter.grant();
     }

@@ -1,3 +1,4 @@
+import type { Wait } from '../base/async.ts';
 import type { Principal } from '../core/rules/access.ts';
 
 /**
@@ -23,6 +24,16 @@ export interface RpcMessage {
   id: number;
   /** The request has made progress. Its reply follows later. */
   progress?: boolean | undefined;
+  /** The caller has given up the request with this id. Only on streams of blocks. */
+  cancel?: number | undefined;
+}
+
+/** The sender of a request no longer waits for it: it has cancelled it, or its stream has ended. */
+export class GivenUpError extends Error {
+  override readonly name = 'GivenUpError';
+  constructor() {
+    super('the sender has given this request up');
+  }
 }
 
 export interface RpcCallOptions {
@@ -80,18 +91,25 @@ export interface RpcPeer<Res extends RpcMessage> {
   readonly remote: string;
   /** Absent if the cluster has no keys, or if this client may still connect without one. */
   readonly principal?: Principal | undefined;
+  /**
+   * The unanswered requests of all streams have too many bytes, and this stream has its share. The
+   * transport stops reading such a stream of blocks. Other services must refuse its requests.
+   */
+  readonly isOverloaded?: boolean;
   /** Sends a push, in order with the replies. It is dropped if the stream is gone. */
   push(body: NonNullable<BodyOf<Res>>): void;
   /** Ends the stream. */
   close(): void;
 }
 
-/** Bounds and frees the memory of a large reply. */
+/** Bounds and frees the memory of a request for blocks, and of its reply. */
 export interface ReplyMemory {
+  /** For each queue in which the request waits. Rejects with GivenUpError. */
+  readonly wait: Wait;
   /**
    * Calls `make` when the unsent replies of the stream leave room for one of up to `bytes`. So a
    * client that reads slowly costs little memory. `make` must wait for no other server. Its result
-   * must become the reply.
+   * must become the reply. Throws GivenUpError.
    */
   produce<T>(bytes: number, make: () => Promise<T>): Promise<T>;
   /** `free` is called once the reply is sent. It is not called if the stream ends first. */

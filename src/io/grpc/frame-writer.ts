@@ -48,6 +48,14 @@ export class FrameWriter {
     this.#end(this.#queue.splice(0), false);
   }
 
+  /** Drops the frame that is `back` places before the last one. False: the stream has got it. */
+  withdraw(back: number): boolean {
+    const at = this.#queue.length - 1 - back;
+    if (at < 0) return false;
+    this.#end(this.#queue.splice(at, 1), false);
+    return true;
+  }
+
   readonly #flush = (): void => {
     const stream = this.#stream;
     if (!stream.writable) this.drop();

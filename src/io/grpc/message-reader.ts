@@ -4,7 +4,8 @@ import { FrameError } from './frames.ts';
 import type { MessageStream } from './message-stream.ts';
 
 export interface MessageListener<T> {
-  onMessage(message: T): void;
+  /** `bytes`: its encoded size. */
+  onMessage(message: T, bytes: number): void;
   /** No message follows. The caller ends the call with the code of the error. */
   onBroken(error: FrameError): void;
 }
@@ -29,6 +30,7 @@ export class MessageReader<T> {
   /** A message is being delivered, or its promise reactions may still run. */
   #busy = false;
   #paused = false;
+  #lastBytes = 0;
   #stopped = false;
 
   constructor(
@@ -79,7 +81,7 @@ export class MessageReader<T> {
       // A tick that a microtask asks for comes after all microtasks.
       if (this.#oneByOne) void RESOLVED.then(this.#continueNextTick);
       try {
-        this.#listener.onMessage(message);
+        this.#listener.onMessage(message, this.#lastBytes);
       } finally {
         this.#busy = this.#oneByOne;
       }
@@ -96,6 +98,7 @@ export class MessageReader<T> {
   #next(): T | undefined {
     try {
       const bytes = this.#stream.next();
+      this.#lastBytes = bytes?.length ?? 0;
       if (bytes !== undefined) return this.#codec.decode(bytes);
     } catch (cause) {
       this.stop();

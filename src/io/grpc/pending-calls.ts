@@ -57,13 +57,16 @@ const ticksOf = (silenceMs: number): number => Math.max(TICKS_MIN, Math.ceil(sil
 export class PendingCalls<Reply> {
   readonly #timers: Timers;
   readonly #traffic: () => Traffic;
+  readonly #onGivenUp: (id: number) => void;
   readonly #calls = new Map<number, Call<Reply>>();
   /** Calls that have had a check. The others need no notice of progress. */
   readonly #slow = new Map<number, Call<Reply>>();
   /** Bytes received when the last message was complete. */
   #messageEndBytes = 0;
 
-  constructor(timers: Timers, traffic: () => Traffic) {
+  /** `onGivenUp` is called when a call has ended with `deadline` or `cancelled`. */
+  constructor(timers: Timers, traffic: () => Traffic, onGivenUp: (id: number) => void = () => undefined) {
+    this.#onGivenUp = onGivenUp;
     this.#timers = timers;
     this.#traffic = traffic;
   }
@@ -81,7 +84,7 @@ export class PendingCalls<Reply> {
         options,
         resolve,
         reject,
-        onAbort: () => this.fail(id, new RpcError('cancelled', 'aborted')),
+        onAbort: () => this.#giveUp(id, new RpcError('cancelled', 'aborted')),
         receivedBytesMax: seen.receivedBytes + RECEIVED_BYTES_MAX,
         timer: undefined,
         seen,
@@ -129,6 +132,11 @@ export class PendingCalls<Reply> {
     for (const id of this.#calls.keys()) this.fail(id, error);
   }
 
+  #giveUp(id: number, error: RpcError): void {
+    this.fail(id, error);
+    this.#onGivenUp(id);
+  }
+
   #take(id: number): Call<Reply> | undefined {
     const call = this.#calls.get(id);
     if (call === undefined) return undefined;
@@ -152,7 +160,7 @@ export class PendingCalls<Reply> {
       call.quiet = 0;
       call.options.onProgress?.();
     } else if (++call.quiet === ticksOf(silenceMs)) {
-      this.fail(call.id, new RpcError('deadline', `no progress for ${silenceMs} ms`));
+      this.#giveUp(call.id, new RpcError('deadline', `no progress for ${silenceMs} ms`));
     }
   }
 

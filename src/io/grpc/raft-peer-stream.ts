@@ -1,5 +1,6 @@
 import { type Client, connectivityState } from '@grpc/grpc-js';
 import type { ServerId } from '../../base/ids.ts';
+import { MIB } from '../../base/limits.ts';
 import { RaftEnvelope } from '../../gen/ringfs/v1/raft.ts';
 import { RaftService } from '../../gen/ringfs/v1/service.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -14,6 +15,8 @@ import { type Endpoints, endpointsOf, targetOf } from './resolved-target.ts';
 
 /** Envelopes that wait in the stream of one peer. More are dropped, which Raft allows. */
 const QUEUED_ENVELOPES_MAX = 256;
+/** Their bytes. All appends that a leader has in flight to one follower need less. */
+const QUEUED_BYTES_MAX = 72 * MIB;
 const RECONNECT_DELAY_MS_MIN = 50;
 const RECONNECT_DELAY_MS_MAX = 500;
 /**
@@ -76,7 +79,7 @@ export class PeerStream {
 
   send(envelope: RaftEnvelope): void {
     if (this.#writer === undefined) return;
-    if (this.#writer.unsentFrames >= QUEUED_ENVELOPES_MAX) {
+    if (this.#writer.unsentFrames >= QUEUED_ENVELOPES_MAX || this.#writer.unsentBytes >= QUEUED_BYTES_MAX) {
       this.#components.onUnreachable?.(this.#id);
       return;
     }

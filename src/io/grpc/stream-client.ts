@@ -50,7 +50,7 @@ class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
 
   constructor(opened: OpenStream<Req, Res>, timers: SystemTimers, options: RpcConnectOptions<Res>) {
     this.#opened = opened;
-    this.#calls = new PendingCalls(timers, opened.client.traffic);
+    this.#calls = new PendingCalls(timers, opened.client.traffic, (id) => this.#cancel(id));
     this.#options = options;
     this.#writer = new FrameWriter(opened.stream, (frames) => {
       for (const id of this.#unsent.splice(0, frames)) this.#calls.sent(id);
@@ -88,6 +88,14 @@ class StreamConnection<Req extends StreamMessage, Res extends StreamMessage>
 
   close(): void {
     this.#end(new RpcError('unavailable', 'closed by this side'));
+  }
+
+  /** Frees the block of a request that is still here, or else its place in the server's queues. */
+  #cancel(id: number): void {
+    if (!this.open || this.#opened.request.carriesBlocks !== true) return;
+    const at = this.#unsent.indexOf(id);
+    if (at >= 0 && this.#writer.withdraw(this.#unsent.length - 1 - at)) this.#unsent.splice(at, 1);
+    else this.#write({ id: 0, cancel: id });
   }
 
   #write(message: StreamMessage): void {

@@ -4,7 +4,13 @@ import { CALLS_IN_FLIGHT_MAX } from '../../base/limits.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { BodyOf, RpcAcceptor, RpcMessage, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
-import { STREAM_RESERVED_BYTES_MAX, STREAM_UNSENT_BYTES_MAX, STREAM_UNSENT_BYTES_PAUSE } from '../limits.ts';
+import { GivenUpError } from '../../ports/rpc.ts';
+import {
+  SERVICE_REQUEST_BYTES_MAX,
+  STREAM_RESERVED_BYTES_MAX,
+  STREAM_UNSENT_BYTES_MAX,
+  STREAM_UNSENT_BYTES_PAUSE,
+} from '../limits.ts';
 import type { MessageCodec } from './codec.ts';
 import { FrameWriter } from './frame-writer.ts';
 import { frameOf } from './frames.ts';
@@ -13,6 +19,7 @@ import { acceptCall, type ServedCall } from './open-call.ts';
 import { type Identify, peerPrincipal } from './peer-principal.ts';
 import { PendingReply } from './pending-reply.ts';
 import { PROGRESS_HEADER } from './progress-header.ts';
+import { REQUEST_OVERHEAD_BYTES, RequestBudget, StreamShare } from './request-budget.ts';
 
 export type StreamMessage = RpcMessage & { body?: unknown };
 
@@ -20,6 +27,8 @@ export interface StreamLimits {
   readonly requestsInFlight: number;
   readonly unsentBytesPause: number;
   readonly unsentBytesMax: number;
+  /** Of all streams together. Default: SERVICE_REQUEST_BYTES_MAX. */
+  readonly requestBytesMax?: number;
 }
 
 const STREAM_LIMITS: StreamLimits = {
@@ -45,6 +54,7 @@ export function serveStream<Req extends StreamMessage, Res extends StreamMessage
   limits = STREAM_LIMITS,
   identify: Identify = (call) => peerPrincipal(call, true),
 ): (call: ServedCall) => void {
+  const budget = new RequestBudget(limits.requestBytesMax ?? SERVICE_REQUEST_BYTES_MAX);
   return (call) => {
     let principal: Principal | undefined;
     try {
@@ -53,7 +63,7 @@ export function serveStream<Req extends StreamMessage, Res extends StreamMessage
       call.emit('error', { code: status.UNAUTHENTICATED, details: (error as Error).message });
       return;
     }
-    new ServedStream(call, principal, { acceptor, codecs, logger, limits });
+    new ServedStream(call, principal, { acceptor, codecs, logger, limits, budget });
   };
 }
 
@@ -62,6 +72,7 @@ interface Service<Req extends StreamMessage, Res extends StreamMessage> {
   readonly codecs: StreamCodecs<Req, Res>;
   readonly logger: Logger;
   readonly limits: StreamLimits;
+  readonly budget: RequestBudget;
 }
 
 class ServedStream<Req extends StreamMessage, Res extends StreamMessage> implements RpcPeer<Res> {
@@ -76,6 +87,9 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
   readonly #handler: RpcStreamHandler<Req, Res>;
   readonly #reportsProgress: boolean;
   readonly #replyRoom = new Semaphore(STREAM_RESERVED_BYTES_MAX);
+  readonly #share: StreamShare;
+  /** The unanswered requests of a stream of blocks, by id. */
+  readonly #pending = new Map<number, PendingReply>();
   #inFlight = 0;
   /** The client has ended its side of the stream, and all its requests have started. */
   #requestsEnded = false;
@@ -85,17 +99,18 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
   constructor(
     call: ServedCall,
     principal: Principal | undefined,
-    { acceptor, codecs, logger, limits }: Service<Req, Res>,
+    { acceptor, codecs, logger, limits, budget }: Service<Req, Res>,
   ) {
     this.principal = principal;
     this.#limits = limits;
+    this.#share = new StreamShare(budget);
     this.remote = call.getPeer();
     this.#call = call;
     this.#codec = codecs.reply;
     this.#logger = logger;
     this.#reportsProgress = call.metadata.get(PROGRESS_HEADER).length > 0;
     const { stream, reader } = acceptCall(call, codecs.request, {
-      onMessage: (request) => void this.#serve(request),
+      onMessage: (request, bytes) => void this.#serve(request, bytes + REQUEST_OVERHEAD_BYTES),
       onBroken: ({ code, message }) => call.emit('error', { code, details: message }),
     });
     this.#reader = reader;
@@ -114,6 +129,10 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     });
   }
 
+  get isOverloaded(): boolean {
+    return this.#share.isExceeded;
+  }
+
   push(body: NonNullable<BodyOf<Res>>): void {
     this.#send({ id: 0, body });
   }
@@ -123,8 +142,20 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     if (!this.#open) return;
     this.#open = false;
     this.#reader.stop();
+    this.#giveUpAll();
     this.#handler.onClose();
     this.#endIfSent();
+  }
+
+  #giveUpAll(): void {
+    for (const pending of this.#pending.values()) pending.giveUp();
+    this.#pending.clear();
+  }
+
+  /** A write fails before gRPC tells of the end of the stream. */
+  #replyEnded(memory: PendingReply, isSent: boolean): void {
+    if (!isSent) this.#giveUpAll();
+    memory.end(isSent);
   }
 
   #closeWhenAnswered(): void {
@@ -145,16 +176,24 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     return this.#writer.unsentBytes + this.#writer.unsentFrames * MESSAGE_OVERHEAD_BYTES;
   }
 
-  async #serve(request: Req): Promise<void> {
+  readonly #onWaiting = (change: number): void => {
+    this.#share.waiting += change;
+    this.#regulate();
+  };
+
+  async #serve(request: Req, bytes: number): Promise<void> {
+    if (request.cancel !== undefined) this.#pending.get(request.cancel)?.giveUp();
     if (request.body === undefined || request.body === null) {
       // A request of a newer protocol. The client takes an empty reply for a refusal.
       if (request.id !== 0) this.#send({ id: request.id });
       return;
     }
     this.#inFlight += 1;
+    this.#share.add(bytes);
     this.#regulate();
     const { id } = request;
-    const memory = this.#codec.carriesBlocks && new PendingReply(this.#replyRoom);
+    const memory = this.#codec.carriesBlocks && new PendingReply(this.#replyRoom, this.#onWaiting);
+    if (memory) this.#pending.set(id, memory);
     const progress = (): void => {
       if (this.#reportsProgress && id !== 0) this.#send({ id, progress: true });
     };
@@ -162,10 +201,12 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     try {
       body = await this.#handler.onRequest(request.body as NonNullable<BodyOf<Req>>, progress, memory);
     } catch (error) {
-      this.#fail(error);
+      if (!(error instanceof GivenUpError)) this.#fail(error);
     }
-    if (body === undefined || id === 0) memory?.end(false);
-    else this.#send({ id, body }, memory && ((isSent) => memory.end(isSent)));
+    this.#pending.delete(id);
+    this.#share.add(-bytes);
+    if (body === undefined || id === 0 || memory?.isGivenUp === true) memory?.end(false);
+    else this.#send({ id, body }, memory && ((isSent) => this.#replyEnded(memory, isSent)));
     this.#inFlight -= 1;
     if (this.#requestsEnded) this.#closeWhenAnswered();
     this.#regulate();
@@ -202,11 +243,16 @@ class ServedStream<Req extends StreamMessage, Res extends StreamMessage> impleme
     this.close();
   }
 
-  /** Pauses reading while too many requests or unsent bytes wait. Flow control slows the client. */
+  /**
+   * Pauses reading while too many requests or bytes wait. Flow control slows the client. Bytes of
+   * requests pause no session, because commits wait for the answers to recalls on its stream.
+   */
   #regulate(): void {
     const pause =
       this.#open &&
-      (this.#inFlight >= this.#limits.requestsInFlight || this.#unsentBytes >= this.#limits.unsentBytesPause);
+      (this.#inFlight >= this.#limits.requestsInFlight ||
+        this.#unsentBytes >= this.#limits.unsentBytesPause ||
+        (this.#codec.carriesBlocks === true && this.#share.mustPause));
     if (pause === this.#paused) return;
     this.#paused = pause;
     if (pause) this.#reader.pause();

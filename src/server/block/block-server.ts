@@ -37,6 +37,7 @@ import { handle } from './handlers/table.ts';
 import {
   BLOCK_GETS_IN_FLIGHT_MAX,
   BLOCK_PUT_BYTES_IN_FLIGHT_MAX,
+  BLOCK_PUT_QUEUE,
   BLOCK_REQUESTS_WAITING_MAX,
   EXCESS_GRACE_MS_DEFAULT,
 } from './limits.ts';
@@ -167,16 +168,15 @@ export class BlockServer {
       { ring, registry, pool, local, logger, onMissingCopy: (id) => repair.missingCopy(id) },
       { nodeId, replicas, awaitRegistry: options.awaitRegistry ?? false },
     );
-    const queue = { waitersMax: BLOCK_REQUESTS_WAITING_MAX };
     const own = { nodeId, address, clusterId, domain, replicas };
     const parts = { ring, local, registry, replication, repair, excess, scrub, tiers, rateLimiter };
     this.#context = {
       ...own,
       ...parts,
-      gets: new Semaphore(BLOCK_GETS_IN_FLIGHT_MAX, queue),
+      gets: new Semaphore(BLOCK_GETS_IN_FLIGHT_MAX, { waitersMax: BLOCK_REQUESTS_WAITING_MAX }),
       workers,
       free: components.free,
-      copyBytes: new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, queue),
+      copyBytes: new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_PUT_QUEUE),
     };
     this.#pool = pool;
   }

@@ -1,3 +1,4 @@
+import type { QueueLimits } from '../../base/async.ts';
 import { MIB } from '../../base/limits.ts';
 
 // Ring of block nodes -----------------------------------------------------------------------------
@@ -29,6 +30,14 @@ export const BLOCK_PUT_BYTES_IN_FLIGHT_MAX = 64 * MIB;
 export const BLOCK_GETS_IN_FLIGHT_MAX = 64;
 /** Requests that wait for one of these limits. More are refused. */
 export const BLOCK_REQUESTS_WAITING_MAX = 4096;
+/**
+ * The queue before each budget of puts. The transport stops reading a stream long before, so only
+ * the last puts of dozens of streams fill it.
+ */
+export const BLOCK_PUT_QUEUE: QueueLimits = {
+  waitersMax: BLOCK_REQUESTS_WAITING_MAX,
+  waitingUnitsMax: 256 * MIB,
+};
 
 // Repair and draining -----------------------------------------------------------------------------
 /** Blocks that are known to lack a copy. The next walk over all blocks finds the others. */

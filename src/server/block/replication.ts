@@ -1,4 +1,4 @@
-import { Semaphore } from '../../base/async.ts';
+import { Semaphore, type Wait } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { putRequest, storedContent } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
@@ -7,7 +7,7 @@ import type { Member } from '../../core/chord/types.ts';
 import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
 import { BlockStoreError, type HashedBlock } from '../../ports/block-store.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_REQUESTS_WAITING_MAX } from './limits.ts';
+import { BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_PUT_QUEUE } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { RingDriver } from './ring-driver.ts';
@@ -57,19 +57,17 @@ const ROUNDS_MAX = 3;
 export class Replication {
   readonly #components: ReplicationComponents;
   readonly #options: ReplicationOptions;
-  readonly #budget = new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, {
-    waitersMax: BLOCK_REQUESTS_WAITING_MAX,
-  });
+  readonly #budget = new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_PUT_QUEUE);
 
   constructor(components: ReplicationComponents, options: ReplicationOptions) {
     this.#components = components;
     this.#options = options;
   }
 
-  /** Throws BlockRequestError, BlockStoreError, QueueFullError. */
-  async put(upload: Upload): Promise<PutResult> {
+  /** Throws BlockRequestError, BlockStoreError, QueueFullError, and what `wait` throws. */
+  async put(upload: Upload, wait?: Wait): Promise<PutResult> {
     const { id, data } = upload.block;
-    await this.#budget.acquire(data.length);
+    await this.#budget.acquire(data.length, wait);
     const copies = new CopySet();
     try {
       return await this.#replicate(upload, copies);

@@ -12,6 +12,7 @@ import {
 import type { ReplyBody } from '../../ports/block-messages.ts';
 import { BlockStoreError } from '../../ports/block-store.ts';
 import { ObjectStoreError } from '../../ports/object-store.ts';
+import { GivenUpError } from '../../ports/rpc.ts';
 
 const ID_BYTES = 32;
 
@@ -41,7 +42,7 @@ export function outcomeOf(reply: ReplyBody): string {
 /** The reply for an expected error, otherwise undefined. */
 export function expectedErrorReply(error: unknown): ReplyBody | undefined {
   if (error instanceof BlockRequestError) return errorReply(error.code, error.message);
-  if (error instanceof QueueFullError || error instanceof ObjectStoreError) {
+  if (error instanceof QueueFullError || error instanceof GivenUpError || error instanceof ObjectStoreError) {
     return errorReply(BlockErrorCode.UNAVAILABLE, error.message);
   }
   if (!(error instanceof BlockStoreError)) return undefined;

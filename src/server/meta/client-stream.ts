@@ -227,6 +227,9 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (refused !== undefined) return this.#failed(body, new AccessError('EACCES', refused));
     // A hello waits until the list of clients is known.
     if (body.$case !== 'hello' && this.closeIfRevoked()) return undefined;
+    if (this.#c.peer.isOverloaded === true && isAnswered(body) && body.$case !== 'ping') {
+      return this.#failed(body, new FsError('EAGAIN', 'the requests in flight have too many bytes'));
+    }
     if (this.#relay !== undefined && body.$case !== 'hello') return this.#forward(this.#relay, body);
     try {
       check(metaRequest, body);
@@ -343,9 +346,9 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     return { $case: 'hello', value: { ...helloReply(server, id, cluster), ...quotas } };
   }
 
-  #checkOpen(): void {
+  readonly #checkOpen = (): void => {
     if (this.#closed) throw new FsError('EPIPE', 'the stream has ended');
-  }
+  };
 
   /**
    * Finds out who says hello. Throws FsError EACCES if that client was revoked, or never added. A
@@ -452,7 +455,15 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
     if (attached.lead !== lead || session.link !== this) throw new NotLeaderError(undefined);
     lead.sessions.touch(session);
     const noteRefused = (reason: string): void => this.#noteRefusal('commit', reason);
-    return { ...this.#c.server, lead, session, rights: this.#rights, noteRefused, noteDone: this.#noteDone };
+    return {
+      ...this.#c.server,
+      lead,
+      session,
+      rights: this.#rights,
+      noteRefused,
+      noteDone: this.#noteDone,
+      checkOpen: this.#checkOpen,
+    };
   }
 
   #detach(): void {

@@ -76,6 +76,8 @@ export interface SessionContext extends LeaderContext {
   readonly session: Session;
   /** Notes in the audit log that changes of a client were refused. */
   readonly noteRefused?: (reason: string) => void;
+  /** Throws FsError EPIPE if the stream of the request has ended, so that no answer can arrive. */
+  readonly checkOpen?: () => void;
 }
 
 export const memberAddresses = (replica: Replica): MemberAddresses => ({

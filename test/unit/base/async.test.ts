@@ -127,6 +127,20 @@ describe('a semaphore', () => {
     assert.equal(semaphore.used, 0);
   });
 
+  it('limits the units that wait, and frees those of a call that gives up', async () => {
+    const semaphore = new Semaphore(4, { waitingUnitsMax: 6 });
+    semaphore.tryAcquire(4);
+    const abort = new AbortController();
+    const leaving = semaphore.acquire(3, (turn) => raceAbort(turn, abort.signal));
+    const staying = [semaphore.acquire(3)];
+    await assert.rejects(semaphore.acquire(1), QueueFullError);
+    abort.abort();
+    await assert.rejects(leaving);
+    staying.push(semaphore.acquire(1));
+    semaphore.release(4);
+    await Promise.all(staying);
+  });
+
   it('releases its units when the task fails', async () => {
     const semaphore = new Semaphore(1);
     await assert.rejects(

@@ -58,6 +58,11 @@ export namespace CopyState {
 
 export interface BlockRequest {
   id: number;
+  /**
+   * The client no longer waits for the request with this id. Such a message has id 0 and no body,
+   * so RingFS 0.3.0 and earlier ignore it.
+   */
+  cancel?: number | undefined;
   body:
     | { $case: "put"; value: PutBlock }
     | { $case: "get"; value: GetBlock }
@@ -525,13 +530,16 @@ export interface ScrubStatus {
 }
 
 function createBaseBlockRequest(): BlockRequest {
-  return { id: 0, body: undefined };
+  return { id: 0, cancel: undefined, body: undefined };
 }
 
 export const BlockRequest: MessageFns<BlockRequest> = {
   encode(message: BlockRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.id !== 0) {
       writer.uint32(8).uint64(message.id);
+    }
+    if (message.cancel !== undefined) {
+      writer.uint32(400).uint64(message.cancel);
     }
     switch (message.body?.$case) {
       case "put":
@@ -599,6 +607,14 @@ export const BlockRequest: MessageFns<BlockRequest> = {
             }
 
             message.id = longToNumber(reader.uint64());
+            continue;
+          }
+          case 50: {
+            if (tag !== 400) {
+              break;
+            }
+
+            message.cancel = longToNumber(reader.uint64());
             continue;
           }
           case 2: {

@@ -23,7 +23,7 @@ export async function get(
   }
   // The reader has no other node to ask, so a bad copy would hide the form.
   if (request.forwarded === true || request.again === true) {
-    await context.gets.run(() => context.local.verify(id));
+    await context.gets.run(() => context.local.verify(id), 1, memory?.wait);
   }
   try {
     return await getCopy(context, id, request, memory);
@@ -53,8 +53,10 @@ async function getCopy(
   if (request.place === true) return await placeOf(context, id);
   const { leaves, compressed } = request;
   const readCopy = (): Promise<GetReply> =>
-    context.gets.run(() =>
-      healing(context, id, () => read(context, id, { withUploadedAt, leaves, compressed })),
+    context.gets.run(
+      () => healing(context, id, () => read(context, id, { withUploadedAt, leaves, compressed })),
+      1,
+      memory?.wait,
     );
   const value = await (memory?.produce(bytesAskedFor(request), readCopy) ?? readCopy());
   memory?.afterSent(() => context.free?.(value.data));

@@ -1,5 +1,6 @@
 import { CopyState, type VerifyBlocks } from '../../../gen/ringfs/v1/block.ts';
 import type { ReplyBody } from '../../../ports/block-messages.ts';
+import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
 import { blockIdFromWire } from '../wire.ts';
 
@@ -10,12 +11,13 @@ export async function verify(
   context: BlockContext,
   request: VerifyBlocks,
   progress?: () => void,
+  memory?: ReplyMemory,
 ): Promise<ReplyBody> {
   const { gets, local, repair } = context;
   const states: CopyState[] = [];
   for (const id of request.blockIds.map(blockIdFromWire)) {
     if (request.heal) await repair.heal(id);
-    states.push(STATES[await gets.run(() => local.verify(id))]);
+    states.push(STATES[await gets.run(() => local.verify(id), 1, memory?.wait)]);
     progress?.();
   }
   return { $case: 'verify', value: { states } };

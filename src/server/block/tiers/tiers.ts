@@ -1,4 +1,5 @@
 import { defined } from '../../../base/assert.ts';
+import type { Wait } from '../../../base/async.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { REBUILD_DELAY_MS_DEFAULT } from '../../../base/limits.ts';
 import type { Random } from '../../../base/random.ts';
@@ -160,12 +161,13 @@ export class Tiers {
   put(
     block: HashedBlock,
     progress?: () => void,
+    wait?: Wait,
   ): Promise<{ readonly existed: boolean } | undefined> | undefined {
     if (this.#parts.view.active?.writeThrough !== true) return undefined;
     const work = async (): Promise<{ readonly existed: boolean } | undefined> => {
       const tier = await this.#parts.forms.writableTier();
       if (tier?.writeThrough !== true) return undefined;
-      const result = await this.#writeThrough.put(block, tier);
+      const result = await this.#writeThrough.put(block, tier, wait);
       this.#reads.keep(block);
       return result;
     };

@@ -1,16 +1,16 @@
-import { Semaphore } from '../../../base/async.ts';
+import { Semaphore, type Wait } from '../../../base/async.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { isSameForm } from '../../../core/tiers/tier.ts';
 import { FormState, type Tier } from '../../../gen/ringfs/v1/tiers.ts';
 import type { HashedBlock } from '../../../ports/block-store.ts';
 import { ObjectStoreError } from '../../../ports/object-store.ts';
-import { BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_REQUESTS_WAITING_MAX } from '../limits.ts';
+import { BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_PUT_QUEUE } from '../limits.ts';
 import type { TierParts } from './parts.ts';
 
 /** Stores the blocks of clients in a bucket, without copies. */
 export class WriteThrough {
   readonly #parts: TierParts;
-  readonly #budget = new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, { waitersMax: BLOCK_REQUESTS_WAITING_MAX });
+  readonly #budget = new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_PUT_QUEUE);
   /** The last put of each block that is under way. Never rejects. */
   readonly #running = new Map<BlockId, Promise<unknown>>();
 
@@ -20,23 +20,28 @@ export class WriteThrough {
 
   /**
    * Resolves when the row names a durable form. Throws ObjectStoreError, BlockRequestError,
-   * QueueFullError.
+   * QueueFullError, and what `wait` throws.
    */
-  async put(block: HashedBlock, tier: Tier): Promise<{ readonly existed: boolean }> {
+  async put(block: HashedBlock, tier: Tier, wait?: Wait): Promise<{ readonly existed: boolean }> {
     const { id, data } = block;
     // A second put waits for the first one, but must not share its result: that is from an older
     // row.
     const before = this.#running.get(id);
-    const put = this.#budget.run(async () => {
-      await before;
-      return await this.#put(block, tier);
-    }, data.length);
-    const ended = put.catch(() => undefined);
+    const put = this.#budget.run(
+      async () => {
+        await before;
+        return await this.#put(block, tier);
+      },
+      data.length,
+      wait,
+    );
+    // A put that has left the queue early has not waited for the one before it.
+    const ended = put.catch(() => before);
     this.#running.set(id, ended);
     try {
       return await put;
     } finally {
-      if (this.#running.get(id) === ended) this.#running.delete(id);
+      void ended.then(() => this.#running.get(id) === ended && this.#running.delete(id));
     }
   }
 

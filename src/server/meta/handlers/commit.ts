@@ -66,11 +66,14 @@ async function commitAdmitted(
   const inode = decoded.$case === 'commit' ? await soleInodeOf(ctx, ops) : undefined;
   const delegable = inode && admission.acceptsFiles(session.id) ? inode : undefined;
   const units = policy.unitsOf(session.id, ops, delegable);
-  if (decoded.$case === 'commit' && (await clearWay(ctx, decoded.value, units))) {
-    first = await permitted(ctx, decoded, command);
-  }
+  // After a wait, the client may have resent the commit on another stream, or have ended.
+  const checkAgain = async (): Promise<PermittedCommand> => {
+    if (decoded.$case === 'commit') ctx.checkOpen?.();
+    return await permitted(ctx, decoded, command);
+  };
+  if (decoded.$case === 'commit' && (await clearWay(ctx, decoded.value, units))) first = await checkAgain();
   const { applied, refused } = await decideUndelegated(ctx, first, {
-    checkAgain: () => permitted(ctx, decoded, command),
+    checkAgain,
     propose: (bytes) => propose(ctx, request, decoded, bytes),
   });
   // A batch changes only delegated directories, which no other client has in its cache.

@@ -73,9 +73,11 @@ export class ReadyLoop {
     this.#running ??= this.#run();
     if (this.#busySinceMs === undefined) return;
     const { core, timers, faults, messenger } = this.#c;
-    if (!faults.usable || timers.nowMs() - this.#busySinceMs > DISK_WAIT_MS_MAX) return;
+    const isSilent = timers.nowMs() - this.#busySinceMs > DISK_WAIT_MS_MAX;
+    if (!faults.usable && !isSilent) return;
+    // A silent replica drops them. They would pile up in the core for as long as the disk hangs.
     const heartbeats = core.takeHeartbeats();
-    if (heartbeats.length > 0) messenger.send(heartbeats);
+    if (heartbeats.length > 0 && !isSilent) messenger.send(heartbeats);
   }
 
   /**

@@ -24,15 +24,16 @@ async function served(t: TestContext) {
       if (++counts.asked % 3 === 0) {
         await assert.rejects(memory!.produce(BLOCK_BYTES, () => Promise.reject(new Error('no copy'))));
       }
-      const data = await memory!.produce(BLOCK_BYTES, async () => {
-        counts.heldMax = Math.max(counts.heldMax, ++counts.made - counts.freed);
-        return Buffer.alloc(BLOCK_BYTES, 7);
-      });
+      const data = await memory!
+        .produce(BLOCK_BYTES, async () => {
+          counts.heldMax = Math.max(counts.heldMax, ++counts.made - counts.freed);
+          return Buffer.alloc(BLOCK_BYTES, 7);
+        })
+        .finally(() => counts.ended++);
       memory!.afterSent(() => {
         counts.freed++;
         data.fill(0);
       });
-      counts.ended++;
       return { $case: 'get', value: { data } };
     },
     onClose: () => {},
@@ -70,5 +71,6 @@ describe('the memory of replies', () => {
     link.close();
     await Promise.all([calls, until(() => counts.ended === 13)]);
     assert.equal(counts.freed, 1);
+    assert.equal(counts.made, BLOCKS_MAX + 1, 'no block is read for a stream that has ended');
   });
 });
