@@ -59,6 +59,7 @@ await build({
     'health-check': 'src/cli/health-check.ts',
     'exchange-names': 'mount/guard/exchange-names.ts',
     'lua-worker': 'src/io/lua/lua-worker.ts',
+    'disk-probe-main': 'src/io/disk-probe/disk-probe-main.ts',
     'block-thread-main': 'src/io/threads/block-thread-main.ts',
   },
   outdir: stage,

@@ -1,9 +1,10 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { StatusCalls } from '../../admin/server-statuses.ts';
+import { deferred } from '../../base/async.ts';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
 import { tryDisk } from '../../daemon/disks/disk-marker.ts';
-import { diskTask, diskValues, untilDiskFails } from '../../daemon/disks/disk-node.ts';
+import { diskTask, diskValues, followDisk } from '../../daemon/disks/disk-node.ts';
 import { DiskNodes } from '../../daemon/disks/disk-nodes.ts';
 import type { GatewayProcess, GatewayProcessOptions } from '../../daemon/gateway/gateway-process.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
@@ -21,6 +22,7 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import { BLOCK_THREADS } from '../../io/threads/thread-pool.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
+import type { OwnDisk } from '../../ports/own-disk.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered } from '../../text/output.ts';
 import { formatPeers, type Peer } from '../../text/values.ts';
@@ -122,12 +124,12 @@ export async function runServer(
   const marker = await tryDisk(task.disk);
   const values = diskValues(withFormerNames(given).values, task, marker);
   // An orderly stop would wait for the disk. No block is acknowledged before it is durable.
-  const failed = untilDiskFails(task.disk, marker.name).then((reason) =>
-    Promise.reject(new CliError(reason)),
-  );
+  const failed = deferred<never>();
+  const onBlockDisk = (disk: OwnDisk): void =>
+    followDisk(disk, (reason) => failed.reject(new CliError(reason)));
   await Promise.race([
-    runRoles({ values, notes: [] }, version, Promise.race([stopSignal, orphaned])),
-    failed,
+    runRoles({ values, notes: [] }, version, Promise.race([stopSignal, orphaned]), onBlockDisk),
+    failed.promise,
   ]);
 }
 
@@ -144,7 +146,12 @@ function ownValues(values: ServerValues): ServerValues {
   return { ...values, domain: domain ?? id, roles: roles.filter((role) => role !== 'block' || keepsBlocks) };
 }
 
-async function runRoles(named: NamedValues, version: string, stopSignal: Promise<string>): Promise<void> {
+async function runRoles(
+  named: NamedValues,
+  version: string,
+  stopSignal: Promise<string>,
+  onBlockDisk?: ServerOptions['onBlockDisk'],
+): Promise<void> {
   const values = ownValues(named.values);
   let disks: DiskNodes | undefined;
   const failpoint = parseFailpoint(process.env[FAILPOINT_VARIABLE]);
@@ -159,6 +166,7 @@ async function runRoles(named: NamedValues, version: string, stopSignal: Promise
         contentKey: keys?.contentKey?.id,
         acceptsPlain,
         diskProblem: () => disks?.problem,
+        onBlockDisk,
         ...(failpoint && { failpoint }),
       }
     : undefined;

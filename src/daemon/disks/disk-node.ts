@@ -1,18 +1,15 @@
-import { setTimeout as sleep } from 'node:timers/promises';
 import { isServerId } from '../../base/address.ts';
+import type { OwnDisk } from '../../ports/own-disk.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { reportToParent } from '../local-cluster/ringfs-child.ts';
 import { storedIdentity } from '../server/identity.ts';
 import { ONLY_GATEWAY, type ServerValues } from '../server/server-settings.ts';
-import { type DiskMarker, dataOnDisk, tryDisk } from './disk-marker.ts';
+import { type DiskMarker, dataOnDisk } from './disk-marker.ts';
 
 /** The block node of one disk. It is a child of `ringfs server --disk`, with the same settings. */
 
 /** Has a DiskTask as JSON. */
 export const DISK_VARIABLE = 'RINGFS_DISK_TASK';
-const WATCH_INTERVAL_MS = 2_000;
-const FAILURES_IN_A_ROW_MAX = 2;
-/** A disk that does not finish one small write in this time has failed. */
-const SILENCE_MS = 60_000;
 
 export interface DiskTask {
   readonly disk: string;
@@ -68,25 +65,14 @@ export function diskValues(
 }
 
 /**
- * Resolves with the reason when the disk with the marker `name` is gone or keeps failing. The ring
- * then replaces its copies.
+ * Tells the server of this node about its disk. `end` is called if the disk cannot be read, or
+ * another one is in its place. The node then serves nothing, and its open files would only keep an
+ * operator from unmounting the disk.
  */
-export async function untilDiskFails(disk: string, name: string): Promise<string> {
-  const swapped = `another disk is at ${disk} now`;
-  for (let failures = 0; ; ) {
-    await sleep(WATCH_INTERVAL_MS, undefined, { ref: false });
-    const answered = new AbortController();
-    const problem = await Promise.race([
-      tryDisk(disk).then(
-        (marker) => (marker.name === name ? undefined : swapped),
-        (error: Error) => error.message,
-      ),
-      sleep(SILENCE_MS, `the disk ${disk} does not answer`, { ref: false, signal: answered.signal }),
-    ]);
-    answered.abort();
-    // The node would make its next files among those of the other disk.
-    if (problem === swapped) return problem;
-    failures = problem === undefined ? 0 : failures + 1;
-    if (problem !== undefined && failures >= FAILURES_IN_A_ROW_MAX) return problem;
-  }
+export function followDisk(disk: OwnDisk, end: (reason: string) => void): void {
+  disk.onChange(() => {
+    const { problem = '', failure } = disk;
+    if (failure !== undefined && failure.kind !== 'writes') end(problem);
+    else reportToParent({ diskProblem: problem });
+  });
 }

@@ -25,7 +25,7 @@ export class DiskNodes {
   readonly #logger: Logger;
   readonly #timers: Timers;
   readonly #abort = new AbortController();
-  /** Why the node of a disk is not running. */
+  /** Why the node of a disk is not running, or cannot write. */
   readonly #problems = new Map<string, string>();
   /** Resolves when the first node serves. */
   readonly #served = deferred();
@@ -75,7 +75,7 @@ export class DiskNodes {
       labels: { disk },
       value: Number(!this.#problems.has(disk)),
     }));
-    return [gauge('ringfs_disk_up', '1 if the block node of this disk runs', samples)];
+    return [gauge('ringfs_disk_up', '1 if the block node of this disk runs, and the disk works', samples)];
   }
 
   async stop(): Promise<void> {
@@ -125,7 +125,9 @@ export class DiskNodes {
     const ended = deferred();
     let reason: string | undefined;
     this.#children.set(task.disk, { child, ended: ended.promise });
-    child.on('message', ({ ready, error }: ChildMessage) => {
+    child.on('message', ({ ready, error, diskProblem }: ChildMessage) => {
+      if (diskProblem === '') this.#problems.delete(task.disk);
+      else if (diskProblem !== undefined) this.#problems.set(task.disk, diskProblem);
       reason = error;
       // The process cannot end while one of its threads waits for a hung disk.
       if (error !== undefined) this.#note(task.disk, endOf(task.disk, error));

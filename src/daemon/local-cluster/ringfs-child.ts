@@ -20,6 +20,8 @@ export interface ChildMessage {
   readonly hint?: string;
   /** The child stays for other mounts, and its parent need not wait for its end. */
   readonly released?: boolean;
+  /** From the node of a `--disk`, which keeps running. Empty: the disk works. */
+  readonly diskProblem?: string;
 }
 
 /** The compiled entry point. */

@@ -2,6 +2,7 @@ import type { Random } from '../../base/random.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
+import type { OwnDisk } from '../../ports/own-disk.ts';
 import type { OwnHealth } from '../../server/health/own-health.ts';
 
 /** Components that all roles of a process share. */
@@ -11,6 +12,8 @@ export interface RoleComponents {
   readonly logger: Logger;
   readonly ownHealth: OwnHealth;
   readonly audit: Audit;
+  /** The watch on the disk of a role of this server. */
+  readonly diskOf: (role: 'meta' | 'block') => OwnDisk;
   /** The file system of the blocks, and the free bytes that the metadata needs there. */
   readonly blockDisk: { readonly id: string; readonly keptBytes: () => number };
   /** Ends the process, which can do nothing useful any more. */

@@ -2,19 +2,29 @@ import { createHash } from 'node:crypto';
 import { readFile, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import path from 'node:path';
+import { defined } from '../../base/assert.ts';
+import { type DiskHealth, DiskUse } from '../../gen/ringfs/v1/health.ts';
+import { ThreadProbe } from '../../io/disk-probe/thread-probe.ts';
 import { ReserveFile, type ReserveFileComponents } from '../../io/os/reserve-file.ts';
+import type { DiskWatch } from '../../ports/disk-watch.ts';
+import type { OwnDisk } from '../../ports/own-disk.ts';
+import { WatchedDisk } from '../../server/disks/watched-disk.ts';
 import { StartStoppedError } from './first-start.ts';
 
 type StoringRole = 'meta' | 'block';
 
-/** The disks of the roles of a server. Each disk has one reserve file. */
-export class ServerDisks {
+const USES = { meta: DiskUse.METADATA, block: DiskUse.BLOCKS } as const;
+
+/** The disks of the roles of a server. Each disk has one reserve file and one watch. */
+export class ServerDisks implements DiskWatch {
   readonly #components: ReserveFileComponents;
   readonly #reserves: ReserveFile[] = [];
   readonly #abort = new AbortController();
   /** Why the start waits. Undefined: it does not. */
   waiting: string | undefined;
   readonly #ids = new Map<StoringRole, string>();
+  /** Roles on one disk share its watch. */
+  readonly #watched = new Map<StoringRole, WatchedDisk>();
 
   constructor(components: ReserveFileComponents) {
     this.#components = components;
@@ -29,9 +39,12 @@ export class ServerDisks {
       if (!roles.includes(role)) continue;
       const folder = path.join(data, role);
       const id = await diskId(folder).catch(() => diskId(data));
-      const isKnown = [...this.#ids.values()].includes(id);
+      const sharer = [...this.#ids.keys()].find((other) => this.#ids.get(other) === id);
       this.#ids.set(role, id);
-      if (isKnown) continue;
+      if (sharer !== undefined) {
+        this.#watched.set(role, this.#watchOf(sharer));
+        continue;
+      }
       const reserve = new ReserveFile(this.#components, folder);
       this.#reserves.push(reserve);
       await reserve.start(this.#abort.signal, async () => {
@@ -40,7 +53,33 @@ export class ServerDisks {
         await listen();
       });
       this.waiting = undefined;
+      // A role may move or replace its own folder.
+      await this.#watch(role, id === (await diskId(data)) ? data : folder);
     }
+  }
+
+  async #watch(role: StoringRole, folder: string): Promise<void> {
+    const { timers, logger } = this.#components;
+    const disk = new WatchedDisk({ probe: await ThreadProbe.open(folder), timers, logger }, folder);
+    this.#watched.set(role, disk);
+    disk.start();
+  }
+
+  /** The disk of a role that this server has. Call it after `start`. */
+  readonly of = (role: StoringRole): OwnDisk => this.#watchOf(role);
+
+  #watchOf(role: StoringRole): WatchedDisk {
+    return defined(this.#watched.get(role), 'the disk of a role');
+  }
+
+  disks(): DiskHealth[] {
+    return [...this.#watched].map(([role, disk]) => disk.health(USES[role]));
+  }
+
+  /** Undefined unless a disk has failed or hangs. */
+  get problem(): string | undefined {
+    const problem = [...this.#watched.values()].find((disk) => disk.problem !== undefined)?.problem;
+    return problem && `${problem}: check the disk; this server uses it again as soon as it works`;
   }
 
   stopWaiting(): void {
@@ -59,6 +98,7 @@ export class ServerDisks {
   }
 
   async stop(): Promise<void> {
+    for (const disk of new Set(this.#watched.values())) disk.stop();
     await Promise.all(this.#reserves.map((reserve) => reserve.stop()));
   }
 }

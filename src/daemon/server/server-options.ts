@@ -1,4 +1,5 @@
 import type { KeyRing } from '../../io/tls/key-ring.ts';
+import type { OwnDisk } from '../../ports/own-disk.ts';
 import type { Peer, Role } from '../../text/values.ts';
 import type { FailpointSpec } from './failpoint.ts';
 
@@ -42,6 +43,8 @@ export interface ServerOptions {
   readonly tierCacheBytes?: number | undefined;
   /** Why a disk of this server has no running node. */
   readonly diskProblem?: (() => string | undefined) | undefined;
+  /** Gets the disk of the blocks, once it is watched. */
+  readonly onBlockDisk?: ((disk: OwnDisk) => void) | undefined;
   readonly version: string;
   /** Undefined: everybody who reaches the port may do everything. */
   readonly keys?: KeyRing | undefined;

@@ -135,12 +135,15 @@ export class ServerProcess implements MetricsSource {
     const { roles, data } = this.#options;
     const disks = this.#disks;
     await disks.start(data, roles, () => this.#listen());
+    this.#ownHealth.add({ disks: () => disks.disks() });
+    if (roles.includes('block')) this.#options.onBlockDisk?.(disks.of('block'));
     const components: RoleComponents = {
       timers: this.#timers,
       random: this.#random,
       logger: this.#logger,
       audit: this.#audit,
       ownHealth: this.#ownHealth,
+      diskOf: disks.of,
       blockDisk: {
         id: disks.blockDiskId,
         keptBytes: () => (disks.blocksShareMetadataDisk ? (this.#meta?.replica.disk?.keptBytes ?? 0) : 0),
@@ -365,6 +368,9 @@ export class ServerProcess implements MetricsSource {
       return { status: this.#state, detail: `waiting for ${waiting.join(', ')}: see the log of this server` };
     }
     if (this.#state !== 'running') return { status: this.#state, detail: this.#disks.waiting ?? '' };
+    // A failed disk is the cause of the other problems.
+    const { problem: ofDisk } = this.#disks;
+    if (ofDisk !== undefined) return { status: 'degraded', detail: ofDisk };
     const meta = this.#meta?.replica.health();
     if (meta !== undefined && meta.status !== 'ok') return meta;
     const problem = block === undefined ? undefined : this.#block?.problem(block);

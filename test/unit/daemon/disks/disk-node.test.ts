@@ -1,35 +1,14 @@
 import assert from 'node:assert/strict';
-import { mkdirSync, mkdtempSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, afterEach, describe, it } from 'node:test';
 import { gatewayOptionsOf } from '../../../../src/cli/commands/gateway-options.ts';
-import { markDisk } from '../../../../src/daemon/disks/disk-marker.ts';
-import { diskValues, untilDiskFails } from '../../../../src/daemon/disks/disk-node.ts';
+import { diskValues } from '../../../../src/daemon/disks/disk-node.ts';
 import { useKeys } from '../../../../src/daemon/keys.ts';
 import { serverKeys } from '../../../../src/daemon/server/server-keys.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../../../src/io/tls/cluster-key.ts';
 import { serverValues } from '../../../support/cli/command-line.ts';
-
-describe('the watch of a disk', () => {
-  it('ends when another disk is at its path', { timeout: 15_000 }, async (t) => {
-    const root = mkdtempSync(path.join(tmpdir(), 'ringfs-disk-'));
-    // The timers of the watch do not keep a process alive.
-    const alive = setInterval(() => {}, 1_000);
-    t.after(() => {
-      clearInterval(alive);
-      rmSync(root, { recursive: true });
-    });
-    const [disk, other] = [path.join(root, 'disk'), path.join(root, 'other')];
-    for (const each of [disk, other]) mkdirSync(each);
-    const { name } = await markDisk(disk, { force: true });
-    await markDisk(other, { force: true });
-    const failed = untilDiskFails(disk, name);
-    renameSync(disk, path.join(root, 'away'));
-    renameSync(other, disk);
-    assert.match(await failed, /another disk/);
-  });
-});
 
 describe('the node of a disk of a server that is a gateway too', () => {
   const root = mkdtempSync(path.join(tmpdir(), 'ringfs-disk-'));
