@@ -3,6 +3,7 @@ import { CallDenied, fetchServerStatus, requestBlockNodes } from '../../io/grpc/
 import { formatBytes } from '../../text/output.ts';
 import { leadsAnother } from '../server-statuses.ts';
 import { addressRisks, type Detour } from './address-risks.ts';
+import { type Fault, faultFinding, faultsOf, frameRisks, withFaults } from './faults.ts';
 import { type Finding, failure, warning } from './finding.ts';
 import { type LackingCopies, lackingCopies, withAbsentPositions, withTrueShares } from './ring-state.ts';
 import { mayFailOf, risksOf } from './risks.ts';
@@ -28,6 +29,8 @@ export interface ClusterReport {
   readonly servers: readonly ServerReport[];
   /** What makes the cluster weaker than expected, besides the health of its servers. */
   readonly risks: readonly Finding[];
+  /** What the leader has found at single servers. `risks` has each of them in words. */
+  readonly faults: readonly Fault[];
   /** Metadata servers that may fail before writes stop. */
   readonly mayFail: number;
   readonly lackingCopies: LackingCopies;
@@ -64,9 +67,10 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
   const answers = all.filter(
     (answer) => answer === lead || !strangers.some((other) => follows(answer, other)),
   );
-  const servers = withTrueShares(eachOnce(answers, lead, targets)).sort((a, b) =>
-    a.id.localeCompare(b.id, 'en', { numeric: true }),
-  );
+  const faults = faultsOf(lead?.report.findings?.findings ?? []);
+  const servers = withTrueShares(eachOnce(answers, lead, targets))
+    .map((server) => withFaults(server, faults))
+    .sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
   const unusedAddresses = answers
     .filter(
       ({ report }) => report.health === 'down' && targets.some(({ address }) => address === report.address),
@@ -78,11 +82,17 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
     lackingCopies: { ...lacking, complete: lacking.complete && lead?.registryFailed !== true },
     registry: lead?.registry === undefined ? null : withAbsentPositions(lead.registry, servers),
     unusedAddresses,
+    faults,
   };
   if (lead === undefined) return { health: 'down', leader: null, servers, risks: [], mayFail: 0, ...rest };
-  const seen = { servers, leader: lead.report, registry: lead.registry };
+  const seen = { servers, leader: lead.report, registry: lead.registry, faults };
   const risks = [
-    ...leaderRisks(leaders),
+    ...faults.map(faultFinding),
+    ...frameRisks(servers, faults),
+    // A deposed leader that has stopped says why in its own row.
+    ...leaderRisks(
+      leaders.filter((each) => each === lead || strangers.includes(each) || each.report.health === 'ok'),
+    ),
     ...(await addressRisks(
       answers.flatMap(({ detour }) => detour ?? []),
       STATUS_TIMEOUT_MS,

@@ -1,12 +1,15 @@
 import { numbered } from '../../text/output.ts';
 import { drainFinding, NO_LEADER, serverFinding, spaceFinding } from './cluster-findings.ts';
 import type { ClusterReport, ServerReport } from './cluster-report.ts';
+import { type Fault, faultFinding } from './faults.ts';
 import { type Finding, ok, warning } from './finding.ts';
 
 /** Changes between two reports of a cluster, in plain words. */
 export function eventsBetween(before: ClusterReport, now: ClusterReport): readonly Finding[] {
   const events: Finding[] = [];
   if (now.leader !== before.leader) events.push(leaderEvent(now));
+  const known = new Set(before.faults.map(stateOf));
+  events.push(...now.faults.filter((fault) => !known.has(stateOf(fault))).map(faultFinding));
   const old = new Map(before.servers.map((server) => [server.id, server]));
   for (const server of now.servers) {
     const previous = old.get(server.id);
@@ -17,6 +20,9 @@ export function eventsBetween(before: ClusterReport, now: ClusterReport): readon
   for (const id of old.keys()) events.push(ok(`${id} has left the cluster`));
   return events;
 }
+
+const stateOf = ({ server, part, kind, actions }: Fault): string =>
+  [server, part, kind, ...actions].join(' ');
 
 function leaderEvent({ leader, servers }: ClusterReport): Finding {
   if (leader === null) return NO_LEADER;

@@ -46,7 +46,7 @@ export function lackingCopies(
   servers: readonly ServerReport[],
   registry: Registry | undefined,
 ): LackingCopies {
-  const rings = servers.flatMap(({ ring }) => ring ?? []);
+  const rings = servers.flatMap(({ ring, ownHealth }) => (ownHealth?.leftRing === true ? [] : (ring ?? [])));
   const present = rings.filter(({ mode }) => mode !== 'removed' && mode !== 'drained');
   const active = registry?.nodes.filter(({ mode }) => mode === 'active');
   const absent = active?.filter((node) => !servers.some(({ id, ring }) => id === node.id && ring !== null));

@@ -1,8 +1,15 @@
 import { numbered } from '../../text/output.ts';
+import type { Fault } from './faults.ts';
 import { type Finding, warning } from './finding.ts';
 import { mirrorRisks } from './mirror-report.ts';
 import { lackingCopies, unsettledNodes } from './ring-state.ts';
-import { type RegisteredNode, type Registry, type ServerReport, tierWorkOf } from './server-report.ts';
+import {
+  hasOwnFault,
+  type RegisteredNode,
+  type Registry,
+  type ServerReport,
+  tierWorkOf,
+} from './server-report.ts';
 import { tierRisks } from './tier-report.ts';
 import { followerProblem, votersThatMayFail } from './voters.ts';
 
@@ -16,6 +23,7 @@ export interface Seen {
   readonly leader: ServerReport;
   /** Undefined if the leader has not told it. */
   readonly registry: Registry | undefined;
+  readonly faults?: readonly Fault[];
 }
 
 export function risksOf(seen: Seen): readonly Finding[] {
@@ -26,6 +34,13 @@ export function risksOf(seen: Seen): readonly Finding[] {
 
 const isDown = ({ servers }: Seen, id: string): boolean =>
   servers.some((server) => server.id === id && server.health === 'down');
+
+const hasFault = ({ faults = [] }: Seen, id: string): boolean =>
+  faults.some(({ server, kind }) => server === id && kind !== 'unreachable');
+
+/** The server runs without its replica, and its own row says why. It may be repairing it. */
+const lacksReplica = ({ servers }: Seen, id: string): boolean =>
+  servers.some((server) => server.id === id && server.health === 'degraded' && server.raft === null);
 
 /** Voters that may fail before writes stop. */
 export function mayFailOf(seen: Seen): number {
@@ -46,17 +61,22 @@ function memberRisks(seen: Seen): readonly Finding[] {
   const { raft } = seen.leader;
   if (raft === null) return [];
   const risks = raft.peers.flatMap((peer) => {
-    const problem = isDown(seen, peer.id) ? undefined : followerProblem(raft, peer);
+    const isExplained =
+      isDown(seen, peer.id) ||
+      lacksReplica(seen, peer.id) ||
+      hasFault(seen, peer.id) ||
+      hasOwnFault(seen.leader);
+    const problem = isExplained ? undefined : followerProblem(raft, peer);
     return problem === undefined ? [] : [warning(`${peer.id} ${problem}`, 'if that lasts, see its log')];
   });
   const voters = raft.voters.length;
   if (voters > 2 && mayFailOf(seen) === 0) {
-    risks.push(
-      warning(
-        'one more failure of a metadata server stops all writes',
-        'bring the others back, or replace them',
-      ),
-    );
+    const mayHeal = (id: string): boolean => lacksReplica(seen, id) || hasFault(seen, id);
+    const advice =
+      raft.voters.some(mayHeal) && !raft.voters.some((id) => isDown(seen, id))
+        ? 'stop no other server meanwhile'
+        : 'bring the others back, or replace them';
+    risks.push(warning('one more failure of a metadata server stops all writes', advice));
   }
   if (voters === 2 && !madeWithTwo(seen)) {
     risks.push(
@@ -69,10 +89,11 @@ function memberRisks(seen: Seen): readonly Finding[] {
   return risks;
 }
 
-function nodeRisks({ servers, registry }: Seen): readonly Finding[] {
+function nodeRisks(seen: Seen): readonly Finding[] {
+  const { servers, registry } = seen;
   if (registry === undefined) return [];
   const active = registry.nodes.filter(({ mode }) => mode === 'active');
-  const risks = active.flatMap((node) => absenceOf(node, servers));
+  const risks = active.flatMap((node) => (hasFault(seen, node.id) ? [] : absenceOf(node, servers)));
   if (servers.length === 1 && active.length === 1) return risks;
   const { replicas } = registry;
   const copies = numbered(replicas, 'copy', 'copies');
@@ -102,14 +123,24 @@ function absenceOf({ id }: RegisteredNode, servers: readonly ServerReport[]): re
   return [warning(`the copies on block node ${id} are out of reach`, advice)];
 }
 
-function copyRisks({ servers, registry }: Seen): readonly Finding[] {
+function copyAdvice({ servers, faults = [] }: Seen, all: boolean): string {
+  const isOnlyDisks =
+    faults.some(({ holds }) => holds.includes('blocks')) && servers.every(({ health }) => health !== 'down');
+  if (isOnlyDisks) {
+    return all
+      ? 'replace the bad disk, or add a block node: too few are left for repair'
+      : 'wait for the repair';
+  }
+  return all
+    ? 'start block nodes that are down, or add one: too few are left for repair'
+    : 'wait for the repair, and start block nodes that are down';
+}
+
+function copyRisks(seen: Seen): readonly Finding[] {
+  const { servers, registry } = seen;
   const { blocks, all } = lackingCopies(servers, registry);
   if (blocks > 0) {
-    const what = `${numbered(blocks, 'block lacks', 'blocks lack')} a copy`;
-    const advice = all
-      ? 'start block nodes that are down, or add one: too few are left for repair'
-      : 'wait for the repair, and start block nodes that are down';
-    return [warning(what, advice)];
+    return [warning(`${numbered(blocks, 'block lacks', 'blocks lack')} a copy`, copyAdvice(seen, all))];
   }
   const unsettled = unsettledNodes(servers);
   if (unsettled.length === 0) return [];

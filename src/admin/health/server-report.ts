@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { toHex } from '../../base/bytes.ts';
 import { virtualPositions } from '../../content/ring/virtual-positions.ts';
+import { doubtsItself, spoilsLead } from '../../core/health/lead.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type {
   BlockNodes,
@@ -14,6 +15,7 @@ import type {
   SilentClient,
 } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
+import type { HealthFindings, ServerHealth } from '../../gen/ringfs/v1/health.ts';
 import type { ClientCounts, HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import type { TierWork } from '../../gen/ringfs/v1/tiers.ts';
@@ -58,6 +60,10 @@ export interface ServerReport {
   readonly grace?: GraceStatus | undefined;
   /** Only of the leader. */
   readonly suspendedClients?: number | undefined;
+  /** What it says of its disks and peers. Absent if it is down, or older than version 0.4. */
+  readonly ownHealth?: ServerHealth | undefined;
+  /** Only of the leader. */
+  readonly findings?: HealthFindings | undefined;
   /** Absent if the server is down, or of version 0.1. */
   readonly choices?: ServerChoices | undefined;
   /** null: everybody who reaches the port may do everything. Absent if the server is down. */
@@ -101,6 +107,17 @@ export function registryOf({ replicas, nodes }: BlockNodes): Registry {
   };
 }
 
+/** A leader with such a fault does not hear its followers and clients, and must not blame them. */
+export function hasOwnFault({
+  id,
+  ownHealth,
+  findings,
+}: Pick<ServerReport, 'id' | 'ownHealth' | 'findings'>): boolean {
+  if (findings === undefined) return false;
+  const isFound = findings.findings.some((finding) => finding.server === id && spoilsLead(finding));
+  return isFound || (ownHealth !== undefined && doubtsItself(ownHealth));
+}
+
 export function reportOf(status: ServerStatus): ServerReport {
   const { raft, block } = status;
   return {
@@ -126,13 +143,15 @@ export function reportOf(status: ServerStatus): ServerReport {
     ring: block === undefined ? null : ringReport(block),
     content: status.content,
     clients: status.clients,
-    silentClients: status.silentClients?.clients,
+    silentClients: hasOwnFault(status) ? [] : status.silentClients?.clients,
     history: status.history,
     ...(status.tiers.length > 0 && { tiers: tierReports(status.tiers) }),
     ...(status.mirror && { mirror: mirrorReport(status.mirror) }),
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,
+    ownHealth: status.ownHealth,
+    findings: status.findings,
   };
 }
 

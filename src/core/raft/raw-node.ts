@@ -28,10 +28,11 @@ import {
   reportSnapshot,
   reportUnreachable,
 } from './replication.ts';
+import { becomeFollower } from './roles.ts';
 import { RaftState } from './state.ts';
 import { step } from './step.ts';
 import { tick } from './ticks.ts';
-import { startTransfer } from './transfer.ts';
+import { lastTimeoutNow, startTransfer } from './transfer.ts';
 import type {
   HardState,
   ProposeConfChangeResult,
@@ -113,6 +114,18 @@ export class RawNode implements RaftCore {
     const target = s.tracker.get(to);
     if (s.role !== 'leader' || to === s.id || target === undefined || target.learner) return;
     if (s.transferee !== to) startTransfer(s, target);
+  }
+
+  /**
+   * Steps down, and returns a message that asks `to` to campaign. The driver may send it without a
+   * Ready, because a leader's term is persisted. Undefined unless this node leads.
+   */
+  resign(to: ServerId): RaftMessage | undefined {
+    const s = this.#s;
+    if (s.role !== 'leader') return undefined;
+    const message = lastTimeoutNow(s, to);
+    becomeFollower(s, s.term, undefined);
+    return message;
   }
 
   reportUnreachable(id: ServerId): void {

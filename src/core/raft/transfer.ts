@@ -1,4 +1,6 @@
-import { RaftMessageType } from '../../gen/ringfs/v1/raft.ts';
+import type { ServerId } from '../../base/ids.ts';
+import { type RaftMessage, RaftMessageType } from '../../gen/ringfs/v1/raft.ts';
+import { createMessage } from './messages.ts';
 import type { Progress } from './progress.ts';
 import type { RaftState } from './state.ts';
 
@@ -48,4 +50,12 @@ export function targetMayWin(s: RaftState): boolean {
 
 export function abandonTransfer(s: RaftState): void {
   s.transferee = undefined;
+}
+
+/**
+ * The TIMEOUT_NOW of a leader that steps down at once. Its lease ends with that, so the target need
+ * not have all entries. If it lacks too many, it loses, and an ordinary election follows.
+ */
+export function lastTimeoutNow(s: RaftState, target: ServerId): RaftMessage {
+  return { ...createMessage(RaftMessageType.TIMEOUT_NOW, s.id, target, s.term), context: s.rounds.latest };
 }

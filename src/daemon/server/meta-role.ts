@@ -56,7 +56,7 @@ export class MetaRole {
    * Opens the stores. Raft starts with start(). Throws the stores' errors for a damaged directory.
    */
   static async open(
-    { timers, random, logger, audit, fail }: RoleComponents,
+    { timers, random, logger, audit, health, fail }: RoleComponents,
     options: ServerOptions,
     firstStart: FirstStart,
     initialMembers: InitialMembers,
@@ -119,6 +119,7 @@ export class MetaRole {
       random,
       logger,
       audit,
+      health,
       garbage: { graceMs: GC_GRACE_MS_DEFAULT, retention, deleteCopies: deletesBy(blockNodes) },
       hasCopies: asksBy(blockNodes),
       listCopies: listsBy(blockNodes),

@@ -1,6 +1,7 @@
 import type { Random } from '../../base/random.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { Timers } from '../../ports/clock.ts';
+import type { ClusterHealth } from '../../ports/cluster-health.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { OwnDisk } from '../../ports/own-disk.ts';
 import type { OwnHealth } from '../../server/health/own-health.ts';
@@ -11,6 +12,7 @@ export interface RoleComponents {
   readonly random: Random;
   readonly logger: Logger;
   readonly ownHealth: OwnHealth;
+  readonly health: ClusterHealth;
   readonly audit: Audit;
   /** The watch on the disk of a role of this server. */
   readonly diskOf: (role: 'meta' | 'block') => OwnDisk;

@@ -17,6 +17,7 @@ import type {
 } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
+import { healthConnector } from '../../io/grpc/connectors.ts';
 import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { lockCode } from '../../io/os/lock-code.ts';
@@ -28,9 +29,11 @@ import { isEnabled, logSwitches } from '../../io/unstable/switches.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts';
 import { afterHello } from '../../server/block/greeting.ts';
+import { HealthMonitor } from '../../server/health/health-monitor.ts';
 import { OwnHealth } from '../../server/health/own-health.ts';
 import { changeMembers } from '../../server/meta/change-members.ts';
 import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../server/meta/limits.ts';
+import { watchedReplica } from '../../server/meta/watched-replica.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { BlockRole } from './block-role.ts';
 import { eraseStep, isErasure } from './erasure.ts';
@@ -65,6 +68,7 @@ export class ServerProcess implements MetricsSource {
   readonly #grpc: GrpcServer;
   readonly #disks: ServerDisks;
   readonly #ownHealth = new OwnHealth();
+  readonly #monitor: HealthMonitor;
   readonly #startedMs: number;
   #firstStart: FirstStart | undefined;
   #listening = false;
@@ -91,6 +95,13 @@ export class ServerProcess implements MetricsSource {
     const { keys, acceptsPlain = false } = options;
     if (keys !== undefined) noteKeys(keys, this.#audit);
     this.#grpc = new GrpcServer({ logger, keys, audit: this.#audit }, { acceptsPlain });
+    this.#monitor = new HealthMonitor(
+      {
+        ...{ timers: this.#timers, logger, connector: healthConnector(), own: this.#ownHealth },
+        replica: () => watchedReplica(this.#meta),
+      },
+      { id: options.id, clusterId: options.clusterId },
+    );
     logSwitches(logger);
     limitHeapGrowth('server');
     hashInLanes();
@@ -119,6 +130,7 @@ export class ServerProcess implements MetricsSource {
     await this.#listen();
     await this.#meta?.start();
     this.#block?.start();
+    this.#monitor.start();
     this.#state = 'running';
   }
 
@@ -143,6 +155,7 @@ export class ServerProcess implements MetricsSource {
       logger: this.#logger,
       audit: this.#audit,
       ownHealth: this.#ownHealth,
+      health: this.#monitor,
       diskOf: disks.of,
       blockDisk: {
         id: disks.blockDiskId,
@@ -276,6 +289,7 @@ export class ServerProcess implements MetricsSource {
       suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,
       ownHealth: this.#ownHealth.report(),
+      findings: this.#monitor.findings(),
       cluster: await this.#stamp(),
       // A leader that has just stepped down has no grace period to tell.
       grace: await this.#meta?.server.grace().catch(() => undefined),
@@ -389,6 +403,7 @@ export class ServerProcess implements MetricsSource {
     if (this.#state === 'stopping') return;
     this.#state = 'stopping';
     this.stopWaiting();
+    this.#monitor.stop();
     this.#block?.quiesce();
     this.#meta?.quiesce();
     await this.#block?.stop();

@@ -1,6 +1,7 @@
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
+import { HealthReply, HealthRequest } from '../../gen/ringfs/v1/health.ts';
 import { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
-import { BlockService, MetaService } from '../../gen/ringfs/v1/service.ts';
+import { BlockService, HealthService, MetaService } from '../../gen/ringfs/v1/service.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
 import type { TlsKeys } from '../../ports/transport-keys.ts';
 import { blockReplyCodec, blockRequestCodec } from './block-codec.ts';
@@ -13,4 +14,8 @@ export function metaConnector(keys?: TlsKeys): RpcConnector<MetaRequest, MetaRep
 
 export function blockConnector(keys?: TlsKeys): GrpcConnector<BlockRequest, BlockReply> {
   return new GrpcConnector(BlockService.exchange.path, blockRequestCodec, blockReplyCodec, keys);
+}
+
+export function healthConnector(): RpcConnector<HealthRequest, HealthReply> {
+  return new GrpcConnector(HealthService.checks.path, HealthRequest, HealthReply);
 }

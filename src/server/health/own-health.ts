@@ -1,9 +1,11 @@
 import { DISK_TEXT_LENGTH_MAX } from '../../core/rules/health.ts';
-import type { DiskHealth, PeerHealth, ServerHealth } from '../../gen/ringfs/v1/health.ts';
+import { type DiskHealth, DiskUse, type PeerHealth, type ServerHealth } from '../../gen/ringfs/v1/health.ts';
 
 /** The parts of a process that know something of its health. None of them may wait. */
 export interface HealthSources {
   disks(): readonly DiskHealth[];
+  /** Age of the unfinished write of the Raft log. It counts for the disk of the metadata. */
+  logWaitMs(): number;
   lagMs(): number;
   transfers(): readonly PeerHealth[];
   checks(): readonly PeerHealth[];
@@ -22,10 +24,11 @@ export class OwnHealth {
   }
 
   report(): ServerHealth {
-    const { disks, lagMs, transfers, checks, repairing, mayLead, leftRing } = this.#sources;
+    const { disks, logWaitMs, lagMs, transfers, checks, repairing, mayLead, leftRing } = this.#sources;
     return {
       disks: (disks?.() ?? []).map((disk) => ({
         ...disk,
+        waitingMs: Math.max(disk.waitingMs, disk.use === DiskUse.METADATA ? (logWaitMs?.() ?? 0) : 0),
         path: disk.path.slice(-DISK_TEXT_LENGTH_MAX),
         error: disk.error.slice(0, DISK_TEXT_LENGTH_MAX),
       })),

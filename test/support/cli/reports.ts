@@ -48,6 +48,7 @@ export const report = (...servers: ServerReport[]): ClusterReport => ({
   leader: servers.find(({ raft }) => raft?.role === 'leader')?.id ?? null,
   servers,
   risks: [],
+  faults: [],
   mayFail: 0,
   lackingCopies: { blocks: 0, all: false, complete: true },
   registry: null,

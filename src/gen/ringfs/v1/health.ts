@@ -133,6 +133,8 @@ export interface HealthFinding {
 
 export interface HealthFindings {
   findings: HealthFinding[];
+  /** each server, with the median of the clients' delays */
+  seenByClients: PeerHealth[];
 }
 
 /** Metadata servers check each other, and servers that are suspected to be slow. */
@@ -717,13 +719,16 @@ export const HealthFinding: MessageFns<HealthFinding> = {
 };
 
 function createBaseHealthFindings(): HealthFindings {
-  return { findings: [] };
+  return { findings: [], seenByClients: [] };
 }
 
 export const HealthFindings: MessageFns<HealthFindings> = {
   encode(message: HealthFindings, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     for (const v of message.findings) {
       HealthFinding.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.seenByClients) {
+      PeerHealth.encode(v!, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -747,6 +752,14 @@ export const HealthFindings: MessageFns<HealthFindings> = {
             }
 
             message.findings.push(HealthFinding.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.seenByClients.push(PeerHealth.decode(reader, reader.uint32()));
             continue;
           }
         }

@@ -61,6 +61,12 @@ export class Leadership {
     this.#standing = { role, term, leader, commit };
   }
 
+  /** The core has stepped down. The Ready that says so may wait for the disk for a long time. */
+  steppedDown(): void {
+    this.end();
+    this.#standing = { ...this.#standing, role: 'follower', leader: undefined };
+  }
+
   /** Ends the leadership, if there is one. */
   end(): void {
     const { term } = this.#standing;

@@ -6,6 +6,7 @@ import { type RaftConfState, type RaftMessage, RaftMessageType } from '../../../
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { RaftReceiver, RaftTransport } from '../../../ports/raft-transport.ts';
+import { Abstention } from './abstention.ts';
 import { BlockPermit } from './block-permit.ts';
 import type { DiskRoom } from './disk-room.ts';
 import { RaftMessageRefusedError } from './errors.ts';
@@ -55,6 +56,7 @@ export class Messenger {
   readonly silence: SilenceReport;
   readonly permit: BlockPermit;
   readonly stalls: StallWatch;
+  readonly abstention = new Abstention();
   readonly #c: MessengerComponents;
   readonly #id: ServerId;
   readonly #clusterId: string;
@@ -96,7 +98,7 @@ export class Messenger {
       this.#sender.send(messages);
       return;
     }
-    const others = messages.filter((m) => m.type !== RaftMessageType.SNAPSHOT);
+    const others = this.abstention.outgoing(messages).filter((m) => m.type !== RaftMessageType.SNAPSHOT);
     if (others.length > 0) {
       for (const message of others) this.members.onSend(message);
       // The lease counts from before the sending.
@@ -188,6 +190,7 @@ export class Messenger {
 
   tick(): void {
     this.members.tick();
+    this.abstention.tick(this.#c.leadership.standing.leader !== undefined);
     this.#c.watch.tick();
     this.#termDistance.tick();
     this.#c.gate.tick();

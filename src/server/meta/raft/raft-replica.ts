@@ -24,6 +24,7 @@ import type { MemberChange } from './membership.ts';
 import { type AppliedListener, Proposals } from './proposals.ts';
 import { RaftCounters } from './raft-counters.ts';
 import { raftStatus } from './raft-status.ts';
+import { DISK_WAIT_MS_MAX } from './ready-loop.ts';
 import { type Recovered, recover } from './recovery.ts';
 import {
   assemble,
@@ -319,6 +320,27 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   /**
+   * Ends the lead at once, and asks `successor` to campaign. Unlike a transfer, it needs no disk.
+   */
+  resign(successor: ServerId): void {
+    if (!this.isLeader()) return;
+    const { core, messenger, leadership, loop } = this.#require();
+    const message = core.resign(successor);
+    if (message !== undefined) messenger.send([message]);
+    leadership.steppedDown();
+    loop.kick();
+  }
+
+  /** See Abstention. */
+  abstain(abstains: boolean): void {
+    if (this.#running !== undefined) this.#running.messenger.abstention.abstains = abstains;
+  }
+
+  logWaitMs(): number {
+    return this.#running?.loop.logWaitMs ?? 0;
+  }
+
+  /**
    * The state of this replica as of the call, as a stream. The caller must end it. This is a
    * linearizable read only if the caller has ensured it, for example by `readBarrier`.
    */
@@ -367,6 +389,9 @@ export class RaftReplica implements Replica, RaftReceiver {
     const running = this.#active;
     if (running === undefined) return;
     if (running.messenger.stalls.admitsTick()) running.core.tick();
+    // Clients would otherwise stay with a deposed leader until its disk answers.
+    const isStuck = this.isLeader() && running.loop.logWaitMs > DISK_WAIT_MS_MAX;
+    if (isStuck && running.core.status().role !== 'leader') running.leadership.steppedDown();
     running.membership.tick(running.messenger.members.moved());
     running.checks.tick();
     running.auditor.tick();

@@ -61,6 +61,7 @@ export class ReadyLoop {
   /** When the present Ready or task began. Undefined between them. */
   #busySinceMs: number | undefined;
   #halted = false;
+  #writeSinceMs: number | undefined;
 
   constructor(components: ReadyLoopComponents) {
     this.#c = components;
@@ -96,6 +97,11 @@ export class ReadyLoop {
       });
       this.#running ??= this.#run();
     });
+  }
+
+  /** Age of the unfinished write of the log; 0 if there is none. */
+  get logWaitMs(): number {
+    return this.#writeSinceMs === undefined ? 0 : this.#c.timers.nowMs() - this.#writeSinceMs;
   }
 
   /** Takes no further Ready. */
@@ -199,7 +205,12 @@ export class ReadyLoop {
     const mayBlock = messenger.permit.permits(entries.at(-1)?.index ?? -1);
     await faults.writeUntilSpace('log', async () => {
       const startMs = timers.nowMs();
-      await log.append(entries, write, { sync: true, mayBlock });
+      this.#writeSinceMs = startMs;
+      try {
+        await log.append(entries, write, { sync: true, mayBlock });
+      } finally {
+        this.#writeSinceMs = undefined;
+      }
       counters.logWrites.note(timers.nowMs() - startMs);
     });
   }
