@@ -112,6 +112,8 @@ export interface BlockEntry {
 export interface BlockStore {
   /** Undefined if other processes cannot read the store. */
   readonly files: StoreFiles | undefined;
+  /** Why the store refuses all changes now, with `closed`. Undefined if it takes them. */
+  readonly refusal?: string | undefined;
   /**
    * Durable (fdatasync) when resolved. Idempotent. `existed`: the block was there already, and its
    * `uploadedAt` was durably raised to the given one. Throws BlockStoreError. After `no-space`, the

@@ -20,6 +20,9 @@ export interface OwnDisk {
   check(): Promise<boolean>;
   /** Resolves once a probe that began after this call has succeeded. Throws the reason of `signal`. */
   untilWorking(signal: AbortSignal): Promise<void>;
-  /** Takes a synced write of a store on this disk. Its end shows that the disk makes progress. */
-  track<T>(write: Promise<T>): Promise<T>;
+  /**
+   * Takes a change of a store on this disk. If it `hasWritten`, its end shows that the disk makes
+   * progress.
+   */
+  track<T>(change: Promise<T>, hasWritten: (result: T) => boolean): Promise<T>;
 }

@@ -5,10 +5,12 @@ import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts'
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { ClientTable } from '../../core/rules/client-rights.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
+import type { DiskHealth } from '../../gen/ringfs/v1/health.ts';
 import type { BlockNodeReportReply } from '../../gen/ringfs/v1/meta.ts';
 import { type BlockCopy, BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
 import { freeBuffer } from '../../io/os/own-buffer.ts';
+import { PoolShare } from '../../io/os/pool-share.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { QUARANTINE_FOLDER } from '../../io/segments/files.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
@@ -17,6 +19,7 @@ import type { BlockStore } from '../../ports/block-store.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
 import { BlockServer } from '../../server/block/block-server.ts';
 import { ClusterPin } from '../../server/block/cluster-pin.ts';
+import { GuardedStore } from '../../server/block/guarded-store.ts';
 import { numbered } from '../../text/output.ts';
 import { openPinFile } from './pin-file.ts';
 import type { RoleComponents } from './role-components.ts';
@@ -47,8 +50,10 @@ export function replicasMismatch(own: number, cluster: number): string | undefin
   return `--replicas is ${own}, but the cluster has ${numbered(cluster, 'copy', 'copies')} of each block: start this server with --replicas ${cluster}`;
 }
 
+const newStartId = (): number => systemRandom.below(2 ** 31);
+
 interface Stores {
-  readonly store: BlockStore;
+  readonly store: GuardedStore;
   readonly pin: ClusterPin;
   readonly tierDisk: TierDisk;
   readonly hadFragments: boolean;
@@ -61,7 +66,7 @@ interface Stores {
 export class BlockRole {
   readonly #components: RoleComponents;
   readonly #options: ServerOptions;
-  readonly #store: BlockStore;
+  readonly #store: GuardedStore;
   readonly #pin: ClusterPin;
   readonly #metaServers: KnownServers;
   readonly #observer: MetaObserver;
@@ -80,7 +85,8 @@ export class BlockRole {
   #knownNodes: readonly string[] = [];
   #clients: ClientTable | undefined;
   #stopping = false;
-  readonly #startId = systemRandom.below(2 ** 31);
+  /** A new one tells the other nodes to compare their copies with those here. */
+  #startId = newStartId();
 
   private constructor(
     components: RoleComponents,
@@ -107,25 +113,35 @@ export class BlockRole {
    * directory.
    */
   static async open(components: RoleComponents, options: ServerOptions): Promise<BlockRole> {
-    const { timers, logger, fail, blockDisk } = components;
+    const { timers, logger, blockDisk } = components;
     const { id, clusterId, data, capacityBytes } = options;
-    const onIndexDamaged = (reason: string): void =>
-      fail(`the index of the blocks is damaged; the next start rebuilds it: ${reason}`);
     let role: BlockRole | undefined;
-    const store = await openBlockStore(
-      path.join(data, 'block'),
-      { timers, random: systemRandom, logger, onIndexDamaged },
-      {
-        clusterId,
-        nodeId: id,
-        keptBytes: blockDisk.keptBytes,
-        otherBytes: () => role?.server.tiers?.held.bytes ?? 0,
-        ...(capacityBytes === undefined ? {} : { capacityBytes }),
-      },
-    );
+    const share = new PoolShare();
+    const open = (onIndexDamaged: (reason: string) => void): Promise<BlockStore> =>
+      openBlockStore(
+        path.join(data, 'block'),
+        { timers, random: systemRandom, logger, onIndexDamaged, share },
+        {
+          clusterId,
+          nodeId: id,
+          keptBytes: blockDisk.keptBytes,
+          otherBytes: () => role?.server.tiers?.held.bytes ?? 0,
+          ...(capacityBytes === undefined ? {} : { capacityBytes }),
+        },
+      );
+    const onReopened = (): void => {
+      if (role !== undefined) role.#storeReopened();
+    };
+    const store = await GuardedStore.open({
+      disk: components.diskOf('block'),
+      open,
+      onReopened,
+      timers,
+      logger,
+    });
     const pinFile = await openPinFile(path.join(data, 'block'), logger);
     const stats = await store.stats();
-    const tierDisk = new TierDisk(components, options, stats);
+    const tierDisk = new TierDisk(components, options, stats, share);
     const hadFragments = await tierDisk.hasFragments();
     const pin = new ClusterPin(
       { store: pinFile, timers, logger },
@@ -144,7 +160,15 @@ export class BlockRole {
     return this.#server;
   }
 
+  get diskHealth(): DiskHealth {
+    return this.#store.health();
+  }
+
   start(): void {
+    this.#components.ownHealth.add({
+      leftRing: () => this.#server.ownHealth.leftRing,
+      repairing: () => this.#server.ownHealth.repairing,
+    });
     this.#server.start();
     this.#reportSoon(0);
   }
@@ -156,6 +180,10 @@ export class BlockRole {
       return `block node ${id} was removed and serves no blocks: stop it, or add it again with: ringfs node add ${id}`;
     }
     if (this.#pin.problem !== undefined) return this.#pin.problem;
+    if (this.#store.problem !== undefined) return this.#store.problem;
+    if (this.#server.ownHealth.leftRing) {
+      return 'this block node has left the ring because of its disk, and returns once the disk has worked for a while';
+    }
     const { readOnly, badCopies = 0, quarantinedSegments = 0 } = info;
     if (readOnly) return 'the disk is full, and no new blocks are accepted: free or add space';
     if (badCopies > 0) {
@@ -171,7 +199,7 @@ export class BlockRole {
   async erase(): Promise<number> {
     if (!this.#removed) await this.#server.tiers?.erase();
     await this.#tierDisk.cache.clear();
-    return (await this.#store.erase?.()) ?? 0;
+    return await this.#store.erase();
   }
 
   /** Stops the reports, and ignores further changes of the registry. */
@@ -190,6 +218,11 @@ export class BlockRole {
   async close(): Promise<void> {
     await this.#pin.save();
     await this.#store.close();
+  }
+
+  #storeReopened(): void {
+    this.#startId = newStartId();
+    this.#server.storeReopened();
   }
 
   #makeObserver(name: string, pin?: ClusterPin): MetaObserver {
@@ -283,6 +316,7 @@ export class BlockRole {
         lackingBytes: stats.lackingBytes,
         startId: this.#startId,
         clientsVersion: this.#clients?.list.version,
+        health: this.#components.ownHealth.report(),
       },
     );
     if (!(await this.#pin.accepted(reply.cluster, blocks > 0))) return;
@@ -312,5 +346,6 @@ export class BlockRole {
       this.#components.logger.info({ id }, 'this block node was added again and joins the ring');
     }
     this.#server.setRegistry(nodes, rest);
+    this.#server.setOut(rest.verdict?.out.includes(id) === true);
   }
 }

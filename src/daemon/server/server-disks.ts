@@ -72,8 +72,11 @@ export class ServerDisks implements DiskWatch {
     return defined(this.#watched.get(role), 'the disk of a role');
   }
 
-  disks(): DiskHealth[] {
-    return [...this.#watched].map(([role, disk]) => disk.health(USES[role]));
+  /** `ofBlocks` is what an open block store says of its disk. */
+  disks(ofBlocks?: DiskHealth): DiskHealth[] {
+    return [...this.#watched].map(
+      ([role, disk]) => (role === 'block' && ofBlocks) || disk.health(USES[role]),
+    );
   }
 
   /** Undefined unless a disk has failed or hangs. */

@@ -147,7 +147,7 @@ export class ServerProcess implements MetricsSource {
     const { roles, data } = this.#options;
     const disks = this.#disks;
     await disks.start(data, roles, () => this.#listen());
-    this.#ownHealth.add({ disks: () => disks.disks() });
+    this.#ownHealth.add({ disks: () => disks.disks(this.#block?.diskHealth) });
     if (roles.includes('block')) this.#options.onBlockDisk?.(disks.of('block'));
     const components: RoleComponents = {
       timers: this.#timers,

@@ -1,5 +1,6 @@
 import { mkdir, open, readFile, rename, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
+import { Semaphore } from '../../base/async.ts';
 import { FsError } from '../../base/errno.ts';
 import { diskBudget } from '../../core/space/budget.ts';
 import type { KvRange, KvStore, KvWrite } from '../../ports/kv-store.ts';
@@ -20,6 +21,8 @@ type Pair = readonly [key: Uint8Array, value: Uint8Array];
 
 /** Failed starts in a row that mean damage. One can also be a power failure or a kill. */
 const FAILED_STARTS_MAX = 2;
+/** Reads at a time. On a hung disk, each one that misses the cache keeps a thread of the pool. */
+const READS_MAX = 2;
 /** Errors that say nothing about the files of the store. */
 const UNRELATED =
   /too many open files|permission denied|operation not permitted|cannot allocate|the store (is|was) closed/i;
@@ -47,7 +50,7 @@ export async function openDerivedKv(directory: string, components: DerivedKvComp
   }
   try {
     const budget = diskBudget((await fileSystemSpace(path.dirname(directory))).totalBytes);
-    const options = { writeBufferBytes: budget.writeBufferBytes };
+    const options = { writeBufferBytes: budget.writeBufferBytes, readsOnLoop: false };
     const kv = await openRocksKv(directory, options).catch(async (error: unknown) => {
       if (!isDamage(error)) throw error;
       logger.error({ err: error, directory }, 'a store is damaged: it is set aside and built again');
@@ -103,6 +106,7 @@ export class DerivedKv implements KvStore {
   readonly #kv: KvStore;
   readonly #directory: string;
   readonly #components: DerivedKvComponents;
+  readonly #reads = new Semaphore(READS_MAX);
   #damaged = false;
 
   constructor(kv: KvStore, directory: string, components: DerivedKvComponents) {
@@ -112,11 +116,11 @@ export class DerivedKv implements KvStore {
   }
 
   get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.#watch(this.#kv.get(key));
+    return this.#watch(this.#reads.run(() => this.#kv.get(key)));
   }
 
   getMany(keys: readonly Uint8Array[]): Promise<(Uint8Array | undefined)[]> {
-    return this.#watch(this.#kv.getMany(keys));
+    return this.#watch(this.#reads.run(() => this.#kv.getMany(keys)));
   }
 
   write(batch: readonly KvWrite[], options: { readonly sync: boolean }): Promise<void> {
@@ -165,10 +169,7 @@ export class DerivedKv implements KvStore {
     if (this.#damaged) return;
     this.#damaged = true;
     const { logger, onDamaged } = this.#components;
-    logger.error(
-      { directory: this.#directory, reason },
-      'a store is damaged: the next start builds it again',
-    );
+    logger.error({ directory: this.#directory, reason }, 'a store is damaged: it will be built again');
     try {
       const mark = await open(markOf(this.#directory), 'w');
       await mark.sync();

@@ -20,6 +20,8 @@ export interface RocksKvOptions {
   readonly openFilesMax?: number;
   /** For flushes and compactions. Default 1. */
   readonly threads?: number;
+  /** Whether `get` may wait for the disk on the event loop, while that is quick. Default true. */
+  readonly readsOnLoop?: boolean;
   /** Default true. */
   readonly compression?: boolean;
   /** Each value has a checksum of its own, which every read compares. Default false. */
@@ -128,7 +130,10 @@ class RocksKv implements RocksStore {
   }
 
   get(key: Uint8Array): Promise<Uint8Array | undefined> {
-    return this.#call(async () => this.#found(key, await this.#reads.get(key)));
+    const inPool = this.#options.readsOnLoop === false;
+    return this.#call(async () =>
+      this.#found(key, await (inPool ? this.#db.getBinary(key) : this.#reads.get(key))),
+    );
   }
 
   getSync(key: Uint8Array): Uint8Array | undefined {

@@ -1,12 +1,16 @@
 import path from 'node:path';
 import type { BlockStore } from '../../ports/block-store.ts';
+import { PoolShare } from '../os/pool-share.ts';
 import { openDerivedKv } from '../rocksdb/derived-kv.ts';
 import { localSegmentFiles } from './files.ts';
+import { filesInShare } from './files-in-share.ts';
 import { openSegmentStore, type SegmentStoreComponents, type SegmentStoreOptions } from './segment-store.ts';
 
 export interface BlockStoreComponents extends Pick<SegmentStoreComponents, 'timers' | 'random' | 'logger'> {
-  /** Called when the index is damaged. The next start builds it again from the segments. */
+  /** Called when the index is damaged. The next opening builds it again from the segments. */
   readonly onIndexDamaged: (reason: string) => void;
+  /** The threads of the disk. Default: a share for this store alone. */
+  readonly share?: PoolShare;
 }
 
 /**
@@ -28,7 +32,7 @@ export async function openBlockStore(
 /** Resolves with an error if the index is damaged. The next attempt begins with an empty one. */
 async function attempt(
   directory: string,
-  { onIndexDamaged, ...components }: BlockStoreComponents,
+  { onIndexDamaged, share = new PoolShare(), ...components }: BlockStoreComponents,
   options: SegmentStoreOptions,
 ): Promise<BlockStore | Error> {
   let damaged = false;
@@ -41,7 +45,7 @@ async function attempt(
     },
   });
   try {
-    const files = localSegmentFiles(directory);
+    const files = filesInShare(localSegmentFiles(directory), share);
     const noteDamage = (reason: string): Promise<void> => kv.noteDamage(reason);
     const store = await openSegmentStore({ ...components, files, kv, onIndexDamaged: noteDamage }, options);
     open = true;

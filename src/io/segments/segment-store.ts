@@ -391,9 +391,13 @@ class SegmentStore implements BlockStore {
     await this.#checkpointing;
     await this.#gate.readsDone();
     await this.#checkpoint();
-    await this.#writer.close();
-    await this.#readers.close();
-    await this.#components.kv.close();
+    try {
+      await this.#writer.close();
+    } finally {
+      // After an error of the disk, this process opens the store again.
+      await this.#readers.close();
+      await this.#components.kv.close();
+    }
   }
 
   async #raise(id: BlockId, before: IndexEntry, uploadedAt: number): Promise<void> {

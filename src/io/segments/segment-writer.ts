@@ -229,9 +229,10 @@ export class SegmentWriter {
 
   async close(): Promise<void> {
     await this.#turning?.catch(() => {});
-    for (const segment of this.#segments.values()) await segment.file.close();
+    const closed = [...this.#segments.values()].map(({ file }) => file.close());
     this.#segments.clear();
     this.#active = undefined;
+    await Promise.all(closed);
   }
 
   #advancePrefix(): void {

@@ -21,6 +21,7 @@ import {
   type BlockRequest,
   type NodeInfo,
 } from '../../gen/ringfs/v1/block.ts';
+import type { ServerHealth } from '../../gen/ringfs/v1/health.ts';
 import type { BlockNodeReportReply, BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode, type DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
 import type { ReplyBody, RequestBody } from '../../ports/block-messages.ts';
@@ -104,6 +105,9 @@ const scrubOptionsOf = (options: BlockServerOptions): ScrubOptions => ({
   intervalMs: options.scrubIntervalMs ?? SCRUB_INTERVAL_MS_DEFAULT,
   bytesPerSecond: options.scrubBytesPerSecond ?? SCRUB_BYTES_PER_SECOND_DEFAULT,
 });
+
+const bringsContent = ({ $case, value }: RequestBody): boolean =>
+  $case === 'put' || ($case === 'fragments' && value.body?.$case === 'put');
 
 /** One node of the block ring. */
 export class BlockServer {
@@ -216,6 +220,39 @@ export class BlockServer {
     this.#context.tiers?.update({ ...rest, nodes: [...nodes] });
   }
 
+  /**
+   * Leaves the ring, or joins it again, as the verdict of the leader says. Outside the ring, this node
+   * still serves its copies, and sends their owners those that they lack.
+   */
+  setOut(isOut: boolean): void {
+    const { ring, repair, nodeId } = this.#context;
+    if (this.#state !== 'running' || isOut === ring.isOutside) return;
+    const { logger } = this.#components;
+    if (isOut) {
+      logger.warn({ nodeId }, 'this block node leaves the ring until its disk works');
+      ring.stepOut();
+    } else {
+      logger.info({ nodeId }, 'this block node joins the ring again');
+      ring.stepIn();
+    }
+    repair.copiesInDoubt();
+  }
+
+  /** What this node says of itself in a report of health. */
+  get ownHealth(): Pick<ServerHealth, 'leftRing' | 'repairing'> {
+    const { ring, repair } = this.#context;
+    return {
+      leftRing: ring.isOutside,
+      repairing: repair.underReplicated > 0 || repair.progress().unsettled === true,
+    };
+  }
+
+  /** The store was recovered from its files, so it may have other copies than before. */
+  storeReopened(): void {
+    this.#context.local.forgetBad();
+    this.#context.repair.copiesInDoubt();
+  }
+
   get tiers(): Tiers | undefined {
     return this.#context.tiers;
   }
@@ -294,6 +331,8 @@ export class BlockServer {
     if (this.#state !== 'running') return errorReply(BlockErrorCode.UNAVAILABLE, 'block node is not running');
     const wrong = blockRequest(body);
     if (wrong !== undefined) return errorReply(BlockErrorCode.INVALID, textOf(wrong));
+    const { refusal } = this.#components.store;
+    if (refusal !== undefined && bringsContent(body)) return errorReply(BlockErrorCode.UNAVAILABLE, refusal);
     try {
       return await handle(this.#context, body, progress, memory);
     } catch (error) {

@@ -1,3 +1,4 @@
+import { settlesWithin } from '../../base/async.ts';
 import { followed, relationOf } from '../../core/namespace/identity.ts';
 import type { BlockNodeReport } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterStamp, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
@@ -6,6 +7,8 @@ import type { Logger } from '../../ports/logger.ts';
 
 /** The index alone is stored at most this often, because each save syncs a file and its folder. */
 const INDEX_SAVE_INTERVAL_MS = 10_000;
+/** A node goes on after this time, as it does if the save fails. */
+const SAVE_WAIT_MS = 1_000;
 
 /** Where a block node keeps what it knows of its cluster, beside its blocks. */
 export interface PinStore {
@@ -31,6 +34,7 @@ export class ClusterPin {
   #known: KnownCluster | undefined;
   #saved: KnownCluster | undefined;
   #savedMs = Number.NEGATIVE_INFINITY;
+  #saving: Promise<void> | undefined;
   #saveFailed = false;
   #problem: string | undefined;
 
@@ -94,12 +98,22 @@ export class ClusterPin {
     const saved = this.#saved;
     const onlyIndex =
       saved?.identity === stamp.identity && saved.epoch === stamp.epoch && saved.level === stamp.level;
-    if (!onlyIndex || this.#c.timers.nowMs() - this.#savedMs >= INDEX_SAVE_INTERVAL_MS) await this.save();
+    const isDue = !onlyIndex || this.#c.timers.nowMs() - this.#savedMs >= INDEX_SAVE_INTERVAL_MS;
+    // The next report must not wait for a hung disk.
+    if (isDue && this.#saving === undefined) await settlesWithin(this.save(), SAVE_WAIT_MS, this.#c.timers);
     return true;
   }
 
   /** Never rejects: a node with a full disk must go on, so that it can delete. */
   async save(): Promise<void> {
+    while (this.#saving !== undefined) await this.#saving;
+    this.#saving = this.#save().finally(() => {
+      this.#saving = undefined;
+    });
+    await this.#saving;
+  }
+
+  async #save(): Promise<void> {
     const known = this.#known;
     if (known === undefined || JSON.stringify(known) === JSON.stringify(this.#saved)) return;
     this.#savedMs = this.#c.timers.nowMs();

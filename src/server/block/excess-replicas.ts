@@ -217,7 +217,7 @@ export class ExcessReplicas {
 
   /** A number that changes with this node's view of the owners. */
   get #view(): number {
-    return this.#c.ring.core.version + this.#placementChanges;
+    return this.#c.ring.version + this.#placementChanges;
   }
 
   /**

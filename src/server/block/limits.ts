@@ -39,6 +39,17 @@ export const BLOCK_PUT_QUEUE: QueueLimits = {
   waitingUnitsMax: 256 * MIB,
 };
 
+// The store of a node -----------------------------------------------------------------------------
+/** Reports and the status wait so long for the figures of the store. Then they take the last ones. */
+export const STORE_STATS_WAIT_MS = 1_000;
+/** After so many failed writes in a row, the store is opened again. */
+export const STORE_FAILED_WRITES_MAX = 3;
+/** A store that takes longer to open again counts as a failed disk. */
+export const STORE_REOPEN_PATIENCE_MS = 5_000;
+/** The pause between two attempts to open the store doubles within these bounds. */
+export const STORE_REOPEN_PAUSE_MS_MIN = 500;
+export const STORE_REOPEN_PAUSE_MS_MAX = 30_000;
+
 // Repair and draining -----------------------------------------------------------------------------
 /** Blocks that are known to lack a copy. The next walk over all blocks finds the others. */
 export const REPAIR_QUEUE_MAX = 65_536;

@@ -58,6 +58,11 @@ export class LocalBlocks {
     return [...this.#bad];
   }
 
+  /** Another store has replaced the one that had these copies. Reads and the scrubber judge anew. */
+  forgetBad(): void {
+    this.#bad.clear();
+  }
+
   isBad(id: BlockId): boolean {
     return this.#bad.has(id);
   }

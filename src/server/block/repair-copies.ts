@@ -155,7 +155,7 @@ export class RepairCopies {
 
   async #heal(id: BlockId): Promise<boolean> {
     const { local, ring, logger } = this.#components;
-    if (this.#signal.aborted) return false;
+    if (this.#signal.aborted || local.store.refusal !== undefined) return false;
     const state = await local.verify(id);
     if (state === 'good') return true;
     const { owners } = await ring.lookup(toPosition(id), this.#options.replicas + 1);

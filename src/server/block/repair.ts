@@ -18,6 +18,7 @@ import { OwnersInOrder } from './owners-in-order.ts';
 import { type Presence, type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
 import { Sleeper } from './sleeper.ts';
 import { pauseAfterWalkMs } from './walk-pause.ts';
+import { isRefusal } from './wire.ts';
 
 interface Copy {
   readonly id: BlockId;
@@ -209,11 +210,21 @@ export class Repair {
       } catch (error) {
         if (signal.aborted) return;
         this.#progress.abandon();
-        this.#components.logger.warn({ err: error }, 'block repair was interrupted');
+        if (isRefusal(error) || this.#components.ring.isOutside) this.#forgetMissing();
+        else this.#components.logger.warn({ err: error }, 'block repair was interrupted');
         this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_INTERVAL_MS / 4;
         this.#planRetry(0);
       }
     }
+  }
+
+  /** This node cannot make copies now. The other owners find what is missing, and so does its next walk. */
+  #forgetMissing(): void {
+    this.#reported.clear();
+    this.#failed.clear();
+    this.#failedMore = 0;
+    this.#deferred = 0;
+    this.#doubtsSettled = this.#doubts;
   }
 
   /** Sleeps until a walk or a retry is due. */

@@ -63,7 +63,10 @@ const YOUNG_TICKS = 50;
 export class RingDriver {
   readonly #components: RingDriverComponents;
   readonly #options: RingDriverOptions;
-  readonly #core: ChordNode;
+  /** Replaced when this node comes back to the ring. */
+  #core: ChordNode;
+  /** The versions of the earlier cores, and one for each replacement. */
+  #formerVersions = 0;
   /** Addresses at which members of the ring were seen, the least recently seen first. */
   readonly #contacts = new Map<string, true>();
   /** Nodes in the ring when it changed last. */
@@ -80,12 +83,17 @@ export class RingDriver {
   #joined = false;
   #startedAtMs = 0;
   #running = false;
+  #isOutside = false;
 
   constructor(components: RingDriverComponents, options: RingDriverOptions) {
     this.#components = components;
     this.#options = options;
-    const { nodeId, address, positions, replicas } = options;
-    this.#core = new ChordNode({ nodeId, address, positions, replicas });
+    this.#core = this.#newCore();
+  }
+
+  #newCore(): ChordNode {
+    const { nodeId, address, positions, replicas } = this.#options;
+    return new ChordNode({ nodeId, address, positions, replicas });
   }
 
   /** True once this node has found its ring, or has waited long enough to begin one. */
@@ -95,6 +103,38 @@ export class RingDriver {
 
   get core(): ChordNode {
     return this.#core;
+  }
+
+  /** Grows with each change of the ring around this node. */
+  get version(): number {
+    return this.#formerVersions + this.#core.version;
+  }
+
+  /** True from `stepOut` until `stepIn`. */
+  get isOutside(): boolean {
+    return this.#isOutside;
+  }
+
+  /**
+   * Leaves the ring, to which this node is then like a dead one. It can still look up owners, by
+   * asking the other nodes.
+   */
+  stepOut(): void {
+    void this.leave();
+    this.stop();
+    this.#isOutside = true;
+    const { placement } = this.#core;
+    this.#formerVersions = this.version + 1;
+    this.#core = this.#newCore();
+    this.#core.place(placement);
+  }
+
+  /** Joins the ring again, as after a restart. */
+  stepIn(): void {
+    this.#isOutside = false;
+    this.#ticks = 0;
+    this.#seenVersion = -1;
+    this.start();
   }
 
   start(): void {
@@ -169,7 +209,7 @@ export class RingDriver {
 
   /** The owners of a key. Asks other nodes if necessary. Throws BlockRequestError UNAVAILABLE. */
   async lookup(key: Position, count: number): Promise<DoneAnswer> {
-    let answer = this.#core.owners(key, count);
+    let answer = this.#isOutside ? await this.#askAny(key, count) : this.#core.owners(key, count);
     for (let hops = 0; !answer.done; hops++) {
       if (hops >= RING_LOOKUP_HOPS_MAX) {
         throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'ring lookup takes too many hops');
@@ -179,7 +219,22 @@ export class RingDriver {
     return answer;
   }
 
-  async #ask(member: Member, key: Position, count: number): Promise<OwnersAnswer> {
+  /** The first step of a lookup from outside the ring. The node that answered last is asked first. */
+  async #askAny(key: Position, count: number): Promise<OwnersAnswer> {
+    const addresses = this.#addresses();
+    for (let left = addresses.length; left > 0; left--, this.#nextContact++) {
+      const address = addresses[this.#nextContact % addresses.length]!;
+      const answer = await this.#ask({ address, nodeId: address }, key, count).catch(() => undefined);
+      if (answer !== undefined) return answer;
+    }
+    throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'no node of the ring answers');
+  }
+
+  async #ask(
+    member: Pick<Member, 'address' | 'nodeId'>,
+    key: Position,
+    count: number,
+  ): Promise<OwnersAnswer> {
     const body = { $case: 'findOwners', value: { key: fromHex(key), count } } as const;
     try {
       const reply = await this.#components.pool.call(member.address, body, {
@@ -320,6 +375,7 @@ export class RingDriver {
   /** Never rejects. The core learns the outcome of each message. */
   async #send(address: string, messages: readonly ChordMessage[]): Promise<void> {
     const { pool, logger } = this.#components;
+    const core = this.#core;
     let replies: (ChordReply | undefined)[] | undefined;
     try {
       const exchanges = messages.map(({ request }) => chordRequestToWire(request));
@@ -327,28 +383,28 @@ export class RingDriver {
       const reply = await pool.call(address, body, { silenceMs: RING_CALL_TIMEOUT_MS });
       if (reply.$case === 'ring') replies = reply.value.replies.map(chordReplyFromWire);
       // The node is stopping or belongs to another cluster, so it is no member of this ring.
-      else this.#receiversDown(messages);
+      else receiversDown(core, messages);
     } catch (error) {
       logger.debug({ err: error, address, messages: messages.length }, 'ring messages failed');
       const late = error instanceof RpcError && error.code === 'deadline';
       if (!late || !this.#hasStalled()) {
         pool.giveUp(address);
-        this.#receiversDown(messages);
+        receiversDown(core, messages);
       }
     }
     const answeredBy = pool.nodeAt(address);
     messages.forEach(({ id, nodeId }, i) => {
       // Another node may have taken over the address. Its answer does not count.
       const reply = nodeId === undefined || nodeId === answeredBy ? replies?.[i] : undefined;
-      if (reply !== undefined) this.#core.reply(id, reply);
-      else this.#core.failed(id, replies === undefined ? 'unreachable' : 'member-unknown');
+      if (reply !== undefined) core.reply(id, reply);
+      else core.failed(id, replies === undefined ? 'unreachable' : 'member-unknown');
     });
     void this.#flush();
   }
+}
 
-  #receiversDown(messages: readonly ChordMessage[]): void {
-    for (const nodeId of new Set(messages.map((message) => message.nodeId))) {
-      if (nodeId !== undefined) this.#core.nodeDown(nodeId);
-    }
+function receiversDown(core: ChordNode, messages: readonly ChordMessage[]): void {
+  for (const nodeId of new Set(messages.map((message) => message.nodeId))) {
+    if (nodeId !== undefined) core.nodeDown(nodeId);
   }
 }

@@ -12,7 +12,7 @@ import {
 } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import type { Repair } from './repair.ts';
-import { blockIdFromWire } from './wire.ts';
+import { blockIdFromWire, isRefusal } from './wire.ts';
 
 export interface ScrubComponents {
   readonly local: LocalBlocks;
@@ -114,7 +114,7 @@ export class Scrub {
         }
       } catch (error) {
         if (signal.aborted) return;
-        logger.warn({ err: error }, 'scrub was interrupted');
+        if (!isRefusal(error)) logger.warn({ err: error }, 'scrub was interrupted');
         this.#passDueMs = Math.max(this.#passDueMs, timers.nowMs() + SCRUB_INSPECT_INTERVAL_MS);
       } finally {
         this.#pass = undefined;

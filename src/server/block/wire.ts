@@ -39,6 +39,10 @@ export function outcomeOf(reply: ReplyBody): string {
   return reply.$case === 'error' ? (ERROR_NAMES.get(reply.value.code) ?? 'unrecognized') : 'ok';
 }
 
+/** The store has not tried the call, because its disk fails or hangs. The watch has logged that. */
+export const isRefusal = (error: unknown): boolean =>
+  error instanceof BlockStoreError && error.code === 'closed';
+
 /** The reply for an expected error, otherwise undefined. */
 export function expectedErrorReply(error: unknown): ReplyBody | undefined {
   if (error instanceof BlockRequestError) return errorReply(error.code, error.message);

@@ -117,15 +117,17 @@ export class WatchedDisk implements OwnDisk {
     while (!(await raceAbort(this.check(), signal))) await this.#c.timers.sleep(PROBE_INTERVAL_MS, signal);
   }
 
-  async track<T>(write: Promise<T>): Promise<T> {
+  async track<T>(change: Promise<T>, hasWritten: (result: T) => boolean): Promise<T> {
     this.#writes++;
     try {
-      const result = await write;
-      this.#wait?.progress();
+      const result = await change;
+      if (hasWritten(result)) {
+        this.#wait?.progress();
+        this.#stuckProbes = 0;
+      }
       return result;
     } finally {
-      this.#writes--;
-      this.#stuckProbes = 0;
+      if (--this.#writes === 0) this.#stuckProbes = 0;
     }
   }
 

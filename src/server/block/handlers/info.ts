@@ -22,7 +22,7 @@ export async function nodeInfo(context: BlockContext, request: NodeInfoRequest):
     storedBytes: stats.storedBytes,
     capacityBytes: stats.capacityBytes,
     availableBytes: stats.availableBytes,
-    ringShare: ring.core.ringShare(),
+    ringShare: ring.isOutside ? 0 : ring.core.ringShare(),
     positions: ring.core.ownMembers.map(memberToWire),
     ring: request.withRing ? ring.core.knownMembers().map(memberToWire) : [],
     corruptFound: local.corruptFound,

@@ -23,6 +23,7 @@ export async function blockNodeReport(
     startId,
     refusedPuts,
     lackingBytes,
+    leftRing: report.health?.leftRing,
   });
   const { id, address } = node;
   if (isNew) ctx.noteDone?.({ action: 'node.register', target: id, details: { address } });

@@ -64,7 +64,7 @@ describe('the watch on a disk', () => {
       probe.freeze();
       probe.writes = undefined;
       for (let second = 0; second < 60; second++) {
-        if (witness === 'a store') await disk.track(Promise.resolve());
+        if (witness === 'a store') await disk.track(Promise.resolve(), () => true);
         else probe.writes = second;
         await timers.advance(1_000);
       }
@@ -85,7 +85,7 @@ describe('the watch on a disk', () => {
   it('finds a write that hangs while the probes pass', async () => {
     const { timers, disk, seen } = await watched();
     const write = deferred();
-    const tracked = disk.track(write.promise);
+    const tracked = disk.track(write.promise, () => true);
     await timers.advance(STUCK_PROBES_MAX * PROBE_INTERVAL_MS);
     write.resolve();
     await tracked;

@@ -54,6 +54,8 @@ export interface ReportDetails {
   readonly refusedPuts?: number | undefined;
   readonly lackingBytes?: number | undefined;
   readonly disk?: BlockNodeDisk | undefined;
+  /** The node has left the ring because of its disk. It then counts as dead. */
+  readonly leftRing?: boolean | undefined;
 }
 
 interface Report extends ReportDetails {
@@ -168,7 +170,7 @@ export class BlockNodeRegistry {
     this.#size = rows.size;
     return [...rows.values()].map((row) => {
       const report = this.#reports.get(row.node.id);
-      const state = stateOf(row, report?.info, this.#isAlive(report, nowMs));
+      const state = stateOf(row, report?.info, this.#isAlive(report, nowMs) && report?.leftRing !== true);
       if (report?.startId !== undefined) state.startId = report.startId;
       if (row.mode !== BlockNodeMode.DRAINING) return state;
       return { ...state, agreed: this.#isAgreed(rows, row.placedAt ?? 0), drain: report?.drain };
