@@ -1,7 +1,7 @@
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
 import type { ReplyBody, RequestBody } from '../../../src/ports/block-messages.ts';
-import type { BlockStore } from '../../../src/ports/block-store.ts';
 import type { RpcAcceptor, RpcConnector } from '../../../src/ports/rpc.ts';
+import { changedStore } from '../../support/blocks/changed-store.ts';
 import type { BlocksMutation } from './simulation.ts';
 
 type Acceptor = RpcAcceptor<BlockRequest, BlockReply>;
@@ -55,16 +55,6 @@ function believing(isBelieved: (address: string) => boolean): (connector: Connec
   });
 }
 
-/** `store` with some methods replaced. */
-export function changed(store: BlockStore, changes: Partial<BlockStore>): BlockStore {
-  return new Proxy(store, {
-    get(target, name) {
-      const value: unknown = Reflect.get(changes, name) ?? Reflect.get(target, name, target);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
-}
-
 /**
  * Mistakes planted around block nodes and the garbage collector. The product's code is unchanged.
  */
@@ -93,7 +83,7 @@ export const BLOCKS_MUTATIONS = {
   'never-find': {
     node: {
       store: (store, world) =>
-        changed(store, {
+        changedStore(store, {
           get: async (id) => (id.charCodeAt(0) % 4 === world.seed % 4 ? undefined : await store.get(id)),
         }),
     },
@@ -102,7 +92,7 @@ export const BLOCKS_MUTATIONS = {
   'shift-leaves': {
     node: {
       store: (store) =>
-        changed(store, {
+        changedStore(store, {
           getLeaves: (id, range) => store.getLeaves(id, { ...range, first: range.first + 1 }),
         }),
     },
@@ -111,7 +101,7 @@ export const BLOCKS_MUTATIONS = {
   'forget-compression': {
     node: {
       store: (store) =>
-        changed(store, {
+        changedStore(store, {
           get: async (id) => {
             const stored = await store.get(id);
             return stored && { bytes: stored.bytes, length: stored.bytes.length };
@@ -123,7 +113,7 @@ export const BLOCKS_MUTATIONS = {
   'forget-writes': {
     node: {
       store: (store) =>
-        changed(store, {
+        changedStore(store, {
           put: async (block, uploadedAt) =>
             block.id.charCodeAt(1) % 2 === 0 ? { existed: false } : await store.put(block, uploadedAt),
         }),
