@@ -1,7 +1,7 @@
 import { type FormsReply, type FormsRequest, Verdict } from '../../../../src/gen/ringfs/v1/tiers.ts';
 import type { ObjectStore } from '../../../../src/ports/object-store.ts';
 import type { TierAdapters } from '../../../../src/server/block/tiers/tiers.ts';
-import { changed } from '../mutations.ts';
+import { changedStore } from '../../../support/blocks/changed-store.ts';
 import type { BlocksMutation } from '../simulation.ts';
 
 const withBucket = (change: (store: ObjectStore) => Partial<ObjectStore>): BlocksMutation => ({
@@ -93,7 +93,7 @@ export const TIER_MUTATIONS = {
   'drop-without-fence': {
     node: {
       store: (store) =>
-        changed(store, { delete: (id, before) => store.delete(id, before && Number.MAX_SAFE_INTEGER) }),
+        changedStore(store, { delete: (id, before) => store.delete(id, before && Number.MAX_SAFE_INTEGER) }),
     },
   },
 } as const satisfies Readonly<Record<string, BlocksMutation>>;

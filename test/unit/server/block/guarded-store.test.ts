@@ -3,7 +3,11 @@ import { describe, it } from 'node:test';
 import { DiskState } from '../../../../src/gen/ringfs/v1/health.ts';
 import { type BlockStore, BlockStoreError } from '../../../../src/ports/block-store.ts';
 import { GuardedStore } from '../../../../src/server/block/guarded-store.ts';
-import { STORE_FAILED_WRITES_MAX, STORE_REOPEN_PATIENCE_MS, STORE_STATS_WAIT_MS } from '../../../../src/server/block/limits.ts';
+import {
+  STORE_FAILED_WRITES_MAX,
+  STORE_REOPEN_PATIENCE_MS,
+  STORE_STATS_WAIT_MS,
+} from '../../../../src/server/block/limits.ts';
 import { LocalBlocks } from '../../../../src/server/block/local-blocks.ts';
 import { DISK_SILENT_MS, PROBE_INTERVAL_MS } from '../../../../src/server/disks/limits.ts';
 import { WatchedDisk } from '../../../../src/server/disks/watched-disk.ts';
@@ -63,7 +67,8 @@ describe('the store of a block node', () => {
     const { probe, timers, logger, scene, store } = await guarded();
     const local = new LocalBlocks({ store, logger });
     const before = await store.stats();
-    scene.faults.get = () => Promise.reject(new BlockStoreError('corrupt', 'unreadable', { cause: { code: 'EIO' } }));
+    scene.faults.get = () =>
+      Promise.reject(new BlockStoreError('corrupt', 'unreadable', { cause: { code: 'EIO' } }));
     probe.failure = 'reads';
     await Promise.all([assert.rejects(local.verify(OLD.id), REFUSED), timers.advance(NOTICED_MS)]);
     assert.deepEqual([local.badCopies, scene.calls, await store.stats()], [0, ['open', 'close'], before]);
@@ -71,8 +76,12 @@ describe('the store of a block node', () => {
 
   it('takes a copy for damaged if only its sector is bad', async () => {
     const { timers, logger, scene, store } = await guarded();
-    scene.faults.get = () => Promise.reject(new BlockStoreError('corrupt', 'unreadable', { cause: { code: 'EIO' } }));
-    const [state] = await Promise.all([new LocalBlocks({ store, logger }).verify(OLD.id), timers.advance(NOTICED_MS)]);
+    scene.faults.get = () =>
+      Promise.reject(new BlockStoreError('corrupt', 'unreadable', { cause: { code: 'EIO' } }));
+    const [state] = await Promise.all([
+      new LocalBlocks({ store, logger }).verify(OLD.id),
+      timers.advance(NOTICED_MS),
+    ]);
     assert.equal(state, 'corrupt');
   });
 
@@ -109,7 +118,8 @@ describe('the store of a block node', () => {
       else if (cause === 'a new mount') probe.mountId = 'second';
       else {
         scene.faults.put = () => Promise.reject(new BlockStoreError('io', 'EBADF'));
-        for (let i = 0; i < STORE_FAILED_WRITES_MAX; i++) await assert.rejects(store.put(NEW), { code: 'io' });
+        for (let i = 0; i < STORE_FAILED_WRITES_MAX; i++)
+          await assert.rejects(store.put(NEW), { code: 'io' });
       }
       await timers.advance(NOTICED_MS);
       assert.deepEqual([scene.calls, store.refusal], [['open', 'close', 'open', 'told'], undefined]);
