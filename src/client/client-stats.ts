@@ -70,6 +70,12 @@ export interface BlockClientStats {
   readonly cachedBytes: number;
   /** Reads that went to another node because the first was slow. */
   readonly hedges: number;
+  /** The same for puts. */
+  readonly putHedges: number;
+  /** Transfers that only tested whether an avoided block node has recovered. */
+  readonly probes: number;
+  /** Times that a block node turned slow beside the others. */
+  readonly nodesSlow: number;
   /** Times that a block node stalled. Its calls went to other nodes. */
   readonly nodesStalled: number;
   /** Copies that a node lacked or reported as damaged. */

@@ -51,6 +51,8 @@ export const PUT_BYTES_IN_FLIGHT_START = 4 * BLOCK_SIZE_BYTES_MAX;
 export const PUT_BYTES_IN_FLIGHT_MAX = 64 * MIB;
 /** The limit grows if a block is stored within this time. */
 export const PUT_PROMPT_MS = 1_000;
+/** Interval at which a waiting put checks whether its owner has turned out to be slow. */
+export const PUT_CHECK_MS = 100;
 /**
  * Fetches of one client at the same time. More wait. A whole block counts twice: 128 MiB at most.
  */
@@ -86,6 +88,8 @@ export const RING_HOPS_MAX = 64;
 // Sessions and leases -----------------------------------------------------------------------------
 /** Interval of a client's pings. */
 export const SESSION_PING_INTERVAL_MS = 250;
+/** Least interval of the pings that tell the delays of block nodes. */
+export const PEER_REPORT_INTERVAL_MS = 1_000;
 /**
  * If the last answered ping is older, new commits wait for the next answer. After a pause the
  * session may have ended, and the outcome of a commit that is sent into it would stay unknown.

@@ -125,6 +125,7 @@ export class TreeClient {
     this.tree = tree;
     this.blocks = blocks;
     meta.counts = () => this.#counts();
+    meta.exchangeHealth(blocks.peers);
   }
 
   #counts(): ClientCounts {

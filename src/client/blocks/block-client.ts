@@ -47,6 +47,7 @@ import { BlockPut, OutgoingBlock } from './block-put.ts';
 import { CopyRepairs } from './copy-repairs.ts';
 import { LocalCopies } from './local-copies.ts';
 import { NodeList } from './node-list.ts';
+import { NodeWatch } from './node-watch.ts';
 import { PartialReads } from './partial-reads.ts';
 import { PutWindow } from './put-window.ts';
 import type { CheckedLeaves, Question } from './question.ts';
@@ -70,6 +71,8 @@ export interface BlockClientComponents {
   readonly everyNode?: () => Promise<readonly string[]>;
   /** Addresses of the nodes that are asked first for a block that its owners lack. Default: all. */
   readonly neighbours?: (blockId: Uint8Array) => readonly string[];
+  /** The id of the node at an address. Without it, no delays are reported, and verdicts are ignored. */
+  readonly idAt?: (address: string) => string | undefined;
   /** `MetaService.seenIndex` of the service that commits the blocks. */
   readonly seenIndex: () => number;
   /** Of the metadata client. Block nodes refuse a revoked key too, but their list may be old. */
@@ -145,6 +148,7 @@ export class BlockClient implements BlockService {
   readonly #repairs: CopyRepairs;
   readonly encryptedLength: BlockService['encryptedLength'];
   readonly prefetchBytesMax: number;
+  readonly peers: NodeWatch;
   #closed = false;
   #counts = { puts: 0, putBytes: 0, gets: 0, fetchedBytes: 0, partialFetches: 0, prefetches: 0 };
   #prefetchesDropped = 0;
@@ -160,16 +164,29 @@ export class BlockClient implements BlockService {
       name: options.clientName,
       clusterId: options.clusterId ?? '',
     });
+    this.#local = new LocalCopies({
+      pool: this.#pool,
+      timers,
+      openStoreFiles: components.openStoreFiles,
+    });
+    const peers = new NodeWatch({
+      ...components,
+      pool: this.#pool,
+      local: this.#local,
+      clock: this.#runningTime,
+    });
+    this.peers = peers;
     this.#ring = new RingCache(
       {
         pool: this.#pool,
         random,
         nodes: new NodeList({ timers, logger, source: components.nodes }),
+        delays: { avoids: (address) => peers.reads.avoids(address) || peers.writes.avoids(address) },
       },
       { replicas: options.replicas ?? REPLICAS_DEFAULT },
     );
     const parts = { pool: this.#pool, ring: this.#ring, timers, random, logger, seenIndex };
-    this.#put = new BlockPut(parts);
+    this.#put = new BlockPut({ ...parts, delays: peers.writes });
     this.#repairs = new CopyRepairs({
       ring: this.#ring,
       put: this.#put,
@@ -177,14 +194,9 @@ export class BlockClient implements BlockService {
       deadline: () => this.#deadline('repairing a block'),
     });
     this.#window = new PutWindow(timers);
-    this.#local = new LocalCopies({
-      pool: this.#pool,
-      timers,
-      openStoreFiles: components.openStoreFiles,
-    });
     const everyNode = components.everyNode ?? components.nodes;
     this.#get = new BlockGet(
-      { ...parts, everyNode, neighbours: components.neighbours, local: this.#local },
+      { ...parts, everyNode, neighbours: components.neighbours, local: this.#local, delays: peers.reads },
       { hedgeDelayMs: options.hedgeDelayMs ?? HEDGE_DELAY_MS_DEFAULT },
     );
     const cacheBytes = options.cacheBytes ?? BLOCK_CACHE_BYTES_DEFAULT;
@@ -323,6 +335,9 @@ export class BlockClient implements BlockService {
       cacheHits: this.#cache.hits,
       cachedBytes: this.#cache.bytes,
       hedges: this.#get.hedges,
+      putHedges: this.#put.hedges,
+      probes: this.peers.reads.probes + this.peers.writes.probes,
+      nodesSlow: this.peers.nodesSlow,
       nodesStalled: this.#pool.nodesStalled,
       repairs: this.#repairs.done,
       repairsFailed: this.#repairs.failed,

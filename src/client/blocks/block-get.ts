@@ -1,10 +1,13 @@
 import { Backoff } from '../../base/backoff.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { CALL_SILENCE_MS } from '../../base/limits.ts';
+import { BLOCK_LEAF_BYTES, BULK_BYTES_MIN, CALL_SILENCE_MS } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import { bytesAskedFor } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import { DELAY_UNIT_BYTES, type Outcome } from '../../content/ring/peer-delay.ts';
+import type { PeerDelays } from '../../content/ring/peer-delays.ts';
 import { BlockErrorCode, type GetBlock } from '../../gen/ringfs/v1/block.ts';
+import type { ReplyBody } from '../../ports/block-messages.ts';
 import { BlockLost } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -12,6 +15,7 @@ import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, HEDGE_DELAYS_AFTER_PROGRESS } from '../limits.ts';
 import type { LocalCopies } from './local-copies.ts';
+import { isOutrun, latenessOf, passedOver } from './node-choice.ts';
 import type { Question } from './question.ts';
 import type { RingCache } from './ring-cache.ts';
 
@@ -19,6 +23,7 @@ export interface BlockGetComponents {
   readonly pool: BlockNodePool;
   readonly ring: RingCache;
   readonly local: LocalCopies;
+  readonly delays: PeerDelays;
   readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
@@ -47,6 +52,8 @@ interface Round<T> {
   readonly failed: number;
   readonly cause: unknown;
 }
+
+const PROBED_LEAVES = { first: 0, count: DELAY_UNIT_BYTES / BLOCK_LEAF_BYTES, withHashes: false };
 
 /** Fetches blocks and parts of them from their owners, and checks the hashes. */
 export class BlockGet {
@@ -144,8 +151,8 @@ export class BlockGet {
   }
 
   /**
-   * Living nodes come before dead ones, then nodes on this machine, then idle nodes before busy
-   * ones. The hash of the block orders the rest, which spreads the load.
+   * Living nodes come before dead ones, then fast nodes before slow ones, then nodes on this machine,
+   * then idle nodes before busy ones. The hash of the block orders the rest, which spreads the load.
    *
    * Nodes on this machine keep one order. The kernel reads ahead in their files, which is in vain
    * if the next block is read from another node.
@@ -154,13 +161,13 @@ export class BlockGet {
     const turn = (key[0] ?? 0) + (key[1] ?? 0) * 256;
     const ranked = addresses.map((address, i) => ({
       address,
-      down: this.#c.pool.down(address) ? 1 : 0,
+      late: latenessOf(this.#c, address),
       far: this.#c.local.isLocal(address) ? 0 : 1,
       busy: this.#c.pool.outstanding(address),
       turn: (i + turn) % addresses.length,
     }));
     ranked.sort((a, b) => {
-      if (a.down !== b.down || a.far !== b.far) return a.down - b.down || a.far - b.far;
+      if (a.late !== b.late || a.far !== b.far) return a.late - b.late || a.far - b.far;
       if (a.far === 0) return a.address < b.address ? -1 : 1;
       return a.busy - b.busy || a.turn - b.turn;
     });
@@ -168,8 +175,8 @@ export class BlockGet {
   }
 
   /**
-   * Asks one node after the other. The next one is asked when one has failed, or when none has made
-   * progress for a while.
+   * Asks one node after the other. The next one is asked when one has failed, when none has made
+   * progress for a while, or when the last one turns out to be slow beside it.
    */
   #askAll<T extends object>(
     question: Question<T>,
@@ -177,11 +184,13 @@ export class BlockGet {
     deadline: Deadline,
   ): Promise<Round<T>> {
     const queue = [...this.#ordered(addresses, question.request.blockId)];
+    this.#probe(queue, question.request.blockId);
     const bad: string[] = [];
     const abort = new AbortController();
     let failed = 0;
     let cause: unknown;
     let running = 0;
+    let newest: string | undefined;
     return new Promise((resolve) => {
       const finish = (good: T | undefined): void => {
         hedge.cancel();
@@ -205,11 +214,13 @@ export class BlockGet {
         const address = queue.shift();
         if (address === undefined) return false;
         running++;
+        newest = address;
         hedgeLater(1);
         const options = { ...deadline.callOptions(CALL_SILENCE_MS), signal: abort.signal };
         const onProgress = (): void => {
           options.onProgress?.();
           hedgeLater(HEDGE_DELAYS_AFTER_PROGRESS);
+          if (address === newest && isOutrun(this.#c, address, queue[0]) && next()) this.hedges++;
         };
         // A copy that has arrived may wait for a worker. Another copy would wait there too.
         const check: typeof question.check = (reply) => {
@@ -233,21 +244,41 @@ export class BlockGet {
     });
   }
 
+  /** Now and then, reads a small part of the block from the nodes that this read goes around. */
+  #probe(ordered: readonly string[], blockId: Uint8Array): void {
+    for (const address of passedOver(this.#c, ordered)) {
+      this.#c.delays.probe(address, () => this.#transfer(address, { blockId, leaves: PROBED_LEAVES }, {}));
+    }
+  }
+
+  /** Fetches content through a connection, and measures the node by it. */
+  async #transfer(address: string, value: GetBlock, options: RpcCallOptions): Promise<ReplyBody> {
+    const { delays, pool } = this.#c;
+    const blockBytes = bytesAskedFor(value);
+    const end = delays.begin(address, blockBytes);
+    try {
+      const reply = await pool.call(address, { $case: 'get', value }, { ...options, blockBytes });
+      end(outcomeOf(reply), reply.$case === 'get' ? reply.value.data.length : 0);
+      return reply;
+    } catch (error) {
+      const isAborted = options.signal?.aborted === true;
+      if (isAborted && blockBytes >= BULK_BYTES_MIN && delays.isSlow(address)) pool.closeWhenIdle(address);
+      end(isAborted ? 'dropped' : 'failed');
+      throw error;
+    }
+  }
+
   async #ask<T>(question: Question<T>, address: string, options: RpcCallOptions): Promise<Copy<T>> {
     const { id, request, check } = question;
     const { local, pool } = this.#c;
-    const ask = (value: GetBlock) =>
-      pool.call(
-        address,
-        { $case: 'get', value },
-        { ...options, blockBytes: value.place ? 0 : bytesAskedFor(value) },
-      );
-    let reply = await ask(local.isLocal(address) ? { ...request, place: true } : request);
+    let reply = await (local.isLocal(address)
+      ? pool.call(address, { $case: 'get', value: { ...request, place: true } }, options)
+      : this.#transfer(address, request, options));
     if (reply.$case === 'get' && reply.value.place !== undefined) {
       const content = await local.read(address, reply.value.place, question);
       if (content !== undefined) return { type: 'good', address, content };
       // The copy has moved since, or it is bad. The node learns that when it reads the copy itself.
-      reply = await ask(request);
+      reply = await this.#transfer(address, request, options);
     }
     if (reply.$case === 'get') {
       const content = await check(reply.value);
@@ -266,4 +297,11 @@ export class BlockGet {
     this.#c.logger.warn({ block: id, address, detail }, 'a node has no good copy of a block');
     return { type: 'bad', address, cause };
   }
+}
+
+/** A missing or damaged copy is a fault of one block. It says nothing about the next one. */
+function outcomeOf(reply: ReplyBody): Outcome {
+  if (reply.$case !== 'error') return 'done';
+  const { code } = reply.value;
+  return code === BlockErrorCode.NOT_FOUND || code === BlockErrorCode.CORRUPT ? 'dropped' : 'failed';
 }

@@ -3,31 +3,42 @@ import { Backoff } from '../../base/backoff.ts';
 import { fromHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { CALL_SILENCE_MS } from '../../base/limits.ts';
+import { BULK_BYTES_MIN } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
 import { putRequest, storedContent, withCompressed } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import type { Outcome } from '../../content/ring/peer-delay.ts';
+import type { PeerDelays } from '../../content/ring/peer-delays.ts';
 import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
 import type { EncodedBlock } from '../../ports/block-workers.ts';
+import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { RpcError } from '../../ports/rpc.ts';
+import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN } from '../limits.ts';
+import { isOutrun, latenessOf, passedOver } from './node-choice.ts';
+import { type Attempt, PutRace } from './put-race.ts';
 import type { RingCache } from './ring-cache.ts';
 
 export interface BlockPutComponents {
   readonly pool: BlockNodePool;
   readonly ring: RingCache;
+  readonly delays: PeerDelays;
+  readonly timers: Timers;
   readonly random: Random;
   readonly logger: Logger;
   /** See `MetaService.seenIndex`. */
   readonly seenIndex: () => number;
 }
 
-/** `moved`: the node does not own the block any more. */
-type Attempt =
-  | { readonly type: 'stored' }
-  | { readonly type: 'moved' | 'full' | 'failed'; readonly cause: unknown };
+const STORED: Attempt = { type: 'stored' };
+/** A full node, or one that is no owner, is not at fault. */
+const OUTCOMES: Readonly<Record<Attempt['type'], Outcome>> = {
+  stored: 'done',
+  failed: 'failed',
+  moved: 'dropped',
+  full: 'dropped',
+};
 
 /**
  * The block of one put. An attempt may give its bytes to a worker. The next one encodes it again.
@@ -58,6 +69,7 @@ export class OutgoingBlock {
 export class BlockPut {
   readonly #c: BlockPutComponents;
   retries = 0;
+  hedges = 0;
 
   constructor(components: BlockPutComponents) {
     this.#c = components;
@@ -97,50 +109,77 @@ export class BlockPut {
     throw new FsError('EIO', reply.$case === 'error' ? reply.value.message : `answered with ${reply.$case}`);
   }
 
-  /**
-   * Tries the owners in turn, the living ones first. Returns `full` only if all owners are full.
-   */
+  /** Tries the owners in turn. Returns `full` only if all owners are full. */
   async #storeAtOwners(block: OutgoingBlock, deadline: Deadline): Promise<Attempt> {
-    const key = fromHex(block.id);
     let owners: readonly string[];
     try {
-      owners = await this.#c.ring.owners(block.id, key, deadline);
+      owners = this.#ordered(await this.#c.ring.owners(block.id, fromHex(block.id), deadline));
     } catch (error) {
       if (error instanceof RpcError) return { type: 'failed', cause: error };
       throw error;
     }
-    const up = owners.filter((o) => !this.#c.pool.down(o));
-    const down = owners.filter((o) => this.#c.pool.down(o));
-    let last: Attempt = { type: 'failed', cause: undefined };
-    let full: Attempt | undefined;
-    for (const owner of [...up, ...down]) {
-      deadline.check(last.cause);
-      const attempt = await this.#storeAt(owner, key, await block.forAttempt(), deadline);
-      if (attempt.type === 'stored' || attempt.type === 'moved') return attempt;
-      if (attempt.type === 'full') full = attempt;
-      else last = attempt;
+    const race = new PutRace(this.#c.timers, deadline);
+    try {
+      for (const [at, owner] of owners.entries()) {
+        deadline.check(race.cause);
+        const encoded = await block.forAttempt();
+        // An earlier attempt may have ended while the block was encoded again.
+        if (race.isDecided) break;
+        if (at === 0) this.#probe(owners, encoded);
+        race.add((options) => this.#storeAt(owner, encoded, options));
+        const next = owners[at + 1];
+        const isLeft = await race.wait(next === undefined ? undefined : () => isOutrun(this.#c, owner, next));
+        if (race.isDecided) break;
+        if (isLeft) this.hedges++;
+      }
+      return race.result();
+    } finally {
+      race.end();
     }
-    return last.cause === undefined && full !== undefined ? full : last;
   }
 
-  async #storeAt(owner: string, key: Uint8Array, block: EncodedBlock, deadline: Deadline): Promise<Attempt> {
-    const rest = { blockId: key, replicate: true, uploadedAt: this.#c.seenIndex() };
+  /** Living nodes come before dead ones, and fast nodes before slow ones. Otherwise in ring order. */
+  #ordered(owners: readonly string[]): string[] {
+    return [...owners].sort((a, b) => latenessOf(this.#c, a) - latenessOf(this.#c, b));
+  }
+
+  /** Now and then, also sends the block to the owners that this put goes around. */
+  #probe(owners: readonly string[], block: EncodedBlock): void {
+    // The probe outlives the put, whose caller then reuses its buffer.
+    const copy = (): EncodedBlock => ({ ...block, bytes: new Uint8Array(block.bytes), ownsBytes: true });
+    for (const owner of passedOver(this.#c, owners)) {
+      this.#c.delays.probe(owner, () => this.#storeAt(owner, copy(), {}));
+    }
+  }
+
+  /** Throws FsError EIO if no other owner would take the block either. */
+  async #storeAt(owner: string, block: EncodedBlock, options: RpcCallOptions): Promise<Attempt> {
+    const { pool, delays, seenIndex } = this.#c;
+    const rest = { blockId: fromHex(block.id), replicate: true, uploadedAt: seenIndex() };
+    const blockBytes = block.bytes.length;
+    const end = delays.begin(owner, blockBytes);
+    let outcome: Outcome = 'dropped';
     try {
-      const reply = await this.#c.pool.call(owner, putRequest(block, rest), {
-        ...deadline.callOptions(CALL_SILENCE_MS),
-        blockBytes: block.bytes.length,
+      const reply = await pool.call(owner, putRequest(block, rest), {
+        ...options,
+        blockBytes,
         givesBuffer: block.ownsBytes,
       });
-      if (reply.$case === 'put') return { type: 'stored' };
-      if (reply.$case !== 'error') throw new FsError('EIO', `a put answered with ${reply.$case}`);
-      return refusal(owner, reply.value.code, reply.value.message);
-    } catch (error) {
-      if (deadline.signal?.aborted) throw deadline.interrupted();
-      if (error instanceof RpcError && error.code === 'protocol') {
-        throw new FsError('EIO', 'the block could not be sent', { cause: error });
+      if (reply.$case !== 'put' && reply.$case !== 'error') {
+        throw new FsError('EIO', `a put answered with ${reply.$case}`);
       }
-      if (error instanceof RpcError) return { type: 'failed', cause: error };
-      throw error;
+      const attempt = reply.$case === 'put' ? STORED : refusal(owner, reply.value.code, reply.value.message);
+      outcome = OUTCOMES[attempt.type];
+      return attempt;
+    } catch (error) {
+      if (!(error instanceof RpcError)) throw error;
+      if (error.code === 'protocol')
+        throw new FsError('EIO', 'the block could not be sent', { cause: error });
+      if (options.signal?.aborted !== true) outcome = 'failed';
+      else if (blockBytes >= BULK_BYTES_MIN && delays.isSlow(owner)) pool.closeWhenIdle(owner);
+      return { type: 'failed', cause: error };
+    } finally {
+      end(outcome);
     }
   }
 }

@@ -9,6 +9,7 @@ import type { OwnersReply } from '../../gen/ringfs/v1/block.ts';
 import { RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { RING_HOPS_MAX, RING_RANGES_MAX } from '../limits.ts';
+import { latenessOf, type NodeKnowledge } from './node-choice.ts';
 import type { NodeList } from './node-list.ts';
 
 /** The owners of the keys in (start, end], in ring order. Identifiers are hexadecimal digits. */
@@ -84,6 +85,8 @@ export interface RingCacheComponents {
   readonly pool: BlockNodePool;
   readonly random: Random;
   readonly nodes: NodeList;
+  /** Default: no node is slow. */
+  readonly delays?: NodeKnowledge['delays'];
 }
 
 /** Finds the owners of a block in the known ranges, or else with an iterative lookup. */
@@ -110,29 +113,41 @@ export class RingCache {
     return this.#ranges.find(id) ?? (await this.learn(key, deadline));
   }
 
-  /** As `owners`, but always asks the ring. */
+  /**
+   * As `owners`, but always asks the ring. A node that cannot reach the others takes itself for the
+   * whole ring. So an answer with less than a majority of the owners gets a second opinion.
+   */
   async learn(key: Uint8Array, deadline: Deadline): Promise<readonly string[]> {
     this.lookups++;
     const nodes = await this.nodes(deadline);
     let cause: unknown;
+    let doubted: OwnersReply | undefined;
     for (const start of nodes) {
+      if (doubted !== undefined && this.#c.pool.down(start)) break;
       deadline.check(cause);
       try {
-        return await this.#lookup(start, key, deadline);
+        const reply = await this.#lookup(start, key, deadline);
+        const count = reply.owners.length;
+        if (doubted !== undefined) return this.#learned(count > doubted.owners.length ? reply : doubted);
+        if (count > Math.min(this.#replicas, nodes.length) / 2) return this.#learned(reply);
+        doubted = reply;
       } catch (error) {
         if (error instanceof FsError) throw error;
+        if (doubted !== undefined) break;
         cause = error;
       }
     }
+    if (doubted !== undefined) return this.#learned(doubted);
     throw new RpcError('unavailable', `none of ${nodes.length} block nodes knows the owners`, { cause });
   }
 
-  /** All block nodes in random order. Nodes that were not reachable a moment ago come last. */
+  /** All block nodes in random order. Slow ones follow, and last those that were not reachable. */
   async nodes(deadline: Deadline): Promise<readonly string[]> {
+    const { pool, delays = { avoids: () => false }, random } = this.#c;
     const nodes = await deadline.race(this.#c.nodes.get());
     const keyed = nodes.map((address) => ({
       address,
-      rank: (this.#c.pool.down(address) ? 1 : 0) + this.#c.random.next(),
+      rank: latenessOf({ pool, delays }, address) + random.next(),
     }));
     return keyed.sort((a, b) => a.rank - b.rank).map((k) => k.address);
   }
@@ -143,11 +158,12 @@ export class RingCache {
     this.#c.nodes.refresh();
   }
 
-  async #lookup(start: string, key: Uint8Array, deadline: Deadline): Promise<readonly string[]> {
+  async #lookup(start: string, key: Uint8Array, deadline: Deadline): Promise<OwnersReply> {
     let address = start;
     for (let hop = 0; hop < RING_HOPS_MAX; hop++) {
       const reply = await this.#ask(address, key, deadline);
-      if (reply.done) return this.#learned(reply);
+      if (reply.done && reply.owners.length === 0) throw new RpcError('unavailable', 'no owners');
+      if (reply.done) return reply;
       if (reply.nextHop === undefined || reply.nextHop.address === '') break;
       address = reply.nextHop.address;
     }
@@ -164,7 +180,6 @@ export class RingCache {
 
   #learned(reply: OwnersReply): readonly string[] {
     const addresses = [...new Set(reply.owners.map((o) => o.address))];
-    if (addresses.length === 0) throw new RpcError('unavailable', 'no owners');
     if (reply.rangeStart.length > 0 && reply.rangeEnd.length > 0) {
       this.#ranges.add(toHex(reply.rangeStart), toHex(reply.rangeEnd), addresses);
     }

@@ -8,6 +8,7 @@ import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientCounts, MetaRequest, Topology, TopologyRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { ClientRights, CommitResult } from '../../gen/ringfs/v1/namespace.ts';
 import type { InodeChange } from '../../ports/meta-service.ts';
+import type { PeerHealthExchange } from '../../ports/peer-health.ts';
 import { RunningTime } from '../../ports/running-time.ts';
 import { Deadline } from '../deadline.ts';
 import { CLIENT_CALL_SILENCE_MS, SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
@@ -60,6 +61,8 @@ export class ClientState {
   sparesMetadata = false;
   /** See `MetaService.isReadOnly`. */
   isReadOnly = false;
+  /** See `MetaClient.exchangeHealth`. */
+  peers: PeerHealthExchange | undefined;
   /** No call may begin any more. */
   closing = false;
   /** Recoveries of the cluster that this client has met. */
@@ -120,6 +123,7 @@ export class ClientState {
           this.session.sawIndex(reply.appliedIndex);
           this.sparesMetadata = reply.spareMetadata === true;
           this.isReadOnly = reply.readOnly === true;
+          this.peers?.follow(reply.verdict);
           if (reply.time !== undefined) this.time.sample(reply.time, sentMs, receivedMs);
           this.#confirmedMs = this.#clock.at(sentMs);
           // A closing client does not extend its lease, so it caches no late replies.
@@ -133,6 +137,7 @@ export class ClientState {
         onPush: (connection, body) => this.#pushed(connection, this.numbers.toLocal(body)),
         onSessionLost: (id) => this.#sessionLost(id),
         counts,
+        peers: () => this.peers?.report(),
         // Only mounts work ahead.
         mayRest: () => options.worksAhead === true && this.#hasNothingOpen(counts()),
         unansweredBytes: () => this.commits.bytesInFlight,

@@ -28,6 +28,7 @@ import {
   PreconditionFailed,
   type StaleTree,
 } from '../../ports/meta-service.ts';
+import type { PeerHealthExchange } from '../../ports/peer-health.ts';
 import type { MetaClientStats } from '../client-stats.ts';
 import type { Deadline } from '../deadline.ts';
 import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS } from '../limits.ts';
@@ -91,6 +92,11 @@ export class MetaClient extends MetaReads implements MetaService {
     this.credit = state.credit;
     state.listeners.onTurn = (directories) => this.catchUp(directories);
     if (components.intents?.isInherited !== true) state.leader.start();
+  }
+
+  /** From now on, pings carry the reports of `peers`, and their answers bring it the verdicts. */
+  exchangeHealth(peers: PeerHealthExchange): void {
+    this.#state.peers = peers;
   }
 
   // Reads beside those of MetaReads ---------------------------------------------------------------

@@ -33,6 +33,8 @@ const HELLO_TIMEOUT_MS = 2_000;
 const PROBE_HELLO_TIMEOUT_MS = 1_000;
 /** After a bulk connection has failed, the lanes carry the blocks of that node for this long. */
 const BULK_RETRY_MS = 5_000;
+/** A node is unreachable after so many attempts to connect have failed in a row. */
+const UNREACHABLE_ATTEMPTS = 2;
 
 /**
  * Each lane has a connection of its own. Block nodes send blocks to each other on the lane `data`.
@@ -99,6 +101,11 @@ class Node {
   /** No bulk connection is opened before this time. */
   bulkRetryAtMs = 0;
   refused: FsError | undefined;
+  /** Consecutive attempts to connect that have failed, and the time of the last one. */
+  failedConnects = 0;
+  failedConnectMs = 0;
+  /** The connections are closed when the last call ends. */
+  closesWhenIdle = false;
 
   constructor(address: string, backoff: Backoff, watch: SilenceWatch) {
     this.address = address;
@@ -108,6 +115,7 @@ class Node {
 
   add(key: Lane | Connector, opened: Opened): void {
     this.connections.set(key, opened.connection);
+    this.failedConnects = 0;
     this.takesCompressed = opened.compressed === true;
     this.files = opened.files;
     this.locates = opened.locates === true;
@@ -126,6 +134,7 @@ export class BlockNodePool {
   readonly #nodes = new Map<string, Node>();
   #idleTimer: TimerHandle | undefined;
   #closed = false;
+  #roundTripMs: number | undefined;
   /** Times that a node stalled. */
   nodesStalled = 0;
 
@@ -138,6 +147,19 @@ export class BlockNodePool {
   down(address: string): boolean {
     const node = this.#nodes.get(address);
     return node !== undefined && (node.stalled || node.downUntilMs > this.#c.timers.nowMs());
+  }
+
+  /** The duration of the quickest call to any node. 0 before the first answer. */
+  get roundTripMs(): number {
+    return this.#roundTripMs ?? 0;
+  }
+
+  /** The addresses to which attempts to connect keep failing, the last one within `withinMs`. */
+  unreachable(withinMs: number): string[] {
+    const sinceMs = this.#c.timers.nowMs() - withinMs;
+    return [...this.#nodes.values()]
+      .filter((node) => node.failedConnects >= UNREACHABLE_ATTEMPTS && node.failedConnectMs >= sinceMs)
+      .map(({ address }) => address);
   }
 
   /** Calls to the node that wait for an answer. */
@@ -202,7 +224,19 @@ export class BlockNodePool {
       throw error;
     } finally {
       node.outstanding--;
+      if (node.closesWhenIdle) this.closeWhenIdle(address);
     }
+  }
+
+  /**
+   * Closes the connections of a node once no call waits for it. An aborted call still sends or
+   * receives its block, which would keep a slow link full for minutes.
+   */
+  closeWhenIdle(address: string): void {
+    const node = this.#nodes.get(address);
+    if (node === undefined) return;
+    node.closesWhenIdle = node.outstanding > 0;
+    if (!node.closesWhenIdle) closeConnections(node);
   }
 
   /** The node at this address does not answer. Closes its connections, which ends their calls. */
@@ -237,9 +271,12 @@ export class BlockNodePool {
 
   async #watched(node: Node, call: () => Promise<ReplyBody>): Promise<ReplyBody> {
     let answered = false;
+    const startMs = this.#c.timers.nowMs();
     node.watch.callBegins();
     try {
       const reply = await call();
+      const tookMs = this.#c.timers.nowMs() - startMs;
+      this.#roundTripMs = Math.min(tookMs, this.#roundTripMs ?? tookMs);
       answered = true;
       node.downUntilMs = 0;
       node.stalled = false;
@@ -340,6 +377,8 @@ export class BlockNodePool {
       return opened.connection;
     } catch (error) {
       node.refused = error instanceof FsError ? error : undefined;
+      node.failedConnects++;
+      node.failedConnectMs = this.#c.timers.nowMs();
       this.#lost(node);
       throw error;
     }

@@ -169,6 +169,17 @@ function blockMetrics(blocks: BlockClientStats): MetricFamily[] {
       blocks.hedges,
     ),
     counter(
+      'ringfs_mount_block_put_hedges_total',
+      'Puts that went to a second owner because the first was slow',
+      blocks.putHedges,
+    ),
+    counter(
+      'ringfs_mount_block_nodes_slow_total',
+      'Times that a block node was slow beside the others',
+      blocks.nodesSlow,
+    ),
+    counter('ringfs_mount_block_probes_total', 'Transfers that tested an avoided block node', blocks.probes),
+    counter(
       'ringfs_mount_block_nodes_still_total',
       'Times that requests moved to other nodes because a block node was unresponsive',
       blocks.nodesStalled,

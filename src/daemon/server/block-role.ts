@@ -106,6 +106,7 @@ export class BlockRole {
     this.#reconciler = this.#makeObserver(`copies of block node ${options.id}`, pin);
     this.#formReader = this.#makeObserver(`tiers of block node ${options.id}`, pin);
     this.#server = this.#makeServer();
+    components.ownHealth.add({ transfers: () => this.#server.replication.transfers() });
   }
 
   /**

@@ -169,7 +169,7 @@ export class BlockServer {
         { intervalMs: options.reconcileIntervalMs ?? RECONCILE_INTERVAL_GRACES * GC_GRACE_MS_DEFAULT },
       );
     const replication = new Replication(
-      { ring, registry, pool, local, logger, onMissingCopy: (id) => repair.missingCopy(id) },
+      { ...shared, registry, onMissingCopy: (id) => repair.missingCopy(id) },
       { nodeId, replicas, awaitRegistry: options.awaitRegistry ?? false },
     );
     const own = { nodeId, address, clusterId, domain, replicas };
@@ -255,6 +255,10 @@ export class BlockServer {
 
   get tiers(): Tiers | undefined {
     return this.#context.tiers;
+  }
+
+  get replication(): Pick<Replication, 'transfers' | 'skippedCopies'> {
+    return this.#context.replication;
   }
 
   /** Details for this node's next report to the registry. */

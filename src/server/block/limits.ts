@@ -26,6 +26,8 @@ export const RING_LOOKUP_HOPS_MAX = 64;
  * The same limit applies to blocks from other nodes.
  */
 export const BLOCK_PUT_BYTES_IN_FLIGHT_MAX = 64 * MIB;
+/** A slow owner with so many bytes of copies under way gets no more. Repair sends them later. */
+export const SLOW_OWNER_BYTES_MAX = 16 * MIB;
 /** Blocks that are read for answers at the same time. This bounds their memory at 256 MiB. */
 export const BLOCK_GETS_IN_FLIGHT_MAX = 64;
 /** Requests that wait for one of these limits. More are refused. */

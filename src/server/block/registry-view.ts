@@ -89,6 +89,10 @@ export class RegistryView {
     return this.#nodes.find((node) => node.info?.id === this.#options.nodeId);
   }
 
+  idAt(address: string): string | undefined {
+    return this.#nodes.find((node) => node.info?.address === address && takesBlocks(node))?.info?.id;
+  }
+
   /** True if the node was alive and its copies counted when the leader answered the last report. */
   serves(nodeId: string): boolean {
     const node = this.#nodes.find(({ info }) => info?.id === nodeId);

@@ -1,14 +1,20 @@
-import { Semaphore, type Wait } from '../../base/async.ts';
+import { settlesWithin, type Wait } from '../../base/async.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { putRequest, storedContent } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import type { Outcome } from '../../content/ring/peer-delay.ts';
+import { PeerDelays } from '../../content/ring/peer-delays.ts';
+import { PEER_REPORT_SPAN_MS, peerReport } from '../../content/ring/peer-report.ts';
 import { toPosition } from '../../core/chord/identifiers.ts';
 import type { Member } from '../../core/chord/types.ts';
 import { BlockErrorCode } from '../../gen/ringfs/v1/block.ts';
+import type { PeerHealth } from '../../gen/ringfs/v1/health.ts';
 import { BlockStoreError, type HashedBlock } from '../../ports/block-store.ts';
+import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_PUT_QUEUE } from './limits.ts';
+import { SLOW_OWNER_BYTES_MAX } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
+import { PutBudget } from './put-budget.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { RingDriver } from './ring-driver.ts';
 import { BlockRequestError, blockIdToWire } from './wire.ts';
@@ -18,6 +24,7 @@ export interface ReplicationComponents {
   readonly registry: RegistryView;
   readonly pool: BlockNodePool;
   readonly local: LocalBlocks;
+  readonly timers: Timers;
   readonly logger: Logger;
   /** Called when an owner has no copy after a put, and another one has. */
   readonly onMissingCopy: (id: BlockId) => void;
@@ -44,24 +51,60 @@ export interface Upload {
   readonly uploadedAt: number;
   /** Called while a copy is on its way to another node and makes progress. */
   readonly progress: (() => void) | undefined;
-  /** Called when every copy is durable. After a failed copy, a connection may still send it. */
-  readonly onAllDurable: () => void;
+  /** Called when the copies have ended. Not after a failed one: a connection may still send it. */
+  readonly onUnused: () => void;
 }
 
 type CopyOutcome = 'durable' | 'no-space' | 'failed';
 
+const OUTCOMES: Readonly<Record<CopyOutcome, Outcome>> = {
+  durable: 'done',
+  failed: 'failed',
+  'no-space': 'dropped',
+};
+
 /** Lookups of the owners for one put: owners can turn out to be dead. */
 const ROUNDS_MAX = 3;
+/** Time for a look into the index, which can only save the transfers to the other owners. */
+const HAS_WAIT_MS = 200;
 
-/** Stores blocks on their owners. A put ends when a majority of them has the block durably. */
+/**
+ * Stores blocks on their owners. A put ends when a majority of them has the block durably. An owner
+ * that is slow and far behind is skipped while the others make that majority. Repair sends its copy.
+ */
 export class Replication {
   readonly #components: ReplicationComponents;
   readonly #options: ReplicationOptions;
-  readonly #budget = new Semaphore(BLOCK_PUT_BYTES_IN_FLIGHT_MAX, BLOCK_PUT_QUEUE);
+  /** Of the copies on each owner. This node's own disk is one of them. */
+  readonly #delays: PeerDelays;
+  readonly #budget: PutBudget;
+  /** Copies that were left to repair, because their owner was slow. */
+  skippedCopies = 0;
 
   constructor(components: ReplicationComponents, options: ReplicationOptions) {
     this.#components = components;
     this.#options = options;
+    const { timers, pool, logger } = components;
+    this.#delays = new PeerDelays({
+      clock: timers,
+      roundTripMs: () => pool.roundTripMs,
+      onSlow: (address, delayMs) =>
+        logger.info({ address, delayMs: Math.round(delayMs) }, 'an owner is slow: puts do not wait for it'),
+    });
+    this.#budget = new PutBudget(timers, this.#delays);
+  }
+
+  /** What this node has seen of the other owners, for the leader's model of health. */
+  transfers(): PeerHealth[] {
+    const { pool, registry } = this.#components;
+    return peerReport({
+      kinds: [this.#delays.recent(PEER_REPORT_SPAN_MS)],
+      unreachable: pool.unreachable(PEER_REPORT_SPAN_MS),
+      idAt: (address) => {
+        const id = registry.idAt(address);
+        return id === this.#options.nodeId ? undefined : id;
+      },
+    });
   }
 
   /** Throws BlockRequestError, BlockStoreError, QueueFullError, and what `wait` throws. */
@@ -75,9 +118,11 @@ export class Replication {
       // The reply needs only a majority, but the content is in memory until the last copy ends.
       void copies.allSettled().then(() => {
         this.#budget.release(data.length);
-        if (copies.count('failed') + copies.count('no-space') === 0) upload.onAllDurable();
+        const failed = copies.count('failed') + copies.count('no-space');
+        this.skippedCopies += copies.skipped;
+        if (failed === 0) upload.onUnused();
         // A put without any copy has failed. Repair would take its block for a lost one.
-        else if (copies.count('durable') > 0) this.#components.onMissingCopy(id);
+        if (failed + copies.skipped > 0 && copies.count('durable') > 0) this.#components.onMissingCopy(id);
       });
     }
   }
@@ -95,15 +140,19 @@ export class Replication {
       }
       const quorum = this.#quorum(owners.length);
       if (round > 0 && owners.every((m) => copies.has(m.nodeId))) break;
-      if (round === 0) existed = (await this.#components.local.store.has([id]))[0] === true;
-      for (const owner of owners) {
+      if (round === 0) existed = await this.#hasAlready(id);
+      // In a later round, the others have missed the majority. Then a slow owner is needed.
+      const skipped = round === 0 ? this.#farBehind(owners).slice(0, owners.length - quorum) : [];
+      const asked = owners.filter((owner) => !skipped.includes(owner));
+      copies.skipped = skipped.length;
+      for (const owner of asked) {
         if (copies.has(owner.nodeId)) continue;
-        copies.add(
-          owner.nodeId,
-          owner === own ? this.#storeHere(upload) : this.#send(owner, upload, existed),
-        );
+        const end = this.#delays.begin(owner.address, upload.block.data.length);
+        const copy = owner === own ? this.#storeHere(upload) : this.#send(owner, upload, existed);
+        copies.add(owner.nodeId, copy);
+        void copy.then((outcome) => end(OUTCOMES[outcome], storedContent(upload.block).bytes.length));
       }
-      const nodes = owners.map((m) => m.nodeId);
+      const nodes = asked.map((m) => m.nodeId);
       const durable = await copies.quorum(nodes, quorum);
       if (durable >= quorum) return { durableCopies: durable, existed };
     }
@@ -112,6 +161,20 @@ export class Replication {
     }
     const count = copies.count('durable');
     throw new BlockRequestError(BlockErrorCode.NO_QUORUM, `only ${count} owners could store this block`);
+  }
+
+  /** False if the disk does not tell in time. The other owners can make a majority without it. */
+  async #hasAlready(id: BlockId): Promise<boolean> {
+    const { local, timers } = this.#components;
+    const asked = local.store.has([id]);
+    return (await settlesWithin(asked, HAS_WAIT_MS, timers)) && (await asked)[0] === true;
+  }
+
+  #farBehind(owners: readonly Member[]): Member[] {
+    const delays = this.#delays;
+    return owners.filter(
+      ({ address }) => delays.isSlow(address) && delays.bytesUnderWay(address) >= SLOW_OWNER_BYTES_MAX,
+    );
   }
 
   /**
@@ -139,7 +202,9 @@ export class Replication {
       return 'durable';
     } catch (error) {
       if (error instanceof BlockStoreError && error.code === 'no-space') return 'no-space';
-      this.#components.logger.error({ err: error, block: block.id }, 'storing a block failed');
+      // The watch on the disk has told why the store takes no blocks.
+      const level = error instanceof BlockStoreError && error.code === 'closed' ? 'debug' : 'error';
+      this.#components.logger[level]({ err: error, block: block.id }, 'storing a block failed');
       return 'failed';
     }
   }
@@ -179,6 +244,8 @@ export class Replication {
 class CopySet {
   readonly #copies = new Map<string, Promise<CopyOutcome>>();
   readonly #outcomes = new Map<string, CopyOutcome>();
+  /** Owners that were not asked. */
+  skipped = 0;
 
   has(nodeId: string): boolean {
     return this.#copies.has(nodeId);

@@ -40,9 +40,14 @@ describe('put', () => {
     await timers.resolve(client.put(text('x')));
     assert.deepEqual(ring.asked('put'), [second, second]);
     ring.listen(first!);
-    await timers.advance(NODE_DOWN_MS);
+    await timers.advance(2 * NODE_DOWN_MS);
+    // This put is also sent to the first owner, as a probe.
     await timers.resolve(client.put(text('x')));
-    assert.equal(ring.asked('put').at(-1), first);
+    await timers.until(() => ring.asked('put').includes(first!), 1_000, 'a probe');
+    await timers.advance(10);
+    ring.requests.length = 0;
+    await timers.resolve(client.put(text('x')));
+    assert.deepEqual(ring.asked('put'), [first]);
     await client.close();
   });
 

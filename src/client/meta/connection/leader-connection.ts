@@ -1,4 +1,5 @@
 import { FsError } from '../../../base/errno.ts';
+import type { PeerReport } from '../../../gen/ringfs/v1/health.ts';
 import type {
   ClientCounts,
   HelloReply,
@@ -46,6 +47,8 @@ export interface LeaderHooks {
   unansweredBytes(): number;
   /** Sent with each ping. */
   counts(): ClientCounts | undefined;
+  /** Sent with the next ping, if there is one. */
+  peers(): PeerReport | undefined;
   /** Whether the client could do without a lease, if it is idle. */
   mayRest(): boolean;
 }
@@ -235,6 +238,7 @@ export class LeaderConnection {
         this.lost(link, 'session unknown');
       },
       counts: () => this.#hooks.counts(),
+      peers: () => this.#hooks.peers(),
       rests: () => this.rest.isDue(),
       onSilent: () => void this.#silent(link),
     });

@@ -1,5 +1,6 @@
 import { ERRNO } from '../../../base/errno.ts';
 import { RESTING_PING_INTERVAL_MS } from '../../../base/limits.ts';
+import type { PeerReport } from '../../../gen/ringfs/v1/health.ts';
 import type { ClientCounts, NotLeader, PingReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import { LEADER_SILENCE_MS, SESSION_PING_INTERVAL_MS } from '../../limits.ts';
@@ -11,6 +12,7 @@ export interface PingHooks {
   onSessionLost(): void;
   onSilent(): void;
   counts(): ClientCounts | undefined;
+  peers(): PeerReport | undefined;
   /** Whether the client needs no lease now. */
   rests(): boolean;
 }
@@ -84,7 +86,10 @@ export class Pinger {
     this.#unanswered.add(ping);
     this.#connection
       .call(
-        { $case: 'ping', value: { counts: this.#hooks.counts(), resting: rests || undefined } },
+        {
+          $case: 'ping',
+          value: { counts: this.#hooks.counts(), peers: this.#hooks.peers(), resting: rests || undefined },
+        },
         { silenceMs: 2 * LEADER_SILENCE_MS, onProgress },
       )
       .then(

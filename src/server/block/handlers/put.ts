@@ -31,7 +31,7 @@ export async function put(
     const through = request.asCopies === true ? undefined : context.tiers?.put(block, progress, memory?.wait);
     const written = through && (await through);
     if (written !== undefined) return { $case: 'put', value: { durableCopies: 1, ...written } };
-    const upload = { block, uploadedAt, progress, onAllDurable: free };
+    const upload = { block, uploadedAt, progress, onUnused: free };
     return { $case: 'put', value: await context.replication.put(upload, memory?.wait) };
   }
   const { existed } = await context.copyBytes.run(
