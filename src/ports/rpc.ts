@@ -46,6 +46,8 @@ export interface RpcCallOptions {
   readonly silenceMs?: number;
   /** Called when the call has made progress, at most every 100 ms. */
   readonly onProgress?: () => void;
+  /** Called at once for each report of the server that it is working on the request. */
+  readonly onReport?: () => void;
   /** Called synchronously when the reply arrives, in order with the pushes. */
   readonly onReply?: () => void;
   /** The connection may take the buffer of the request's block away, in place of a copy. */

@@ -256,8 +256,10 @@ export class BlockGet {
     const { delays, pool } = this.#c;
     const blockBytes = bytesAskedFor(value);
     const end = delays.begin(address, blockBytes);
+    // A node reports only while it reads from a tier, which takes as long at any other node.
+    const onReport = (): void => end('void');
     try {
-      const reply = await pool.call(address, { $case: 'get', value }, { ...options, blockBytes });
+      const reply = await pool.call(address, { $case: 'get', value }, { ...options, blockBytes, onReport });
       end(outcomeOf(reply), reply.$case === 'get' ? reply.value.data.length : 0);
       return reply;
     } catch (error) {
@@ -303,5 +305,5 @@ export class BlockGet {
 function outcomeOf(reply: ReplyBody): Outcome {
   if (reply.$case !== 'error') return 'done';
   const { code } = reply.value;
-  return code === BlockErrorCode.NOT_FOUND || code === BlockErrorCode.CORRUPT ? 'dropped' : 'failed';
+  return code === BlockErrorCode.NOT_FOUND || code === BlockErrorCode.CORRUPT ? 'void' : 'failed';
 }

@@ -36,8 +36,8 @@ const STORED: Attempt = { type: 'stored' };
 const OUTCOMES: Readonly<Record<Attempt['type'], Outcome>> = {
   stored: 'done',
   failed: 'failed',
-  moved: 'dropped',
-  full: 'dropped',
+  moved: 'void',
+  full: 'void',
 };
 
 /**

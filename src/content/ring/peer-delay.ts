@@ -13,9 +13,9 @@ const FORGOTTEN_MS = 60_000;
 
 /**
  * `done`: the block has arrived. `failed`: the peer has not answered, or could not do the work.
- * `dropped`: the caller has given up, or the answer says nothing about the peer.
+ * `dropped`: the caller has given up. `void`: the answer says nothing about the speed of the peer.
  */
-export type Outcome = 'done' | 'failed' | 'dropped';
+export type Outcome = 'done' | 'failed' | 'dropped' | 'void';
 
 interface Transfer {
   readonly bytes: number;
@@ -93,9 +93,9 @@ export class PeerDelay {
 
   end(transfer: Transfer, { nowMs, outcome, movedBytes, isOnTrial }: Ending): void {
     const open = this.#open;
-    this.#transfers.delete(transfer);
+    if (!this.#transfers.delete(transfer)) return;
     this.bytesUnderWay -= transfer.bytes;
-    open.busyMs += nowMs - this.#countedMs;
+    if (outcome !== 'void' || this.isBusy) open.busyMs += nowMs - this.#countedMs;
     this.#countedMs = nowMs;
     if (outcome === 'failed') this.failures++;
     if (outcome === 'done') {

@@ -49,8 +49,8 @@ export class PeerDelays {
   }
 
   /**
-   * A transfer of at most `bytes` begins. Call the result once at its end, with the bytes that it
-   * has moved.
+   * A transfer of at most `bytes` begins. Call the result at its end, with the bytes that it has
+   * moved. Further calls are ignored.
    */
   begin(address: string, bytes: number): (outcome: Outcome, movedBytes?: number) => void {
     const { clock } = this.#c;

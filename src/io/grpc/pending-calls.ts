@@ -109,6 +109,7 @@ export class PendingCalls<Reply> {
   progress(id: number): void {
     const call = this.#calls.get(id);
     if (call !== undefined) call.moved = true;
+    call?.options.onReport?.();
   }
 
   answer(id: number, reply: Reply): void {

@@ -63,7 +63,13 @@ async function call(task: number, input: Tasks['call']['input']): Promise<Result
   const abort = new AbortController();
   calls.set(task, abort);
   const onProgress = (): void => tell({ type: 'progress', task });
-  const options = { signal: abort.signal, onProgress, ...(silenceMs !== undefined && { silenceMs }) };
+  const onReport = (): void => tell({ type: 'report', task });
+  const options = {
+    signal: abort.signal,
+    onProgress,
+    onReport,
+    ...(silenceMs !== undefined && { silenceMs }),
+  };
   const reply = await connection.call(body, options).finally(() => calls.delete(task));
   // A node answers only after it has received the whole request.
   if (body.$case === 'put') freeBuffer(body.value.data);

@@ -124,6 +124,7 @@ export class BlockThread {
       waiting?.resolve(message.output as never);
     } else if (message.type === 'failed') this.#take(message.task)?.reject(errorOf(message.failure));
     else if (message.type === 'progress') this.#waiting.get(message.task)?.options.onProgress?.();
+    else if (message.type === 'report') this.#waiting.get(message.task)?.options.onReport?.();
     else this.#closed(message.connection, errorOf(message.failure));
   }
 

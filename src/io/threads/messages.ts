@@ -58,6 +58,7 @@ export type FromThread =
   | { readonly type: 'done'; readonly task: number; readonly output: unknown }
   | { readonly type: 'failed'; readonly task: number; readonly failure: Failure }
   | { readonly type: 'progress'; readonly task: number }
+  | { readonly type: 'report'; readonly task: number }
   | { readonly type: 'closed'; readonly connection: number; readonly failure: Failure };
 
 /** A copy with a buffer of its own, which is not filled with zeros first. */

@@ -60,7 +60,7 @@ type CopyOutcome = 'durable' | 'no-space' | 'failed';
 const OUTCOMES: Readonly<Record<CopyOutcome, Outcome>> = {
   durable: 'done',
   failed: 'failed',
-  'no-space': 'dropped',
+  'no-space': 'void',
 };
 
 /** Lookups of the owners for one put: owners can turn out to be dead. */

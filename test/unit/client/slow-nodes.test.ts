@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { fromHex } from '../../../src/base/bytes.ts';
 import { KIB, MIB } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
-import { BlockClient } from '../../../src/client/blocks/block-client.ts';
+import { BlockClient, type BlockClientComponents } from '../../../src/client/blocks/block-client.ts';
 import { PeerDelay } from '../../../src/content/ring/peer-delay.ts';
 import { PeerDelays } from '../../../src/content/ring/peer-delays.ts';
 import { BlockErrorCode } from '../../../src/gen/ringfs/v1/block.ts';
@@ -22,6 +22,18 @@ const BLOCKS = testBlocks(24, BLOCK_BYTES);
 const KINDS = ['get', 'put'] as const;
 type Kind = (typeof KINDS)[number];
 
+/** Messages in memory arrive whole. So the reports of a node stand for bytes that move. */
+function withMovingBytes(connector: BlockClientComponents['connector']): BlockClientComponents['connector'] {
+  return {
+    connect: async (...target) => {
+      const connection = await connector.connect(...target);
+      const call = connection.call.bind(connection);
+      connection.call = (body, { onReport: _, ...options } = {}) => call(body, options);
+      return connection;
+    },
+  };
+}
+
 /** Three nodes that have all blocks. Each sends and receives one block after the other. */
 class Scene {
   readonly timers = new VirtualTimers();
@@ -29,7 +41,7 @@ class Scene {
   readonly links = new Map(NODES.map((address) => [address, FAST_LINK]));
   readonly client = new BlockClient(
     {
-      connector: this.ring.network.connector('client'),
+      connector: withMovingBytes(this.ring.network.connector('client')),
       timers: this.timers,
       random: seededRandom(1),
       logger: new RecordingLogger(),
