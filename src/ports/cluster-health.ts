@@ -21,8 +21,8 @@ export interface WatchedReplica {
   /** Undefined unless it leads. */
   leadTerm(): number | undefined;
   members(): readonly MetaMember[];
-  /** At the leader: the voters that answer it, the one with the longest log first. */
-  following(): readonly string[];
+  /** At the leader: the other voters, the one with the longest log first. */
+  followers(): readonly string[];
   mayLead(): boolean;
   /** Age of the unfinished write of its log; 0 if there is none. */
   logWaitMs(): number;

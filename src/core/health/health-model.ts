@@ -119,7 +119,7 @@ export class HealthModel {
       fault.actions.add(what);
       events.push({ what, finding: findingOf(fault, nowMs) });
     };
-    const out = this.#decideRing(seen, act);
+    const out = this.#decideRing(seen, signs, act);
     this.#decideSlow(seen, out, act);
     const successor = this.#decideLead(seen, signs, act);
     return { events, successor, suspects: this.#suspects(accused) };
@@ -173,14 +173,20 @@ export class HealthModel {
     return kind === 'slow' && causes.some(has);
   }
 
-  #decideRing(seen: Observation, act: (fault: Fault, what: Action) => void): Set<string> {
+  /** A node leaves only with a sign of now, so it stays out for a whole hold. */
+  #decideRing(
+    seen: Observation,
+    signs: readonly Sign[],
+    act: (fault: Fault, what: Action) => void,
+  ): Set<string> {
     const broken = this.#faults.all.filter(({ subject }) => breaksBlocks(subject));
     const out = this.#servers('left-ring');
     this.#ring.observe(seen, out);
     for (const fault of broken) {
       const { server } = fault.subject;
-      if (!out.has(server) && !seen.nodes.some(({ id }) => id === server)) continue;
-      if (out.has(server) || this.#ring.canSpare(server, seen, out)) {
+      const isDue = !out.has(server) && signs.some((sign) => sign.server === server && breaksBlocks(sign));
+      if (!isDue || !seen.nodes.some(({ id }) => id === server)) continue;
+      if (this.#ring.canSpare(server, seen, out)) {
         out.add(server);
         fault.actions.delete('kept-in-ring');
         act(fault, 'left-ring');

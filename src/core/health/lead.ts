@@ -22,17 +22,20 @@ export function doubtsItself({ disks, checks }: ServerHealth): boolean {
 }
 
 /**
- * The follower that shall lead. Undefined unless the sound followers are a majority by themselves.
- * Otherwise each commit would still wait for the old leader, and an election could fail.
+ * The follower that shall lead. Undefined unless a majority of sound followers reaches it.
+ * Otherwise each commit would still wait for the old leader, and an election could fail. Their own
+ * reports count, and not Raft's view of them: the leader's streams to them may be stuck.
  */
 export function successorOf(
-  { voters, following, reports }: Observation,
+  { voters, followers, reports }: Observation,
   isSuspect: (server: string) => boolean,
 ): string | undefined {
-  const sound = following.filter((id) => {
+  const sound = followers.filter((id) => {
     const report = reports.get(id);
     if (report === undefined || report.ageMs > SUCCESSOR_REPORT_MS_MAX) return false;
     return report.health.mayLead && !doubtsItself(report.health) && !isSuspect(id);
   });
-  return 2 * sound.length > voters.length ? sound[0] : undefined;
+  const reaches = (from: string, to: string): boolean =>
+    from === to || reports.get(from)!.health.checks.some(({ id, failures }) => id === to && failures === 0);
+  return sound.find((id) => 2 * sound.filter((voter) => reaches(voter, id)).length > voters.length);
 }

@@ -18,8 +18,8 @@ export interface Observation {
   readonly leader: string;
   /** The leader included. */
   readonly voters: readonly string[];
-  /** The voters that answer the leader, the one with the longest log first. */
-  readonly following: readonly string[];
+  /** The other voters, the one with the longest log first. */
+  readonly followers: readonly string[];
   /** Metadata servers and block nodes. */
   readonly servers: ReadonlySet<string>;
   readonly nodes: readonly RingNode[];

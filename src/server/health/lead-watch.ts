@@ -52,7 +52,7 @@ export class LeadWatch {
       nowMs: timers.nowMs(),
       leader: this.#self,
       voters: members.filter(({ voter }) => voter).map(({ id }) => id),
-      following: replica.following(),
+      followers: replica.followers(),
       servers: this.#servers,
       reports: reported,
       clients: reports.clients(),

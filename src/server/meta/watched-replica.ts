@@ -17,10 +17,10 @@ export function watchedReplica(
   return {
     leadTerm: () => (replica.isLeader() ? replica.status().term : undefined),
     members: () => replica.members(),
-    following: () => {
+    followers: () => {
       const { peers, voters } = replica.status();
       return peers
-        .filter(({ id, recentlyActive }) => recentlyActive && id !== replica.id && voters.includes(id))
+        .filter(({ id }) => id !== replica.id && voters.includes(id))
         .sort((a, b) => b.matchIndex - a.matchIndex)
         .map(({ id }) => id);
     },

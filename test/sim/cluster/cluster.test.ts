@@ -39,6 +39,8 @@ const SEEDS: readonly (readonly [profile: string, seeds: number])[] = [
   ['queues', 2],
   ['failover', 1],
   ['rests', 2],
+  ['gray', 6],
+  ['gray-mixed', 3],
   ['calm', 1],
   ['swarm', 9],
   ['wide', 6],
@@ -120,6 +122,7 @@ describe('the simulated metadata cluster', () => {
         'sessionsLost',
         'refusedStarts',
         'backlogReads',
+        'grayFaults',
       ];
       for (const name of Object.keys(total) as (keyof SimCounts)[]) {
         if (!rare.includes(name)) assert.ok(total[name] >= orLong(1, 5), `${name}: ${total[name]}`);

@@ -1,5 +1,6 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { Random } from '../../../src/base/random.ts';
+import type { DiskProbe } from '../../../src/ports/disk-probe.ts';
 import type { KvRange, KvStore, KvWrite } from '../../../src/ports/kv-store.ts';
 import type { MetaStorage } from '../../../src/ports/meta-storage.ts';
 import { MemoryMetaStorage } from '../../support/raft/memory-meta-storage.ts';
@@ -32,6 +33,10 @@ export class SimDisk {
   readonly #pending = new Set<() => Promise<void>>();
   /** Writes wait until this time. */
   stalledUntilMs = 0;
+  /** Each sync takes this much longer. */
+  slowerMs = 0;
+  /** Writes fail. */
+  readOnly = false;
   /** Share of the reads of a state that take time. */
   slowReads = 0;
   /** Makes the next read of a state fail. */
@@ -67,6 +72,26 @@ export class SimDisk {
     this.#pending.clear();
     if (power) this.memory.losePower((batches) => this.#random.below(batches + 1));
     else this.memory.kill();
+  }
+
+  /** For the disk watch of `process`. */
+  probe(process: SimProcess): DiskProbe {
+    return {
+      probe: async (onBegin) => {
+        onBegin();
+        const tookMs = this.#nextSyncMs(process);
+        await process.sleep(tookMs);
+        if (this.readOnly) return { outcome: 'fails', kind: 'writes', reason: 'EROFS' };
+        return { outcome: 'works', tookMs, mountId: '' };
+      },
+      deviceWrites: () => undefined,
+      close: () => undefined,
+    };
+  }
+
+  #nextSyncMs({ world }: SimProcess): number {
+    const stall = Math.max(0, this.stalledUntilMs - world.nowMs);
+    return stall + this.slowerMs + this.#syncMs * (0.3 + this.#random.next() * 1.4);
   }
 
   storage(process: SimProcess, observer: DiskObserver): MetaStorage {
@@ -161,9 +186,8 @@ export class SimDisk {
   ): Promise<void> {
     if (!process.alive) return never();
     const options = this.tamper?.(batch, asked) ?? asked;
-    const { nowMs } = process.world;
-    const stall = Math.max(0, this.stalledUntilMs - nowMs);
-    const delayMs = options.sync ? stall + this.#syncMs * (0.3 + this.#random.next() * 1.4) : 0.05;
+    if (this.readOnly) return Promise.reject(new FsError('EROFS', 'the disk is read-only'));
+    const delayMs = options.sync ? this.#nextSyncMs(process) : 0.05;
     return new Promise((resolve, reject) => {
       const apply = (): Promise<void> => {
         this.#pending.delete(apply);

@@ -45,6 +45,8 @@ export class RaftLinks {
   readonly #streams = new Set<SnapshotStream>();
   readonly network: SimNetwork;
   tampering: LinkTampering = {};
+  /** False: the message is lost for its size, or waits behind one that is. */
+  passes: (message: RaftMessage) => boolean = () => true;
   #snapshotLoss: number;
 
   constructor(world: LinksWorld, clusterId: string) {
@@ -92,7 +94,7 @@ export class RaftLinks {
         for (const message of messages) {
           for (const sent of this.tampering.outgoing?.(message) ?? [message]) {
             onSend(sent);
-            if (peers.has(sent.to)) this.#send(process, sent);
+            if (peers.has(sent.to) && this.passes(sent)) this.#send(process, sent);
           }
         }
       },

@@ -39,6 +39,8 @@ const WIDE: Partial<SimOptions> = {
   glancing: 1,
 };
 
+const only = (fault: keyof SimOptions): Partial<SimOptions> => ({ ...NO_FAULTS, [fault]: 1, seconds: 18 });
+
 const CASES: readonly Case[] = [
   { mistake: 'vote-twice', checks: ['leader'], profile: 'crash' },
   { mistake: 'vote-twice', checks: ['promise'], profile: 'mixed', finds: /vote for/ },
@@ -185,6 +187,16 @@ const CASES: readonly Case[] = [
   { mistake: 'lease-unseen-inodes', checks: ['stale-cache'], profile: 'shared' },
   { mistake: 'reveal-early', checks: ['stale-cache'], profile: 'calm', options: WIDE },
   { mistake: 'ignore-recalls', checks: ['linearizability'], profile: 'calm' },
+  {
+    mistake: 'compare-with-nothing',
+    checks: ['needless-hand-over'],
+    profile: 'gray',
+    options: only('sharedFaults'),
+  },
+  { mistake: 'forget-peaks', checks: ['false-alarm'], profile: 'gray', options: only('sharedFaults') },
+  { mistake: 'transfer-by-log', checks: ['hand-over'], profile: 'gray', options: only('hungDisks') },
+  { mistake: 'resign-in-secret', checks: ['hand-over'], profile: 'gray', options: only('hungDisks') },
+  { mistake: 'overlook-frames', checks: ['hand-over'], profile: 'gray', options: only('blackHoles') },
 ];
 
 describe('the checkers of the simulated cluster notice', () => {

@@ -36,6 +36,7 @@ import { ADMISSION_MUTATIONS } from './admission-mistakes.ts';
 import type { SimDisk } from './disk.ts';
 import { figure8, ownEntriesLost } from './figure-8.ts';
 import { FILE_MUTATIONS } from './file-mistakes.ts';
+import { HEALTH_MUTATIONS } from './health-mistakes.ts';
 import { HUGE_MUTATIONS } from './huge-mistakes.ts';
 import type { LinkTampering } from './links.ts';
 import { LOAN_MUTATIONS } from './loan-mistakes.ts';
@@ -255,6 +256,7 @@ export const MUTATIONS = {
   ...FILE_MUTATIONS,
   ...ADMISSION_MUTATIONS,
   ...MOVE_MUTATIONS,
+  ...HEALTH_MUTATIONS,
   /** A change of members is stored without the commit index. */
   'postpone-commit-index': {
     methods: (mock) => {

@@ -143,6 +143,19 @@ export const DEFAULTS = {
    */
   damage: 0.05,
 
+  // Half-broken machines. Each 1 adds a kind to the faults that strike one after the other.
+  /** 1: the servers watch their disks and each other, and a faulty leader hands over. */
+  monitored: 0,
+  hungDisks: 0,
+  slowDisks: 0,
+  readOnlyDisks: 0,
+  /** Large messages to and from one server are lost. */
+  blackHoles: 0,
+  /** All servers have one of these faults alike. */
+  sharedFaults: 0,
+  /** 1: checks who is blamed, and how soon a sound server leads. It allows no other faults. */
+  judgesHealth: 0,
+
   // Members.
   additions: 0.06,
   removals: 0.06,
@@ -186,6 +199,11 @@ export const FAULTS = [
   'diskFull',
   'readErrors',
   'damage',
+  'hungDisks',
+  'slowDisks',
+  'readOnlyDisks',
+  'blackHoles',
+  'sharedFaults',
   'additions',
   'removals',
   'transfers',
@@ -209,6 +227,7 @@ export function noCounts() {
     transfers: 0,
     refusedStarts: 0,
     fullDisks: 0,
+    grayFaults: 0,
     sessionsLost: 0,
     operations: 0,
     /** Client streams relayed to the leader. */

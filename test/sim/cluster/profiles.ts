@@ -32,6 +32,8 @@ const BUSY: Partial<SimOptions> = {
   transfers: 0.3,
 };
 
+const GRAY = { monitored: 1, hungDisks: 1, slowDisks: 1, readOnlyDisks: 1, blackHoles: 1, sharedFaults: 1 };
+
 export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   mixed: {},
   crash: { ...NO_FAULTS, loss: 0.01, kills: 0.5, powerLosses: 0.4, blackouts: 0.1, failpoints: 0.8 },
@@ -370,6 +372,10 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
     workingAhead: 1,
     seconds: 60,
   },
+  /** One half-broken machine at a time. The cluster must name it, and take the lead from it. */
+  gray: { ...NO_FAULTS, ...GRAY, judgesHealth: 1, drift: 0.015, seconds: 55, clients: 2, thinkMs: 600 },
+  /** Leaders resign among all other faults. */
+  'gray-mixed': { ...GRAY, seconds: 20, thinkMs: 200 },
   calm: NO_FAULTS,
 };
 

@@ -6,11 +6,13 @@ import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { RpcStreamHandler } from '../../../src/ports/rpc.ts';
+import type { HealthMonitor } from '../../../src/server/health/health-monitor.ts';
 import { defaultPolicy } from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/server/meta/raft/errors.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
 import type { Replica } from '../../../src/server/meta/replica.ts';
+import { watchedReplica } from '../../../src/server/meta/watched-replica.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { planted } from '../../support/meta/planted-parts.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
@@ -19,6 +21,7 @@ import { SimLogger, SimProcess, Violation } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
 import { SimDisk } from './disk.ts';
 import type { RaftLinks } from './links.ts';
+import { type MonitorParts, startMonitor } from './monitor.ts';
 import { principalOf } from './tenant.ts';
 import type { SimWorld } from './world.ts';
 
@@ -27,6 +30,7 @@ export interface SimServerComponents {
   readonly network: MemoryNetwork<MetaRequest, MetaReply>;
   readonly links: RaftLinks;
   readonly checks: ClusterChecks;
+  readonly health: MonitorParts;
   readonly processes: Map<string, SimProcess>;
   /** Inserts planted mistakes between the replica and the metadata server. */
   readonly wrapReplica: (replica: RaftReplica, process: SimProcess) => Replica;
@@ -66,6 +70,7 @@ export class SimServer {
   #damage: { readonly key: Uint8Array; readonly good: Uint8Array; readonly bad: Uint8Array } | undefined;
   /** So many of the next batches are answered with an error. */
   batchesToRefuse = 0;
+  monitor: HealthMonitor | undefined;
   /** Down for good. */
   retired = false;
 
@@ -148,6 +153,12 @@ export class SimServer {
     );
     server.start();
     this.#server = server;
+    if (world.options.monitored > 0) {
+      const machine = { ...this.#options, disk: this.disk };
+      this.monitor = startMonitor(this.#c.health, machine, process, () =>
+        watchedReplica({ replica, server }),
+      );
+    }
     replica.start().then(
       () => {
         if (!process.alive) return;
@@ -216,7 +227,11 @@ export class SimServer {
       if (!error.message.includes('damaged')) {
         world.fail(new Violation('start', `${this.id} does not report what is wrong: ${error.message}`));
       }
-    } else if (!this.#mayFail && !(this.disk.full && asFsError(error).code === 'ENOSPC')) {
+    } else if (
+      !this.#mayFail &&
+      !this.disk.readOnly &&
+      !(this.disk.full && asFsError(error).code === 'ENOSPC')
+    ) {
       // A start may have to write, for example to complete an interrupted step. On a full disk it
       // is tried again.
       world.fail(new Violation('start', `${this.id} did not start: ${String(error)}`, { cause: error }));
@@ -262,7 +277,9 @@ export class SimServer {
     if (!process.alive) return;
     const { world } = this.#c;
     world.trace(`${this.id} failed: ${reason}`);
-    if (!this.#mayFail) world.fail(new Violation('replica-failed', `${this.id}: ${reason}`));
+    if (!this.#mayFail && !this.disk.readOnly) {
+      world.fail(new Violation('replica-failed', `${this.id}: ${reason}`));
+    }
     // The server process does the same.
     process.after(1, () => {
       this.crash(false);
@@ -312,6 +329,7 @@ export class SimServer {
     links.detach(this.id);
     this.disk.crash(power);
     network.kill(this.address);
+    this.#c.health.wires.network.kill(this.address);
   }
 
   restartLater(): void {
@@ -328,6 +346,8 @@ export class SimServer {
   mend(): void {
     this.disk.full = false;
     this.disk.stalledUntilMs = 0;
+    this.disk.slowerMs = 0;
+    this.disk.readOnly = false;
     this.batchesToRefuse = 0;
     this.disk.nextReadFails = false;
     this.#failpointsLeft = undefined;

@@ -3,9 +3,9 @@ import { ROOT_INO } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
-import type { RpcConnector } from '../../../src/ports/rpc.ts';
+import type { RpcConnector, RpcMessage } from '../../../src/ports/rpc.ts';
 import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
-import { MemoryNetwork } from '../../support/net/memory-rpc.ts';
+import { MemoryNetwork, type MemoryNetworkOptions } from '../../support/net/memory-rpc.ts';
 import type { FileCall } from '../../support/oracles/file-model.ts';
 import type { TreeInput } from '../../support/oracles/tree-model.ts';
 import { drawsPolicy } from '../harness/leader-policies.ts';
@@ -15,6 +15,8 @@ import { ClusterChecks } from './checks.ts';
 import { SimClient, type SimClientComponents } from './client.ts';
 import { type Breakable, Faults } from './faults.ts';
 import { directoryName, type Playground } from './file-user.ts';
+import { GrayFaults } from './gray-faults.ts';
+import { GrayWires } from './gray-wires.ts';
 import { Histories } from './histories.ts';
 import { RaftLinks } from './links.ts';
 import type { Mutation } from './mutation.ts';
@@ -98,6 +100,7 @@ class Simulation implements Breakable {
   readonly world: SimWorld;
   readonly #network: MemoryNetwork<MetaRequest, MetaReply>;
   readonly #links: RaftLinks;
+  readonly #wires: GrayWires;
   readonly #checks: ClusterChecks;
   readonly #histories: Histories;
   readonly #processes = new Map<string, SimProcess>();
@@ -114,9 +117,14 @@ class Simulation implements Breakable {
       this.world.counts.events += 1;
     });
     this.#mutation = run.mutation;
-    this.#network = this.#makeNetwork();
+    this.#network = this.#makeNetwork('network', {
+      copyRequest: (m: MetaRequest) => MetaRequest.decode(MetaRequest.encode(m).finish()),
+      copyReply: (m: MetaReply) => MetaReply.decode(MetaReply.encode(m).finish()),
+    });
+    this.#wires = new GrayWires(this.#makeNetwork('checks', {}));
     this.#links = new RaftLinks(this.world, CLUSTER_ID);
     this.#links.tampering = this.#mutation?.links?.(this.world) ?? {};
+    this.#links.passes = (m) => this.#wires.passes(m, addressOf(m.from), addressOf(m.to));
     this.#checks = new ClusterChecks(this.world);
     this.#histories = new Histories(this.world);
     const files = Array.from({ length: options.groups }, () => []);
@@ -127,13 +135,16 @@ class Simulation implements Breakable {
     this.#playground = { directories: new Map(), files, lockFiles: [], trees: [], deserted };
   }
 
-  #makeNetwork(): MemoryNetwork<MetaRequest, MetaReply> {
+  #makeNetwork<Req extends RpcMessage, Res extends RpcMessage>(
+    purpose: string,
+    copies: MemoryNetworkOptions,
+  ): MemoryNetwork<Req, Res> {
     const { world } = this;
-    const random = world.random('network');
+    const random = world.random(purpose);
     const clock = { rate: 1, wallMs: 0 };
     const dead = new SimProcess(world, 'dead', clock);
     dead.alive = false;
-    return new MemoryNetwork<MetaRequest, MetaReply>(
+    return new MemoryNetwork<Req, Res>(
       { timers: new SimProcess(world, 'network', clock) },
       {
         latencyMs: () => 0.1 + random.next() * world.options.delayMs,
@@ -144,8 +155,7 @@ class Simulation implements Breakable {
           const process = this.#processes.get(name) ?? dead;
           return { timers: process, run: (action) => process.run(action) };
         },
-        copyRequest: (m: MetaRequest) => MetaRequest.decode(MetaRequest.encode(m).finish()),
-        copyReply: (m: MetaReply) => MetaReply.decode(MetaReply.encode(m).finish()),
+        ...copies,
       },
     );
   }
@@ -155,6 +165,7 @@ class Simulation implements Breakable {
       await this.#begin();
       if (this.#mutation?.faults === undefined) new Faults(this).start();
       else this.#mutation.faults(this);
+      if (this.world.options.monitored > 0) new GrayFaults(this, this.#wires).start();
       await this.#passage.pass(this.world.options.seconds * 1_000);
       await this.#heal();
       await this.#audit();
@@ -225,6 +236,7 @@ class Simulation implements Breakable {
     this.world.healing = true;
     this.#network.heal();
     this.#links.calm();
+    this.#wires.mend();
     for (const server of this.#servers.values()) server.mend();
     const quiet = (): boolean => {
       for (const { running, client } of this.#clients.values()) {
@@ -401,6 +413,7 @@ class Simulation implements Breakable {
       network: this.#network,
       links: this.#links,
       checks: this.#checks,
+      health: { wires: this.#wires, policy: this.#mutation?.healthPolicy },
       processes: this.#processes,
       wrapReplica: (replica) => this.#mutation?.replica?.(replica, this.world) ?? replica,
     };

@@ -26,6 +26,7 @@ export const METADATA: Simulator = {
     ['reads of the backlog', 'backlogReads'],
     ['membership changes', 'memberChanges'],
     ['leader transfers', 'transfers'],
+    ['half-broken machines', 'grayFaults'],
     ['operations', 'operations'],
     ['unknown outcomes', 'unknownOutcomes'],
     ['changes ahead', 'changesAhead'],

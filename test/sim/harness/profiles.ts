@@ -3,6 +3,7 @@ import { BLOCKS } from '../block/simulator.ts';
 import { BOOTSTRAP } from '../bootstrap/simulator.ts';
 import { RING } from '../chord/simulator.ts';
 import { METADATA } from '../cluster/simulator.ts';
+import { HEALTH } from '../health/simulation.ts';
 import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
 import { MIRROR } from '../mirror/simulation.ts';
 import { OPERATOR } from '../operator/simulation.ts';
@@ -38,6 +39,7 @@ export const SIMULATORS: readonly Simulator[] = [
   HOSTILE_MESSAGES,
   SYNC,
   OPERATOR,
+  HEALTH,
 ];
 
 export interface Profile {

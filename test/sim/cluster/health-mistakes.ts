@@ -1,0 +1,34 @@
+import { RecentPeaks } from '../../../src/core/health/recent-peaks.ts';
+import { PeerLink } from '../../../src/server/health/peer-link.ts';
+import { Leadership } from '../../../src/server/meta/raft/leadership.ts';
+import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
+import type { Mutation } from './mutation.ts';
+
+export const HEALTH_MUTATIONS = {
+  /** A leader judges its disk alone, and so hands over under load. */
+  'compare-with-nothing': { healthPolicy: { ratio: 0 } },
+  /** The last disk that comes back from a common stall is blamed. */
+  'forget-peaks': {
+    methods: (mock) =>
+      void mock.method(RecentPeaks.prototype, 'note', (_key: string, value: number) => value),
+  },
+  /** A transfer waits for the disk that hangs. */
+  'transfer-by-log': {
+    methods: (mock) =>
+      void mock.method(RaftReplica.prototype, 'resign', function (this: RaftReplica, to: string) {
+        this.changeMembers({ $case: 'transferTo', value: to }).catch(() => undefined);
+      }),
+  },
+  /** The core steps down, and the sessions learn of it only from the next Ready. */
+  'resign-in-secret': {
+    methods: (mock) => void mock.method(Leadership.prototype, 'steppedDown', () => undefined),
+  },
+  'overlook-frames': {
+    methods: (mock) => {
+      const { health } = PeerLink.prototype;
+      mock.method(PeerLink.prototype, 'health', function (this: PeerLink) {
+        return { ...health.call(this), losesFullFrames: false };
+      });
+    },
+  },
+} satisfies Record<string, Mutation>;
