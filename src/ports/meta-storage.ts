@@ -1,7 +1,17 @@
 import type { DiskUse } from '../core/space/budget.ts';
 import type { KvStore, KvWrite } from './kv-store.ts';
 
+/** The way out of damage in a store that is a series of records. */
+export interface LogDamage {
+  /** The rows that the records behind the last damage have written, in key order. */
+  laterRows(): Promise<readonly (readonly [key: Uint8Array, value: Uint8Array])[]>;
+  /** Makes `rows` the whole content. Atomic and durable. No other write may have come before. */
+  replace(rows: readonly KvWrite[]): Promise<void>;
+}
+
 export interface LogKv extends KvStore {
+  /** Absent if damage of one row leaves the others readable. */
+  readonly damage?: LogDamage | undefined;
   /**
    * Moves the rows into files that earlier releases cannot read. Those releases find only `notice`
    * afterwards. Atomic and idempotent; no write may run meanwhile. After a failure the store still
@@ -50,4 +60,16 @@ export interface MetaStorage {
   reclaim(urgent: boolean): Promise<void>;
   /** Leaves no deleted or replaced row in the files of the databases. Absent without files. */
   erase?(): Promise<void>;
+}
+
+/** Why a replica needs a new store. A `lost` store may still exist on another disk. */
+export type StoreLoss = 'damaged' | 'lost';
+
+/** Replaces the stores of a MetaStorage, none of which may be open. Each step is durable. */
+export interface StoreRenewal {
+  /** Set from `begin` to `end`. The stores count for nothing meanwhile. */
+  pending(): Promise<StoreLoss | undefined>;
+  /** Sets the stores aside, so that the storage is empty. It may be repeated. */
+  begin(loss: StoreLoss): Promise<void>;
+  end(): Promise<void>;
 }

@@ -98,6 +98,8 @@ const BLOCK: Readonly<Record<BlockCase, string>> = {
 const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, request: readonly number[]]>> = {
   status: ['sca', 'Admin/Status', []],
   bootstrap: ['s', 'Admin/Bootstrap', []],
+  readmit: ['s', 'Admin/Readmit', []],
+  checkReplica: ['a', 'Admin/CheckReplica', []],
   raft: ['s', 'Raft/Messages', []],
   listBlockNodes: ['sa', 'Admin/ManageBlockNodes', []],
   changeBlockNodes: ['a', 'Admin/ManageBlockNodes', [0x0a, 0]],
@@ -172,6 +174,8 @@ before(async () => {
     status: reached,
     changeMembers: reached,
     upgrade: reached,
+    readmit: reached,
+    checkReplica: reached,
     dump: reached,
     garbage: reached,
     manageBlockNodes: reached,

@@ -106,7 +106,7 @@ describe('a server that lost its disk', () => {
     const wiped = group.start('s2');
     assert.equal(await wiped.ended, 1);
     assert.match(wiped.stderr, /^ringfs: the cluster exists already \(says s[13] at .*\) and does not know/m);
-    assert.match(wiped.stderr, /ringfs cluster remove s2 .*new id with --join .*ringfs cluster add/);
+    assert.match(wiped.stderr, /if that is lost, start it with --rejoin/);
     const joining = group.start('s2', { join: left });
     assert.equal(await joining.ended, 1);
     assert.match(joining.stderr, /^ringfs: the cluster has a member s2 already/m);

@@ -30,7 +30,7 @@ export interface FsckOptions {
 }
 
 export interface FsckProgress {
-  readonly phase: 'namespace' | 'blocks' | 'repair' | 'files';
+  readonly phase: 'replicas' | 'namespace' | 'blocks' | 'repair' | 'files';
   readonly done: number;
   readonly total: number;
   readonly bytes: number;

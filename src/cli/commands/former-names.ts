@@ -1,6 +1,7 @@
 import {
   holdsMetadata,
   isUnused,
+  lacksIdentity,
   type StoredIdentity,
   storedIdentity,
 } from '../../daemon/server/identity.ts';
@@ -44,7 +45,7 @@ export function withFormerNames(given: ServerValues): NamedValues {
 
 /** Undefined if `data` has never had data. */
 function ownerOf(data: string): StoredIdentity | undefined {
-  const found = storedIdentity(data);
+  const found = lacksIdentity(data) ? undefined : storedIdentity(data);
   return found === undefined || isUnused(data, found) ? undefined : found;
 }
 

@@ -1,6 +1,7 @@
 import { once } from 'node:events';
 import type { DamagedFile, DamagedRange } from '../../admin/fsck/damage.ts';
 import type { FsckProgress, FsckResult } from '../../admin/fsck/fsck.ts';
+import { isWrong, type ReplicaResult } from '../../admin/fsck/replicas.ts';
 import { formatBytes, numbered } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { jsonText, shown } from '../../text/terminal-text.ts';
@@ -17,6 +18,7 @@ export interface FsckReport {
   /** Names of block nodes by address. */
   readonly names: ReadonlyMap<string, string>;
   readonly result: FsckResult;
+  readonly metadataReplicas?: readonly ReplicaResult[];
 }
 
 /** Exit statuses of fsck(8). Status 2 is wrong usage, as for every command of ringfs. */
@@ -91,6 +93,7 @@ async function reportJson(report: FsckReport, files: AsyncIterable<DamagedFile>)
     blocks: result.sums,
     damagedInSnapshots: result.damagedInSnapshots,
     nodes,
+    metadataReplicas: report.metadataReplicas ?? [],
     namespace: result.namespace,
     findingCount: result.findingCount,
     findings: result.findings,
@@ -99,7 +102,12 @@ async function reportJson(report: FsckReport, files: AsyncIterable<DamagedFile>)
 }
 
 async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>): Promise<void> {
-  const { result, names, index, verify } = report;
+  const { result, names, index, verify, metadataReplicas = [] } = report;
+  for (const { id, state, detail } of metadataReplicas) {
+    if (state !== 'sound') await out(`replica ${shown(id)}: ${state}: ${shown(detail)}\n`);
+  }
+  const sound = metadataReplicas.filter(({ state }) => state === 'sound').map(({ id }) => shown(id));
+  if (sound.length > 1) await out(`replicas ${sound.join(', ')} have the same metadata\n`);
   for (const { check, detail, ino } of result.findings) {
     await out(`metadata: ${check}:${ino === undefined ? '' : ` inode ${ino}:`} ${detail}\n`);
   }
@@ -168,6 +176,11 @@ export function outcomeOf(
       hint,
       status: FSCK_STATUS.damaged,
     };
+  }
+  const wrong = (report.metadataReplicas ?? []).filter(isWrong).map(({ id }) => shown(id));
+  if (wrong.length > 0) {
+    const hint = 'a server repairs its metadata by itself while a majority is sound; see: ringfs status';
+    return { message: `the metadata of ${wrong.join(', ')} is wrong`, hint, status: FSCK_STATUS.damaged };
   }
   if (left > 0) {
     const hint = hintOf(report);

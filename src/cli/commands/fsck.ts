@@ -1,7 +1,9 @@
 import { tmpdir } from 'node:os';
+import type { Member } from '../../admin/cluster-client.ts';
 import { Fsck, type FsckResult } from '../../admin/fsck/fsck.ts';
+import { compareReplicas, isWrong } from '../../admin/fsck/replicas.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
-import { fetchDump } from '../../io/grpc/admin-client.ts';
+import { checkReplica, fetchDump } from '../../io/grpc/admin-client.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
@@ -56,11 +58,14 @@ async function check(
   stores: Stores,
   output: FsckOutput,
 ): Promise<ReturnType<typeof outcomeOf>> {
-  const members = await clientOf(flags).members();
-  const leader = members.find((member) => member.role === 'leader');
-  if (leader === undefined) throw new CliError('there is no leader', 'see: ringfs status');
-  const { clusterId, index } = await readRowsOf(leader.address, stores.rows);
   const timers = new SystemTimers();
+  const calls = { check: checkReplica, nowMs: () => timers.nowMs(), sleep: (ms: number) => timers.sleep(ms) };
+  const first = await membersOf(flags);
+  output.progress({ phase: 'replicas', done: 0, total: 0, bytes: 0 });
+  const metadataReplicas = await compareReplicas(calls, first.leader, first.members);
+  // A leader that has found its rows damaged leads no more.
+  const { leader, members } = metadataReplicas.some(isWrong) ? await membersOf(flags) : first;
+  const { clusterId, index } = await readRowsOf(leader.address, stores.rows);
   const logger = createLogger({ level: 'error', format: 'auto' });
   const parts = { timers, random: jitterRandom(), logger };
   const addresses = [leader, ...members.filter((member) => member !== leader)].map(({ address }) => address);
@@ -84,13 +89,20 @@ async function check(
     );
     const result: FsckResult = await fsck.run();
     const isSingle = members.length === 1 && [...names.values()].join() === leader.id;
-    const report = { clusterId, index, ...options, names, result, isSingle };
+    const report = { clusterId, index, ...options, names, result, isSingle, metadataReplicas };
     await output.report(report, result.book.files(stores.sorted));
     return outcomeOf(report);
   } finally {
     observer.close();
     open?.close();
   }
+}
+
+async function membersOf(flags: FsckFlags): Promise<{ leader: Member; members: Member[] }> {
+  const members = await clientOf(flags).members();
+  const leader = members.find((member) => member.role === 'leader');
+  if (leader === undefined) throw new CliError('there is no leader', 'see: ringfs status');
+  return { leader, members };
 }
 
 async function readRowsOf(address: string, rows: KvStore): Promise<{ clusterId: string; index: number }> {

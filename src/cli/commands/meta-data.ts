@@ -5,7 +5,7 @@ import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import { StoreUnusableError } from '../../io/rocksdb/rocks-error.ts';
 import type { MetaStorage } from '../../ports/meta-storage.ts';
 import { MaintenanceError } from '../../server/meta/maintenance/errors.ts';
-import { DataDirectoryError } from '../../server/meta/raft/errors.ts';
+import { DataDirectoryError, StoreDamagedError } from '../../server/meta/raft/errors.ts';
 import { CliError } from '../../text/cli-error.ts';
 
 export interface StoppedServer {
@@ -45,6 +45,12 @@ export async function withAdvice<T>(work: () => Promise<T>): Promise<T> {
     return await work();
   } catch (error) {
     if (error instanceof MaintenanceError) throw new CliError(error.message, error.advice);
+    if (error instanceof StoreDamagedError) {
+      throw new CliError(
+        error.message,
+        'start this server, which repairs itself while a majority is sound; or use the data of another server',
+      );
+    }
     if (error instanceof DataDirectoryError) throw new CliError(error.message);
     if (error instanceof StoreUnusableError) {
       throw new CliError(

@@ -11,8 +11,9 @@ import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
 import { listenForMetrics } from '../../daemon/metrics-listener.ts';
 import { FAILPOINT_VARIABLE, parseFailpoint } from '../../daemon/server/failpoint.ts';
 import { StartStoppedError } from '../../daemon/server/first-start.ts';
-import { isMember, isUnused, storedIdentity } from '../../daemon/server/identity.ts';
-import { clusterToJoin } from '../../daemon/server/join.ts';
+import { isMember, isUnused, lacksIdentity, storedIdentity } from '../../daemon/server/identity.ts';
+import { clusterToJoin, nameTakenError } from '../../daemon/server/join.ts';
+import { restoreIdentity } from '../../daemon/server/restore-identity.ts';
 import { serverKeys, warnOfContentKey } from '../../daemon/server/server-keys.ts';
 import type { ServerOptions } from '../../daemon/server/server-options.ts';
 import { ServerProcess } from '../../daemon/server/server-process.ts';
@@ -28,6 +29,8 @@ import { numbered } from '../../text/output.ts';
 import { formatPeers, type Peer } from '../../text/values.ts';
 import { type NamedValues, withFormerNames } from './former-names.ts';
 import { gatewayOptionsOf } from './gateway-options.ts';
+
+const NOT_ASKED = { clusterId: undefined, isNameTaken: false } as const;
 
 function required<T>(value: T | undefined, name: string): T {
   if (value !== undefined) return value;
@@ -68,7 +71,8 @@ export async function optionsOf(
   // server without metadata asks, even if its directory names the cluster.
   const asks =
     join !== undefined && (stored === undefined || (values.roles.includes('meta') && !isMember(data, found)));
-  const joined = asks ? await clusterToJoin(id, join, calls) : undefined;
+  const { clusterId: joined, isNameTaken } = asks ? await clusterToJoin(id, join, calls) : NOT_ASKED;
+  if (isNameTaken && values.rejoin !== true) throw nameTakenError(id);
   if (joined !== undefined && stored !== undefined && joined !== stored) {
     throw new CliError(
       `--join names servers of the cluster '${joined}', but this server belongs to '${stored}'`,
@@ -83,6 +87,8 @@ export async function optionsOf(
     advertise,
     data,
     peers,
+    rejoin: values.rejoin,
+    isNameTaken,
     contacts: join ?? peers.map((peer) => (peer === self ? advertise : peer.address)),
     clusterId: stored ?? joined ?? defaultClusterId(peers),
     replicas: values.replicas ?? REPLICAS_DEFAULT,
@@ -108,6 +114,16 @@ export async function optionsOf(
  */
 function defaultClusterId(peers: readonly Peer[]): string {
   return formatPeers(peers).split(',').sort().join(',');
+}
+
+/** Writes a damaged or missing ringfs.json again. Returns notes for the log. Throws CliError. */
+async function mendIdentity({ id, data, clusterId, join, peers = [] }: ServerValues): Promise<string[]> {
+  if (id === undefined || data === undefined || !lacksIdentity(data)) return [];
+  const clusterOf = async (): Promise<string> =>
+    join === undefined ? defaultClusterId(peers) : (await clusterToJoin(id, join)).clusterId;
+  return [
+    await restoreIdentity(data, async () => ({ serverId: id, clusterId: clusterId ?? (await clusterOf()) })),
+  ];
 }
 
 /** Runs the roles of one process until `stopSignal` resolves. Throws CliError. */
@@ -159,6 +175,7 @@ async function runRoles(
   const id = required(values.id, 'id');
   const keys = serverKeys(values, id);
   const acceptsPlain = values.tls !== 'require';
+  const notes = [...named.notes, ...(isServer ? await mendIdentity(values) : [])];
   const options = isServer
     ? {
         ...(await optionsOf(values, version)),
@@ -176,7 +193,7 @@ async function runRoles(
     format: values.logFormat,
     base: { server: id, pid: process.pid },
   });
-  for (const note of named.notes) logger.warn({}, note);
+  for (const note of notes) logger.warn({}, note);
   BLOCK_THREADS.configure(logger, values.blockThreads);
   const auditLogger = auditLoggerOf(values, id);
   keys?.watch(new SystemTimers(), logger);

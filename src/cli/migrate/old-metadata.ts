@@ -13,7 +13,7 @@ import { openRocksKv } from '../../io/rocksdb/rocks-kv.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
 import { DataDirectoryError } from '../../server/meta/raft/errors.ts';
 import { type LoadedLog, RaftLogStore } from '../../server/meta/raft/log-store.ts';
-import { PRIVATE_PREFIX } from '../../server/meta/raft/state-store.ts';
+import { PRIVATE_PREFIX } from '../../server/meta/raft/private-rows.ts';
 import { withoutChecksum } from './crc32c.ts';
 import { replay } from './replay.ts';
 import type { LogEnd } from './survey.ts';

@@ -20,10 +20,12 @@ export const LEVEL = {
   mirror: 4,
   /** After RingFS 0.2.0: the settings of a path pass to a restored directory. */
   safetyNets: 5,
+  /** RingFS 0.4.0: the configuration shuts out the former stores of a readmitted member. */
+  readmission: 6,
 } as const;
 
 /** The highest level that this program knows. */
-export const LEVEL_MAX: number = LEVEL.safetyNets;
+export const LEVEL_MAX: number = LEVEL.readmission;
 
 /**
  * The level is stored as the format version of the rows. So a release that knows nothing of levels

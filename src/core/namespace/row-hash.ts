@@ -83,6 +83,9 @@ export function rowHash(key: Uint8Array, value: Uint8Array): number {
   return (finished(laneB ^ low) & HIGH_BITS) * 2 ** 32 + low;
 }
 
+/** A written row, and the `hashChange` of its write. */
+export type RowHashChange = readonly [key: Uint8Array, change: number];
+
 /** Adds a change from `hashChange` to the hash of a state. */
 export function addHash(sum: number, change: number): number {
   return sum + change < HASH_LIMIT ? sum + change : sum + change - HASH_LIMIT;

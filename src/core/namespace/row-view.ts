@@ -11,7 +11,7 @@ import {
   type RowValue,
   writeOf,
 } from './row-entry.ts';
-import { addHash, hashChange, NO_ROWS_HASH } from './row-hash.ts';
+import { addHash, hashChange, NO_ROWS_HASH, type RowHashChange } from './row-hash.ts';
 import type { RowCodec, Rows, RowWrite } from './types.ts';
 import { RowNotLoaded } from './types.ts';
 
@@ -195,6 +195,11 @@ export class RowView implements Rows {
       sum = addHash(sum, hashChange(entry.stored, hashOf(entry)));
     }
     return sum;
+  }
+
+  /** The parts of `hashChange`, by key. */
+  hashChanges(): RowHashChange[] {
+    return this.#dirty.map((entry) => [entry.dirtyKey!, hashChange(entry.stored!, hashOf(entry))]);
   }
 
   /**

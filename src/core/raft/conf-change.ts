@@ -1,7 +1,8 @@
 import { assert } from '../../base/assert.ts';
 import { toBinary } from '../../base/bytes.ts';
 import type { ServerId } from '../../base/ids.ts';
-import type { RaftConfState } from '../../gen/ringfs/v1/raft.ts';
+import { LOG_INDEX_MAX } from '../../base/limits.ts';
+import type { RaftConfState, RaftMemberAddress } from '../../gen/ringfs/v1/raft.ts';
 
 /**
  * Membership changes (thesis, chapter 4). A change of one voter is simple, because the majorities
@@ -15,14 +16,17 @@ import type { RaftConfState } from '../../gen/ringfs/v1/raft.ts';
  * - `promote`: makes a learner a voter; refused for any other node.
  * - `remove`: removes a member.
  * - `join`: adds a learner that the leader promotes once it has caught up; refused for a voter.
+ * - `readmit`: records that a member has a new store, and keeps its role. It needs cluster level 6.
  */
-export type ConfChangeKind = 'add-voter' | 'add-learner' | 'promote' | 'remove' | 'join';
+export type ConfChangeKind = 'add-voter' | 'add-learner' | 'promote' | 'remove' | 'join' | 'readmit';
 
 export interface ConfChangeStep {
   readonly kind: ConfChangeKind;
   readonly id: ServerId;
   /** The address of the member, for the driver. Empty: unchanged. */
   readonly address: string;
+  /** Only with `readmit`: the index of this entry. */
+  readonly admittedAt?: number;
 }
 
 export interface ConfChange {
@@ -52,15 +56,17 @@ export const LEAVE_JOINT: ConfChange = { transition: 'auto', steps: [] };
 /*
  * Encoding: version (1), transition, number of steps. Then for each step: kind, length of the id,
  * id, length of the address, address. Each number is one byte. Transition and kind are positions in
- * the lists below.
+ * the lists below. A step `readmit` ends with the length and the decimal digits of `admittedAt`.
  */
 const VERSION = 1;
 const TRANSITIONS = ['auto', 'joint-auto-leave', 'joint-explicit'] as const;
-const KINDS = ['add-voter', 'add-learner', 'promote', 'remove', 'join'] as const;
+const KINDS = ['add-voter', 'add-learner', 'promote', 'remove', 'join', 'readmit'] as const;
 
 function isText(text: string, bytesMin: number): boolean {
   return text.length >= bytesMin && text.length <= 255 && /^[\x21-\x7e]*$/.test(text);
 }
+
+const isIndex = (digits: string): boolean => /^[1-9]\d*$/.test(digits) && Number(digits) <= LOG_INDEX_MAX;
 
 /**
  * Ids and addresses must be printable ASCII without blanks and have at most 255 bytes. There may be
@@ -81,6 +87,7 @@ export function encodeConfChange(change: ConfChange): Uint8Array {
     out.push(KINDS.indexOf(step.kind));
     putText(step.id);
     putText(step.address);
+    if (step.kind === 'readmit') putText(String(step.admittedAt));
   }
   return Uint8Array.from(out);
 }
@@ -103,8 +110,10 @@ export function decodeConfChange(data: Uint8Array): ConfChange | undefined {
     at += 1;
     const id = takeText();
     const address = takeText();
+    const digits = kind === 'readmit' ? takeText() : undefined;
     if (kind === undefined || at > data.length || !isText(id, 1) || !isText(address, 0)) return undefined;
-    steps.push({ kind, id: id as ServerId, address });
+    if (digits !== undefined && !isIndex(digits)) return undefined;
+    steps.push({ kind, id: id as ServerId, address, ...(digits && { admittedAt: Number(digits) }) });
   }
   return at === data.length ? { transition, steps } : undefined;
 }
@@ -121,7 +130,7 @@ export function changedConfState(conf: RaftConfState, change: ConfChange): RaftC
     voters: new Set(conf.voters),
     learners: new Set(conf.learners),
     promotable: new Set(conf.promotable),
-    addresses: new Map(conf.addresses.map(({ id, address }) => [id, address])),
+    addresses: new Map(conf.addresses.map((member) => [member.id, member])),
   };
   if (!applySteps(change.steps, members) || members.voters.size === 0) return undefined;
   const { voters, learners } = members;
@@ -132,8 +141,9 @@ export function changedConfState(conf: RaftConfState, change: ConfChange): RaftC
   // A voter of the outgoing half becomes a learner only when the joint configuration ends.
   const outgoing = new Set(conf.voters);
   const learnersNow = new Set([...learners].filter((id) => !outgoing.has(id)));
-  for (const { id, address } of conf.addresses) {
-    if (outgoing.has(id) && !members.addresses.has(id)) members.addresses.set(id, address);
+  for (const member of conf.addresses) {
+    if (outgoing.has(member.id) && !members.addresses.has(member.id))
+      members.addresses.set(member.id, member);
   }
   return {
     ...makeConfState({ ...members, learners: learnersNow }),
@@ -147,16 +157,22 @@ interface Members {
   readonly voters: Set<string>;
   readonly learners: Set<string>;
   readonly promotable: Set<string>;
-  readonly addresses: Map<string, string>;
+  readonly addresses: Map<string, RaftMemberAddress>;
 }
 
 /** Returns false for a change that is not allowed. */
 function applySteps(steps: readonly ConfChangeStep[], members: Members): boolean {
   const { voters, learners, promotable, addresses } = members;
   const seen = new Set<string>();
-  for (const { kind, id, address } of steps) {
+  for (const { kind, id, address, admittedAt } of steps) {
     if (seen.has(id)) return false;
     seen.add(id);
+    const before = addresses.get(id);
+    if (kind === 'readmit') {
+      if (!voters.has(id) && !learners.has(id)) return false;
+      addresses.set(id, { id, address: address || (before?.address ?? ''), admittedAt });
+      continue;
+    }
     if (kind === 'promote' && !learners.has(id)) return false;
     if (kind === 'join' && voters.has(id)) return false;
     voters.delete(id);
@@ -169,7 +185,7 @@ function applySteps(steps: readonly ConfChangeStep[], members: Members): boolean
     if (kind === 'add-voter' || kind === 'promote') voters.add(id);
     else learners.add(id);
     if (kind === 'join') promotable.add(id);
-    if (address !== '') addresses.set(id, address);
+    if (address !== '') addresses.set(id, { ...before, id, address });
   }
   return true;
 }
@@ -192,7 +208,7 @@ function makeConfState({ voters, learners, promotable, addresses }: Members): Ra
     ...NO_MEMBERS,
     voters: [...voters].sort(),
     learners: [...learners].sort(),
-    addresses: [...addresses.keys()].sort().map((id) => ({ id, address: addresses.get(id)! })),
+    addresses: [...addresses.keys()].sort().map((id) => addresses.get(id)!),
     promotable: [...promotable].sort(),
   };
 }

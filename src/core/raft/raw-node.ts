@@ -25,6 +25,7 @@ import {
   appendToOwnLog,
   flushAppends,
   hasAppends,
+  reportEmptied,
   reportSnapshot,
   reportUnreachable,
 } from './replication.ts';
@@ -134,6 +135,10 @@ export class RawNode implements RaftCore {
 
   reportSnapshot(id: ServerId, ok: boolean): void {
     reportSnapshot(this.#s, id, ok);
+  }
+
+  reportEmptied(id: ServerId): void {
+    reportEmptied(this.#s, id);
   }
 
   wantsSnapshot(meta: RaftSnapshotMeta): boolean {

@@ -194,6 +194,14 @@ export function reportUnreachable(s: RaftState, id: ServerId): void {
   if (s.role === 'leader' && peer !== undefined && peer.state === 'replicate') peer.becomeProbe();
 }
 
+export function reportEmptied(s: RaftState, id: ServerId): void {
+  const peer = s.tracker.get(id);
+  if (s.role !== 'leader' || peer === undefined) return;
+  // An expected loss is not counted in `lostMatch`.
+  peer.match = 0;
+  peer.startOver(s.log.lastIndex, s.rounds.latest);
+}
+
 /** The stream that a SNAPSHOT message asked for has ended. */
 export function reportSnapshot(s: RaftState, id: ServerId, ok: boolean): void {
   const peer = s.tracker.get(id);

@@ -87,6 +87,7 @@ export class RaftState {
     this.termCeiling = this.term + TERMS_PER_TICK_MAX;
     this.votedFor = initial.hardState.votedFor;
     this.persisted = initial.hardState;
+    this.voteFloor = initial.voteFloor ?? this.voteFloor;
     this.reads = new ReadRequests(config.random);
     this.electionTimeout = this.drawElectionTimeout();
     // The process before a restart may have answered a leader, and that leader counts on the lease.

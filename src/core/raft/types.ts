@@ -51,6 +51,8 @@ export interface RaftInitialState {
   readonly applied: number;
   /** Configuration as of `applied`. */
   readonly confState: RaftConfState;
+  /** A committed entry. The replica votes only for logs that reach it; see lost-entries.ts. */
+  readonly voteFloor?: { readonly index: number; readonly term: number } | undefined;
 }
 
 export interface ReadState {
@@ -161,6 +163,8 @@ export interface RaftCore {
   transferLeadership(to: ServerId): void;
   reportUnreachable(id: ServerId): void;
   reportSnapshot(id: ServerId, ok: boolean): void;
+  /** The member begins again with an empty log, so its acknowledgements count no longer. */
+  reportEmptied(id: ServerId): void;
   /**
    * Whether restoreSnapshot(meta) would return true. To be asked before the state machine is
    * replaced. No message may be stepped in between.

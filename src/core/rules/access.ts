@@ -39,6 +39,8 @@ export type BlockCase = BlockBody['$case'];
 export type AdminCase =
   | 'status'
   | 'bootstrap'
+  | 'readmit'
+  | 'checkReplica'
   | 'raft'
   | 'listBlockNodes'
   | 'changeBlockNodes'
@@ -124,6 +126,8 @@ export const BLOCK_ACCESS: Table<BlockCase> = {
 export const ADMIN_ACCESS: Table<AdminCase> = {
   status: ALL,
   bootstrap: SERVERS,
+  readmit: SERVERS,
+  checkReplica: ADMINS,
   raft: SERVERS,
   listBlockNodes: OPERATION,
   changeBlockNodes: ADMINS,

@@ -2,13 +2,15 @@ import type {
   BlockNodesRequest,
   BootstrapRequest,
   ChangeMembersRequest,
+  CheckReplicaRequest,
   ClientsRequest,
   GarbageRequest,
+  ReadmitRequest,
   SessionsRequest,
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
-import { address, nodeId, nothing, serverId } from './fields.ts';
+import { address, addressOrNone, clusterId, logIndex, nodeId, nothing, serverId } from './fields.ts';
 import { PATH_LENGTH_MAX } from './limits.ts';
 import { enumOf, free, judgedLater, message, oneOf, optional, type Rule, textUpTo } from './rule.ts';
 
@@ -41,6 +43,15 @@ export const changeMembersRequest: Rule<ChangeMembersRequest> = message({
     }),
   ),
 });
+
+export const readmitRequest: Rule<ReadmitRequest> = message({
+  id: serverId,
+  clusterId,
+  address: addressOrNone,
+  newDisk: free,
+});
+
+export const checkReplicaRequest: Rule<CheckReplicaRequest> = message({ index: logIndex });
 
 const nodeChange: Rule<BlockNodesRequest['change']> = optional(
   message({ id: nodeId, mode: enumOf(BlockNodeMode), force: free }),

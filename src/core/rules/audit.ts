@@ -21,6 +21,7 @@ export type AuditAction =
   | 'member.promote'
   | 'member.remove'
   | 'member.lead'
+  | 'member.readmit'
   | 'node.register'
   | 'node.add'
   | 'node.drain'

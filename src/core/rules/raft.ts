@@ -36,7 +36,10 @@ const confState: Rule<RaftConfState> = message({
   learnersNext: members,
   autoLeave: free,
   // A member with an unusable address does not answer. That is no reason to refuse the others.
-  addresses: listOf(message({ id: serverId, address: judgedLater }), RAFT_MEMBERS_MAX),
+  addresses: listOf(
+    message({ id: serverId, address: judgedLater, admittedAt: optional(logIndex) }),
+    RAFT_MEMBERS_MAX,
+  ),
   promotable: members,
 });
 
@@ -67,6 +70,7 @@ export const raftMessage: Rule<RaftMessage> = message({
   stateHash: optional(message({ index: logIndex, hash: free })),
   force: free,
   mayBlock: free,
+  admittedAt: optional(logIndex),
   silence: optional(
     message({
       sessions: listOf(message({ session: logIndex, silentMs: free }), SESSIONS_SILENT_REPORTED_MAX),
@@ -80,6 +84,7 @@ export const raftMessage: Rule<RaftMessage> = message({
       epoch: optional(historyId),
       epochIndex: free,
       loadedIndex: free,
+      admittedThrough: free,
     }),
   ),
 });

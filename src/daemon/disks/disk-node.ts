@@ -2,7 +2,7 @@ import { isServerId } from '../../base/address.ts';
 import type { OwnDisk } from '../../ports/own-disk.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { reportToParent } from '../local-cluster/ringfs-child.ts';
-import { storedIdentity } from '../server/identity.ts';
+import { lacksIdentity, storedIdentity } from '../server/identity.ts';
 import { ONLY_GATEWAY, type ServerValues } from '../server/server-settings.ts';
 import { type DiskMarker, dataOnDisk } from './disk-marker.ts';
 
@@ -40,7 +40,7 @@ export function diskValues(
 ): ServerValues {
   const data = dataOnDisk(disk);
   // A disk keeps its node when it moves to another machine.
-  const id = storedIdentity(data)?.serverId ?? `${values.id}-${name}`;
+  const id = (lacksIdentity(data) ? undefined : storedIdentity(data)?.serverId) ?? `${values.id}-${name}`;
   if (!isServerId(id)) {
     throw new CliError(`${id} is too long for the name of a node`, 'choose a shorter --id');
   }

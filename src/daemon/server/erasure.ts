@@ -22,7 +22,7 @@ export const isErasure = ({ dryRun, eraseGarbage, eraseFilesUpTo }: GarbageReque
 /** The part of one server in an erasure. A failure is an answer. */
 export async function eraseStep(parts: Parts, { eraseFilesUpTo }: GarbageRequest): Promise<GarbageReply> {
   try {
-    if (!parts.isRunning) throw new Error('the server is starting or stopping');
+    if (!parts.isRunning) throw new Error('the server is starting, stopping, or repairing its metadata');
     if (eraseFilesUpTo === undefined) return { erasedGarbage: await parts.meta?.server.eraseGarbage() };
     await eraseFiles(parts, eraseFilesUpTo);
     return { erasedFiles: true };

@@ -1,6 +1,8 @@
+import path from 'node:path';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import type { BootstrapReply, BootstrapRequest } from '../../gen/ringfs/v1/admin.ts';
 import { askBootstrap } from '../../io/grpc/admin-client.ts';
+import { FolderRenewal } from '../../io/rocksdb/store-renewal.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../server/meta/bootstrap.ts';
@@ -10,8 +12,10 @@ import {
   claimDataDirectory,
   createInstance,
   holdsMetadata,
+  lacksIdentity,
   recordInitialMembers,
   type StoredIdentity,
+  storedIdentity,
 } from './identity.ts';
 
 /** The flag that names other servers: --peers or --join. */
@@ -25,39 +29,45 @@ interface InstanceState {
    * instance. It must not vote before it knows that no earlier instance has.
    */
   readonly initialMembers: InitialMembers | undefined;
+  /** It was a member, and needs a readmission. */
+  readonly hasLostMetadata?: boolean;
 }
 
 /** Reads the state of an instance. Throws CliError if it is a member without its metadata. */
-function instanceStateOf(dir: string, claimed: StoredIdentity, origin: Origin): InstanceState {
+function instanceStateOf(
+  dir: string,
+  claimed: StoredIdentity,
+  origin: Origin,
+  rejoin: boolean,
+): InstanceState {
   const { initialMembers, clusterId, serverId } = claimed;
   if (initialMembers !== undefined) {
     if (holdsMetadata(dir)) return { claimed, initialMembers };
-    // With --join, clusterToJoin() has checked that this server is no member any more.
+    // With --join, clusterToJoin() has checked that this server is no member any more, or may rejoin.
     if (origin === 'join') return { claimed: createInstance(dir, claimed), initialMembers: undefined };
+    if (rejoin) return { claimed, initialMembers: undefined, hasLostMetadata: true };
     throw new CliError(
       `${dir} has lost its metadata: server ${serverId} is a member of the cluster '${clusterId}', and has forgotten its votes`,
-      `restore ${dir}/meta; if there is no copy, ${replaceHint(serverId)}`,
+      `mount the disk of ${dir}/meta; if that is lost, ${REJOIN_HINT}`,
     );
   }
   // The metadata may exist already. But a server votes only after its initial members are recorded.
   return { claimed, initialMembers: undefined };
 }
 
-const replaceHint = (serverId: string): string =>
-  `remove the server (ringfs cluster remove ${serverId} --servers HOST:PORT), start it under a new id ` +
-  'with --join HOST:PORT instead of --peers, and add it (ringfs cluster add ID=HOST:PORT)';
+const REJOIN_HINT = 'start it with --rejoin, and it fetches the metadata from the other servers';
 
 /** The error for an operator. */
 export function refusal(serverId: string, clusterId: string, error: BootstrapRefusedError): CliError {
   if (error.clusterId !== clusterId) {
     return new CliError(
       `${error.peer} (${error.address}) is a server of the cluster '${error.clusterId}', not of '${clusterId}', and this data directory is empty`,
-      `correct --peers or --cluster-id; if this server has lost its data as a member of that cluster, ${replaceHint(serverId)}`,
+      `correct --peers or --cluster-id; if this server has lost its data as a member of that cluster, start it with that --cluster-id and --rejoin`,
     );
   }
   return new CliError(
     `the cluster exists already (says ${error.peer} at ${error.address}) and does not know this empty data directory: ${serverId} may have voted before, and would vote again`,
-    `start the server with its own data; if that is lost, ${replaceHint(serverId)}`,
+    `start the server with its own data; if that is lost, ${REJOIN_HINT}`,
   );
 }
 
@@ -74,6 +84,10 @@ export interface FirstStartOptions {
   readonly peers: readonly Peer[];
   /** This server has the role `meta`. */
   readonly meta: boolean;
+  /** An empty directory is a new disk, if the cluster has a member of this name. */
+  readonly rejoin?: boolean | undefined;
+  /** With --join: the cluster has such a member. */
+  readonly isNameTaken?: boolean | undefined;
 }
 
 /** Decides at the start of a server whether it may take part in Raft. */
@@ -91,7 +105,7 @@ export class FirstStart {
     const { data, id, clusterId, peers, meta } = options;
     const claimed = claimDataDirectory(data, { clusterId, serverId: id });
     this.#instance = meta
-      ? instanceStateOf(data, claimed, peers.length === 0 ? 'join' : 'peers')
+      ? instanceStateOf(data, claimed, peers.length === 0 ? 'join' : 'peers', options.rejoin === true)
       : { claimed, initialMembers: undefined };
   }
 
@@ -109,17 +123,40 @@ export class FirstStart {
     const { id, clusterId, peers, meta } = this.#options;
     const { initialMembers, claimed } = this.#instance;
     if (initialMembers !== undefined) return initialMembers;
-    if (!meta || peers.length === 0) return {};
+    if (!meta) return {};
+    if (this.#instance.hasLostMetadata === true) return await this.#rejoin();
+    if (peers.length === 0) return this.#options.isNameTaken === true ? await this.#rejoin() : {};
     const options = { id, instanceId: claimed.instanceId, clusterId, peers };
     this.#bootstrap = new Bootstrap({ ask: askBootstrap, ...this.#components }, options);
     await listen();
     try {
       return await this.#bootstrap.decided(this.#abort.signal);
     } catch (error) {
-      throw error instanceof BootstrapRefusedError ? refusal(id, clusterId, error) : error;
+      if (!(error instanceof BootstrapRefusedError)) throw error;
+      if (this.#options.rejoin === true && error.clusterId === clusterId) return await this.#rejoin();
+      throw refusal(id, clusterId, error);
     } finally {
       this.#bootstrap = undefined;
     }
+  }
+
+  /** The mark comes first: no replica starts in this directory before the leader readmits it. */
+  async #rejoin(): Promise<InitialMembers> {
+    await new FolderRenewal(path.join(this.#options.data, 'meta')).begin('lost');
+    this.record({});
+    return {};
+  }
+
+  /**
+   * Throws CliError if another disk is at the data directory now, or none. That must not pass for
+   * damage, which would be repaired.
+   */
+  checkDirectory(): void {
+    const { data } = this.#options;
+    const isSame =
+      lacksIdentity(data) || storedIdentity(data)?.instanceId === this.#instance.claimed.instanceId;
+    if (isSame && (!this.restarts || holdsMetadata(data))) return;
+    throw new CliError(`${data} has not the data that this server was started with`);
   }
 
   /**

@@ -7,6 +7,7 @@ import { crc32 } from '../../content/checksum.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { syncDirectorySync } from '../../io/os/sync-directory.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
+import { RENEWAL_FILE } from '../../io/rocksdb/store-renewal.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { refuseVersion } from '../../text/versions.ts';
 import { IDENTITY_FILE, migrationRefusal } from '../old-release.ts';
@@ -23,6 +24,7 @@ const INSTANCE_BYTES = 16;
 const PRIVATE_MODE = 0o700;
 /** Folders of the roles. */
 const CONTENTS = ['meta', 'block'];
+const METADATA_NAMES = ['log', 'wal', 'CURRENT', RENEWAL_FILE];
 
 export interface Identity {
   readonly clusterId: string;
@@ -39,6 +41,9 @@ export interface StoredIdentity extends Identity {
   readonly initialMembers: InitialMembers | undefined;
 }
 
+/** The file is damaged. */
+class UnknownOwnerError extends CliError {}
+
 const schema = z.strictObject({
   format: z.literal(FORMAT),
   clusterId: z.string(),
@@ -54,8 +59,23 @@ export function storedIdentity(dir: string): StoredIdentity | undefined {
   return existsSync(file) ? read(file) : undefined;
 }
 
+/** A part of the metadata suffices. A disk that is not mounted shows none. */
 export function holdsMetadata(data: string): boolean {
-  return existsSync(path.join(data, 'meta', 'log'));
+  return METADATA_NAMES.some((name) => existsSync(path.join(data, 'meta', name)));
+}
+
+/** Whether `data` has the data of a server, and its ringfs.json is damaged or missing. */
+export function lacksIdentity(data: string): boolean {
+  if (migrationRefusal(data) !== undefined) return false;
+  try {
+    return (
+      storedIdentity(data) === undefined &&
+      (holdsMetadata(data) || existsSync(path.join(data, 'block', 'pin.json')))
+    );
+  } catch (error) {
+    if (error instanceof UnknownOwnerError) return true;
+    throw error;
+  }
 }
 
 /** This server has taken part in Raft and still has its metadata. */
@@ -78,7 +98,7 @@ export function claimDataDirectory(dir: string, { clusterId, serverId }: Identit
     if (CONTENTS.some((name) => holds(dir, name))) {
       throw new CliError(
         `${dir} has the data of a server, but ${file} is missing, so its owner is unknown`,
-        'restore the file from a backup; only a new server may use another --data directory',
+        'restore the file; or use an empty --data directory, with --rejoin if this server is a member',
       );
     }
     return createInstance(dir, { clusterId, serverId });
@@ -155,6 +175,13 @@ export function checksumOf(content: object): string {
   return crc32(text).toString(16).padStart(8, '0');
 }
 
+/** The checksum is that of the present format, so the number is no later one. */
+function hasDamagedFormat(raw: unknown): boolean {
+  if (typeof raw !== 'object' || raw === null) return false;
+  const { checksum, ...content } = raw as Record<string, unknown>;
+  return !('format' in content) || checksum === checksumOf({ ...content, format: FORMAT });
+}
+
 function read(file: string): StoredIdentity {
   const unmigrated = migrationRefusal(path.dirname(file));
   if (unmigrated !== undefined) throw unmigrated;
@@ -166,16 +193,16 @@ function read(file: string): StoredIdentity {
   }
   try {
     const raw: unknown = JSON.parse(text);
-    refuseVersion(file, raw, VERSIONS);
+    if (!hasDamagedFormat(raw)) refuseVersion(file, raw, VERSIONS);
     const { checksum, ...content } = schema.parse(raw);
     if (checksum !== checksumOf(content)) throw new Error('its checksum is wrong');
     const { clusterId, serverId, instanceId, initialMembers } = content;
     return { clusterId, serverId, instanceId, initialMembers };
   } catch (error) {
     if (error instanceof CliError) throw error;
-    throw new CliError(
+    throw new UnknownOwnerError(
       `${file} is damaged: ${(error as Error).message}`,
-      'restore it from a backup; do not start this server with an empty --data directory, because it would forget its votes',
+      'start this server with its usual settings, and it writes the file again',
     );
   }
 }

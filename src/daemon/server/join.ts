@@ -2,16 +2,18 @@ import { askServers, leaderAmong, membersKnownTo, type StatusCalls } from '../..
 import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import { CliError } from '../../text/cli-error.ts';
 
-/**
- * Asks `contacts` for the id of the cluster that a new server joins. Throws CliError if none
- * answers, or if `id` is a member already. Such a member has lost its data and forgotten its votes,
- * and the cluster could lose acknowledged changes.
- */
+export interface ClusterToJoin {
+  readonly clusterId: string;
+  /** The cluster has a member of this name, which has lost its data and forgotten its votes. */
+  readonly isNameTaken: boolean;
+}
+
+/** Asks `contacts` about the cluster that a new server joins. Throws CliError if none answers. */
 export async function clusterToJoin(
   id: string,
   contacts: readonly string[],
   calls?: StatusCalls,
-): Promise<string> {
+): Promise<ClusterToJoin> {
   const { statuses, failures } = await askServers(contacts, calls);
   const first = statuses[0];
   if (first === undefined) {
@@ -27,17 +29,17 @@ export async function clusterToJoin(
       'name servers of one cluster',
     );
   }
-  if (statuses.some((status) => status.raft?.voters.includes(id) === true)) throw taken(id);
-  if (statuses.some((status) => status.raft?.learners.includes(id) === true)) {
-    await refuseUsedLearner(id, statuses, calls);
-  }
-  return first.clusterId;
+  const isNameTaken =
+    statuses.some((status) => status.raft?.voters.includes(id) === true) ||
+    (statuses.some((status) => status.raft?.learners.includes(id) === true) &&
+      (await isUsedLearner(id, statuses, calls)));
+  return { clusterId: first.clusterId, isNameTaken };
 }
 
-function taken(id: string): CliError {
+export function nameTakenError(id: string): CliError {
   return new CliError(
     `the cluster has a member ${id} already, but this data directory is empty`,
-    `start the server with its own data; if that is lost, run ringfs cluster remove ${id}, then start it again`,
+    `start the server with its own data; if that is lost, start it with --rejoin, and it fetches the metadata from the other servers`,
   );
 }
 
@@ -45,11 +47,11 @@ function taken(id: string): CliError {
  * A learner may be added before its first start. But if it has stored entries before, the leader
  * would never send those again.
  */
-async function refuseUsedLearner(
+async function isUsedLearner(
   id: string,
   statuses: readonly ServerStatus[],
   calls?: StatusCalls,
-): Promise<void> {
+): Promise<boolean> {
   const leader =
     leaderAmong(statuses) ?? leaderAmong((await askServers(membersKnownTo(statuses), calls)).statuses);
   const progress = leader?.raft?.peers.find((peer) => peer.id === id);
@@ -59,5 +61,5 @@ async function refuseUsedLearner(
       'start it again once the cluster has a leader, see: ringfs cluster list',
     );
   }
-  if (progress.matchIndex > 0) throw taken(id);
+  return progress.matchIndex > 0;
 }

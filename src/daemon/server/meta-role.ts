@@ -16,6 +16,7 @@ import { MetaServer } from '../../server/meta/meta-server.ts';
 import { logLimitsOf } from '../../server/meta/raft/compactor.ts';
 import type { Failpoint } from '../../server/meta/raft/failpoint.ts';
 import { RaftReplica } from '../../server/meta/raft/raft-replica.ts';
+import type { RaftReplicaComponents } from '../../server/meta/raft/replica-parts.ts';
 import type { Retention } from '../../server/meta/retention.ts';
 import { asksBy, deletesBy, listsBy, packsClient } from './copies-by-rpc.ts';
 import { failpointOf } from './failpoint.ts';
@@ -56,7 +57,14 @@ export class MetaRole {
    * Opens the stores. Raft starts with start(). Throws the stores' errors for a damaged directory.
    */
   static async open(
-    { timers, random, logger, audit, health, fail }: RoleComponents,
+    {
+      timers,
+      random,
+      logger,
+      audit,
+      health,
+      onFailed,
+    }: RoleComponents & Required<Pick<RaftReplicaComponents, 'onFailed'>>,
     options: ServerOptions,
     firstStart: FirstStart,
     initialMembers: InitialMembers,
@@ -79,7 +87,7 @@ export class MetaRole {
         transport,
         storage,
         nextTurn: () => new Promise((resolve) => setImmediate(resolve)),
-        onFailed: (reason) => fail(`the metadata replica ${reason}`),
+        onFailed,
         ...(!firstStart.restarts && { beforeTakingPart: () => firstStart.record(initialMembers) }),
         ...failpoint(options, logger, () => replica?.isLeader() === true),
       },
@@ -158,9 +166,12 @@ export class MetaRole {
   }
 
   async close(): Promise<void> {
-    await this.retention.stop();
-    await this.replica.stop();
-    await this.#parts.transport.close();
+    this.quiesce();
+    try {
+      await this.retention.stop().finally(() => this.replica.stop());
+    } finally {
+      await this.#parts.transport.close();
+    }
   }
 }
 

@@ -16,6 +16,10 @@ export interface ServerOptions {
    * Initial meta servers of a new cluster, this one included if it has the role. Empty with --join.
    */
   readonly peers: readonly Peer[];
+  /** An empty data directory is a new disk of this member. */
+  readonly rejoin?: boolean | undefined;
+  /** With --join and --rejoin: the cluster has a member of this name, whose data is not here. */
+  readonly isNameTaken?: boolean | undefined;
   /** Known servers of the cluster. */
   readonly contacts: readonly string[];
   readonly clusterId: string;

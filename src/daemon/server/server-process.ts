@@ -33,18 +33,20 @@ import { HealthMonitor } from '../../server/health/health-monitor.ts';
 import { OwnHealth } from '../../server/health/own-health.ts';
 import { changeMembers } from '../../server/meta/change-members.ts';
 import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../server/meta/limits.ts';
+import { answerReadmit } from '../../server/meta/repair/readmit.ts';
 import { watchedReplica } from '../../server/meta/watched-replica.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { BlockRole } from './block-role.ts';
 import { eraseStep, isErasure } from './erasure.ts';
 import { FirstStart } from './first-start.ts';
-import { MetaRole } from './meta-role.ts';
+import type { MetaRole } from './meta-role.ts';
 import { refuseClone } from './refuse-clone.ts';
 import type { RoleComponents } from './role-components.ts';
 import { ServerDisks } from './server-disks.ts';
 import { keyProblem, noteKeys } from './server-keys.ts';
 import { serverMetrics } from './server-metrics.ts';
 import type { ServerOptions } from './server-options.ts';
+import { SupervisedMeta } from './supervised-meta.ts';
 
 /** The event loop's delay is the lateness of a timer with the interval of Raft's heartbeats. */
 const LOOP_PROBE_MS = RAFT_HEARTBEAT_TICKS * RAFT_TICK_MS;
@@ -72,7 +74,7 @@ export class ServerProcess implements MetricsSource {
   readonly #startedMs: number;
   #firstStart: FirstStart | undefined;
   #listening = false;
-  #meta: MetaRole | undefined;
+  #supervised: SupervisedMeta | undefined;
   #block: BlockRole | undefined;
   #state: 'starting' | 'running' | 'stopping' = 'starting';
   /** Resolves with a reason if the process can do nothing useful any more and should end. */
@@ -108,15 +110,20 @@ export class ServerProcess implements MetricsSource {
     this.#startedMs = this.#timers.nowMs();
   }
 
+  /** Undefined while this server has no sound replica. */
+  get #meta(): MetaRole | undefined {
+    return this.#supervised?.supervisor.run;
+  }
+
   /**
    * Recovers from disk and serves. Throws CliError, StartStoppedError, and the stores' errors for a
    * damaged directory.
    */
   async start(): Promise<void> {
-    const { id, clusterId, data, peers, roles } = this.#options;
+    const { id, clusterId, data, peers, roles, rejoin, isNameTaken } = this.#options;
     const firstStart = new FirstStart(
       { timers: this.#timers, logger: this.#logger },
-      { id, clusterId, data, peers, meta: roles.includes('meta') },
+      { id, clusterId, data, peers, meta: roles.includes('meta'), rejoin, isNameTaken },
     );
     this.#firstStart = firstStart;
     this.#eventLoop.enable();
@@ -124,11 +131,11 @@ export class ServerProcess implements MetricsSource {
     const initialMembers = await firstStart.initialMembers(() => this.#listen());
     await this.#openRoles(firstStart, initialMembers);
     await refuseClone(this.#options);
-    if (this.#meta !== undefined && isEnabled('lock-code') && !lockCode()) {
+    if (this.#supervised !== undefined && isEnabled('lock-code') && !lockCode()) {
       this.#logger.info({}, 'the program is not locked in memory; that needs a memlock limit of 256 MiB');
     }
     await this.#listen();
-    await this.#meta?.start();
+    await this.#supervised?.supervisor.start();
     this.#block?.start();
     this.#monitor.start();
     this.#state = 'running';
@@ -164,12 +171,12 @@ export class ServerProcess implements MetricsSource {
       fail: (reason) => this.#fail(reason),
     };
     if (roles.includes('meta')) {
-      this.#meta = await MetaRole.open(components, this.#options, firstStart, initialMembers);
+      this.#supervised = new SupervisedMeta(components, this.#options, firstStart, initialMembers);
     }
     if (roles.includes('block')) this.#block = await BlockRole.open(components, this.#options);
-    if (this.#meta !== undefined) {
-      this.#grpc.addMeta(this.#meta.server.accept);
-      this.#grpc.addRaft(this.#meta.replica);
+    if (this.#supervised !== undefined) {
+      this.#grpc.addMeta(this.#supervised.accept);
+      this.#grpc.addRaft(this.#supervised);
     }
     const block = this.#block;
     if (block === undefined) return;
@@ -212,6 +219,11 @@ export class ServerProcess implements MetricsSource {
         if (this.#meta !== undefined) return await changeMembers(this.#meta.replica, request);
         return { result: { $case: 'refused', value: this.#withoutMetadata() } };
       },
+      readmit: (request) => answerReadmit(this.#options, this.#meta?.replica, request),
+      checkReplica: async ({ index }) => {
+        if (this.#supervised === undefined) throw new Error(this.#withoutMetadata());
+        return await this.#supervised.check(index);
+      },
       upgrade: async (request) => {
         if (this.#meta !== undefined) return await this.#meta.server.upgrade(request);
         return { result: { $case: 'refused', value: this.#withoutMetadata() } };
@@ -222,7 +234,8 @@ export class ServerProcess implements MetricsSource {
       },
       garbage: (request) => {
         if (!isErasure(request)) return this.#garbage(request);
-        const isRunning = this.#state === 'running';
+        const isRunning =
+          this.#state === 'running' && (this.#supervised === undefined || this.#meta !== undefined);
         return eraseStep({ meta: this.#meta, block: this.#block, timers: this.#timers, isRunning }, request);
       },
       manageBlockNodes: async (request) => {
@@ -244,7 +257,7 @@ export class ServerProcess implements MetricsSource {
 
   #withoutMetadata(): string {
     const { id, roles } = this.#options;
-    if (roles.includes('meta')) return `${id} has not started yet`;
+    if (roles.includes('meta')) return `${id} has not started yet, or is repairing its metadata`;
     return `${id} has no metadata; ask a server with the role meta`;
   }
 
@@ -288,6 +301,7 @@ export class ServerProcess implements MetricsSource {
       choices: this.#choices(),
       suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,
+      metadataRepair: this.#supervised?.supervisor.report.status(),
       ownHealth: this.#ownHealth.report(),
       findings: this.#monitor.findings(),
       cluster: await this.#stamp(),
@@ -385,6 +399,8 @@ export class ServerProcess implements MetricsSource {
     // A failed disk is the cause of the other problems.
     const { problem: ofDisk } = this.#disks;
     if (ofDisk !== undefined) return { status: 'degraded', detail: ofDisk };
+    const ofRepair = this.#supervised?.supervisor.problem();
+    if (ofRepair !== undefined) return { status: 'degraded', detail: ofRepair };
     const meta = this.#meta?.replica.health();
     if (meta !== undefined && meta.status !== 'ok') return meta;
     const problem = block === undefined ? undefined : this.#block?.problem(block);
@@ -407,7 +423,7 @@ export class ServerProcess implements MetricsSource {
     this.#block?.quiesce();
     this.#meta?.quiesce();
     await this.#block?.stop();
-    await this.#meta?.close();
+    await this.#supervised?.supervisor.stop();
     await this.#block?.close();
     await this.#disks.stop();
     this.#grpc.close();

@@ -93,6 +93,11 @@ export const SERVER_SETTINGS = {
     'servers of an existing cluster, instead of --peers; a meta server then needs: ringfs cluster add',
     parseAddresses,
   ),
+  rejoin: setting(
+    '--rejoin [yes|no]',
+    'if the data directory is empty and the cluster knows this --id, take it for a new disk, and fetch the metadata from the other servers',
+    parseSwitch,
+  ),
   clusterId: setting(
     '--cluster-id <name>',
     'identity of the cluster (default: as in the data directory; for a new cluster, made from --peers)',

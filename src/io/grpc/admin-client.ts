@@ -6,11 +6,15 @@ import {
   BootstrapRequest,
   ChangeMembersReply,
   ChangeMembersRequest,
+  CheckReplicaReply,
+  CheckReplicaRequest,
   ClientsReply,
   ClientsRequest,
   DumpRequest,
   GarbageReply,
   GarbageRequest,
+  ReadmitReply,
+  ReadmitRequest,
   ServerStatus,
   SessionsReply,
   SessionsRequest,
@@ -65,6 +69,30 @@ export function requestMemberChange(
     requestCodec: ChangeMembersRequest,
     replyCodec: ChangeMembersReply,
     request: { change },
+  });
+}
+
+/** Rejects if the server does not answer within `timeoutMs`. */
+export function askReadmission(
+  address: string,
+  request: ReadmitRequest,
+  timeoutMs: number,
+): Promise<ReadmitReply> {
+  return call(address, timeoutMs, {
+    method: AdminService.readmit,
+    requestCodec: ReadmitRequest,
+    replyCodec: ReadmitReply,
+    request,
+  });
+}
+
+/** Rejects if the server does not answer within `timeoutMs`. */
+export function checkReplica(address: string, index: number, timeoutMs: number): Promise<CheckReplicaReply> {
+  return call(address, timeoutMs, {
+    method: AdminService.checkReplica,
+    requestCodec: CheckReplicaRequest,
+    replyCodec: CheckReplicaReply,
+    request: { index },
   });
 }
 

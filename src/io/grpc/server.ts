@@ -5,8 +5,10 @@ import {
   blockNodesRequest,
   bootstrapRequest,
   changeMembersRequest,
+  checkReplicaRequest,
   clientsRequest,
   garbageRequest,
+  readmitRequest,
   sessionsRequest,
   statusRequest,
   upgradeRequest,
@@ -20,11 +22,15 @@ import type {
   BootstrapRequest,
   ChangeMembersReply,
   ChangeMembersRequest,
+  CheckReplicaReply,
+  CheckReplicaRequest,
   ClientsReply,
   ClientsRequest,
   DumpRequest,
   GarbageReply,
   GarbageRequest,
+  ReadmitReply,
+  ReadmitRequest,
   ServerStatus,
   SessionsReply,
   SessionsRequest,
@@ -65,6 +71,8 @@ export class ListenError extends Error {
 export interface AdminHandlers {
   status(): Promise<ServerStatus>;
   changeMembers(request: ChangeMembersRequest): Promise<ChangeMembersReply>;
+  readmit(request: ReadmitRequest): Promise<ReadmitReply>;
+  checkReplica(request: CheckReplicaRequest): Promise<CheckReplicaReply>;
   upgrade(request: UpgradeRequest): Promise<UpgradeReply>;
   /** The caller gets the message of a rejection. */
   dump(): Promise<AsyncIterableIterator<SnapshotPart>>;
@@ -171,6 +179,24 @@ export class GrpcServer {
         changeMembersRequest,
         audited(audit, memberDeed, handlers.changeMembers),
       ),
+      readmit: unary(admit, 'readmit', readmitRequest, async (request, peer) => {
+        const { id, address, newDisk } = request;
+        if (peer.who !== undefined && peer.who.name !== id)
+          throw new Error(`server ${peer.who.name} may not speak for ${id}`);
+        const deed = {
+          action: 'member.readmit' as const,
+          target: id,
+          details: { address, newDisk },
+          ...peer,
+        };
+        return await noted(
+          audit,
+          deed,
+          () => handlers.readmit(request),
+          ({ result }) => (result?.$case === 'admitted' ? { outcome: 'done' } : undefined),
+        );
+      }),
+      checkReplica: unary(admit, 'checkReplica', checkReplicaRequest, handlers.checkReplica),
       upgrade: unary(admit, 'upgrade', upgradeRequest, audited(audit, upgradeDeed, handlers.upgrade)),
       dump: (call: ServerWritableStream<DumpRequest, SnapshotPart>) => {
         const { refused, principal } = admit(call, 'dump');

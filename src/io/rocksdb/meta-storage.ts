@@ -4,7 +4,7 @@ import { dirname, join } from 'node:path';
 import { assert } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { type DiskUse, diskBudget, roomBytes } from '../../core/space/budget.ts';
-import type { KvDamagedError, KvStore } from '../../ports/kv-store.ts';
+import { KvDamagedError, type KvStore } from '../../ports/kv-store.ts';
 import type { LogKv, MetaStorage, ScratchFile } from '../../ports/meta-storage.ts';
 import { fileError, fileSystemSpace, folderBytes } from '../os/disk-usage.ts';
 import { openScratchFile } from '../os/scratch-file.ts';
@@ -13,6 +13,7 @@ import { LogFolder } from '../wal/log-folder.ts';
 import { MovableLog } from './movable-log.ts';
 import { Reclaimer } from './reclaimer.ts';
 import { openRocksKv, type RocksKvOptions, type RocksStore } from './rocks-kv.ts';
+import { SET_ASIDE_FOLDER } from './store-renewal.ts';
 
 /** With more room than this, the files are not counted. A large state has thousands. */
 const COUNTED_BELOW_BYTES = 2 ** 30;
@@ -62,6 +63,7 @@ class RocksMetaStorage implements MetaStorage {
   readonly #writeBufferBytes: number;
   /** By the name of the folder. */
   readonly #open = new Map<string, OpenStore>();
+  #hasDroppedSetAside = false;
 
   constructor(directory: string, options: MetaStorageOptions, writeBufferBytes: number) {
     this.#writeBufferBytes = writeBufferBytes;
@@ -118,11 +120,18 @@ class RocksMetaStorage implements MetaStorage {
   }
 
   async reclaim(urgent: boolean): Promise<void> {
+    if (urgent && !this.#hasDroppedSetAside) await this.#dropSetAside();
     const freeBytes = async (): Promise<number> => (await fileSystemSpace(this.location)).availableBytes;
     await Promise.all([...this.#open.values()].map(({ reclaimer }) => reclaimer.consider(urgent, freeBytes)));
   }
 
+  #dropSetAside(): Promise<void> {
+    this.#hasDroppedSetAside = true;
+    return this.#files(() => rm(join(this.location, SET_ASIDE_FOLDER), { recursive: true, force: true }));
+  }
+
   async erase(): Promise<void> {
+    await this.#dropSetAside();
     for (const { store } of [...this.#open.values()]) {
       if (store.sizes().bytes > (await fileSystemSpace(this.location)).availableBytes) {
         throw new FsError('ENOSPC', 'the disk has no room for a second copy of the metadata');
@@ -149,7 +158,7 @@ class RocksMetaStorage implements MetaStorage {
     }
     const folder = text.trim();
     if (!FOLDER_NAME.test(folder)) {
-      throw new FsError('EIO', `${join(this.location, 'CURRENT')} does not name a state`);
+      throw new KvDamagedError(`${join(this.location, 'CURRENT')} does not name a state`);
     }
     return nameOf(folder);
   }

@@ -1,5 +1,5 @@
 import type { KvRange, KvStore, KvWrite, KvWriteOptions } from '../../ports/kv-store.ts';
-import type { LogKv } from '../../ports/meta-storage.ts';
+import type { LogDamage, LogKv } from '../../ports/meta-storage.ts';
 import { FileLog } from '../wal/file-log.ts';
 import type { LogFiles } from '../wal/files.ts';
 
@@ -41,6 +41,10 @@ export class MovableLog implements LogKv {
       await database.close();
       throw error;
     }
+  }
+
+  get damage(): LogDamage | undefined {
+    return this.#live instanceof FileLog ? this.#live : undefined;
   }
 
   get(key: Uint8Array): Promise<Uint8Array | undefined> {

@@ -23,17 +23,28 @@ const NO_SPACE = /no space left|ENOSPC|disk quota exceeded/i;
 const LOCKED = /lock .*(resource temporarily unavailable|no locks available)|LOCK: already held/i;
 const CORRUPT = /corruption|checksum mismatch|not an sstable|missing files|MANIFEST-\d+: no such file/i;
 
+/** The process lacks a right or a resource. The store and its disk may be sound. */
+const ENVIRONMENT =
+  /permission denied|not permitted|too many open files|cannot allocate memory|out of memory/i;
+
+/** What an error of a store says about it. Undefined if the cause lies elsewhere. */
+export function storeFaultOf(error: unknown): 'damaged' | 'disk' | undefined {
+  if (error instanceof StoreUnusableError) return error.damaged ? 'damaged' : undefined;
+  const isOfDisk =
+    error instanceof FsError ? error.code === 'EIO' : (error as NodeJS.ErrnoException).syscall !== undefined;
+  return isOfDisk && !ENVIRONMENT.test((error as Error).message) ? 'disk' : undefined;
+}
+
 /** Maps an error of RocksDB by its text, because it has nothing else. */
 export function mapRocksError(thrown: unknown, directory: string): Error {
   const text = thrown instanceof Error ? thrown.message : String(thrown);
   if (NO_SPACE.test(text)) return new FsError('ENOSPC', `${directory}: ${text}`, { cause: thrown });
   if (LOCKED.test(text)) return inUseError(directory, thrown);
   if (CORRUPT.test(text)) {
-    return new StoreUnusableError(
-      `data directory ${directory} is corrupt (${text}): check the disk, then restore the data directory ` +
-        `from a backup. If it is block/index, remove it instead: it is built again from the segments`,
-      { damaged: true, cause: thrown },
-    );
+    return new StoreUnusableError(`data directory ${directory} is corrupt (${text}): check the disk`, {
+      damaged: true,
+      cause: thrown,
+    });
   }
   return new FsError('EIO', `${directory}: ${text}`, { cause: thrown });
 }

@@ -1,3 +1,5 @@
+import { randomBytes } from 'node:crypto';
+import { assert } from '../../base/assert.ts';
 import { compareBytes, toBinary } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import {
@@ -8,9 +10,11 @@ import {
   type KvWrite,
   type KvWriteOptions,
 } from '../../ports/kv-store.ts';
+import type { LogDamage } from '../../ports/meta-storage.ts';
 import { fileError } from '../os/disk-usage.ts';
 import type { LogFiles } from './files.ts';
-import { readLog, type StoredLog } from './read-log.ts';
+import { encodeRecord, type Item, type LogRecord, SALT_BYTES } from './format.ts';
+import { readAfterDamage, readLog, type StoredLog } from './read-log.ts';
 import { SegmentChain } from './segment-chain.ts';
 
 type Pair = readonly [key: Uint8Array, value: Uint8Array];
@@ -31,7 +35,7 @@ interface Content {
  * If the files are damaged, reads show the rows from before the damage. A scan then ends with
  * KvDamagedError, and writes reject with it.
  */
-export class FileLog implements KvStore {
+export class FileLog implements KvStore, LogDamage {
   readonly #files: LogFiles;
   readonly #segmentBytes: number;
   #content: Content | undefined;
@@ -113,6 +117,31 @@ export class FileLog implements KvStore {
     }, true);
   }
 
+  laterRows(): Promise<Pair[]> {
+    return this.#call(async () => {
+      const rows = rowsOf((await readAfterDamage(this.#files)).records);
+      return [...rows.values()].sort(([a], [b]) => compareBytes(a, b));
+    });
+  }
+
+  /** The head of a new segment has all rows, so that one write decides. */
+  replace(rows: readonly KvWrite[]): Promise<void> {
+    return this.#call(async () => {
+      assert(this.#chain === undefined, 'a log is replaced before its first write');
+      const files = this.#files;
+      const sequence = (await readAfterDamage(files)).sequence + 1;
+      const file = Math.max(0, ...(await files.list())) + 1;
+      const items: Item[] = [{ type: 'head', sequence }, { type: 'first', sequence }, ...rows];
+      await files.create(file, this.#segmentBytes);
+      const handle = await files.open(file);
+      try {
+        await handle.write(encodeRecord(randomBytes(SALT_BYTES), 0, items), 0);
+      } finally {
+        await handle.close();
+      }
+    }, true);
+  }
+
   close(): Promise<void> {
     this.#closing ??= this.#call(async () => {
       this.#content = undefined;
@@ -168,8 +197,12 @@ export class FileLog implements KvStore {
 }
 
 function contentOf(stored: StoredLog): Content {
+  return { stored, rows: rowsOf(stored.segments.flatMap(({ records }) => records)) };
+}
+
+function rowsOf(records: readonly LogRecord[]): Map<string, Pair> {
   const rows = new Map<string, Pair>();
-  for (const { items } of stored.segments.flatMap(({ records }) => records)) {
+  for (const { items } of records) {
     for (const item of items) {
       if (item.type === 'put') rows.set(toBinary(item.key), [item.key, item.value]);
       else if (item.type === 'del') rows.delete(toBinary(item.key));
@@ -179,5 +212,5 @@ function contentOf(stored: StoredLog): Content {
       }
     }
   }
-  return { stored, rows };
+  return rows;
 }

@@ -80,10 +80,48 @@ function parse({ content, salt }: Candidate): { records: LogRecord[]; goesOn: bo
     records.push(record);
     offset += record.bytes.length;
   }
-  for (let at = content.indexOf(salt, offset + 1); at >= 0; at = content.indexOf(salt, at + 1)) {
-    if (recordAt(content, salt, at) !== undefined) return { records, goesOn: true };
+  return { records, goesOn: nextRecord(content, salt, offset + 1) !== undefined };
+}
+
+/** The first valid record from `offset` on. */
+function nextRecord(content: Buffer, salt: Uint8Array, offset: number): LogRecord | undefined {
+  for (let at = content.indexOf(salt, offset); at >= 0; at = content.indexOf(salt, at + 1)) {
+    const record = recordAt(content, salt, at);
+    if (record !== undefined) return record;
   }
-  return { records, goesOn: false };
+  return undefined;
+}
+
+/**
+ * The records at the end of the log that follow each other without damage, and the highest number
+ * of a segment. There are no such records if the end itself is lost.
+ */
+export async function readAfterDamage(files: LogFiles): Promise<{ records: LogRecord[]; sequence: number }> {
+  const found = await candidates(files);
+  const newest = found.at(-1)?.sequence ?? 0;
+  let records: LogRecord[] = [];
+  for (
+    let sequence = newest;
+    records[0] === undefined ? sequence === newest : records[0].offset === 0;
+    sequence--
+  ) {
+    const [candidate, other] = found.filter((one) => one.sequence === sequence);
+    if (candidate === undefined || other !== undefined) break;
+    const run = lastRun(candidate);
+    if (hasEnd({ records: run }) === (sequence === newest)) break;
+    records = [...run, ...records];
+  }
+  return { records, sequence: newest };
+}
+
+/** The last valid records of a segment that have no gap between them. */
+function lastRun({ content, salt }: Candidate): LogRecord[] {
+  let records: LogRecord[] = [];
+  for (let next = nextRecord(content, salt, 0); next; next = nextRecord(content, salt, endOf({ records }))) {
+    if (next.offset !== endOf({ records })) records = [];
+    records.push(next);
+  }
+  return records;
 }
 
 const isFirst = (item: Item): item is Extract<Item, { type: 'first' }> => item.type === 'first';

@@ -150,7 +150,7 @@ export class MetaServer {
 
   /** Accepts the streams of clients. For the RPC server. */
   readonly accept: RpcAcceptor<MetaRequest, MetaReply> = (peer) => {
-    if (this.#stopped) return refuse(peer);
+    if (this.#stopped) return refuseStream(peer);
     const { callsInFlightMax } = this.#options;
     const stream = new ClientStream(
       {
@@ -388,7 +388,7 @@ export class MetaServer {
  * Closes a stream that begins while the server stops. It waits for the first request, because the
  * RPC server may still be setting up the stream.
  */
-function refuse(peer: RpcPeer<MetaReply>): RpcStreamHandler<MetaRequest, MetaReply> {
+export function refuseStream(peer: RpcPeer<MetaReply>): RpcStreamHandler<MetaRequest, MetaReply> {
   return {
     onRequest: () => {
       peer.close();

@@ -45,7 +45,7 @@ export class ReplicaCluster {
   /** The entries that each life of a replica applied, in order. */
   readonly applied = new Map<ServerId, Applied[]>();
   readonly roles: { readonly id: ServerId; readonly role: string; readonly term: number }[] = [];
-  /** Replicas that reported a failure that only a restart can end. */
+  /** Replicas that reported a failure that has stopped them. */
   readonly failures: { readonly id: ServerId; readonly reason: string }[] = [];
   /** Addresses in --peers that are not `ID:1`. */
   readonly peers = new Map<string, string>();
@@ -260,6 +260,16 @@ function countCalls(
   };
   const wrap = (kv: LogKv): LogKv => ({
     ...(kv.moveToFiles && { moveToFiles: (notice) => counted(kv.moveToFiles!(notice)) }),
+    get damage() {
+      const { damage } = kv;
+      return (
+        damage &&
+        ({
+          laterRows: () => counted(damage.laterRows()),
+          replace: (rows) => counted(damage.replace(rows)),
+        } satisfies LogKv['damage'])
+      );
+    },
     ...(kv.getSync && { getSync: (key) => kv.getSync!(key) }),
     get: (key) => counted(kv.get(key)),
     getMany: (keys) => counted(kv.getMany(keys)),

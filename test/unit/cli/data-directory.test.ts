@@ -237,7 +237,10 @@ describe('the identity of a data directory', () => {
 
   it('is not created for data without one', () => {
     mkdirSync(path.join(dir, 'meta'));
-    assert.throws(() => claimDataDirectory(dir, identity), cliError(/ringfs\.json.*is missing[\s\S]*backup/));
+    assert.throws(
+      () => claimDataDirectory(dir, identity),
+      cliError(/ringfs\.json.*is missing[\s\S]*restore the file/),
+    );
   });
 
   it('is refused when it is damaged or of another version', () => {

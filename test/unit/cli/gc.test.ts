@@ -36,6 +36,8 @@ async function serveLeader(
     },
     changeMembers: unexpected,
     upgrade: unexpected,
+    readmit: unexpected,
+    checkReplica: unexpected,
     dump: unexpected,
     manageBlockNodes: unexpected,
     clients: unexpected,

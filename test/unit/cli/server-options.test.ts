@@ -74,7 +74,7 @@ describe('the cluster of a server', () => {
     writeFileSync(path.join(dir, 'ringfs.json'), '{');
     await assert.rejects(
       options('--peers=s1=h1:1'),
-      (error) => error instanceof CliError && /restore it from a backup; do not/.test(error.hint ?? ''),
+      (error) => error instanceof CliError && /with its usual settings/.test(error.hint ?? ''),
     );
   });
 });

@@ -35,6 +35,8 @@ async function serve(
     status: async () => ({ ...NO_STATUS, address, ...status, health: 'ok' }),
     changeMembers: unexpected,
     upgrade: unexpected,
+    readmit: unexpected,
+    checkReplica: unexpected,
     dump: unexpected,
     garbage: unexpected,
     manageBlockNodes: blockNodes,

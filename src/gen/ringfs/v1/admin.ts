@@ -11,6 +11,7 @@ import { HealthFindings, ServerHealth } from "./health.ts";
 import { BlockNodeState, ClientCounts, HistoryStatus } from "./meta.ts";
 import { MirrorRow } from "./mirror.ts";
 import { BlockNodeMode, ClientRights, ClusterStamp, LockRange, Time } from "./namespace.ts";
+import { RaftAdmission } from "./raft.ts";
 import { Tier } from "./tiers.ts";
 
 export const BootstrapState = {
@@ -75,6 +76,65 @@ export interface ChangeMembersReply {
 export interface MembersChanged {
   /** of the log entry */
   index: number;
+}
+
+/** A member whose store is damaged or lost asks to begin again. It sends no Raft message meanwhile. */
+export interface ReadmitRequest {
+  id: string;
+  clusterId: string;
+  /** empty: unchanged */
+  address: string;
+  /** the former store may still exist elsewhere, and must be shut out */
+  newDisk: boolean;
+}
+
+export interface ReadmitReply {
+  result:
+    | { $case: "admitted"; value: RaftAdmission }
+    | //
+    /** from a sound replica: the leader; empty if it is unknown */
+    { $case: "notLeader"; value: ServerAddress }
+    | //
+    /** why an operator must act, for people */
+    { $case: "refused"; value: string }
+    | //
+    /** the reason why the request can succeed later */
+    { $case: "retry"; value: string }
+    | //
+    /** why this server has no sound replica, for people */
+    { $case: "noReplica"; value: string }
+    | undefined;
+  /** of the answering server */
+  id: string;
+  /** as far as it knows them */
+  voters: ServerAddress[];
+}
+
+/** Makes a replica read all its rows and check their hash. The caller repeats it until there is a result. */
+export interface CheckReplicaRequest {
+  /** Of a CheckState command. 0: the leader commits one, and begins its own check. */
+  index: number;
+}
+
+export interface CheckReplicaReply {
+  index: number;
+  /** of its rows at `index`; absent if it has not applied that entry itself */
+  hash?:
+    | number
+    | undefined;
+  /** grows while the replica catches up or reads */
+  progress: number;
+  result:
+    | //
+    /** the rows on its disk have the hash that it has computed */
+    { $case: "soundRows"; value: number }
+    | //
+    /** for people */
+    { $case: "damaged"; value: string }
+    | //
+    /** why it cannot be checked now, for people */
+    { $case: "unavailable"; value: string }
+    | undefined;
 }
 
 /** Raises the cluster level to the highest one that the leader knows. Only the leader answers. */
@@ -271,12 +331,25 @@ export interface ServerStatus {
   /** the same */
   tiers: TierStatus[];
   /** the same; absent if the cluster has no part in a mirror */
-  mirror?: MirrorStatus | undefined;
+  mirror?:
+    | MirrorStatus
+    | undefined;
+  /** the present or last repair of its replica */
+  metadataRepair?: MetadataRepair | undefined;
   ownHealth?:
     | ServerHealth
     | undefined;
   /** on the leader */
   findings?: HealthFindings | undefined;
+}
+
+export interface MetadataRepair {
+  /** waiting | fetching | done */
+  state: string;
+  /** for people */
+  cause: string;
+  /** since it reached this state */
+  ageMs: number;
 }
 
 export interface MirrorStatus {
@@ -957,6 +1030,348 @@ export const MembersChanged: MessageFns<MembersChanged> = {
             }
 
             message.index = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadmitRequest(): ReadmitRequest {
+  return { id: "", clusterId: "", address: "", newDisk: false };
+}
+
+export const ReadmitRequest: MessageFns<ReadmitRequest> = {
+  encode(message: ReadmitRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.id !== "") {
+      writer.uint32(10).string(message.id);
+    }
+    if (message.clusterId !== "") {
+      writer.uint32(18).string(message.clusterId);
+    }
+    if (message.address !== "") {
+      writer.uint32(26).string(message.address);
+    }
+    if (message.newDisk !== false) {
+      writer.uint32(32).bool(message.newDisk);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadmitRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadmitRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.clusterId = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.address = reader.string();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.newDisk = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReadmitReply(): ReadmitReply {
+  return { result: undefined, id: "", voters: [] };
+}
+
+export const ReadmitReply: MessageFns<ReadmitReply> = {
+  encode(message: ReadmitReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    switch (message.result?.$case) {
+      case "admitted":
+        RaftAdmission.encode(message.result.value, writer.uint32(10).fork()).join();
+        break;
+      case "notLeader":
+        ServerAddress.encode(message.result.value, writer.uint32(18).fork()).join();
+        break;
+      case "refused":
+        writer.uint32(26).string(message.result.value);
+        break;
+      case "retry":
+        writer.uint32(34).string(message.result.value);
+        break;
+      case "noReplica":
+        writer.uint32(42).string(message.result.value);
+        break;
+    }
+    if (message.id !== "") {
+      writer.uint32(50).string(message.id);
+    }
+    for (const v of message.voters) {
+      ServerAddress.encode(v!, writer.uint32(58).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReadmitReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReadmitReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.result = { $case: "admitted", value: RaftAdmission.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.result = { $case: "notLeader", value: ServerAddress.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.result = { $case: "refused", value: reader.string() };
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.result = { $case: "retry", value: reader.string() };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.result = { $case: "noReplica", value: reader.string() };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.id = reader.string();
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.voters.push(ServerAddress.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCheckReplicaRequest(): CheckReplicaRequest {
+  return { index: 0 };
+}
+
+export const CheckReplicaRequest: MessageFns<CheckReplicaRequest> = {
+  encode(message: CheckReplicaRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckReplicaRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckReplicaRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCheckReplicaReply(): CheckReplicaReply {
+  return { index: 0, hash: undefined, progress: 0, result: undefined };
+}
+
+export const CheckReplicaReply: MessageFns<CheckReplicaReply> = {
+  encode(message: CheckReplicaReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    if (message.hash !== undefined) {
+      writer.uint32(16).uint64(message.hash);
+    }
+    if (message.progress !== 0) {
+      writer.uint32(24).uint64(message.progress);
+    }
+    switch (message.result?.$case) {
+      case "soundRows":
+        writer.uint32(32).uint64(message.result.value);
+        break;
+      case "damaged":
+        writer.uint32(42).string(message.result.value);
+        break;
+      case "unavailable":
+        writer.uint32(50).string(message.result.value);
+        break;
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CheckReplicaReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCheckReplicaReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.hash = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.progress = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.result = { $case: "soundRows", value: longToNumber(reader.uint64()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 42) {
+              break;
+            }
+
+            message.result = { $case: "damaged", value: reader.string() };
+            continue;
+          }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.result = { $case: "unavailable", value: reader.string() };
             continue;
           }
         }
@@ -1911,6 +2326,7 @@ function createBaseServerStatus(): ServerStatus {
     history: undefined,
     tiers: [],
     mirror: undefined,
+    metadataRepair: undefined,
     ownHealth: undefined,
     findings: undefined,
   };
@@ -2004,6 +2420,9 @@ export const ServerStatus: MessageFns<ServerStatus> = {
     }
     if (message.mirror !== undefined) {
       MirrorStatus.encode(message.mirror, writer.uint32(514).fork()).join();
+    }
+    if (message.metadataRepair !== undefined) {
+      MetadataRepair.encode(message.metadataRepair, writer.uint32(1378).fork()).join();
     }
     if (message.ownHealth !== undefined) {
       ServerHealth.encode(message.ownHealth, writer.uint32(1362).fork()).join();
@@ -2259,6 +2678,14 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             message.mirror = MirrorStatus.decode(reader, reader.uint32());
             continue;
           }
+          case 172: {
+            if (tag !== 1378) {
+              break;
+            }
+
+            message.metadataRepair = MetadataRepair.decode(reader, reader.uint32());
+            continue;
+          }
           case 170: {
             if (tag !== 1362) {
               break;
@@ -2273,6 +2700,74 @@ export const ServerStatus: MessageFns<ServerStatus> = {
             }
 
             message.findings = HealthFindings.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseMetadataRepair(): MetadataRepair {
+  return { state: "", cause: "", ageMs: 0 };
+}
+
+export const MetadataRepair: MessageFns<MetadataRepair> = {
+  encode(message: MetadataRepair, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.state !== "") {
+      writer.uint32(10).string(message.state);
+    }
+    if (message.cause !== "") {
+      writer.uint32(18).string(message.cause);
+    }
+    if (message.ageMs !== 0) {
+      writer.uint32(24).uint64(message.ageMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): MetadataRepair {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseMetadataRepair();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.state = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cause = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.ageMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -73,6 +73,19 @@ export interface RaftConfState {
 export interface RaftMemberAddress {
   id: string;
   address: string;
+  /** The log index at which the member was last readmitted. Its earlier stores do not count. Level 6. */
+  admittedAt?: number | undefined;
+}
+
+/** The leader's permission for a member to begin again with an empty store (docs/internals/repair.md). */
+export interface RaftAdmission {
+  /** as in RaftMemberAddress */
+  admittedAt: number;
+  /** An entry that was made and committed after the member had fallen silent. */
+  index: number;
+  term: number;
+  /** of that term */
+  leader: string;
 }
 
 export interface RaftSnapshotMeta {
@@ -128,6 +141,10 @@ export interface RaftMessage {
   room?:
     | RaftRoom
     | undefined;
+  /** of the receiver, in the configuration of the sender */
+  admittedAt?:
+    | number
+    | undefined;
   /** with appends: the follower may write the entry on its event loop */
   mayBlock?: boolean | undefined;
 }
@@ -157,7 +174,11 @@ export interface RaftSender {
     | number
     | undefined;
   /** while it waits for the epoch of a restore: that epoch begins above this index */
-  loadedIndex?: number | undefined;
+  loadedIndex?:
+    | number
+    | undefined;
+  /** no readmission up to this index has replaced its store; absent: 0 */
+  admittedThrough?: number | undefined;
 }
 
 /** Sessions that have been silent for some time. */
@@ -178,6 +199,20 @@ export interface RaftEnvelope {
   fromAddress: string;
   /** at which the sender has reached the receiver */
   toAddress?: string | undefined;
+}
+
+/** How far a replica has read its rows in the present audit (FORMAT.md). */
+export interface RaftAuditProgress {
+  /** applied index to which `hash` belongs */
+  index: number;
+  /** first key that is not read yet; absent between two audits */
+  cursor?:
+    | Uint8Array
+    | undefined;
+  /** of the rows below the cursor */
+  hash: number;
+  /** Unix time at which the last audit ended */
+  endedMs: number;
 }
 
 export interface RaftAck {
@@ -421,7 +456,7 @@ export const RaftConfState: MessageFns<RaftConfState> = {
 };
 
 function createBaseRaftMemberAddress(): RaftMemberAddress {
-  return { id: "", address: "" };
+  return { id: "", address: "", admittedAt: undefined };
 }
 
 export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
@@ -431,6 +466,9 @@ export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
     }
     if (message.address !== "") {
       writer.uint32(18).string(message.address);
+    }
+    if (message.admittedAt !== undefined) {
+      writer.uint32(24).uint64(message.admittedAt);
     }
     return writer;
   },
@@ -462,6 +500,93 @@ export const RaftMemberAddress: MessageFns<RaftMemberAddress> = {
             }
 
             message.address = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.admittedAt = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRaftAdmission(): RaftAdmission {
+  return { admittedAt: 0, index: 0, term: 0, leader: "" };
+}
+
+export const RaftAdmission: MessageFns<RaftAdmission> = {
+  encode(message: RaftAdmission, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.admittedAt !== 0) {
+      writer.uint32(8).uint64(message.admittedAt);
+    }
+    if (message.index !== 0) {
+      writer.uint32(16).uint64(message.index);
+    }
+    if (message.term !== 0) {
+      writer.uint32(24).uint64(message.term);
+    }
+    if (message.leader !== "") {
+      writer.uint32(34).string(message.leader);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftAdmission {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRaftAdmission();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.admittedAt = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.term = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.leader = reader.string();
             continue;
           }
         }
@@ -633,6 +758,7 @@ function createBaseRaftMessage(): RaftMessage {
     silence: undefined,
     sender: undefined,
     room: undefined,
+    admittedAt: undefined,
     mayBlock: undefined,
   };
 }
@@ -692,6 +818,9 @@ export const RaftMessage: MessageFns<RaftMessage> = {
     }
     if (message.room !== undefined) {
       RaftRoom.encode(message.room, writer.uint32(202).fork()).join();
+    }
+    if (message.admittedAt !== undefined) {
+      writer.uint32(216).uint64(message.admittedAt);
     }
     if (message.mayBlock !== undefined) {
       writer.uint32(208).bool(message.mayBlock);
@@ -856,6 +985,14 @@ export const RaftMessage: MessageFns<RaftMessage> = {
             message.room = RaftRoom.decode(reader, reader.uint32());
             continue;
           }
+          case 27: {
+            if (tag !== 216) {
+              break;
+            }
+
+            message.admittedAt = longToNumber(reader.uint64());
+            continue;
+          }
           case 26: {
             if (tag !== 208) {
               break;
@@ -946,7 +1083,14 @@ export const RaftRoom: MessageFns<RaftRoom> = {
 };
 
 function createBaseRaftSender(): RaftSender {
-  return { levelMax: 0, identity: undefined, epoch: undefined, epochIndex: undefined, loadedIndex: undefined };
+  return {
+    levelMax: 0,
+    identity: undefined,
+    epoch: undefined,
+    epochIndex: undefined,
+    loadedIndex: undefined,
+    admittedThrough: undefined,
+  };
 }
 
 export const RaftSender: MessageFns<RaftSender> = {
@@ -965,6 +1109,9 @@ export const RaftSender: MessageFns<RaftSender> = {
     }
     if (message.loadedIndex !== undefined) {
       writer.uint32(40).uint64(message.loadedIndex);
+    }
+    if (message.admittedThrough !== undefined) {
+      writer.uint32(48).uint64(message.admittedThrough);
     }
     return writer;
   },
@@ -1020,6 +1167,14 @@ export const RaftSender: MessageFns<RaftSender> = {
             }
 
             message.loadedIndex = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.admittedThrough = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -1213,6 +1368,85 @@ export const RaftEnvelope: MessageFns<RaftEnvelope> = {
             }
 
             message.toAddress = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseRaftAuditProgress(): RaftAuditProgress {
+  return { index: 0, cursor: undefined, hash: 0, endedMs: 0 };
+}
+
+export const RaftAuditProgress: MessageFns<RaftAuditProgress> = {
+  encode(message: RaftAuditProgress, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    if (message.cursor !== undefined) {
+      writer.uint32(18).bytes(message.cursor);
+    }
+    if (message.hash !== 0) {
+      writer.uint32(24).uint64(message.hash);
+    }
+    if (message.endedMs !== 0) {
+      writer.uint32(32).uint64(message.endedMs);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): RaftAuditProgress {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseRaftAuditProgress();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.cursor = reader.bytes();
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.hash = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.endedMs = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -19,11 +19,15 @@ import {
   BootstrapRequest,
   ChangeMembersReply,
   ChangeMembersRequest,
+  CheckReplicaReply,
+  CheckReplicaRequest,
   ClientsReply,
   ClientsRequest,
   DumpRequest,
   GarbageReply,
   GarbageRequest,
+  ReadmitReply,
+  ReadmitRequest,
   ServerStatus,
   SessionsReply,
   SessionsRequest,
@@ -144,6 +148,24 @@ export const AdminService = {
     responseSerialize: (value: ChangeMembersReply): Buffer => Buffer.from(ChangeMembersReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): ChangeMembersReply => ChangeMembersReply.decode(value),
   },
+  readmit: {
+    path: "/ringfs.v1.Admin/Readmit" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: ReadmitRequest): Buffer => Buffer.from(ReadmitRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): ReadmitRequest => ReadmitRequest.decode(value),
+    responseSerialize: (value: ReadmitReply): Buffer => Buffer.from(ReadmitReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): ReadmitReply => ReadmitReply.decode(value),
+  },
+  checkReplica: {
+    path: "/ringfs.v1.Admin/CheckReplica" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: CheckReplicaRequest): Buffer => Buffer.from(CheckReplicaRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): CheckReplicaRequest => CheckReplicaRequest.decode(value),
+    responseSerialize: (value: CheckReplicaReply): Buffer => Buffer.from(CheckReplicaReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): CheckReplicaReply => CheckReplicaReply.decode(value),
+  },
   upgrade: {
     path: "/ringfs.v1.Admin/Upgrade" as const,
     requestStream: false as const,
@@ -212,6 +234,8 @@ export const AdminService = {
 export interface AdminServer extends UntypedServiceImplementation {
   status: handleUnaryCall<StatusRequest, ServerStatus>;
   changeMembers: handleUnaryCall<ChangeMembersRequest, ChangeMembersReply>;
+  readmit: handleUnaryCall<ReadmitRequest, ReadmitReply>;
+  checkReplica: handleUnaryCall<CheckReplicaRequest, CheckReplicaReply>;
   upgrade: handleUnaryCall<UpgradeRequest, UpgradeReply>;
   dump: handleServerStreamingCall<DumpRequest, SnapshotPart>;
   garbage: handleUnaryCall<GarbageRequest, GarbageReply>;

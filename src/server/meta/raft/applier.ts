@@ -238,10 +238,11 @@ export class Applier {
     const applied = { ...this.#mark, stateHash: this.#stateHash() };
     this.#generation += 1;
     this.#writingHash = applied.stateHash;
+    const changes = this.#view.hashChanges();
     const rows = this.#view.takeWrites();
     this.rows.beginWrite(rows);
     const stored = faults
-      .writeUntilSpace('state', () => state.write(rows, applied))
+      .writeUntilSpace('state', () => state.write(rows, applied, changes))
       .then(() => {
         this.#writingHash = undefined;
         this.rows.endWrite();

@@ -164,7 +164,7 @@ export class ApplyLoop {
     const { index, confState } = state.applied;
     applier.restart();
     this.#enqueuedIndex = index;
-    messenger.configure(confState);
+    messenger.configure(confState, index);
     this.#waiters.advance(index);
   }
 
@@ -235,7 +235,7 @@ export class ApplyLoop {
     const entries = this.#queue.splice(0, count);
     this.#unwrittenCount += count;
     for (const { data } of entries) this.#unwrittenBytes += data.length;
-    if (confState !== undefined) messenger.configure(confState);
+    if (confState !== undefined) messenger.configure(confState, applier.index);
     proposals.settle(entries, outcomes);
     this.#waiters.advance(applier.index);
     return load;

@@ -5,9 +5,16 @@ export class DataDirectoryError extends Error {
   override readonly name = 'DataDirectoryError';
 }
 
+/** The store has lost or changed what was written to it, and may lack committed entries. */
+export class StoreDamagedError extends DataDirectoryError {
+  constructor(location: string, what: string, cause?: unknown) {
+    super(`the metadata in ${location} is damaged (${what})`, { cause });
+  }
+}
+
 /**
  * The rows of this replica are wrong, so it must not take part in the cluster. The message is for
- * operators and says what to do.
+ * operators.
  */
 export class StateDivergedError extends Error {
   override readonly name = 'StateDivergedError';

@@ -3,7 +3,8 @@ import { crc32 } from '../../../content/checksum.ts';
 import { encode } from '../../../core/encode.ts';
 import { numberKey, putU32, readU32, readU64 } from '../../../core/namespace/keys.ts';
 import type { HardState } from '../../../core/raft/types.ts';
-import { RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
+import { RaftAdmission, RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
+import type { KvWrite } from '../../../ports/kv-store.ts';
 
 /**
  * Rows of the log store (FORMAT.md). Each value starts with a CRC-32 of its key and its content. So
@@ -25,6 +26,7 @@ const TEXT = new TextEncoder();
 export const IDENTITY_KEY = TEXT.encode('i');
 export const HARD_STATE_KEY = TEXT.encode('h');
 export const SNAPSHOT_META_KEY = TEXT.encode('s');
+export const ADMISSION_KEY = TEXT.encode('a');
 const ENTRY_PREFIX = 0x65; // 'e'
 
 export function entryKey(index: number): Uint8Array {
@@ -45,6 +47,12 @@ export function seal(key: Uint8Array, content: Uint8Array): Uint8Array {
   sealed.set(content, 4);
   putU32(sealed, 0, crc32(key, content));
   return sealed;
+}
+
+export type SealedPut = Extract<KvWrite, { type: 'put' }>;
+
+export function putSealed(key: Uint8Array, content: Uint8Array): SealedPut {
+  return { type: 'put', key, value: seal(key, content) };
 }
 
 /** The content of a sealed value. Throws ChecksumError. */
@@ -69,6 +77,14 @@ export function encodeSnapshotMeta(meta: RaftSnapshotMeta): Uint8Array {
 
 export function decodeSnapshotMeta(content: Uint8Array): RaftSnapshotMeta {
   return RaftSnapshotMeta.decode(content);
+}
+
+export function encodeAdmission(admission: RaftAdmission): Uint8Array {
+  return encode(RaftAdmission, admission);
+}
+
+export function decodeAdmission(content: Uint8Array): RaftAdmission {
+  return RaftAdmission.decode(content);
 }
 
 export function encodeHardState(state: HardState): Uint8Array {

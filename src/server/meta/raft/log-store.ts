@@ -1,15 +1,20 @@
 import { assert } from '../../../base/assert.ts';
+import type { ServerId } from '../../../base/ids.ts';
+import { NO_MEMBERS } from '../../../core/raft/conf-change.ts';
 import type { HardState } from '../../../core/raft/types.ts';
-import type { RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
+import type { RaftAdmission, RaftEntry, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
 import { KvDamagedError, type KvWrite, type KvWriteOptions } from '../../../ports/kv-store.ts';
 import type { LogKv, MetaStorage } from '../../../ports/meta-storage.ts';
-import { DataDirectoryError } from './errors.ts';
+import { StoreDamagedError } from './errors.ts';
 import {
+  ADMISSION_KEY,
   ChecksumError,
+  decodeAdmission,
   decodeEntry,
   decodeHardState,
   decodeIdentity,
   decodeSnapshotMeta,
+  encodeAdmission,
   encodeEntry,
   encodeHardState,
   encodeIdentity,
@@ -20,10 +25,13 @@ import {
   IDENTITY_KEY,
   type Identity,
   indexOfKey,
+  putSealed,
+  type SealedPut,
   SNAPSHOT_META_KEY,
-  seal,
   unseal,
 } from './log-codec.ts';
+import { salvageLog } from './log-salvage.ts';
+import type { StateStore } from './state-store.ts';
 
 /** Earlier releases find this format version in place of a log that has moved, and refuse it. */
 const MOVED_FORMAT_VERSION = 2;
@@ -34,6 +42,8 @@ export interface LoadedLog {
   /** The position before the first entry. Undefined in a directory without a log. */
   readonly snapshot: RaftSnapshotMeta | undefined;
   readonly entries: RaftEntry[];
+  /** Set if this log has replaced a damaged or lost one. */
+  readonly admission: RaftAdmission | undefined;
 }
 
 /**
@@ -51,6 +61,7 @@ export class RaftLogStore {
   /** The same for the last compacted entries, up to #start. */
   #compactedSizes: number[] = [];
   #hardState: HardState = { term: 0, votedFor: undefined, commit: 0 };
+  #hardStateRow: { readonly of: HardState; readonly put: SealedPut } | undefined;
 
   private constructor(storage: MetaStorage, kv: LogKv) {
     this.#storage = storage;
@@ -89,21 +100,31 @@ export class RaftLogStore {
     return this.#hardState;
   }
 
-  /** Reads and verifies the whole log. Throws DataDirectoryError if the log must not be used. */
+  identity(): Promise<Identity | undefined> {
+    return this.#row(IDENTITY_KEY, decodeIdentity, 'identity');
+  }
+
+  /** Reads and verifies the whole log. Throws StoreDamagedError if the log must not be used. */
   async load(): Promise<LoadedLog> {
-    const identity = await this.#row(IDENTITY_KEY, decodeIdentity, 'identity');
+    const identity = await this.identity();
     const hardState = await this.#row(HARD_STATE_KEY, decodeHardState, 'hard state');
     const snapshot = await this.#row(SNAPSHOT_META_KEY, decodeSnapshotMeta, 'start of the log');
+    const admission = await this.#row(ADMISSION_KEY, decodeAdmission, 'admission');
     this.#start = snapshot?.index ?? 0;
     this.#hardState = hardState ?? this.#hardState;
     try {
       const entries = await this.#loadEntries();
       // This write also makes durable what the former process wrote last.
       await this.dropCompacted();
-      return { identity, hardState: this.#hardState, snapshot, entries };
+      return { identity, hardState: this.#hardState, snapshot, entries, admission };
     } catch (error) {
       throw error instanceof KvDamagedError ? this.#damaged(error.reason, error) : error;
     }
+  }
+
+  /** See `salvageLog`. After true, `load` must be called again. */
+  salvage(state: StateStore): Promise<boolean> {
+    return salvageLog(this.#kv, state);
   }
 
   /**
@@ -150,6 +171,17 @@ export class RaftLogStore {
   }
 
   /**
+   * Begins the log of a readmitted member in a new directory. It has no configuration before its
+   * first snapshot. The vote of the admission's term counts as given.
+   */
+  async initializeAdmitted(identity: Identity, admission: RaftAdmission): Promise<void> {
+    const hardState = { term: admission.term, votedFor: admission.leader as ServerId, commit: 0 };
+    const rows = [putSealed(ADMISSION_KEY, encodeAdmission(admission)), this.#putHardState(hardState)];
+    await this.#kv.write(rows, { sync: true });
+    await this.initialize(identity, { index: 0, term: 0, confState: NO_MEMBERS });
+  }
+
+  /**
    * Replaces stored entries by others with the same index and term, and replaces the hard state.
    * Only for forced recovery: no other member may have the replaced entries in its log.
    */
@@ -186,8 +218,9 @@ export class RaftLogStore {
     for (let index = last + 1; index <= this.lastIndex; index++) {
       batch.push({ type: 'del', key: entryKey(index) });
     }
-    if (hardState !== undefined) batch.push(putSealed(HARD_STATE_KEY, encodeHardState(hardState)));
-    if (batch.length === 0) return;
+    if (batch.length === 0 && hardState === undefined) return;
+    // Each batch repeats the hard state, so that the damage of an earlier one loses no vote.
+    batch.push(this.#putHardState(hardState ?? this.#hardState));
     await this.#kv.write(batch, options);
     if (entries.length > 0) this.#truncateSizes(first);
     for (const size of sizes) this.#pushSize(size);
@@ -264,6 +297,13 @@ export class RaftLogStore {
     return this.#kv.close();
   }
 
+  #putHardState(hardState: HardState): SealedPut {
+    if (this.#hardStateRow?.of !== hardState) {
+      this.#hardStateRow = { of: hardState, put: putSealed(HARD_STATE_KEY, encodeHardState(hardState)) };
+    }
+    return this.#hardStateRow.put;
+  }
+
   #pushSize(size: number): void {
     this.#sizes.push(size);
     this.#bytes += size;
@@ -287,34 +327,13 @@ export class RaftLogStore {
     }
   }
 
-  #damaged(what: string, cause?: unknown): DataDirectoryError {
-    return damagedError(this.#storage.location, what, cause);
+  #damaged(what: string, cause?: unknown): StoreDamagedError {
+    return new StoreDamagedError(this.#storage.location, what, cause);
   }
-}
-
-/**
- * The error for a directory that may have lost committed entries. A start could lose them for the
- * whole cluster, so an operator has to decide.
- */
-export function damagedError(location: string, what: string, cause?: unknown): DataDirectoryError {
-  return new DataDirectoryError(
-    `the metadata in ${location} is damaged (${what}), so this server does not start. While a majority of the metadata ` +
-      `servers is healthy, replace this one: remove it with "ringfs cluster remove", and start it with a new --id, an ` +
-      `empty directory and --join. Otherwise restore the directory from a backup. Never start it under its old id with ` +
-      `an empty directory, because its votes would be lost`,
-    { cause },
-  );
 }
 
 function sumFrom(sizes: readonly number[], first: number): number {
   let sum = 0;
   for (let at = Math.max(0, first); at < sizes.length; at++) sum += sizes[at]!;
   return sum;
-}
-
-function putSealed(
-  key: Uint8Array,
-  content: Uint8Array,
-): { type: 'put'; key: Uint8Array; value: Uint8Array } {
-  return { type: 'put', key, value: seal(key, content) };
 }

@@ -1,7 +1,8 @@
 import type { ServerId } from '../../../base/ids.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
 import { type ConfChangeStep, encodeConfChange } from '../../../core/raft/conf-change.ts';
 import type { PeerProgress, ProposeConfChangeResult, RaftCoreStatus } from '../../../core/raft/types.ts';
-import type { ChangeMembersRequest, RemoveMember } from '../../../gen/ringfs/v1/admin.ts';
+import type { ChangeMembersRequest, ReadmitRequest, RemoveMember } from '../../../gen/ringfs/v1/admin.ts';
 import type { RaftConfState } from '../../../gen/ringfs/v1/raft.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { PROMOTE_INTERVAL_TICKS, PROMOTE_LAG_ENTRIES_MAX } from '../limits.ts';
@@ -66,6 +67,35 @@ export class Membership {
   }
 
   /**
+   * Proposes the first entry of a readmission, at the cluster level `level`. Below level 6 it can
+   * only record the address. Throws like `start`.
+   */
+  readmit(
+    { id, address, newDisk }: ReadmitRequest,
+    level: number,
+  ): { readonly index: number; readonly term: number } {
+    const { id: self, confState, progress, lastIndex } = this.#core.status();
+    const member = progress.find((p) => p.id === id);
+    if (member === undefined)
+      throw new MemberChangeRefusedError(
+        `${id} is not a member; add it: ringfs cluster add ${id}=${address || 'HOST:PORT'}`,
+      );
+    if (id === self || member.recentActive) {
+      throw new MemberChangeLaterError(
+        `the leader still hears a server ${id}; if that lasts, two machines have this name`,
+      );
+    }
+    refuseTakenAddress({ id, address }, confState);
+    const step = { id: id as ServerId, address };
+    if (level >= LEVEL.readmission)
+      return this.#propose({ ...step, kind: 'readmit', admittedAt: lastIndex + 1 });
+    if (!newDisk) return this.#propose({ ...step, kind: sameRole(id, confState) });
+    throw new MemberChangeRefusedError(
+      `the former disk of ${id} can be shut out only from cluster level ${LEVEL.readmission} on; run: ringfs cluster upgrade`,
+    );
+  }
+
+  /**
    * Proposes to make a new member a voter once it has caught up. Before that, its vote would only
    * delay commits (thesis, 4.2.1). Also proposes the new address of a member that has `moved`.
    * Returns true if it has proposed a change.
@@ -84,8 +114,8 @@ export class Membership {
   }
 
   /** Adds the member again in the role that it has. Replicas of every version understand that. */
-  #recordAddress({ id, address }: MemberAddress, { voters, promotable }: RaftConfState): boolean {
-    const kind = voters.includes(id) ? 'add-voter' : promotable.includes(id) ? 'join' : 'add-learner';
+  #recordAddress({ id, address }: MemberAddress, confState: RaftConfState): boolean {
+    const kind = sameRole(id, confState);
     const { ok } = this.#core.proposeConfChange(
       encodeConfChange({ transition: 'auto', steps: [{ kind, id, address }] }),
     );
@@ -129,6 +159,21 @@ export class Membership {
   }
 }
 
+function sameRole(id: string, { voters, promotable }: RaftConfState): ConfChangeStep['kind'] {
+  return voters.includes(id) ? 'add-voter' : promotable.includes(id) ? 'join' : 'add-learner';
+}
+
+function refuseTakenAddress(
+  { id, address }: { id: string; address: string },
+  confState: RaftConfState,
+): void {
+  const holder = confState.addresses.find((a) => a.address === address && a.id !== id);
+  if (holder === undefined || address === '') return;
+  throw new MemberChangeRefusedError(
+    `${address} is the address of member ${holder.id}; remove that one first`,
+  );
+}
+
 function hasCaughtUp(member: PeerProgress, commit: number): boolean {
   const { learner, recentActive, state, match } = member;
   return learner && recentActive && state === 'replicate' && commit - match <= PROMOTE_LAG_ENTRIES_MAX;
@@ -139,12 +184,7 @@ function addStep(
   { confState }: RaftCoreStatus,
 ): ConfChangeStep {
   if (confState.voters.includes(id)) throw new MemberChangeRefusedError(`${id} is a member already`);
-  const holder = confState.addresses.find((a) => a.address === address && a.id !== id);
-  if (holder !== undefined) {
-    throw new MemberChangeRefusedError(
-      `${address} is the address of member ${holder.id}; remove that one first`,
-    );
-  }
+  refuseTakenAddress({ id, address }, confState);
   return { kind: learner ? 'add-learner' : 'join', id: id as ServerId, address };
 }
 

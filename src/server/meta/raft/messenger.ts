@@ -35,6 +35,7 @@ export interface MessengerComponents {
   readonly gate: PeerGate;
   readonly disk: DiskRoom;
   readonly watch: LogWatch;
+  readonly isReadmitted: boolean;
   /** Stops the replica, which takes itself for the only voter and is not. */
   readonly onOldConfiguration: (leader: string) => void;
 }
@@ -81,7 +82,9 @@ export class Messenger {
     this.#termDistance = new TermDistance(logger, (other) => this.members.isMember(other));
   }
 
-  configure(confState: RaftConfState): void {
+  /** `index`: the configuration is in force at this applied entry. */
+  configure(confState: RaftConfState, index: number): void {
+    this.#c.gate.admissions.configure(confState, index);
     this.members.update(confState);
     this.#sender.configure(confState);
   }
@@ -160,7 +163,8 @@ export class Messenger {
       }
       // A joining replica may be a former member that lost its votes with its disk. So it must not
       // vote. Its vote is not needed, because a member has caught up before it becomes a voter.
-      if (joining && isVoteRequest(message)) continue;
+      // A readmitted member may vote, because its admission stands in for what it has lost.
+      if (joining && !this.#c.isReadmitted && isVoteRequest(message)) continue;
       // New entries are dropped while congested. The leader sends them again. Its heartbeats are
       // still answered, so it keeps its leadership.
       if (congested && message.type === RaftMessageType.APPEND && message.entries.length > 0) continue;

@@ -4,6 +4,7 @@ import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import type { RaftMessage, RaftSender } from '../../../gen/ringfs/v1/raft.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { Logger } from '../../../ports/logger.ts';
+import type { AdmissionGate } from './admission-gate.ts';
 
 /** An alarm ends this many ticks after the last message that was turned away. */
 const ALARM_TICKS = 100;
@@ -14,22 +15,25 @@ export interface PeerGateOptions {
   /** The highest level that this replica knows. */
   readonly levelMax: number;
   readonly cluster: ClusterRow | undefined;
+  readonly admissions: AdmissionGate;
 }
 
 /**
- * Keeps out replicas that cannot share a log with this one: those of another cluster or epoch, and
- * those that do not know the level. Each message says what its sender is. Raft takes a message that
+ * Keeps out replicas that cannot share a log with this one: those of another cluster or epoch, those
+ * that do not know the level, and replaced stores. Each message says what its sender is. Raft takes a message that
  * is turned away for a lost one, so this never affects its safety.
  */
 export class PeerGate {
   readonly levelMax: number;
   readonly #logger: Logger;
+  readonly admissions: AdmissionGate;
   readonly #levels = new Map<string, number>();
   readonly #turnedAway = new Map<string, { readonly problem: string; ticks: number }>();
   #level: number = LEVEL.base;
   #self: RaftSender;
 
-  constructor(logger: Logger, { levelMax, cluster }: PeerGateOptions) {
+  constructor(logger: Logger, { levelMax, cluster, admissions }: PeerGateOptions) {
+    this.admissions = admissions;
     this.levelMax = levelMax;
     this.#logger = logger;
     this.#self = { levelMax };
@@ -57,15 +61,25 @@ export class PeerGate {
   }
 
   outgoing(messages: readonly RaftMessage[]): RaftMessage[] {
-    return messages.map((message) => ({ ...message, sender: this.#self }));
+    const { admissions } = this;
+    if (this.#self.admittedThrough !== admissions.through) {
+      this.#self = { ...this.#self, admittedThrough: admissions.through };
+    }
+    const sender = this.#self;
+    return messages.map((message) => ({
+      ...message,
+      sender,
+      admittedAt: admissions.recordedFor(message.to),
+    }));
   }
 
-  admits({ from, sender = { levelMax: LEVEL.base } }: RaftMessage): boolean {
+  admits(message: RaftMessage): boolean {
+    const { from, sender = { levelMax: LEVEL.base } } = message;
     if (this.#levels.size < PEERS_MAX || this.#levels.has(from)) this.#levels.set(from, sender.levelMax);
     const problem = this.#problemOf(from, sender);
     if (problem === undefined) {
       this.#turnedAway.delete(from);
-      return true;
+      return this.admissions.admits(message);
     }
     if (!this.#levels.has(from)) return false;
     if (!this.#turnedAway.has(from)) this.#logger.error({ from }, problem);

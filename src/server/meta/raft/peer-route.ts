@@ -16,8 +16,7 @@ export const isUsable = (address: string | undefined): address is string =>
  * use while it works, and the others are tried in turn while it does not.
  */
 export class PeerRoute {
-  /** In the configuration. */
-  recorded: string | undefined;
+  #recorded: string | undefined;
   readonly #given: string | undefined;
   #announced: string | undefined;
   #inUse: string | undefined;
@@ -30,6 +29,17 @@ export class PeerRoute {
 
   constructor(given: string | undefined) {
     this.#given = given;
+  }
+
+  /** In the configuration. */
+  get recorded(): string | undefined {
+    return this.#recorded;
+  }
+
+  /** An answer from before the change must not undo it. */
+  set recorded(address: string | undefined) {
+    if (address !== this.#recorded) this.#answeredAt = undefined;
+    this.#recorded = address;
   }
 
   /** Messages go there. */

@@ -1,10 +1,12 @@
 import { assert } from '../../../base/assert.ts';
+import { FsError } from '../../../base/errno.ts';
 import type { ServerId } from '../../../base/ids.ts';
+import { msOfInstant } from '../../../base/instant.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
-import type { RaftStatus } from '../../../gen/ringfs/v1/admin.ts';
+import type { CheckReplicaReply, RaftStatus, ReadmitRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { MetaMember } from '../../../gen/ringfs/v1/meta.ts';
 import { Command } from '../../../gen/ringfs/v1/namespace.ts';
-import type { RaftMessage, SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
+import type { RaftAdmission, RaftMessage, SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { RaftReceiver } from '../../../ports/raft-transport.ts';
 import {
@@ -33,8 +35,14 @@ import {
   type ReplicaOwner,
   type ReplicaParts,
 } from './replica-parts.ts';
+import { wrongDiskError } from './state-audit.ts';
 import type { StateStore } from './state-store.ts';
 import type { ReplicaHealth } from './storage-faults.ts';
+
+interface EntryId {
+  readonly index: number;
+  readonly term: number;
+}
 
 /**
  * The Raft driver: a replica as the session service, the transport and operators see it. The
@@ -48,8 +56,6 @@ export class RaftReplica implements Replica, RaftReceiver {
   readonly #options: RaftReplicaOptions;
   readonly #logger: Logger;
   readonly #failpoint: Failpoint;
-  /** Tells an operator how to replace this replica after it has stopped. */
-  readonly #advice: string;
   readonly #appliedListeners: AppliedListener[] = [];
   readonly #roleListeners: RoleListener[] = [];
   readonly #proposals = new Proposals(this.#appliedListeners);
@@ -64,10 +70,6 @@ export class RaftReplica implements Replica, RaftReceiver {
     this.id = options.id;
     this.#logger = components.logger.child({ component: 'raft', server: options.id });
     this.#failpoint = components.failpoint ?? noFailpoint;
-    const { location } = components.storage;
-    this.#advice =
-      `it has stopped, and its data stays in ${location} for analysis. Remove this server (ringfs cluster remove ${this.id} --keep-blocks), ` +
-      'move that folder away, start the server with --join and add it again (ringfs cluster add)';
     const live = (): StateStore['view'] => this.#require().applier.rows;
     this.state = {
       get: async (key) => await live().get(key),
@@ -96,7 +98,8 @@ export class RaftReplica implements Replica, RaftReceiver {
     const running = this.#assemble(recovered);
     await running.disk.measure();
     this.#running = running;
-    running.messenger.configure(state.applied.confState);
+    if (recovered.isAudited) state.audit.end(msOfInstant(this.#components.timers.wallTime()));
+    running.messenger.configure(state.applied.confState, state.applied.index);
     // stop() was called meanwhile. It closes the stores.
     if (this.#stopping.signal.aborted) return;
     if (state.divergedReason !== undefined) running.faults.fail(new StateDivergedError(state.divergedReason));
@@ -114,7 +117,7 @@ export class RaftReplica implements Replica, RaftReceiver {
 
   #assemble(recovered: Recovered): ReplicaParts {
     const owner: ReplicaOwner = {
-      ...{ logger: this.#logger, failpoint: this.#failpoint, advice: this.#advice, replica: this },
+      ...{ logger: this.#logger, failpoint: this.#failpoint, replica: this },
       ...{ proposals: this.#proposals, counters: this.counters, roleListeners: this.#roleListeners },
       stopping: this.#stopping.signal,
       prepareToLead: () => this.#prepareToLead(),
@@ -134,9 +137,12 @@ export class RaftReplica implements Replica, RaftReceiver {
   damaged(reason: string): void {
     const faults = this.#running?.faults;
     if (faults === undefined || faults.failed) return;
-    faults.fail(
-      new StateDivergedError(`its disk does not have what was written to it: ${reason}; ${this.#advice}`),
-    );
+    faults.fail(wrongDiskError(reason));
+  }
+
+  /** Stops the replica before it meets the failure itself, so that its files can be closed. */
+  diskFailed(reason: string): void {
+    this.#running?.faults.fail(new FsError('EIO', reason));
   }
 
   /** Finishes pending writes and closes the stores. Idempotent. */
@@ -302,11 +308,34 @@ export class RaftReplica implements Replica, RaftReceiver {
    */
   async changeMembers(change: MemberChange): Promise<number> {
     if (!this.isLeader()) throw new NotLeaderError(this.leader());
-    const { core, membership, loop, applyLoop } = this.#require();
+    const { membership, loop } = this.#require();
     const started = membership.start(change);
     loop.kick();
     if (started === undefined) return 0;
-    await applyLoop.waitUntilApplied(started.index);
+    await this.#complete(started);
+    return started.index;
+  }
+
+  /**
+   * Lets a member begin again with an empty store. It must have been silent since before the call,
+   * so the other voters alone commit the entries. Throws like `changeMembers`.
+   */
+  async readmit(request: ReadmitRequest): Promise<RaftAdmission> {
+    if (!this.isLeader()) throw new NotLeaderError(this.leader());
+    const { core, membership, gate, messenger, loop } = this.#require();
+    const id = request.id as ServerId;
+    const started = membership.readmit(request, gate.level);
+    loop.kick();
+    const { index, term } = await this.#complete(started);
+    if (request.address !== '') messenger.members.meet(id, request.address);
+    core.reportEmptied(id);
+    return { admittedAt: started.index, index, term, leader: this.id };
+  }
+
+  /** Waits until a majority knows that a change of members is committed. Returns the proof. */
+  async #complete(change: EntryId): Promise<EntryId> {
+    const { core, loop, applyLoop } = this.#require();
+    await applyLoop.waitUntilApplied(change.index);
     // A removed server may be switched off for good after this call. A member may lose power before
     // it has stored that the change is committed. It would then need the vote of the removed
     // server. So a majority of the new members first stores an empty entry, and the commit index
@@ -315,8 +344,19 @@ export class RaftReplica implements Replica, RaftReceiver {
     if (!mark.ok) throw new NotLeaderError(this.leader());
     loop.kick();
     await applyLoop.waitUntilApplied(mark.index);
-    if (core.term(mark.index) !== mark.term) throw new NotLeaderError(this.leader());
-    return started.index;
+    if (mark.term !== change.term || core.term(mark.index) !== mark.term)
+      throw new NotLeaderError(this.leader());
+    return mark;
+  }
+
+  /** See CheckReplicaRequest. Throws NotLeaderError. */
+  check(index: number): Promise<CheckReplicaReply> {
+    return this.#require().check.answer(index);
+  }
+
+  /** True from a readmission until this replica has the state of that moment. */
+  get isFetching(): boolean {
+    return this.appliedIndex() < (this.#running?.admission?.index ?? 0);
   }
 
   /**
@@ -405,7 +445,7 @@ export class RaftReplica implements Replica, RaftReceiver {
 
   #onOldConfiguration(leader: string): void {
     const why = `this server was started from an older copy of its data, in which it is the only voter, but ${leader} leads the cluster`;
-    this.#active?.faults.fail(new StateDivergedError(`${why}; ${this.#advice}`));
+    this.#active?.faults.fail(new StateDivergedError(why));
   }
 
   /** Rejects everything that waits for this leader. */
@@ -450,8 +490,7 @@ export class RaftReplica implements Replica, RaftReceiver {
     }
     if (faults.failed) loop.halt();
     leadership.end();
-    // If the rows are wrong, a restart does not help.
-    if (faults.failed && !faults.diverged) this.#components.onFailed?.(faults.health().detail);
+    if (faults.failed) this.#components.onFailed?.(faults.health().detail, faults.cause);
   }
 
   /** The parts of this replica, if it may tick, answer and lead. */

@@ -1,21 +1,26 @@
 import { type ReadableVersions, versionRefusal } from '../../../base/format-version.ts';
 import type { ServerId } from '../../../base/ids.ts';
+import { MIB } from '../../../base/limits.ts';
 import { NAMESPACE_VERSIONS } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import { NO_MEMBERS } from '../../../core/raft/conf-change.ts';
 import type { RaftInitialState } from '../../../core/raft/types.ts';
-import type { RaftConfState, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
+import type { RaftAdmission, RaftConfState, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { MetaStorage } from '../../../ports/meta-storage.ts';
-import { DataDirectoryError } from './errors.ts';
+import { DataDirectoryError, StoreDamagedError } from './errors.ts';
 import type { Identity } from './log-codec.ts';
-import { damagedError, type LoadedLog, RaftLogStore } from './log-store.ts';
+import { type LoadedLog, RaftLogStore } from './log-store.ts';
+import { auditFinding } from './state-audit.ts';
 import { StateStore } from './state-store.ts';
 
 /** Format version of the whole data directory (FORMAT.md). */
 export const META_FORMAT_VERSION = 1;
 export const META_VERSIONS: ReadableVersions = { oldest: 1, newest: META_FORMAT_VERSION };
+
+/** A start reads all rows of a state up to this size, which has at most about a million. */
+const READ_AT_START_BYTES_MAX = 32 * MIB;
 
 export interface Recovered {
   readonly log: RaftLogStore;
@@ -23,6 +28,9 @@ export interface Recovered {
   readonly initial: RaftInitialState;
   /** As of the applied index. Undefined if the cluster is not initialised there. */
   readonly cluster: ClusterRow | undefined;
+  readonly admission: RaftAdmission | undefined;
+  /** This start has read all rows. */
+  readonly isAudited: boolean;
 }
 
 export interface RecoveryOptions {
@@ -36,11 +44,13 @@ export interface RecoveryOptions {
   readonly members: readonly { readonly id: ServerId; readonly address: string }[];
   /** True if the replica has taken part before. Then a directory without a log is refused. */
   readonly restarts?: boolean;
+  /** Default: READ_AT_START_BYTES_MAX. Simulations lower it. */
+  readonly readAtStartBytesMax?: number;
 }
 
 /**
- * Opens or creates the data directory, and restores the Raft state of the replica. Never drops
- * entries. Throws DataDirectoryError if the log and the state do not account for everything that
+ * Opens or creates the data directory, and restores the Raft state of the replica. Drops no entry
+ * that the rows lack. Throws DataDirectoryError if the log and the state do not account for everything that
  * was synced. Rejects with the error of `beforeTakingPart`, if it throws one.
  */
 export async function recover(
@@ -51,7 +61,7 @@ export async function recover(
 ): Promise<Recovered> {
   const log = await RaftLogStore.open(storage);
   try {
-    const loaded = await log.load();
+    const loaded = await loadLog(storage, log, logger);
     if (loaded.identity === undefined) await initialize(storage, log, loaded, options);
     else checkIdentity(storage, loaded.identity, options);
     const snapshot = loaded.snapshot ?? origin(options);
@@ -59,13 +69,10 @@ export async function recover(
     try {
       const cluster = await readCluster(state.view);
       checkRows(storage, cluster);
-      if (state.applied.stateHash === undefined) {
-        logger.info({ index: state.applied.index }, 'reading all rows once to compute their hash');
-        await state.computeHash();
-      }
+      const isAudited = await proveRows(storage, state, options, logger);
       const initial = await reconcile(storage, log, state, { ...loaded, snapshot }, logger);
       beforeTakingPart?.();
-      return { log, state, initial, cluster };
+      return { log, state, initial, cluster, admission: loaded.admission, isAudited };
     } catch (error) {
       await state.close();
       throw error;
@@ -74,6 +81,45 @@ export async function recover(
     await log.close();
     throw error;
   }
+}
+
+/** Throws StoreDamagedError, unless the rows contain all that the log has lost. */
+async function loadLog(storage: MetaStorage, log: RaftLogStore, logger: Logger): Promise<LoadedLog> {
+  try {
+    return await log.load();
+  } catch (error) {
+    const state = error instanceof StoreDamagedError ? await StateStore.openExisting(storage) : undefined;
+    if (state === undefined || !(await log.salvage(state).finally(() => state.close()))) throw error;
+    logger.warn(
+      { damage: (error as Error).message, applied: state.applied.index },
+      'the log had damaged entries, which the rows already contain: they are dropped, and ringfs meta recover is not needed; check the disk',
+    );
+    return await log.load();
+  }
+}
+
+/**
+ * Checks that the state has lost no batch, and reads all rows if that is quick. Returns whether it
+ * has read them. Throws StoreDamagedError.
+ */
+async function proveRows(
+  storage: MetaStorage,
+  state: StateStore,
+  { readAtStartBytesMax = READ_AT_START_BYTES_MAX }: RecoveryOptions,
+  logger: Logger,
+): Promise<boolean> {
+  if ((await state.missingSentinels()) > 0) {
+    throw new StoreDamagedError(storage.location, 'the rows lack writes from before their applied index');
+  }
+  if (state.applied.stateHash === undefined) {
+    logger.info({ index: state.applied.index }, 'reading all rows once to compute their hash');
+    await state.computeHash();
+    return true;
+  }
+  if ((await storage.use()).stateBytes > readAtStartBytesMax) return false;
+  const finding = auditFinding(await state.hashRows(async () => undefined));
+  if (finding !== undefined) throw new StoreDamagedError(storage.location, finding);
+  return true;
 }
 
 /** The common start of all replicas of a new cluster: an empty log with the same configuration. */
@@ -93,11 +139,12 @@ async function initialize(
   loaded: LoadedLog,
   options: RecoveryOptions,
 ): Promise<void> {
-  if (loaded.entries.length > 0) throw damagedError(storage.location, 'the log has entries and no identity');
-  if (options.restarts === true) throw damagedError(storage.location, 'its log is empty');
+  if (loaded.entries.length > 0)
+    throw new StoreDamagedError(storage.location, 'the log has entries and no identity');
+  if (options.restarts === true) throw new StoreDamagedError(storage.location, 'its log is empty');
   if ((await storage.states()).length > 0) {
     // The state is created after the identity of the log. So the log has been lost.
-    throw damagedError(storage.location, 'there is a state and no log');
+    throw new StoreDamagedError(storage.location, 'there is a state and no log');
   }
   const { clusterId, id: serverId } = options;
   await log.initialize({ clusterId, serverId, formatVersion: META_FORMAT_VERSION }, origin(options));
@@ -110,18 +157,21 @@ async function openState(
 ): Promise<StateStore> {
   const fresh = snapshot.index === 0;
   if (!fresh && (await storage.current()) === undefined) {
-    throw damagedError(storage.location, 'CURRENT is missing and the log does not reach back to the start');
+    throw new StoreDamagedError(
+      storage.location,
+      'CURRENT is missing and the log does not reach back to the start',
+    );
   }
   const { confState } = snapshot;
   // A joining replica has no voters until its first snapshot arrives.
   const joining = fresh && loaded.entries.length === 0;
   if (confState === undefined || (confState.voters.length === 0 && !joining)) {
-    throw damagedError(storage.location, 'the log names no voters');
+    throw new StoreDamagedError(storage.location, 'the log names no voters');
   }
   // If the log is empty, the process died during its first start, and the state is still to be
   // created.
   if ((await storage.current()) === undefined && loaded.entries.length > 0) {
-    throw damagedError(storage.location, 'CURRENT is missing');
+    throw new StoreDamagedError(storage.location, 'CURRENT is missing');
   }
   return await StateStore.open(storage, { index: snapshot.index, term: snapshot.term, confState });
 }
@@ -177,19 +227,19 @@ async function reconcile(
     }
   }
   if (applied.index < snapshot.index) {
-    throw damagedError(
+    throw new StoreDamagedError(
       storage.location,
       `the state ends at ${applied.index} and the log starts at ${snapshot.index}`,
     );
   }
   if (termAt(applied.index) !== applied.term) {
-    throw damagedError(
+    throw new StoreDamagedError(
       storage.location,
       `the state has applied entry ${applied.index}, which the log does not have`,
     );
   }
   if (log.hardState.commit > log.lastIndex) {
-    throw damagedError(
+    throw new StoreDamagedError(
       storage.location,
       `entry ${log.hardState.commit} was committed and the log ends at ${log.lastIndex}`,
     );
@@ -211,5 +261,6 @@ async function reconcile(
     entries,
     applied: applied.index,
     confState: applied.confState,
+    voteFloor: loaded.admission,
   };
 }

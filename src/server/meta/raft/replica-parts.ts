@@ -2,7 +2,7 @@ import type { ServerId } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
 import { LEVEL_MAX } from '../../../core/namespace/level.ts';
 import { RawNode } from '../../../core/raft/raw-node.ts';
-import type { RaftMessage } from '../../../gen/ringfs/v1/raft.ts';
+import type { RaftAdmission, RaftMessage } from '../../../gen/ringfs/v1/raft.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { MetaStorage } from '../../../ports/meta-storage.ts';
@@ -15,11 +15,13 @@ import {
   RAFT_UNCOMMITTED_BYTES_MAX,
 } from '../limits.ts';
 import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
+import { AdmissionGate } from './admission-gate.ts';
 import { Applier } from './applier.ts';
 import { ApplyLoop } from './apply-loop.ts';
 import { CatchUp } from './catch-up.ts';
 import { LOG_LIMITS, LogCompactor, type LogLimits } from './compactor.ts';
 import { DiskRoom } from './disk-room.ts';
+import { StateDivergedError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { NewClusterOptions } from './first-commands.ts';
 import { Leadership, type RoleListener } from './leadership.ts';
@@ -33,6 +35,7 @@ import type { RaftCounters } from './raft-counters.ts';
 import { ReadRounds } from './read-rounds.ts';
 import { ReadyLoop } from './ready-loop.ts';
 import type { Recovered, RecoveryOptions } from './recovery.ts';
+import { ReplicaCheck } from './replica-check.ts';
 import { type SnapshotHooks, SnapshotTransfers } from './snapshot-transfers.ts';
 import { StateAuditor } from './state-audit.ts';
 import { STATE_CHECK_LIMITS, type StateCheckLimits } from './state-check-limits.ts';
@@ -53,11 +56,10 @@ export interface RaftReplicaComponents {
   /** Called when the stores are open, before this replica answers, votes or sends anything. */
   readonly beforeTakingPart?: () => void;
   /**
-   * Called at most once, when the replica has stopped after an error and a restart may help. Not
-   * called for a full disk, because the replica waits for space. Not called for wrong rows, because
-   * a restart does not help.
+   * Called at most once, when the replica has stopped after an error. Not called for a full disk,
+   * because the replica waits for space.
    */
-  readonly onFailed?: (reason: string) => void;
+  readonly onFailed?: (reason: string, cause: unknown) => void;
 }
 
 export interface RaftReplicaOptions extends RecoveryOptions, NewClusterOptions {
@@ -99,14 +101,14 @@ export interface ReplicaParts {
   readonly compactor: LogCompactor;
   readonly membership: Membership;
   readonly auditor: StateAuditor;
+  readonly check: ReplicaCheck;
+  readonly admission: RaftAdmission | undefined;
 }
 
 /** What the parts use of the replica that owns them. */
 export interface ReplicaOwner {
   readonly logger: Logger;
   readonly failpoint: Failpoint;
-  /** Tells an operator how to replace this replica after it has stopped. */
-  readonly advice: string;
   readonly proposals: Proposals;
   readonly counters: RaftCounters;
   readonly roleListeners: RoleListener[];
@@ -127,19 +129,21 @@ export function assemble(
   { timers, transport, random, storage, nextTurn }: RaftReplicaComponents,
   options: RaftReplicaOptions,
   owner: ReplicaOwner,
-  { log, state, initial, cluster }: Recovered,
+  { log, state, initial, cluster, admission }: Recovered,
 ): ReplicaParts {
   const { id, clusterId, logLimits = LOG_LIMITS, stateChecks = STATE_CHECK_LIMITS } = options;
-  const { logger, failpoint, advice, proposals, counters, replica, onOldConfiguration } = owner;
+  const { logger, failpoint, proposals, counters, replica, onOldConfiguration } = owner;
   const core = new RawNode({ ...CORE_LIMITS, id, random }, initial);
-  const gate = new PeerGate(logger, { levelMax: options.levelMax ?? LEVEL_MAX, cluster });
+  const admissions = new AdmissionGate(id, admission, () =>
+    faults.fail(new StateDivergedError(`the cluster has since readmitted ${id} with another store`)),
+  );
+  const gate = new PeerGate(logger, { levelMax: options.levelMax ?? LEVEL_MAX, cluster, admissions });
   const disk = new DiskRoom({ timers, logger, storage, log, state }, id);
   const base = {
     timers,
     transport,
     logger,
     failpoint,
-    advice,
     core,
     log,
     state,
@@ -148,7 +152,11 @@ export function assemble(
     proposals,
     counters,
   };
-  const faults = new StorageFaults({ ...base, stopping: owner.stopping, onChange: owner.onStorageChange });
+  const faults: StorageFaults = new StorageFaults({
+    ...base,
+    stopping: owner.stopping,
+    onChange: owner.onStorageChange,
+  });
   const role = { listeners: owner.roleListeners, prepare: owner.prepareToLead, onEnd: owner.onLeadershipEnd };
   const leadership = new Leadership({ ...base, ...role, faults }, initial.hardState);
   const reads = new ReadRounds(
@@ -166,10 +174,18 @@ export function assemble(
     onSent: owner.onSnapshotSent,
     install: (meta, rows) => loop.install(meta, rows),
   };
-  const snapshots = new SnapshotTransfers({ ...base, leadership, catchUp, hooks }, { id, clusterId });
+  const snapshots = new SnapshotTransfers({ ...base, leadership, catchUp, hooks, faults }, { id, clusterId });
   const watch = new LogWatch(core, logger);
   const messenger = new Messenger(
-    { ...base, leadership, checks, snapshots, watch, onOldConfiguration },
+    {
+      ...base,
+      leadership,
+      checks,
+      snapshots,
+      watch,
+      onOldConfiguration,
+      isReadmitted: admission !== undefined,
+    },
     options,
   );
   const applier = new Applier({ ...base, checks, faults });
@@ -191,6 +207,8 @@ export function assemble(
       { ...base, catchUp, identity: { clusterId, serverId: id }, exclusive: (work) => loop.exclusive(work) },
       logLimits,
     ),
+    check: new ReplicaCheck({ state, applier, checks, faults, propose }),
+    admission,
     membership: new Membership(core, logger),
     auditor: new StateAuditor({ ...base, faults, disk }, stateChecks),
   };

@@ -3,6 +3,7 @@ import { versionRefusal } from '../../../base/format-version.ts';
 import type { ServerId } from '../../../base/ids.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
+import { addHash, NO_ROWS_HASH, rowHash } from '../../../core/namespace/row-hash.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import { snapshotHeader } from '../../../core/rules/raft.ts';
 import { textOf } from '../../../core/rules/rule.ts';
@@ -23,7 +24,9 @@ import type { Leadership } from './leadership.ts';
 import type { PeerGate } from './peer-gate.ts';
 import { META_FORMAT_VERSION, META_VERSIONS } from './recovery.ts';
 import { encodeSnapshot, endedWith, headerLevel, readHeader, readRows } from './snapshot-stream.ts';
-import type { StateInstall, StateStore } from './state-store.ts';
+import { auditFinding, wrongDiskError } from './state-audit.ts';
+import type { AppliedMark, StateInstall, StateScan, StateStore } from './state-store.ts';
+import type { StorageFaults } from './storage-faults.ts';
 
 export interface SnapshotHooks {
   /** Reports the end of a transfer to the core. */
@@ -42,6 +45,7 @@ export interface SnapshotComponents {
   readonly failpoint: Failpoint;
   readonly hooks: SnapshotHooks;
   readonly gate: PeerGate;
+  readonly faults: Pick<StorageFaults, 'fail'>;
   readonly catchUp: CatchUp;
 }
 
@@ -168,7 +172,24 @@ export class SnapshotTransfers {
       // Read after the rows were fixed, so it is never lower than their level.
       ...headerLevel(gate.level),
     };
-    return { index: applied.index, parts: endedWith(encodeSnapshot(header, rows), rows) };
+    return {
+      index: applied.index,
+      parts: endedWith(encodeSnapshot(header, this.#verified(rows, applied)), rows),
+    };
+  }
+
+  /** Only the sender can conclude from a wrong hash that its own rows are damaged. */
+  async *#verified(rows: StateScan['rows'], { index, stateHash }: AppliedMark): StateScan['rows'] {
+    let actualHash = NO_ROWS_HASH;
+    for await (const row of rows) {
+      actualHash = addHash(actualHash, rowHash(row[0], row[1]));
+      yield row;
+    }
+    const finding = auditFinding({ index, actualHash, expectedHash: stateHash });
+    if (finding === undefined) return;
+    const error = wrongDiskError(finding);
+    this.#components.faults.fail(error);
+    throw error;
   }
 
   /**

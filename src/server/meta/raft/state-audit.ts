@@ -1,10 +1,11 @@
+import { msOfInstant } from '../../../base/instant.ts';
 import { hashText } from '../../../core/namespace/row-hash.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { STATE_AUDIT_PAGE_ROWS } from '../limits.ts';
 import { StateDivergedError } from './errors.ts';
 import type { StateCheckLimits } from './state-check-limits.ts';
-import type { StateStore } from './state-store.ts';
+import type { StateAudit, StateStore } from './state-store.ts';
 import type { StorageFaults } from './storage-faults.ts';
 
 /** Of a compressed row on disk, on average. */
@@ -16,35 +17,44 @@ export interface StateAuditComponents {
   readonly state: StateStore;
   readonly disk: { readonly stateBytes: number };
   readonly faults: StorageFaults;
-  /** Tells an operator how to replace this replica after it has stopped. */
-  readonly advice: string;
 }
+
+type Options = Pick<StateCheckLimits, 'auditIntervalMs' | 'auditPauseMs' | 'auditPageRows'>;
+
+/** What is wrong with rows that were read, for operators. Undefined if they are right. */
+export function auditFinding({
+  index,
+  actualHash,
+  expectedHash,
+}: Omit<StateAudit, 'rows'>): string | undefined {
+  if (expectedHash === undefined || actualHash === expectedHash) return undefined;
+  return `the rows at log index ${index} have the hash ${hashText(actualHash)} instead of ${hashText(expectedHash)}`;
+}
+
+/** The disk of a running replica has other content than was written to it. */
+export const wrongDiskError = (finding: string): StateDivergedError =>
+  new StateDivergedError(`its disk does not have what was written to it: ${finding}`);
 
 /**
  * Reads all rows from disk at long intervals, slowly, and compares their hash with the one in the
- * applied mark. So a lost or changed row is found even if no client reads it.
+ * applied mark. So a lost or changed row is found even if no client reads it. The state stores the
+ * progress and the time of the last audit, so a restart postpones nothing.
  */
 export class StateAuditor {
   readonly #c: StateAuditComponents;
-  readonly #options: Pick<StateCheckLimits, 'auditIntervalMs' | 'auditPauseMs'>;
+  readonly #options: Options;
   readonly #stopped = new AbortController();
-  #nextMs: number;
   #running: Promise<void> | undefined;
 
-  constructor(
-    components: StateAuditComponents,
-    options: Pick<StateCheckLimits, 'auditIntervalMs' | 'auditPauseMs'>,
-  ) {
+  constructor(components: StateAuditComponents, options: Options) {
     this.#c = components;
     this.#options = options;
-    this.#nextMs = components.timers.nowMs() + options.auditIntervalMs;
   }
 
   tick(): void {
-    if (this.#running !== undefined || this.#c.timers.nowMs() < this.#nextMs) return;
+    if (this.#running !== undefined || !this.#isDue()) return;
     this.#running = this.#audit().finally(() => {
       this.#running = undefined;
-      this.#nextMs = this.#c.timers.nowMs() + this.#options.auditIntervalMs;
     });
   }
 
@@ -53,30 +63,33 @@ export class StateAuditor {
     await this.#running;
   }
 
+  readonly #nowMs = (): number => msOfInstant(this.#c.timers.wallTime());
+
+  /** A clock that was set back must not postpone the audit. */
+  #isDue(): boolean {
+    const { isUnderWay, endedMs } = this.#c.state.audit;
+    return isUnderWay || Math.abs(this.#nowMs() - endedMs) >= this.#options.auditIntervalMs;
+  }
+
   async #audit(): Promise<void> {
-    const { state, timers, logger, faults, advice } = this.#c;
+    const { state, timers, logger, faults, disk } = this.#c;
+    const { auditPauseMs, auditIntervalMs, auditPageRows = STATE_AUDIT_PAGE_ROWS } = this.#options;
     const { signal } = this.#stopped;
     try {
-      // The scan keeps replaced rows on the disk. So its pauses take half an interval at most.
-      const { auditPauseMs, auditIntervalMs } = this.#options;
-      const pages = this.#c.disk.stateBytes / ROW_BYTES_MIN / STATE_AUDIT_PAGE_ROWS;
-      const pause = (): Promise<void> =>
-        timers.sleep(Math.min(auditPauseMs, auditIntervalMs / 2 / pages), signal);
-      const { index, rows, actualHash, expectedHash } = await state.hashRows(pause);
-      if (expectedHash === undefined || actualHash === expectedHash) {
-        logger.debug({ index, rows }, 'the rows on disk have the expected hash');
+      for (;;) {
+        // The pauses of one audit take half an interval at most.
+        const pages = disk.stateBytes / ROW_BYTES_MIN / auditPageRows;
+        await timers.sleep(Math.min(auditPauseMs, auditIntervalMs / 2 / pages), signal);
+        if (!faults.usable) return;
+        const result = await state.auditPage(auditPageRows, this.#nowMs);
+        if (result === undefined) continue;
+        const finding = auditFinding(result);
+        if (finding !== undefined) throw wrongDiskError(finding);
+        logger.debug({ index: result.index }, 'the rows on disk have the expected hash');
         return;
       }
-      faults.fail(
-        new StateDivergedError(
-          `its disk does not have what was written to it: the ${rows} rows at log index ${index} have the hash ` +
-            `${hashText(actualHash)} instead of ${hashText(expectedHash)}; ${advice}`,
-        ),
-      );
     } catch (error) {
-      // The replica stops, a snapshot has replaced the state, or the disk has failed. If the disk
-      // has failed, the next operation that needs the row reports the error.
-      if (!signal.aborted) logger.warn({ err: error }, 'could not read all rows to check their hash');
+      if (!signal.aborted) faults.fail(error);
     }
   }
 }

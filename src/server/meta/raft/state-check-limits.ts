@@ -14,6 +14,8 @@ export interface StateCheckLimits {
   readonly waitMs: number;
   readonly auditIntervalMs: number;
   readonly auditPauseMs: number;
+  /** Default: STATE_AUDIT_PAGE_ROWS. */
+  readonly auditPageRows?: number;
 }
 
 export const STATE_CHECK_LIMITS: StateCheckLimits = {

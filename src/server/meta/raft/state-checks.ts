@@ -18,8 +18,6 @@ export interface StateChecksComponents {
   readonly state: Pick<StateStore, 'applied'>;
   /** Rejects if the command may not have been committed. It is then proposed again later. */
   readonly propose: (command: Uint8Array) => Promise<unknown>;
-  /** Tells an operator how to replace this replica after it has stopped. */
-  readonly advice: string;
 }
 
 /** The hashes of the servers at one CheckState command. The hash of this replica is one of them. */
@@ -38,7 +36,7 @@ interface HashReport {
   readonly other: number;
 }
 
-const CHECK_STATE = Command.encode({ body: { $case: 'checkState', value: {} } }).finish();
+export const CHECK_STATE = Command.encode({ body: { $case: 'checkState', value: {} } }).finish();
 
 /**
  * Compares the states of the replicas while they serve.
@@ -79,7 +77,8 @@ export class StateChecks {
     return this.#comparisons.at(-1);
   }
 
-  #hashOf(index: number): number | undefined {
+  /** Undefined unless a recent CheckState command has this index. */
+  hashAt(index: number): number | undefined {
     return this.#comparisons.find((c) => c.index === index)?.hashes.get(this.#self);
   }
 
@@ -94,11 +93,11 @@ export class StateChecks {
 
   /** Throws StateDivergedError if this replica had another hash than the majority. */
   onVerdict({ index, hash }: StateVerdict): void {
-    const own = this.#hashOf(index);
+    const own = this.hashAt(index);
     if (own === undefined || own === hash) return;
     throw new StateDivergedError(
       `its rows differ from those of the other replicas: at log index ${index} their hash was ${hashText(own)}, ` +
-        `and ${hashText(hash)} at a majority; ${this.#c.advice}`,
+        `and ${hashText(hash)} at a majority`,
     );
   }
 
@@ -173,7 +172,7 @@ export class StateChecks {
     const diverged = known.filter((id) => hashes.get(id) !== agreed);
     logger.error(
       { index, hashes: byServer, diverged },
-      'the rows of a replica differ from those of the majority, so it stops: remove it (ringfs cluster remove) and add it again with an empty folder meta',
+      'the rows of a replica differ from those of the majority, so it stops, and fetches them from the others',
     );
     const body = { $case: 'stateVerdict' as const, value: { index, hash: agreed } };
     this.#propose(Command.encode({ body }).finish(), () => {

@@ -1,13 +1,30 @@
 import { assert, defined } from '../../../base/assert.ts';
+import { unless } from '../../../base/errno.ts';
 import { encode } from '../../../core/encode.ts';
-import { addHash, hashText, NO_ROWS_HASH, rowHash } from '../../../core/namespace/row-hash.ts';
+import {
+  addHash,
+  hashText,
+  NO_ROWS_HASH,
+  type RowHashChange,
+  rowHash,
+} from '../../../core/namespace/row-hash.ts';
 import type { BlockingStore } from '../../../core/namespace/row-view.ts';
 import { RaftConfState, RaftSnapshotMeta } from '../../../gen/ringfs/v1/raft.ts';
-import { blockingReadsOf, type KvRange, type KvStore, type KvWrite } from '../../../ports/kv-store.ts';
+import { blockingReadsOf, type KvStore, type KvWrite } from '../../../ports/kv-store.ts';
 import type { MetaStorage } from '../../../ports/meta-storage.ts';
 import { STATE_AUDIT_PAGE_ROWS } from '../limits.ts';
-import { SnapshotRefusedError } from './errors.ts';
-import { damagedError } from './log-store.ts';
+import { AuditCursor } from './audit-cursor.ts';
+import { SnapshotRefusedError, StoreDamagedError } from './errors.ts';
+import {
+  APPLIED_KEY,
+  AUDIT_KEY,
+  DIVERGED_KEY,
+  INSTALLED_KEY,
+  NAMESPACE_RANGE,
+  PRIVATE_PREFIX,
+  SYNC_KEY,
+} from './private-rows.ts';
+import { Sentinels } from './sentinels.ts';
 
 /** The position of an applied entry in the log, and the configuration after it. */
 export interface LogMark {
@@ -20,18 +37,6 @@ export interface AppliedMark extends LogMark {
   /** Hash of the rows. Undefined if an older version wrote the state; see `computeHash`. */
   readonly stateHash: number | undefined;
 }
-
-/**
- * Rows with this prefix belong to this replica. They are not part of the namespace or of snapshots.
- */
-export const PRIVATE_PREFIX = 0x00;
-/** The rows of the namespace. No key starts with 0xff. */
-export const NAMESPACE_RANGE: KvRange = { gte: Uint8Array.of(PRIVATE_PREFIX + 1), lt: Uint8Array.of(0xff) };
-
-const APPLIED_KEY = Uint8Array.of(PRIVATE_PREFIX, 1);
-const INSTALLED_KEY = Uint8Array.of(PRIVATE_PREFIX, 2);
-const SYNC_KEY = Uint8Array.of(PRIVATE_PREFIX, 3);
-const DIVERGED_KEY = Uint8Array.of(PRIVATE_PREFIX, 4);
 
 type ReadableKv = Pick<KvStore, 'get' | 'getMany' | 'scan'>;
 type Pair = readonly [key: Uint8Array, value: Uint8Array];
@@ -63,6 +68,10 @@ export class StateStore {
   #applied: AppliedMark;
   #installed: RaftSnapshotMeta | undefined;
   #divergedReason: string | undefined;
+  #sentinels: Sentinels;
+  #audit: AuditCursor;
+  /** The batch under way. */
+  #writing: Promise<void> | undefined;
 
   /** Read access to the live state. It stays valid when a snapshot replaces the state. */
   readonly view: ReadableKv = {
@@ -81,6 +90,8 @@ export class StateStore {
     this.#applied = rows.applied;
     this.#installed = rows.installed;
     this.#divergedReason = rows.divergedReason;
+    this.#sentinels = rows.sentinels;
+    this.#audit = rows.audit;
   }
 
   /**
@@ -89,14 +100,24 @@ export class StateStore {
    */
   static async open(storage: MetaStorage, initial: LogMark): Promise<StateStore> {
     const current = await storage.current();
-    for (const name of await storage.states()) if (name !== current) await storage.removeState(name);
+    const names = await storage.states();
+    // With a wrong CURRENT, the live state would pass for a leftover.
+    if (current !== undefined && !names.includes(current)) {
+      throw new StoreDamagedError(storage.location, `CURRENT names ${current}, which is missing`);
+    }
+    for (const name of names) if (name !== current) await storage.removeState(name);
     const name = current ?? 'state-1';
     const kv = await storage.openState(name);
-    if (current === undefined) {
-      await kv.write([putApplied({ ...initial, stateHash: NO_ROWS_HASH })], { sync: true });
-      await storage.switchTo(name);
+    try {
+      if (current === undefined) {
+        await kv.write([putApplied({ ...initial, stateHash: NO_ROWS_HASH })], { sync: true });
+        await storage.switchTo(name);
+      }
+      return new StateStore(storage, name, kv, await readPrivateRows(storage, name, kv));
+    } catch (error) {
+      await kv.close();
+      throw error;
     }
-    return new StateStore(storage, name, kv, await readPrivateRows(storage, name, kv));
   }
 
   /**
@@ -163,11 +184,62 @@ export class StateStore {
     return { index: applied.index, actualHash, expectedHash: applied.stateHash, rows: count };
   }
 
-  /** Writes the rows and the applied mark in one atomic batch. */
-  async write(rows: readonly KvWrite[], applied: AppliedMark): Promise<void> {
+  /** The number of recent sentinels that this state lacks. Each is proof of a lost batch. */
+  missingSentinels(): Promise<number> {
+    return this.#sentinels.missing(this.#kv);
+  }
+
+  get audit(): Pick<AuditCursor, 'isUnderWay' | 'endedMs' | 'end'> {
+    return this.#audit;
+  }
+
+  /**
+   * Audits the next `rowsMax` rows, and stores the progress. After the last rows, returns the
+   * result. Does nothing if a snapshot replaces the state meanwhile.
+   */
+  async auditPage(rowsMax: number, nowMs: () => number): Promise<Omit<StateAudit, 'rows'> | undefined> {
+    const [kv, audit] = [this.#kv, this.#audit];
+    try {
+      while (this.#isWriting()) await this.#writing?.catch(() => undefined);
+      const page = await audit.read(kv, rowsMax);
+      while (this.#isWriting()) await this.#writing?.catch(() => undefined);
+      if (kv !== this.#kv) return undefined;
+      const actualHash = audit.pass(page);
+      const { index, stateHash: expectedHash } = this.#applied;
+      if (actualHash !== undefined && actualHash !== expectedHash) return { index, actualHash, expectedHash };
+      if (actualHash !== undefined) audit.end(nowMs());
+      // Without this row, a restart only repeats a page.
+      await kv.write([audit.row], { sync: false }).catch(unless('ENOSPC'));
+      return actualHash === undefined ? undefined : { index, actualHash, expectedHash };
+    } catch (error) {
+      if (kv === this.#kv) throw error;
+      return undefined;
+    }
+  }
+
+  #isWriting(): boolean {
+    return this.#writing !== undefined;
+  }
+
+  /** Writes the rows and the applied mark in one atomic batch. `changes` are those of `rows`. */
+  async write(
+    rows: readonly KvWrite[],
+    applied: AppliedMark,
+    changes: readonly RowHashChange[],
+  ): Promise<void> {
     assert(applied.index > this.#applied.index, 'the applied index grows');
-    await this.#kv.write([...rows, putApplied(applied)], { sync: false });
+    const batch = [...rows, putApplied(applied)];
+    const [sentinels, audit] = [this.#sentinels.rowsFor(batch), this.#audit.rowsFor(changes, applied.index)];
+    batch.push(...sentinels.rows, ...audit.rows);
+    this.#writing = this.#kv.write(batch, { sync: false });
+    try {
+      await this.#writing;
+    } finally {
+      this.#writing = undefined;
+    }
     this.#applied = applied;
+    sentinels.written();
+    audit.written();
   }
 
   /**
@@ -222,6 +294,8 @@ export class StateStore {
     this.#applied = rows.applied;
     this.#installed = rows.installed;
     this.#divergedReason = rows.divergedReason;
+    this.#sentinels = rows.sentinels;
+    this.#audit = rows.audit;
     await old.kv.close();
     await this.#storage.removeState(old.name);
   }
@@ -294,19 +368,30 @@ interface PrivateRows {
   readonly applied: AppliedMark;
   readonly installed: RaftSnapshotMeta | undefined;
   readonly divergedReason: string | undefined;
+  readonly sentinels: Sentinels;
+  readonly audit: AuditCursor;
 }
 
 async function readPrivateRows(storage: MetaStorage, name: string, kv: KvStore): Promise<PrivateRows> {
-  const [applied, installed, diverged] = await kv.getMany([APPLIED_KEY, INSTALLED_KEY, DIVERGED_KEY]);
-  if (applied === undefined) throw damagedError(storage.location, `${name} has no applied index`);
+  const [applied, installed, diverged, audit] = await kv.getMany([
+    APPLIED_KEY,
+    INSTALLED_KEY,
+    DIVERGED_KEY,
+    AUDIT_KEY,
+  ]);
+  if (applied === undefined) throw new StoreDamagedError(storage.location, `${name} has no applied index`);
+  const sentinels = await Sentinels.read(kv);
   try {
+    const mark = decodeApplied(applied);
     return {
-      applied: decodeApplied(applied),
+      applied: mark,
+      sentinels,
+      audit: new AuditCursor(audit, mark.index),
       installed: installed === undefined ? undefined : RaftSnapshotMeta.decode(installed),
       divergedReason: diverged === undefined ? undefined : new TextDecoder().decode(diverged),
     };
   } catch (error) {
-    throw damagedError(storage.location, `the applied index of ${name} cannot be read`, error);
+    throw new StoreDamagedError(storage.location, `the applied index of ${name} cannot be read`, error);
   }
 }
 

@@ -51,16 +51,16 @@ export class StorageFaults {
     return this.#fatal !== undefined;
   }
 
-  /** True if the data of the replica must not be used. A restart does not help. */
-  get diverged(): boolean {
-    return this.#fatal instanceof StateDivergedError;
+  /** The error that has stopped the replica. */
+  get cause(): unknown {
+    return this.#fatal;
   }
 
   health(): ReplicaHealth {
     if (this.#fatal instanceof StateDivergedError) return { status: 'degraded', detail: this.#fatal.message };
     if (this.#fatal !== undefined) {
       const why = this.#fatal instanceof Error ? this.#fatal.message : String(this.#fatal);
-      return { status: 'degraded', detail: `stopped by an error, restart this server: ${why}` };
+      return { status: 'degraded', detail: `stopped by an error: ${why}` };
     }
     if (this.#full.size > 0) {
       const detail =
@@ -116,7 +116,7 @@ export class StorageFaults {
       { err: cause },
       diverged
         ? 'the metadata of this replica is wrong; the replica has stopped'
-        : 'the metadata replica has stopped after an error; restart this server',
+        : 'the metadata replica has stopped after an error',
     );
     onChange();
   }

@@ -72,7 +72,7 @@ describe('the data directory of a server that is started', () => {
       (error) =>
         error instanceof CliError &&
         /has lost its metadata: server s1 is a member of the cluster 'c'/.test(error.message) &&
-        /restore .*meta.*ringfs cluster remove s1 .*--join.*ringfs cluster add/.test(error.hint ?? ''),
+        /mount the disk of .*meta.*--rejoin/.test(error.hint ?? ''),
     );
     assert.equal(start('join').restarts, false);
     assert.notEqual(storedIdentity(dir)?.instanceId, before.instanceId);
@@ -91,7 +91,7 @@ describe('the data directory of a server that is started', () => {
   it('gives advice when it is refused', () => {
     const same = refusal('s1', 'c', new BootstrapRefusedError('s2', 'h2:1', 'c'));
     assert.match(same.message, /the cluster exists already \(says s2 at h2:1\)/);
-    assert.match(same.hint ?? '', /ringfs cluster remove s1 .*new id.*--join.*ringfs cluster add/);
+    assert.match(same.hint ?? '', /with its own data.*--rejoin/);
     const other = refusal('s1', 'c', new BootstrapRefusedError('s2', 'h2:1', 'd'));
     assert.match(other.message, /a server of the cluster 'd', not of 'c'/);
     assert.match(other.hint ?? '', /correct --peers or --cluster-id/);

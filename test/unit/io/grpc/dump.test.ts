@@ -28,6 +28,8 @@ describe('a dump over gRPC', () => {
       status: unused,
       changeMembers: unused,
       upgrade: unused,
+      readmit: unused,
+      checkReplica: unused,
       garbage: unused,
       manageBlockNodes: unused,
       clients: unused,

@@ -7,7 +7,7 @@ import { fileURLToPath } from 'node:url';
 import { FsError } from '../../../../src/base/errno.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { openMetaStorage } from '../../../../src/io/rocksdb/meta-storage.ts';
-import { mapRocksError, StoreUnusableError } from '../../../../src/io/rocksdb/rocks-error.ts';
+import { mapRocksError, StoreUnusableError, storeFaultOf } from '../../../../src/io/rocksdb/rocks-error.ts';
 import { openRocksKv, type RocksKvOptions } from '../../../../src/io/rocksdb/rocks-kv.ts';
 import { KvDamagedError, type KvStore } from '../../../../src/ports/kv-store.ts';
 import { flipInTables } from '../../../support/disk/flip-in-tables.ts';
@@ -53,7 +53,8 @@ describe('RocksDB store', () => {
       (error) =>
         error instanceof StoreUnusableError &&
         error.message.includes(path) &&
-        error.message.includes('remove'),
+        error.message.includes('check the disk') &&
+        storeFaultOf(error) === 'damaged',
     );
   });
 

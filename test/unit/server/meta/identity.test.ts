@@ -14,6 +14,7 @@ import { ClusterPin } from '../../../../src/server/block/cluster-pin.ts';
 import { GarbageCollector } from '../../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { BLOCK_NODE_ALIVE_MS } from '../../../../src/server/meta/limits.ts';
 import { proposeCommand } from '../../../../src/server/meta/propose.ts';
+import { AdmissionGate } from '../../../../src/server/meta/raft/admission-gate.ts';
 import { PeerGate } from '../../../../src/server/meta/raft/peer-gate.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { MemoryReplica } from '../../../support/meta/memory-replica.ts';
@@ -380,6 +381,7 @@ describe('a copy of a cluster', () => {
       new PeerGate(new RecordingLogger(), {
         levelMax: FORMAT_VERSION,
         cluster: { ...row, version: 50, epoch },
+        admissions: new AdmissionGate('s1', undefined, assert.fail),
       });
     const hears = (to: PeerGate, from: PeerGate) =>
       to.admits(from.outgoing([RaftMessage.decode(new Uint8Array())])[0]!);

@@ -56,7 +56,7 @@ describe('a cluster that lost its majority', () => {
     const after = await surveySurvivor(storage, logger);
     assert.deepEqual(
       [after.confState.voters, after.confState.addresses],
-      [[survivor], [{ id: survivor, address: `${survivor}:1` }]],
+      [[survivor], [{ id: survivor, address: `${survivor}:1`, admittedAt: undefined }]],
     );
     assert.equal(after.term, before.term + 1);
 

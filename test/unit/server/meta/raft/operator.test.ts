@@ -137,7 +137,7 @@ describe('a server that starts from an older copy of its data', () => {
     await cluster.until(() => replica.health().status !== 'ok', 'its stop');
     assert.match(
       replica.health().detail,
-      /older copy of its data, in which it is the only voter.*cluster remove s1/,
+      /older copy of its data, in which it is the only voter, but s2 leads/,
     );
     assert.equal(replica.isLeader(), false);
     await commit();

@@ -97,7 +97,7 @@ describe('RaftLogStore', () => {
       (await reloaded(storage)).map(([index]) => index),
       [8, 9, 10],
     );
-    assert.equal(storage.logRows.size, 4, 'three entries and the start remain');
+    assert.equal(storage.logRows.size, 5, 'three entries, the start and the hard state remain');
   });
 
   it('is empty after a reset, and its commit index is not below the start', async () => {

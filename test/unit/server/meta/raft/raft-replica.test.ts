@@ -160,9 +160,16 @@ for (const [kind, storageKind] of Object.entries(KINDS)) {
 }
 
 describe('Raft driver on a damaged disk', () => {
+  let trials = 0;
+
   /** The start of a sole server after a crash, and after `damage` to its folder. */
-  async function startDamaged(level: number, damage: (folder: string) => Promise<void>): Promise<unknown> {
-    let base = join(root, `running-${level}`);
+  async function startDamaged(
+    level: number,
+    damage: (folder: string) => Promise<void>,
+    hasAllRows = false,
+  ): Promise<RaftReplica> {
+    const name = `${level}-${trials++}`;
+    let base = join(root, `running-${name}`);
     const storage = (id: ServerId): Promise<MetaStorage> => openMetaStorage(join(base, id));
     const cluster = new ReplicaCluster({ ids: ['s1'], storage, levelMax: () => level });
     await cluster.startAll();
@@ -171,16 +178,34 @@ describe('Raft driver on a damaged disk', () => {
     const laterMs = timers.nowMs() + 200;
     await cluster.until(() => timers.nowMs() >= laterMs, 'the log has moved, if it may');
     for (let i = 0; i < 10; i++) await proposeMany(cluster, 100 + i, 1);
+    if (hasAllRows) await cluster.wait(500);
     // Copy the files as after a crash. Closing the database would flush its log and begin an empty
     // one.
-    await cp(base, join(root, `damaged-${level}`), { recursive: true });
+    await cp(base, join(root, `damaged-${name}`), { recursive: true });
     await cluster.stopAll();
-    base = join(root, `damaged-${level}`);
+    base = join(root, `damaged-${name}`);
     await damage(join(base, 's1'));
     return await cluster.start('s1' as ServerId);
   }
 
-  it('refuses log files with a damaged record', async () => {
+  it('drops a damaged record of the log files whose entries the rows contain', async () => {
+    const replica = await startDamaged(
+      2,
+      async (folder) => {
+        const path = join(folder, 'wal', '1.wal');
+        const bytes = await readFile(path);
+        bytes[bytes.indexOf('client-101')]! ^= 0x40;
+        await writeFile(path, bytes);
+      },
+      true,
+    );
+    const { firstIndex, appliedIndex } = replica.status();
+    assert.equal(firstIndex, appliedIndex + 1);
+    assert.equal((await listSessions(replica.state)).length, 60);
+    await replica.stop();
+  });
+
+  it('refuses log files with a damaged record that has their owner', async () => {
     const start = startDamaged(2, async (folder) => {
       const path = join(folder, 'wal', '1.wal');
       const bytes = await readFile(path);

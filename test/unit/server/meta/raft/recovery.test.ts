@@ -4,9 +4,14 @@ import type { ServerId } from '../../../../../src/base/ids.ts';
 import { listSessions } from '../../../../../src/core/namespace/read.ts';
 import { EntryType, type RaftEntry } from '../../../../../src/gen/ringfs/v1/raft.ts';
 import type { MetaStorage } from '../../../../../src/ports/meta-storage.ts';
-import { DataDirectoryError } from '../../../../../src/server/meta/raft/errors.ts';
+import { DataDirectoryError, StoreDamagedError } from '../../../../../src/server/meta/raft/errors.ts';
 import type { Failpoint } from '../../../../../src/server/meta/raft/failpoint.ts';
-import { encodeEntry, entryKey, seal } from '../../../../../src/server/meta/raft/log-codec.ts';
+import {
+  encodeEntry,
+  entryKey,
+  HARD_STATE_KEY,
+  seal,
+} from '../../../../../src/server/meta/raft/log-codec.ts';
 import type { RaftReplica } from '../../../../../src/server/meta/raft/raft-replica.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
@@ -53,11 +58,29 @@ function startFrom(storage: MetaStorage): Promise<RaftReplica> {
 const refusedFor =
   (what: RegExp) =>
   (error: unknown): boolean =>
-    error instanceof DataDirectoryError &&
-    what.test(error.message) &&
-    /ringfs cluster remove.* new --id/.test(error.message) &&
-    /restore the directory from a backup/.test(error.message) &&
-    /never start it under its old id with an empty directory/i.test(error.message);
+    error instanceof StoreDamagedError && what.test(error.message);
+
+/** The same after a power loss, which takes the rows back to the start. */
+async function serverWithoutRows(sessions: number): Promise<MemoryMetaStorage> {
+  const storage = await stoppedServer(sessions);
+  storage.losePower();
+  return storage;
+}
+
+const DAMAGES = {
+  'entry 5: checksum mismatch': async (storage) => {
+    const value = (await storage.logRows.get(entryKey(5)))!.slice();
+    value[value.length - 1]! ^= 1;
+    storage.logRows.writeSync([{ type: 'put', key: entryKey(5), value }]);
+  },
+  'entry 6: checksum mismatch': async (storage) => {
+    const value = (await storage.logRows.get(entryKey(5)))!;
+    storage.logRows.writeSync([{ type: 'put', key: entryKey(6), value }]);
+  },
+  'entries 4 to 5 are missing': async (storage) => {
+    storage.logRows.writeSync([4, 5].map((i) => ({ type: 'del', key: entryKey(i) })));
+  },
+} satisfies Record<string, (storage: MemoryMetaStorage) => Promise<void>>;
 
 describe('a replica that has voted before', () => {
   it('does not start as a new one when its log is gone', async () => {
@@ -113,27 +136,35 @@ describe('the hook before a replica takes part', () => {
   });
 });
 
+describe('recovery drops entries that the rows contain', () => {
+  for (const [what, damage] of Object.entries(DAMAGES)) {
+    it(`after damage: ${what}`, async () => {
+      const storage = await stoppedServer(10);
+      await damage(storage);
+      await (await startFrom(storage)).stop();
+      storage.losePower();
+      const replica = await startFrom(storage);
+      assert.equal(await countSessions(replica), 10);
+      assert.equal(replica.status().firstIndex, 13);
+      await replica.stop();
+    });
+  }
+
+  it('but not if the hard state is damaged too', async () => {
+    const storage = await stoppedServer(10);
+    storage.logRows.writeSync([{ type: 'put', key: HARD_STATE_KEY, value: new Uint8Array(9) }]);
+    await assert.rejects(startFrom(storage), refusedFor(/hard state: checksum mismatch/));
+  });
+});
+
 describe('recovery refuses', () => {
-  it('an entry with a flipped bit', async () => {
-    const storage = await stoppedServer(10);
-    const value = (await storage.logRows.get(entryKey(5)))!;
-    value[value.length - 1]! ^= 1;
-    storage.logRows.writeSync([{ type: 'put', key: entryKey(5), value }]);
-    await assert.rejects(startFrom(storage), refusedFor(/entry 5: checksum mismatch/));
-  });
-
-  it('an entry under the wrong index', async () => {
-    const storage = await stoppedServer(10);
-    const value = (await storage.logRows.get(entryKey(5)))!;
-    storage.logRows.writeSync([{ type: 'put', key: entryKey(6), value }]);
-    await assert.rejects(startFrom(storage), refusedFor(/entry 6: checksum mismatch/));
-  });
-
-  it('missing entries in the middle', async () => {
-    const storage = await stoppedServer(10);
-    storage.logRows.writeSync([4, 5].map((i) => ({ type: 'del', key: entryKey(i) })));
-    await assert.rejects(startFrom(storage), refusedFor(/entries 4 to 5 are missing/));
-  });
+  for (const [what, damage] of Object.entries(DAMAGES)) {
+    it(`damage of entries that the rows lack: ${what}`, async () => {
+      const storage = await serverWithoutRows(10);
+      await damage(storage);
+      await assert.rejects(startFrom(storage), refusedFor(new RegExp(what)));
+    });
+  }
 
   it('missing entries at the end that were already applied', async () => {
     const storage = await stoppedServer(10);
@@ -181,13 +212,13 @@ describe('recovery refuses', () => {
   });
 
   it('to start, but leaves an intact directory usable', async () => {
-    const storage = await stoppedServer(10);
+    const storage = await serverWithoutRows(10);
     const good = (await storage.logRows.get(entryKey(5)))!;
     storage.logRows.writeSync([{ type: 'del', key: entryKey(5) }]);
     await assert.rejects(startFrom(storage), DataDirectoryError);
     storage.logRows.writeSync([{ type: 'put', key: entryKey(5), value: good }]);
     const replica = await startFrom(storage);
-    assert.equal(await countSessions(replica), 10);
+    assert.equal(replica.status().lastIndex, 12);
     await replica.stop();
   });
 });
@@ -261,7 +292,7 @@ describe('a full disk', () => {
     cluster.timers.advance(10_000);
     await cluster.settle();
     assert.equal(replica.health().status, 'degraded');
-    assert.match(replica.health().detail, /restart this server: input\/output error/);
+    assert.match(replica.health().detail, /stopped by an error: input\/output error/);
     assert.deepEqual(cluster.failures, [{ id: 's1', reason: replica.health().detail }]);
     assert.equal(replica.isLeader(), false);
     await cluster.stopAll();

@@ -142,10 +142,9 @@ describe('replicas compare their states', () => {
     const { detail } = cluster.get(bad).health();
     assert.match(
       detail,
-      /^its rows differ .* at log index \d+ their hash was \w{13}, and \w{13} at a majority; it has stopped/,
+      /^its rows differ .* at log index \d+ their hash was \w{13}, and \w{13} at a majority$/,
     );
-    assert.match(detail, new RegExp(`disk of ${bad} .*ringfs cluster remove ${bad}.*ringfs cluster add`));
-    assert.deepEqual(cluster.failures, []);
+    assert.deepEqual(cluster.failures, [{ id: bad, reason: detail }]);
     assert.ok(
       cluster.logger.lines.some(({ level, message }) => level === 'fatal' && /stopped/.test(message)),
     );
@@ -224,7 +223,7 @@ describe('a replica rereads its rows', () => {
     await cluster.until(() => cluster.get(bad).health().status === 'degraded', 'the alarm');
     assert.match(
       cluster.get(bad).health().detail,
-      /^its disk does not have what was written to it: the \d+ rows/,
+      /^its disk does not have what was written to it: the rows at log index \d+ have the hash/,
     );
     for (const replica of cluster.replicas.values()) {
       if (replica.id !== bad) assert.equal(replica.health().status, 'ok');
@@ -319,10 +318,10 @@ describe('a replica whose disk has other rows than were written', () => {
     assert.equal(leader.isLeader(), false);
     const { status, detail } = leader.health();
     assert.equal(status, 'degraded');
-    assert.match(detail, /the row 10 is not what was written; it has stopped.*ringfs cluster remove/);
+    assert.match(detail, /the row 10 is not what was written/);
     const next = await cluster.elect();
     assert.notEqual(next.id, leader.id);
-    assert.deepEqual(cluster.failures, [], 'a restart would not help');
+    assert.deepEqual(cluster.failures, [{ id: leader.id, reason: detail }]);
     await cluster.stop(leader.id);
     assert.match((await cluster.start(leader.id)).health().detail, /the row 10 is not what was written/);
     await cluster.stopAll();
