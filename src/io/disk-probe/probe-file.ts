@@ -68,7 +68,7 @@ export class ProbeFile {
     } catch (error) {
       const { code, message } = error as NodeJS.ErrnoException;
       // The rest of the message names the call and the file of the probe.
-      const reason = message.replace(/, .*/s, '');
+      const reason = code === 'ENOENT' ? 'the folder is gone, or not mounted' : message.replace(/, .*/s, '');
       return SHORTAGES.has(code) ? { outcome: 'unknown', reason } : { outcome: 'fails', kind, reason };
     }
   }

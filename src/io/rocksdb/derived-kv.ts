@@ -25,7 +25,7 @@ const FAILED_STARTS_MAX = 2;
 const READS_MAX = 2;
 /** Errors that say nothing about the files of the store. */
 const UNRELATED =
-  /too many open files|permission denied|operation not permitted|cannot allocate|the store (is|was) closed/i;
+  /too many open files|permission denied|read-only file system|operation not permitted|cannot allocate|the store (is|was) closed/i;
 
 /**
  * Opens a RocksDB with derived data, which can always be built again. So damage costs only time:

@@ -5,6 +5,7 @@ import { plainBytes, toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import { MIB } from '../../base/limits.ts';
 import { KvDamagedError, type KvRange, type KvStore, type KvWrite } from '../../ports/kv-store.ts';
+import { endFailedClose, noteFailedClose } from './failed-close.ts';
 import { PointReads } from './point-reads.ts';
 import type { CompactedStore, StoreSizes } from './reclaimer.ts';
 import { inUseError, mapRocksError, StoreUnusableError } from './rocks-error.ts';
@@ -85,6 +86,7 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
   if (openDirectories.has(directory)) throw inUseError(path);
   openDirectories.add(directory);
   try {
+    endFailedClose(directory);
     const db = RocksDatabase.open(directory, {
       encoding: false,
       keyEncoder,
@@ -97,7 +99,11 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
       maxOpenFiles: options.openFilesMax ?? 256,
       parallelismThreads: options.threads ?? 1,
     });
-    return new RocksKv(db, path, options, () => openDirectories.delete(directory));
+    return new RocksKv(db, path, options, (failure) => {
+      openDirectories.delete(directory);
+      // A full disk need not be unmounted.
+      if (failure !== undefined) noteFailedClose(directory, db, !isNoSpace(failure));
+    });
   } catch (error) {
     openDirectories.delete(directory);
     throw mapRocksError(error, path);
@@ -110,7 +116,7 @@ class RocksKv implements RocksStore {
   readonly #reads: PointReads<Uint8Array | number | undefined>;
   readonly #path: string;
   readonly #options: RocksKvOptions;
-  readonly #onClosed: () => void;
+  readonly #onClosed: (failure?: Error) => void;
   readonly #scans = new Set<RocksScan>();
   #inFlight = 0;
   #writes = 0;
@@ -120,7 +126,7 @@ class RocksKv implements RocksStore {
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(db: RocksDatabase, path: string, options: RocksKvOptions, onClosed: () => void) {
+  constructor(db: RocksDatabase, path: string, options: RocksKvOptions, onClosed: (failure?: Error) => void) {
     this.#db = db;
     this.#writer = new RocksWriter(db);
     this.#reads = new PointReads(db, () => performance.now());
@@ -271,10 +277,11 @@ class RocksKv implements RocksStore {
     } catch (error) {
       // Closing flushes the memtables. Their content is in RocksDB's log too, so nothing is lost.
       const mapped = mapRocksError(error, this.#path);
-      if (!isNoSpace(mapped)) throw mapped;
-    } finally {
-      this.#onClosed();
+      this.#onClosed(mapped);
+      if (isNoSpace(mapped)) return;
+      throw mapped;
     }
+    this.#onClosed();
   }
 
   #found(key: Uint8Array, value: Uint8Array | number | undefined): Uint8Array | undefined {
