@@ -34,7 +34,7 @@ export class CopyChecks {
    * Checks a drop of an excess copy. Enough other nodes must have a copy with at least the same
    * index. A node that lost its copy in another way since it confirmed it also counts.
    */
-  onDrop(node: SimNode, { id, uploadedAt }: BlockEntry): void {
+  onDrop(node: SimNode, { id, uploadedAt }: BlockEntry, beganMs: number): void {
     const { world, counts, nodes } = this.#c;
     // A form may be the reason, also one that is gone by now.
     if (this.#c.isCold !== undefined) {
@@ -42,7 +42,7 @@ export class CopyChecks {
     }
     counts.dropped++;
     world.trace(`${node.name} drops its copy of ${id.slice(0, 6)} with ${uploadedAt}`);
-    const sinceMs = world.nowMs - CONFIRMED_MS_MAX;
+    const sinceMs = beganMs - CONFIRMED_MS_MAX;
     const others = nodes().filter((other) => {
       if (other === node) return false;
       const { disk } = other;
@@ -68,11 +68,11 @@ export class CopyChecks {
 
   /**
    * Finds a referenced block that has too few good copies, owners or failure domains. A copy is
-   * excused if it has gone since `excusedSinceMs`, other than by a drop.
+   * excused if it has gone since `excusedSinceMs`, other than by a drop. The ring lacks `absent`.
    */
-  lacking(excusedSinceMs = Number.POSITIVE_INFINITY): string | undefined {
+  lacking(excusedSinceMs = Number.POSITIVE_INFINITY, absent?: SimNode): string | undefined {
     const replicas = this.#replicas;
-    const places = this.#places();
+    const places = this.#places(absent);
     const { taking } = places;
     const domains = new Set(taking.map((node) => places.domainOf(node))).size;
     for (const id of this.#c.metadata.referenced()) {
@@ -89,8 +89,12 @@ export class CopyChecks {
     return undefined;
   }
 
-  #places(): Places {
-    const members = this.#c.nodes().filter(({ isMember }) => isMember);
+  get taking(): readonly SimNode[] {
+    return this.#places().taking;
+  }
+
+  #places(absent?: SimNode): Places {
+    const members = this.#c.nodes().filter((node) => node.isMember && node !== absent);
     return new Places(members, this.#c.metadata.registry(), this.#replicas, this.#c.isCold !== undefined);
   }
 }

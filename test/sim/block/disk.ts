@@ -16,6 +16,7 @@ import type {
 import { MemoryBlockStore } from '../../support/blocks/memory-block-store.ts';
 import { MemoryObjectStore } from '../../support/objects/memory-object-store.ts';
 import type { SimProcess } from '../harness/world.ts';
+import { type DiskAccess, DiskFault } from './disks/disk-fault.ts';
 
 const CAPACITY_BYTES = 64 * 1024 * 1024;
 
@@ -23,6 +24,9 @@ const CAPACITY_BYTES = 64 * 1024 * 1024;
 export class SimDisk {
   content: MemoryBlockStore;
   readonly fragments = new MemoryObjectStore();
+  readonly fault = new DiskFault();
+  /** Of the puts that the process has given to this disk, and that have not ended. */
+  heldBytes = 0;
   stalledUntilMs = 0;
   #lostMs = Number.NEGATIVE_INFINITY;
   readonly #goneMs = new Map<BlockId, number>();
@@ -49,6 +53,7 @@ export class SimDisk {
 
   restarted(): void {
     this.#collecting = new Map();
+    this.heldBytes = 0;
   }
 
   /**
@@ -84,6 +89,9 @@ export class SimDisk {
   }
 }
 
+/** `beganMs`: when the node began the delete of this excess copy. */
+type OnDrop = (entry: BlockEntry, beganMs: number) => void;
+
 /**
  * The disk as seen by one life of a process. Calls that are unfinished when the process dies have
  * no effect.
@@ -94,12 +102,13 @@ export class DiskStore implements BlockStore {
   readonly #disk: SimDisk;
   readonly #content: MemoryBlockStore;
   readonly #waitMs: () => number;
-  readonly #onDrop: (entry: BlockEntry) => void;
+  readonly #onDrop: OnDrop;
+  readonly mount: number;
 
   constructor(
     process: SimProcess,
     disk: SimDisk,
-    { waitMs, onDrop }: { readonly waitMs: () => number; readonly onDrop: (entry: BlockEntry) => void },
+    { waitMs, onDrop }: { readonly waitMs: () => number; readonly onDrop: OnDrop },
   ) {
     this.#process = process;
     this.#disk = disk;
@@ -107,15 +116,21 @@ export class DiskStore implements BlockStore {
     this.files = disk.content.files;
     this.#waitMs = waitMs;
     this.#onDrop = onDrop;
+    this.mount = disk.fault.mount;
   }
 
   async put(block: HashedBlock, uploadedAt?: number): Promise<{ existed: boolean }> {
-    await this.#wait();
+    this.#disk.heldBytes += block.data.length;
+    try {
+      await this.#wait('write');
+    } finally {
+      this.#disk.heldBytes -= block.data.length;
+    }
     return this.#content.put(block, uploadedAt);
   }
 
   async touch(ids: readonly BlockId[], uploadedAt: number): Promise<boolean[]> {
-    await this.#wait();
+    await this.#wait('write');
     return this.#content.touch(ids, uploadedAt);
   }
 
@@ -143,12 +158,13 @@ export class DiskStore implements BlockStore {
   }
 
   async delete(id: BlockId, before?: number): Promise<DeleteOutcome> {
-    await this.#wait();
+    const beganMs = this.#process.world.nowMs;
+    await this.#wait('write');
     const [entry] = await this.#content.stat([id]);
     const outcome = await this.#content.delete(id, before);
     if (outcome !== 'deleted') return outcome;
     const isExcess = before !== undefined && !this.#disk.isCollecting(id);
-    if (isExcess) this.#onDrop(entry!);
+    if (isExcess) this.#onDrop(entry!, beganMs);
     else this.#disk.gone(id, this.#process.world.nowMs);
     return outcome;
   }
@@ -171,8 +187,11 @@ export class DiskStore implements BlockStore {
 
   async close(): Promise<void> {}
 
-  async #wait(): Promise<void> {
+  async #wait(access: DiskAccess = 'read'): Promise<void> {
     const stallMs = Math.max(0, this.#disk.stalledUntilMs - this.#process.world.nowMs);
     await this.#process.sleep(stallMs + this.#waitMs());
+    const { fault } = this.#disk;
+    if (fault.kind !== undefined || fault.mount !== this.mount)
+      await fault.pass(this.#process, access, this.mount);
   }
 }

@@ -1,6 +1,7 @@
 import type { BlockId } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { World } from '../harness/world.ts';
+import { BREAKING_FAULTS } from './disks/disk-fault.ts';
 import type { SimMetadata } from './metadata.ts';
 import type { BlockNetwork, SimNode } from './node.ts';
 import type { SimOperator } from './operator.ts';
@@ -56,6 +57,7 @@ export class BlockFaults {
       diskFull: (random) => this.#fill(random),
       diskLosses: (random) => this.#loseDisk(random),
       rot: (random) => this.#rot(random),
+      diskFaults: (random) => this.#breakDisk(random),
     };
     this.#kinds = Object.entries(kinds).map(([name, strike]) => ({
       name: name as keyof BlocksOptions,
@@ -97,7 +99,7 @@ export class BlockFaults {
 
   /** Picks a node that may go down. At most replicas - 1 nodes are down at one time. */
   #victim(random: Random): SimNode | undefined {
-    const away = this.#members().filter((node) => !node.up).length;
+    const away = this.#members().filter((node) => !node.up || node.disk.fault.isBroken).length;
     return away >= this.#options.replicas - 1 ? undefined : this.#pick(random);
   }
 
@@ -196,6 +198,17 @@ export class BlockFaults {
   #stall(random: Random): void {
     const node = this.#pick(random);
     if (node !== undefined) node.disk.stalledUntilMs = this.#c.world.nowMs + random.below(1_000);
+  }
+
+  #breakDisk(random: Random): void {
+    const node = this.#victim(random);
+    if (node === undefined || node.disk.fault.kind !== undefined) return;
+    const { slowDisks, diskFaultMs } = this.#options;
+    const kind = random.next() < slowDisks ? 'slow' : BREAKING_FAULTS[random.below(BREAKING_FAULTS.length)]!;
+    this.#c.counts.diskFaults++;
+    this.#c.world.trace(`the disk of ${node.name} is ${kind}`);
+    node.disk.fault.begin(kind);
+    this.#later(random.below(diskFaultMs), () => node.mendDisk());
   }
 
   #fill(random: Random): void {

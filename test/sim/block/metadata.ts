@@ -23,7 +23,6 @@ import {
 import { RpcError } from '../../../src/ports/rpc.ts';
 import {
   BlockNodeRegistry,
-  type ReportDetails,
   stateOf,
 } from '../../../src/server/meta/leader/block-nodes/block-node-registry.ts';
 import { GarbageCollector } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
@@ -40,7 +39,8 @@ import { namespaceFindings } from '../../support/namespace/namespace-findings.ts
 import { NamespaceFixture } from '../../support/namespace/namespace-fixture.ts';
 import { mkfile, truncate, write } from '../../support/namespace/namespace-ops.ts';
 import { SimLogger, SimProcess, type World } from '../harness/world.ts';
-import type { BlockNetwork, Reported } from './node.ts';
+import { SimHealth } from './disks/sim-health.ts';
+import type { BlockNetwork, Reported, SimReport } from './node.ts';
 import type { BlocksCounts, BlocksOptions } from './options.ts';
 
 const CALL_TIMEOUT_MS = 5_000;
@@ -70,6 +70,7 @@ interface Lead {
   readonly collector: GarbageCollector;
   readonly registry: BlockNodeRegistry;
   readonly forms: FormService;
+  readonly health: SimHealth;
 }
 
 /**
@@ -188,7 +189,13 @@ export class SimMetadata {
       timeline: new Timeline({ replica, random: this.#random }),
     };
     const forms = new FormService({ ...parts, graceMs: () => this.#options.graceMs / 2 });
-    this.#lead = { replica, collector, registry, forms };
+    this.#lead = {
+      replica,
+      collector,
+      registry,
+      forms,
+      health: new SimHealth(this.#process, this.#options.replicas),
+    };
     world.trace(`leader ${replica.id}`);
     if (former !== undefined) world.queue.after(this.#random.below(5_000), () => former.collector.close());
   }
@@ -204,20 +211,21 @@ export class SimMetadata {
    * A node reports its state and receives the states of all nodes. Throws RpcError, or the error of
    * a deposed leader.
    */
-  async report(from: SimProcess, info: BlockNodeInfo, details: ReportDetails): Promise<Reported> {
+  async report(from: SimProcess, info: BlockNodeInfo, details: SimReport): Promise<Reported> {
     const { latencyMs } = this.#options;
     await from.sleep(this.#reports.next() * latencyMs);
     const lead = this.#lead;
     if (lead === undefined || !this.#c.reachable(info.address)) {
       throw new RpcError('unavailable', 'no leader');
     }
-    await lead.registry.report(info, details);
+    await lead.registry.report(info, { ...details, leftRing: details.health?.leftRing });
     const nodes = await lead.registry.states();
+    const verdict = details.health && lead.health.verdictAfter(info.id, details.health, nodes);
     const cluster = { ...this.lineage, level: LEVEL.safetyNets, index: this.index };
     const rest = this.#options.tierChanges > 0 && { cluster, tiers: await lead.forms.state() };
     await from.sleep(this.#reports.next() * latencyMs);
     if (!this.#c.reachable(info.address)) throw new RpcError('unavailable', 'no answer');
-    return { nodes, ...rest };
+    return { nodes, verdict, ...rest };
   }
 
   /** Throws RpcError, or the error of a deposed leader. */

@@ -4,13 +4,19 @@ import { virtualPositions } from '../../../src/content/ring/virtual-positions.ts
 import type { Position } from '../../../src/core/chord/identifiers.ts';
 import type { Lineage } from '../../../src/core/namespace/cluster-copies.ts';
 import type { BlockReply, BlockRequest } from '../../../src/gen/ringfs/v1/block.ts';
+import type { ServerHealth } from '../../../src/gen/ringfs/v1/health.ts';
 import type { BlockNodeReportReply } from '../../../src/gen/ringfs/v1/meta.ts';
 import { type BlockCopy, type BlockNodeInfo, BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { BlockEntry, BlockStore } from '../../../src/ports/block-store.ts';
+import type { DiskProbe } from '../../../src/ports/disk-probe.ts';
+import type { OwnDisk } from '../../../src/ports/own-disk.ts';
 import { type RpcAcceptor, type RpcConnector, RpcError } from '../../../src/ports/rpc.ts';
 import { BlockServer } from '../../../src/server/block/block-server.ts';
 import { afterHello } from '../../../src/server/block/greeting.ts';
+import { GuardedStore } from '../../../src/server/block/guarded-store.ts';
 import type { TierAdapters } from '../../../src/server/block/tiers/tiers.ts';
+import { WatchedDisk } from '../../../src/server/disks/watched-disk.ts';
+import { OwnHealth } from '../../../src/server/health/own-health.ts';
 import type { ReportDetails } from '../../../src/server/meta/leader/block-nodes/block-node-registry.ts';
 import { isTransient } from '../../../src/server/meta/replica.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
@@ -24,7 +30,8 @@ const RECONCILE_INTERVAL_MS = 12_000;
 const REBUILD_DELAY_MS = 6_000;
 const REPORT_INTERVAL_MS = 1_000;
 
-export type Reported = Pick<BlockNodeReportReply, 'nodes' | 'tiers' | 'cluster'>;
+export type Reported = Pick<BlockNodeReportReply, 'nodes' | 'tiers' | 'cluster' | 'verdict'>;
+export type SimReport = ReportDetails & { readonly health?: ServerHealth };
 export type BlockNetwork = MemoryNetwork<BlockRequest, BlockReply>;
 
 /** The changes of planted mistakes to a node. */
@@ -34,6 +41,11 @@ export interface NodeTampering {
   connector?(connector: RpcConnector<BlockRequest, BlockReply>): RpcConnector<BlockRequest, BlockReply>;
   report?(details: ReportDetails): ReportDetails;
   tiers?(adapters: TierAdapters): TierAdapters;
+  probe?(probe: DiskProbe): DiskProbe;
+  disk?(disk: OwnDisk): OwnDisk;
+  isOut?(told: boolean, wasOut: boolean): boolean;
+  /** The store is not really opened again. */
+  readonly keepsStore?: boolean;
 }
 
 export interface SimNodeComponents {
@@ -44,10 +56,10 @@ export interface SimNodeComponents {
   readonly lineage: () => Lineage;
   readonly reconcile: (process: SimProcess, copies: readonly BlockCopy[]) => Promise<number>;
   /** Reports the node's state to the metadata leader. */
-  readonly report: (from: SimProcess, info: BlockNodeInfo, details: ReportDetails) => Promise<Reported>;
+  readonly report: (from: SimProcess, info: BlockNodeInfo, details: SimReport) => Promise<Reported>;
   readonly tiers: { adapters(node: SimNode, process: SimProcess, random: Random): TierAdapters } | undefined;
   /** Called after the node dropped an excess copy. */
-  readonly onDrop: (node: SimNode, entry: BlockEntry) => void;
+  readonly onDrop: (node: SimNode, entry: BlockEntry, beganMs: number) => void;
   readonly tampering: NodeTampering;
 }
 
@@ -81,6 +93,12 @@ export class SimNode {
   /** The node knows that it was removed, and does not serve. */
   #out = false;
   #servers = 0;
+  /** Only with `diskFaults`. */
+  #guarded: GuardedStore | undefined;
+  #files: DiskStore | undefined;
+  /** A start waits for the disk. */
+  #wouldStart = false;
+  #startId = 0;
 
   constructor(components: SimNodeComponents, options: BlocksOptions, machine: SimMachine) {
     this.#c = components;
@@ -104,12 +122,34 @@ export class SimNode {
 
   /** The node can answer now. */
   get serving(): boolean {
-    return this.up && !this.#out && this.isMember && this.process?.paused === false;
+    return this.up && !this.#out && this.isMember && this.process?.paused === false && this.#canRead;
+  }
+
+  get #canRead(): boolean {
+    const { fault } = this.disk;
+    return fault.kind !== 'hung' && fault.kind !== 'dead' && this.#files?.mount === fault.mount;
+  }
+
+  /** The node has left the ring because of its disk. */
+  get isOut(): boolean {
+    return this.server?.ownHealth.leftRing === true;
+  }
+
+  get refusal(): string | undefined {
+    return this.#guarded?.refusal;
+  }
+
+  mendDisk(): void {
+    if (this.disk.fault.kind !== undefined) this.#c.world.trace(`the disk of ${this.name} works again`);
+    this.disk.fault.end();
+    if (this.#wouldStart) this.start();
   }
 
   start(): void {
     if (this.process !== undefined || this.retired) return;
-    const { world, processes, network, tampering } = this.#c;
+    this.#wouldStart = this.disk.fault.isBroken;
+    if (this.#wouldStart) return;
+    const { world, processes } = this.#c;
     const process = new SimProcess(world, this.name, { rate: 1, wallMs: 0 });
     this.process = process;
     this.leaving = false;
@@ -117,6 +157,45 @@ export class SimNode {
     this.startedMs = world.nowMs;
     processes.set(this.address, process);
     world.trace(`start ${this.name}`);
+    if (this.#options.diskFaults === 0) this.#listen(process);
+    else void this.#watchDisk(process).then(() => this.process === process && this.#listen(process));
+  }
+
+  /** Puts the store behind a watch, as the server process does. */
+  async #watchDisk(process: SimProcess): Promise<void> {
+    const { world, tampering } = this.#c;
+    const random = world.random(`disk ${this.name} ${this.#servers}`);
+    const probe = this.disk.fault.probeOf(process);
+    const parts = { timers: process, logger: new SimLogger(process) };
+    const disk = new WatchedDisk({ ...parts, probe: tampering.probe?.(probe) ?? probe }, this.name);
+    disk.start();
+    let store: BlockStore | undefined;
+    this.#startId++;
+    this.#guarded = await GuardedStore.open({
+      ...parts,
+      disk: tampering.disk?.(disk) ?? disk,
+      open: async () => {
+        if (store === undefined || tampering.keepsStore !== true) store = this.#openStore(process, random);
+        return store;
+      },
+      onReopened: () => {
+        this.#startId++;
+        this.server?.storeReopened();
+      },
+    });
+  }
+
+  #openStore(process: SimProcess, random: Random): BlockStore {
+    const { world, tampering } = this.#c;
+    this.#files = new DiskStore(process, this.disk, {
+      waitMs: () => random.next() * this.#options.diskMs,
+      onDrop: (entry, beganMs) => this.#c.onDrop(this, entry, beganMs),
+    });
+    return tampering.store?.(this.#files, world) ?? this.#files;
+  }
+
+  #listen(process: SimProcess): void {
+    const { network, tampering } = this.#c;
     this.#serve(process);
     // Streams outlive a server that is stopped and replaced.
     this.disk.restarted();
@@ -133,16 +212,12 @@ export class SimNode {
     const { world, network, seeds, tampering } = this.#c;
     this.#servers++;
     const random = world.random(`node ${this.name} ${this.#servers}`);
-    const disk = new DiskStore(process, this.disk, {
-      waitMs: () => random.next() * this.#options.diskMs,
-      onDrop: (entry) => this.#c.onDrop(this, entry),
-    });
     const connector = network.connector(this.address);
     const tiers = this.#c.tiers?.adapters(this, process, random);
     const { workerDeaths } = this.#options;
     const server = new BlockServer(
       {
-        store: tampering.store?.(disk, world) ?? disk,
+        store: this.#guarded ?? this.#openStore(process, random),
         connector: tampering.connector?.(connector) ?? connector,
         ...(workerDeaths > 0 && {
           workers: new SimWorkers({ network: connector, timers: process, random }, workerDeaths),
@@ -212,7 +287,10 @@ export class SimNode {
         const { server } = this;
         if (this.process !== process || this.leaving || server === undefined) return;
         const details = await server.registryDetails();
-        const states = await this.#c.report(process, info, tampering.report?.(details) ?? details);
+        const states = await this.#c.report(process, info, {
+          ...(tampering.report?.(details) ?? details),
+          ...this.#health(server),
+        });
         if (this.process === process && !this.leaving) await this.#heed(process, states);
       } catch (error) {
         if (!isTransient(error) && !(error instanceof RpcError)) {
@@ -221,6 +299,12 @@ export class SimNode {
       }
       await process.sleep(REPORT_INTERVAL_MS);
     }
+  }
+
+  #health({ ownHealth }: BlockServer): Pick<SimReport, 'health' | 'startId'> {
+    if (this.#guarded === undefined) return {};
+    const health = { ...new OwnHealth().report(), ...ownHealth, disks: [this.#guarded.health()] };
+    return { health, startId: this.#startId };
   }
 
   async #heed(process: SimProcess, { nodes, ...rest }: Reported): Promise<void> {
@@ -234,5 +318,7 @@ export class SimNode {
       this.#serve(process);
     }
     this.server?.setRegistry(nodes, rest);
+    const told = rest.verdict?.out.includes(this.name) === true;
+    this.server?.setOut(this.#c.tampering.isOut?.(told, this.isOut) ?? told);
   }
 }

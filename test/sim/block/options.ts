@@ -80,6 +80,11 @@ export const DEFAULTS = {
   diskFull: 0.03,
   /** A node restarts with an empty disk. */
   diskLosses: 0.02,
+  /** Disks that turn slow, hung, read-only or dead. 0: nodes have no watch, and the leader no model. */
+  diskFaults: 0,
+  diskFaultMs: 30_000,
+  /** Share of these that are only slow. */
+  slowDisks: 0.25,
   /** Bit flips in copies. Another good copy always exists. */
   rot: 0.15,
 
@@ -130,6 +135,7 @@ export const FAULTS = [
   'diskStalls',
   'diskFull',
   'diskLosses',
+  'diskFaults',
   'rot',
   'throttling',
   'lateRequests',
@@ -144,6 +150,7 @@ export const FAULTS = [
 export const PROFILES: Readonly<Record<string, Partial<BlocksOptions>>> = {
   blocks: {},
   workers: { workerDeaths: 0.05 },
+  disks: { diskFaults: 0.1, seconds: 30, virtualNodes: 2, contents: 16, large: 1 },
   tiers: { tierChanges: 0.07, virtualNodes: 1, big: 0.2, contents: 14, large: 1, fibers: 2 },
 };
 
@@ -163,6 +170,9 @@ export function noCounts() {
     pauses: 0,
     diskLosses: 0,
     fullDisks: 0,
+    diskFaults: 0,
+    /** Times that a node has left the ring because of its disk. */
+    leftRing: 0,
     rotten: 0,
     puts: 0,
     putsFailed: 0,

@@ -33,6 +33,8 @@ describe('the simulated block nodes', () => {
       'putsFailed',
       'getsExcused',
       'takenBack',
+      'diskFaults',
+      'leftRing',
       'tiers',
       'tierDrains',
       'formChanges',

@@ -10,6 +10,7 @@ import { Over, Passage } from '../harness/passage.ts';
 import type { RunResult } from '../harness/simulator.ts';
 import { SimProcess, Violation, World } from '../harness/world.ts';
 import { CopyChecks } from './copies.ts';
+import { DiskChecks } from './disks/disk-checks.ts';
 import { BlockFaults } from './faults.ts';
 import { SimMetadata, type SimMetadataComponents } from './metadata.ts';
 import { type BlockNetwork, type NodeTampering, SimNode } from './node.ts';
@@ -82,6 +83,7 @@ class BlocksSimulation {
   readonly #metadata: SimMetadata;
   readonly #operator: SimOperator;
   readonly #copies: CopyChecks;
+  readonly #disks: DiskChecks | undefined;
   readonly #tiers: SimTiers | undefined;
   readonly #forms: FormChecks | undefined;
   /** After a restore, blocks depend on forms that no row names. */
@@ -133,6 +135,16 @@ class BlocksSimulation {
       },
       options.replicas,
     );
+    this.#disks =
+      options.diskFaults === 0
+        ? undefined
+        : new DiskChecks({
+            ...parts,
+            passage: this.#passage,
+            copies: this.#copies,
+            nodes: () => this.#nodes,
+            hasGood: (node, id) => this.#hasGood(node, id),
+          });
     this.#shapes = this.world.random('shapes');
     this.#domained = this.#shapes.next() < options.domained;
     if (this.#domained) this.counts.inDomains++;
@@ -152,6 +164,7 @@ class BlocksSimulation {
       await this.#begin();
       await this.#passage.pass(this.#options.seconds * 1_000);
       await this.#mend();
+      if (this.#users[0] !== undefined) await this.#disks?.breakOne(this.#users[0]);
       await this.#empty();
     } catch (error) {
       if (!(error instanceof Over)) {
@@ -223,6 +236,7 @@ class BlocksSimulation {
     for (const node of this.#nodes) {
       node.disk.full = false;
       node.disk.stalledUntilMs = 0;
+      node.mendDisk();
       if (!node.leaving) node.start();
     }
     // A code needs spare nodes in further domains.
@@ -241,6 +255,7 @@ class BlocksSimulation {
       () => 'a node does not stop',
     );
     for (const node of this.#nodes) node.start();
+    await this.#disks?.untilAllReturn();
     await this.#passage.until(
       () => this.#operator.running === 0,
       HEAL_MS_MAX,
@@ -359,6 +374,7 @@ class BlocksSimulation {
     if (this.world.violation !== undefined) return;
     this.world.queue.after(WATCH_MS, () => this.#watch());
     for (const node of this.#nodes) if (node.up) this.#reported.set(node, this.world.nowMs);
+    this.#disks?.watch(WATCH_MS);
     const referenced = this.#metadata.referenced();
     for (const id of referenced) {
       if (this.#restored || this.#isKept(id)) continue;
@@ -388,7 +404,7 @@ class BlocksSimulation {
         lineage: () => this.#metadata.lineage,
         reconcile: (process, copies) => this.#metadata.reconcile(process, copies),
         report: (process, info, details) => this.#metadata.report(process, info, details),
-        onDrop: (node, entry) => this.#copies.onDrop(node, entry),
+        onDrop: (node, entry, beganMs) => this.#copies.onDrop(node, entry, beganMs),
         tampering: this.#mutation.node ?? {},
         tiers: this.#tiers,
       },

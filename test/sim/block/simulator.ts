@@ -27,6 +27,8 @@ export const BLOCKS: Simulator = {
     ['taken back', 'takenBack'],
     ['partitions', 'partitions'],
     ['lost disks', 'diskLosses'],
+    ['faults of disks', 'diskFaults'],
+    ['left the ring', 'leftRing'],
     ['rotten copies', 'rotten'],
     ['puts', 'puts'],
     ['puts failed', 'putsFailed'],
