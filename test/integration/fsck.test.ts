@@ -112,12 +112,10 @@ describe('damage on one replica', () => {
     });
     assert.deepEqual([scrub.found, scrub.healed], [BLOCKS, BLOCKS]);
 
-    const s3 = await until('the damaged segment is quarantined', async () => {
+    await until('the damaged segment is quarantined, which needs no operator', async () => {
       const status = await server('s3');
-      return status.ring?.quarantinedSegments === 1 ? status : undefined;
+      return status.ring?.quarantinedSegments === 1 && status.health === 'ok';
     });
-    assert.equal(s3.health, 'degraded');
-    assert.match(s3.detail, /1 damaged segment was moved to .*quarantine/);
     const quarantine = path.join(folderOf('s3'), 'quarantine');
     assert.deepEqual(readdirSync(quarantine), ['seg-00000001.dat']);
 
@@ -127,10 +125,6 @@ describe('damage on one replica', () => {
     const { status, blocks } = fsck();
     assert.deepEqual([status, blocks.good], [0, BLOCKS], 'no node lacks a copy');
     rmSync(quarantine, { recursive: true });
-    await until(
-      'the warning ends with the deletion of the segment',
-      async () => (await server('s3')).health === 'ok',
-    );
     const last = await until('a scrub finds no damage', async () =>
       (await cluster.status()).servers
         .map((one) => one.ring?.scrub?.lastPass)

@@ -12,7 +12,6 @@ import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
 import { freeBuffer } from '../../io/os/own-buffer.ts';
 import { PoolShare } from '../../io/os/pool-share.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
-import { QUARANTINE_FOLDER } from '../../io/segments/files.ts';
 import { openBlockStore } from '../../io/segments/open-block-store.ts';
 import { ThreadWorkers } from '../../io/threads/thread-workers.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
@@ -176,7 +175,7 @@ export class BlockRole {
 
   /** A problem that needs an operator; undefined if there is none. */
   problem(info: NodeInfo): string | undefined {
-    const { id, data } = this.#options;
+    const { id } = this.#options;
     if (this.#removed) {
       return `block node ${id} was removed and serves no blocks: stop it, or add it again with: ringfs node add ${id}`;
     }
@@ -185,15 +184,12 @@ export class BlockRole {
     if (this.#server.ownHealth.leftRing) {
       return 'this block node has left the ring because of its disk, and returns once the disk has worked for a while';
     }
-    const { readOnly, badCopies = 0, quarantinedSegments = 0 } = info;
+    const { readOnly, badCopies = 0 } = info;
     if (readOnly) return 'the disk is full, and no new blocks are accepted: free or add space';
     if (badCopies > 0) {
       return `${numbered(badCopies, 'copy of a block is', 'copies of blocks are')} damaged, and no other node had a good one: run ringfs fsck`;
     }
-    if (info.tiers?.problem) return info.tiers.problem;
-    if (quarantinedSegments === 0) return undefined;
-    const folder = path.join(data, 'block', QUARANTINE_FOLDER);
-    return `${numbered(quarantinedSegments, 'damaged segment was', 'damaged segments were')} moved to ${folder}: check the disk, then delete them`;
+    return info.tiers?.problem || undefined;
   }
 
   /** Returns the number of segments that may still have deleted blocks. */

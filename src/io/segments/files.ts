@@ -32,12 +32,14 @@ export interface SegmentFiles {
   quarantine(segment: number): Promise<void>;
   /** Segments in the quarantine folder. */
   quarantined(): Promise<readonly { readonly segment: number; readonly bytes: number }[]>;
+  /** Deletes the segments that have been in the quarantine folder for longer than `ageMs`. */
+  expireQuarantine?(ageMs: number): Promise<void>;
   /** Bytes of the file system: in total, and available to this process. */
   space(): Promise<{ totalBytes: number; availableBytes: number }>;
 }
 
 /** Lies in the folder of the segments. */
-export const QUARANTINE_FOLDER = 'quarantine';
+const QUARANTINE_FOLDER = 'quarantine';
 /**
  * Linux reads ahead by about the size of a large read. After a whole block that would be the next
  * block, which its reader may get from another owner. Smaller reads would cost a disk more seeks.
@@ -103,6 +105,14 @@ export function localSegmentFiles(folder: string): SegmentFiles {
         if (match) found.push({ segment: Number(match[1]), bytes: (await stat(join(folder, name))).size });
       }
       return found;
+    },
+    async expireQuarantine(ageMs) {
+      const folder = join(directory, QUARANTINE_FOLDER);
+      for (const segment of await segmentsIn(folder).catch(ifGone([]))) {
+        const file = segmentPath(folder, segment);
+        // The move has set this time.
+        if (Date.now() - (await stat(file)).ctimeMs > ageMs) await rm(file, { force: true });
+      }
     },
     space: () => fileSystemSpace(directory),
   };

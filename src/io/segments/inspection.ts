@@ -35,6 +35,9 @@ export interface LostBlocks {
   readonly more: boolean;
 }
 
+/** A segment that was set aside stays so long, for an operator who wants to examine it. */
+export const QUARANTINE_MS = 7 * 24 * 3_600_000;
+
 /** `missing`: there is no file. Files with other damage are set aside. */
 type Damage = 'missing' | 'header' | 'short' | 'unreadable';
 
@@ -74,7 +77,11 @@ export class Inspection {
   async run(limit: number): Promise<LostBlocks> {
     const { writer, logger } = this.#c;
     const damaged = await this.#damaged();
-    if (damaged.size === 0) return { lost: [], more: false };
+    if (damaged.size === 0) {
+      // No entry refers to a segment in quarantine, so all their blocks have been replaced.
+      await this.#c.files.expireQuarantine?.(QUARANTINE_MS);
+      return { lost: [], more: false };
+    }
     for (const [segment, damage] of damaged) {
       if (!this.#reported.has(segment)) {
         logger.error({ segment, damage }, 'a segment is damaged: its good records are copied');

@@ -133,10 +133,6 @@ export class SimUser {
     }
   }
 
-  readById(id: BlockId): Promise<void> {
-    return this.read(this.#c.contents.find((block) => block.id === id)!);
-  }
-
   /** Returns whether the put was acknowledged. */
   async put(block: TestBlock): Promise<boolean> {
     const { world, counts } = this.#c;

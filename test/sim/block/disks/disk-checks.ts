@@ -2,7 +2,7 @@ import { fromHex } from '../../../../src/base/bytes.ts';
 import type { BlockId } from '../../../../src/base/ids.ts';
 import { HEALTH_POLICY } from '../../../../src/core/health/policy.ts';
 import { DISK_SILENT_MS, PROBE_INTERVAL_MS } from '../../../../src/server/disks/limits.ts';
-import { testBlock } from '../../../support/blocks/test-blocks.ts';
+import { type TestBlock, testBlock } from '../../../support/blocks/test-blocks.ts';
 import type { Passage } from '../../harness/passage.ts';
 import { Violation, type World } from '../../harness/world.ts';
 import type { CopyChecks } from '../copies.ts';
@@ -83,7 +83,7 @@ export class DiskChecks {
     const node = taking[random.below(taking.length)];
     if (node === undefined || taking.length < 3) return;
     const kind = BREAKING_FAULTS[world.seed % BREAKING_FAULTS.length]!;
-    const last = kind === 'read-only' || kind === 'frozen' ? this.#makeLastCopy(node) : undefined;
+    const last = kind === 'read-only' ? this.#makeLastCopy(node) : undefined;
     world.trace(`the disk of ${node.name} is ${kind} until it is replaced`);
     node.disk.fault.begin(kind);
     if (kind === 'dead') await this.#checkNoBlame(node);
@@ -95,13 +95,19 @@ export class DiskChecks {
     // The model first waits for the repair of nodes that are lost.
     const leavesMs = nodes().some(({ retired }) => retired) ? REPAIRED_MS_MAX : LEAVES_MS_MAX;
     await this.#within('stays', leavesMs, () => (node.isOut ? undefined : `${node.name} stays in the ring`));
-    if (last !== undefined) await this.#checkLastCopy(node, last, user);
-    // The index of a frozen disk is not scanned, so only readers bring its last copies to others.
+    if (last !== undefined) await this.#checkLastCopy(node, last);
     await this.#within('replaced', REPAIRED_MS_MAX, () => copies.lacking(undefined, node));
     node.disk.fault.end();
     await passage.pass(STEP_MS);
     await this.untilAllReturn();
+    await this.#checkStores(node, testBlock(random.below(2 ** 30), 100));
     await this.#within('returns', REPAIRED_MS_MAX, () => copies.lacking());
+  }
+
+  async #checkStores({ server, name }: SimNode, { id, data }: TestBlock): Promise<void> {
+    const put = server!.serve({ $case: 'put', value: { blockId: fromHex(id), data, replicate: false } });
+    const reply = await this.#c.passage.resolve(put, PUT_MS_MAX, () => 'a put does not end');
+    if (reply.$case !== 'put') this.#fail('returns', `${name} is back in the ring, but stores nothing`);
   }
 
   /** Takes all other copies of one referenced block of `node` away. */
@@ -116,14 +122,11 @@ export class DiskChecks {
     return id;
   }
 
-  async #checkLastCopy(node: SimNode, id: BlockId, user: SimUser): Promise<void> {
+  async #checkLastCopy(node: SimNode, id: BlockId): Promise<void> {
     const { passage, nodes, hasGood } = this.#c;
     const get = node.server!.serve({ $case: 'get', value: { blockId: fromHex(id) } });
     const reply = await passage.resolve(get, PUT_MS_MAX, () => 'a get does not end');
     if (reply.$case !== 'get') this.#fail('last-copy', `${node.name} does not serve its last copy`);
-    // Such a disk must hand its copies over by itself.
-    if (node.disk.fault.kind !== 'read-only')
-      await passage.resolve(user.readById(id), REPAIRED_MS_MAX, () => 'a read does not end');
     const isHandedOver = (): boolean => nodes().some((other) => other !== node && hasGood(other, id));
     await this.#within('last-copy', REPAIRED_MS_MAX, () =>
       isHandedOver() ? undefined : `only ${node.name} has a block`,

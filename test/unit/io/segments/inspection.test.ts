@@ -3,6 +3,7 @@ import { readdir, truncate, unlink, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import type { BlockId } from '../../../../src/base/ids.ts';
+import { QUARANTINE_MS } from '../../../../src/io/segments/inspection.ts';
 import type { BlockStore } from '../../../../src/ports/block-store.ts';
 import { SegmentFixture } from '../../../support/blocks/segment-fixture.ts';
 import { contentIn, type TestBlock, testBlocks } from '../../../support/blocks/test-blocks.ts';
@@ -43,6 +44,24 @@ describe('inspection of segments', () => {
     withBlocks(async (_, store, blocks) => {
       assert.deepEqual(await store.inspect(100), NOTHING);
       assert.deepEqual(await lostOf(store, blocks), []);
+      await store.close();
+    }));
+
+  it('deletes a segment after its time in quarantine, but not while a block depends on it', (t) =>
+    withBlocks(async (fixture, store, blocks) => {
+      await flipByte(fixture.path(1), 40);
+      await flipByte(fixture.path(1), 256 + 64 + 100);
+      const keptAfterInspection = async (): Promise<number> => {
+        await store.inspect(100);
+        return (await store.stats()).quarantinedSegments;
+      };
+      await keptAfterInspection();
+      const nowMs = Date.now();
+      const clock = t.mock.method(Date, 'now', () => nowMs + 2 * QUARANTINE_MS);
+      assert.equal(await keptAfterInspection(), 1);
+      await store.delete(blocks[0]!.id);
+      clock.mock.mockImplementationOnce(() => nowMs);
+      assert.deepEqual([await keptAfterInspection(), await keptAfterInspection()], [1, 0]);
       await store.close();
     }));
 
