@@ -50,7 +50,9 @@ export function diskSigns(
     const disks = disksOf(seen, use, peaks);
     const typical = typicalWithout(disks.filter((disk) => !hasFailed(disk)).map(({ peakMs }) => peakMs));
     return disks.flatMap((disk) => {
-      const hungMs = disk.server === seen.leader ? policy.leaderHungMs : policy.followerHungMs;
+      // A disk that keeps stalling must not look sound once its server has handed over.
+      const isKnown = isFault({ server: disk.server, part: 'disk', kind: 'hung', disk: use });
+      const hungMs = disk.server === seen.leader || isKnown ? policy.leaderHungMs : policy.followerHungMs;
       return diskSign(disk, typical(disk.peakMs), hungMs, policy, isFault) ?? [];
     });
   });
