@@ -153,7 +153,8 @@ export class HealthModel {
       ...frameSigns(seen, policy),
       ...witnessed,
     ];
-    const counts = (sign: Sign): boolean => seen.servers.has(sign.server) && (sign.part === 'disk' || !this.#isExplained(sign));
+    const counts = (sign: Sign): boolean =>
+      seen.servers.has(sign.server) && (sign.part === 'disk' || !this.#isExplained(sign));
     return { signs: signs.filter(counts), accused: slowness.accused };
   }
 

@@ -128,6 +128,7 @@ export class ServerProcess implements MetricsSource {
     this.#firstStart = firstStart;
     this.#eventLoop.enable();
     this.#grpc.addAdmin(this.#adminHandlers(firstStart));
+    this.#grpc.addHealth(this.#monitor.accept);
     const initialMembers = await firstStart.initialMembers(() => this.#listen());
     await this.#openRoles(firstStart, initialMembers);
     await refuseClone(this.#options);

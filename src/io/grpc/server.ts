@@ -38,9 +38,16 @@ import type {
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
+import { HealthReply, HealthRequest } from '../../gen/ringfs/v1/health.ts';
 import { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
-import { AdminService, BlockService, MetaService, RaftService } from '../../gen/ringfs/v1/service.ts';
+import {
+  AdminService,
+  BlockService,
+  HealthService,
+  MetaService,
+  RaftService,
+} from '../../gen/ringfs/v1/service.ts';
 import type { Audit, AuditPeer } from '../../ports/audit.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RaftReceiver } from '../../ports/raft-transport.ts';
@@ -158,6 +165,11 @@ export class GrpcServer {
     this.#server.addService({ exchange: undecoded(BlockService.exchange) }, { exchange });
   }
 
+  addHealth(acceptor: RpcAcceptor<HealthRequest, HealthReply>): void {
+    const checks = this.#stream(acceptor, { request: HealthRequest, reply: HealthReply });
+    this.#server.addService({ checks: undecoded(HealthService.checks) }, { checks });
+  }
+
   addRaft(receiver: RaftReceiver): void {
     const service = { ...RaftService, messages: undecoded(RaftService.messages) };
     this.#server.addService(service, raftServiceHandlers(receiver, this.#logger, this.#admit));
@@ -181,8 +193,9 @@ export class GrpcServer {
       ),
       readmit: unary(admit, 'readmit', readmitRequest, async (request, peer) => {
         const { id, address, newDisk } = request;
-        if (peer.who !== undefined && peer.who.name !== id)
+        if (peer.who !== undefined && peer.who.name !== id) {
           throw new Error(`server ${peer.who.name} may not speak for ${id}`);
+        }
         const deed = {
           action: 'member.readmit' as const,
           target: id,
