@@ -211,3 +211,47 @@ tests:
       - expr: *firing
         eval_time: 35m
         exp_samples: [{ labels: '{alertname="RingfsOverloaded",job="ringfs-bad"}', value: 1 }]
+  - input_series:
+      - {
+          series: 'ringfs_health_fault{job="ringfs-bad",server="s2",part="disk",kind="hung"}',
+          values: "1x40",
+        }
+      - {
+          series: 'ringfs_health_action{job="ringfs-bad",server="s2",part="disk",kind="hung",action="left-ring"}',
+          values: "1x40",
+        }
+      - {
+          series: 'ringfs_health_action{job="ringfs-bad",server="s2",part="disk",kind="hung",action="handed-over"}',
+          values: "1x40",
+        }
+      - {
+          series: 'ringfs_health_fault{job="ringfs-good",server="s2",part="network",kind="slow"}',
+          values: "1 stale",
+        }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsServerFault",job="ringfs-bad"}', value: 1 }]
+    alert_rule_test:
+      - alertname: RingfsServerFault
+        eval_time: 35m
+        exp_alerts:
+          - exp_labels: { job: ringfs-bad, server: s2, part: disk, kind: hung, severity: warning }
+            exp_annotations:
+              summary: "The disk of s2 has a fault: hung. Check that machine."
+              description: "ringfs status has the figures. What the cluster has done: handed-over left-ring"
+  - input_series:
+      - {
+          series: 'ringfs_health_action{job="ringfs-bad",server="s2",part="disk",kind="hung",action="kept-lead"}',
+          values: "1x40",
+        }
+      - {
+          series: 'ringfs_health_action{job="ringfs-good",server="s2",part="disk",kind="hung",action="handed-over"}',
+          values: "1x40",
+        }
+    promql_expr_test:
+      - { expr: *firing, eval_time: 0m, exp_samples: [] }
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsFaultNotHealed",job="ringfs-bad"}', value: 1 }]

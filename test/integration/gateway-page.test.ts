@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawnSync } from 'node:child_process';
 import { createHash, randomBytes } from 'node:crypto';
-import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, mkdtempSync, readFileSync, rmSync, statfsSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, afterEach, before, beforeEach, describe, it } from 'node:test';
@@ -375,6 +375,12 @@ it('the page of a real cluster shows a dead server, is accessible, and fits wide
         );
       }
       await page.locator('#summary', { hasText: 'Lacking copies1every block' }).waitFor();
+      const [, free, unit] =
+        /Free for files([\d.]+) (\w+)/.exec((await page.textContent('#summary')) ?? '') ?? [];
+      const { bavail, bsize } = statfsSync(cluster.path());
+      const shownBytes = Number(free) * 1024 ** ['B', 'KiB', 'MiB', 'GiB', 'TiB'].indexOf(unit ?? '');
+      // Other tests use the same disk meanwhile. A sum over the nodes would be at least twice as large.
+      assert.ok(Math.abs(shownBytes / (bavail * bsize) - 1) < 0.4, `${free} ${unit} are shown as free`);
       await page.locator('#history', { hasText: 'History is kept for1 d' }).waitFor();
       assert.equal(await page.locator('#ring .arc.down').textContent(), 's3 is down');
       const shares = await page.locator('#nodes [data-label=Share]').allTextContents();

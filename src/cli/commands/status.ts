@@ -1,3 +1,4 @@
+import { type ReportWithSpace, withFreeSpace } from '../../admin/free-space.ts';
 import { drainFinding, silentClientFindings } from '../../admin/health/cluster-findings.ts';
 import { type ClusterReport, clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
 import { lineOf } from '../../admin/health/finding.ts';
@@ -18,7 +19,7 @@ export interface StatusFlags extends ClusterChoice {
 }
 
 export async function runStatus(addresses: readonly string[] | undefined, flags: StatusFlags): Promise<void> {
-  const report = await clusterReport(findServers(withAddresses(addresses, flags)));
+  const report = await withFreeSpace(await clusterReport(findServers(withAddresses(addresses, flags))));
   const { health, leader, servers } = report;
   const healthy = servers.filter((server) => server.health === 'ok').length;
   if (flags.json === true) {
@@ -83,10 +84,11 @@ export function clientNotes({ clients }: Pick<ServerReport, 'clients'>): string[
 }
 
 /** Facts that have no column in the table, one line each. */
-function notesOn(report: ClusterReport): string[] {
-  const { servers, unusedAddresses } = report;
+function notesOn(report: ReportWithSpace): string[] {
+  const { servers, unusedAddresses, freeBytes } = report;
   return [
     ...contentNotes(servers),
+    ...(freeBytes === null ? [] : [`${formatBytes(freeBytes)} are free for files, as df shows`]),
     ...servers.flatMap(({ history }) => (history === undefined ? [] : [historyLine(history)])),
     ...servers.flatMap(({ tiers = [] }) => tierLines(tiers, tierWorkOf(servers))),
     ...servers.flatMap(({ mirror }) => (mirror === undefined ? [] : mirrorLines(mirror))),

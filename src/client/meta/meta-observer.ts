@@ -7,6 +7,7 @@ import type {
   MetaRequest,
   ReadPoint,
   RequestError,
+  StatFsReply,
   Topology,
 } from '../../gen/ringfs/v1/meta.ts';
 import type { BlockCopy, BlockNodeInfo, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
@@ -118,6 +119,11 @@ export class MetaObserver {
 
   async topology(): Promise<Topology> {
     return await this.#ask('topology', {});
+  }
+
+  /** Of the whole tree. Throws if no leader answers. */
+  async statFs(): Promise<StatFsReply> {
+    return await this.#ask('statFs', {});
   }
 
   /** Pending requests reject. */

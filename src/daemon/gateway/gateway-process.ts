@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { askForClients, ClusterClient } from '../../admin/cluster-client.ts';
+import { withFreeSpace } from '../../admin/free-space.ts';
 import { ClusterHistory } from '../../admin/health/cluster-history.ts';
 import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
@@ -212,7 +213,7 @@ export class GatewayProcess implements MetricsSource {
       silentClients: undefined,
       history: history && { ...history, retentions: history.retentions.map((r) => ({ ...r, path: '' })) },
     }));
-    return { ...report, servers };
+    return await withFreeSpace({ ...report, servers });
   }
 
   async #createS3({ root, keysFile, lenient }: S3Options): Promise<HttpServer> {

@@ -6,6 +6,7 @@ import { counter, flag, gauge, type MetricFamily, requestFamilies } from '../../
 import type { MetaServerStats } from '../../server/meta/meta-server.ts';
 import type { RaftCountersSnapshot } from '../../server/meta/raft/raft-counters.ts';
 import { coherenceMetrics } from './coherence-metrics.ts';
+import { healthMetrics } from './health-metrics.ts';
 import { mirrorMetrics } from './mirror-metrics.ts';
 import { tierMetrics, tierWorkMetrics } from './tier-metrics.ts';
 
@@ -29,6 +30,7 @@ export function serverMetrics({ status, meta, blockRequests }: ServerMetricsInpu
   return [
     gauge('ringfs_server_info', 'Identity of this server; always 1', [{ labels, value: 1 }]),
     gauge('ringfs_healthy', '1 if ringfs status shows the health ok', flag(status.health === 'ok')),
+    ...healthMetrics(status),
     ...(keys === undefined ? [] : keyMetrics(keys)),
     ...(raft === undefined ? [] : raftMetrics(raft)),
     ...(history === undefined ? [] : historyMetrics(history)),

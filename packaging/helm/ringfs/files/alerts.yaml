@@ -14,6 +14,24 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A server is unhealthy. ringfs status has the reason.
+      - alert: RingfsServerFault
+        expr: max by (job, server, part, kind) (ringfs_health_fault) > 0
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "The {{ $labels.part }} of {{ $labels.server }} has a fault: {{ $labels.kind }}. Check that machine."
+          description: >-
+            ringfs status has the figures. What the cluster has done:
+            {{- range query (printf "max by (action) (ringfs_health_action{job=%q,server=%q,part=%q,kind=%q})" $labels.job $labels.server $labels.part $labels.kind) | sortByLabel "action" }}
+            {{ .Labels.action }}{{ else }} nothing{{ end }}
+      - alert: RingfsFaultNotHealed
+        expr: max by (job, server, part, kind, action) (ringfs_health_action{action=~"kept-.*"}) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: >-
+            The {{ $labels.part }} of {{ $labels.server }} has a fault ({{ $labels.kind }}), and too few other servers are sound to
+            replace it ({{ $labels.action }}). Mend it, or bring the others back.
       - alert: RingfsNoLeader
         expr: sum by (job) (ringfs_raft_is_leader) != 1
         for: 10s
@@ -24,7 +42,7 @@ groups:
         expr: increase(ringfs_raft_leader_changes_total[10m]) > 3
         labels: { severity: warning }
         annotations:
-          summary: Leaders do not last. Look for slow disks, overload or a bad network.
+          summary: Leaders do not last. If ringfs status names no faulty server, look for overload or a bad network.
       - alert: RingfsReplicaBehind
         expr: ringfs_raft_commit_index - ringfs_raft_applied_index > 10000
         labels: { severity: warning }
@@ -39,19 +57,19 @@ groups:
         expr: ringfs_raft_state_diverged > 0
         labels: { severity: critical }
         annotations:
-          summary: A replica has other data than the majority. Its log says what to do.
+          summary: A replica has other data than the majority, and fetches the state from the others. Check its disk and its memory.
       - alert: RingfsSlowLog
         expr: histogram_quantile(0.99, rate(ringfs_raft_log_write_duration_seconds_bucket[5m])) > 0.1
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: Every commit waits for this disk.
+          summary: This disk is slow for the log. A leader hands over if the others are much faster. If all are slow, commits wait.
       - alert: RingfsCopiesMissing
         expr: ringfs_blocks_under_replicated > 0
         for: 30m
         labels: { severity: warning }
         annotations:
-          summary: Blocks lack copies. Check that all block nodes run.
+          summary: Blocks lack copies, and repair has too few sound nodes or cannot keep up. ringfs status names the node.
       - alert: RingfsBadBlocks
         expr: ringfs_blocks_bad > 0
         for: 10m
@@ -62,7 +80,7 @@ groups:
         expr: ringfs_disk_up == 0
         labels: { severity: critical }
         annotations:
-          summary: A disk has failed, or is not mounted.
+          summary: A disk has failed, or is not mounted. Repair makes its copies on other nodes. Replace or mount it.
       - alert: RingfsMirrorLate
         expr: ringfs_mirror_late > 0
         labels: { severity: warning }

@@ -1,5 +1,8 @@
 import { styleText } from 'node:util';
+import type { ReportWithSpace } from '../../../admin/free-space.ts';
 import type { ClusterReport } from '../../../admin/health/cluster-report.ts';
+import { type Fault, faultFinding } from '../../../admin/health/faults.ts';
+import { lineOf } from '../../../admin/health/finding.ts';
 import { entriesBehind, type Load, loadBetween, type Sample } from '../../../admin/health/load.ts';
 import type { Rate } from '../../../admin/health/rates.ts';
 import { tierWorkOf } from '../../../admin/health/server-report.ts';
@@ -20,28 +23,46 @@ const meanMs = (rate: Rate | undefined): string => rate?.meanMs?.toFixed(1) ?? '
 
 /** Lines of `ringfs top`, cut to the size of the terminal. `events` has the newest last. */
 export function frame(
-  now: Sample,
+  now: Sample & { readonly report: Partial<ReportWithSpace> },
   before: Sample | undefined,
   events: readonly string[],
   { columns, rows, colors }: FrameOptions,
 ): readonly string[] {
   const paint = (color: Color, text: string): string =>
     colors ? styleText(color, text, { validateStream: false }) : text;
-  const { health, leader, servers } = now.report;
+  const { health, leader, servers, faults, freeBytes } = now.report;
+  const free = typeof freeBytes === 'number' ? `, ${formatBytes(freeBytes)} free for files` : '';
   const healthy = servers.filter((server) => server.health === 'ok').length;
   const color = health === 'ok' ? 'green' : health === 'degraded' ? 'yellow' : 'red';
-  const title = `${health}: ${healthy} of ${numbered(servers.length, 'server')} healthy, leader ${leader ?? 'none'}`;
+  const title = `${health}: ${healthy} of ${numbered(servers.length, 'server')} healthy, leader ${leader ?? 'none'}${free}`;
   const load = loadBetween(before, now);
   const sections = [metadataTable(now.report, load), blockTable(now.report, load), tierTable(now.report)];
-  const body = sections.flatMap((lines) =>
-    lines.map((line, i) => (i === 0 ? paint('bold', cut(line, columns)) : cut(line, columns))),
-  );
+  const body = [
+    ...faultLines(faults, columns, rows).map((line) => paint('yellow', line)),
+    ...sections.flatMap((lines) =>
+      lines.map((line, i) => (i === 0 ? paint('bold', cut(line, columns)) : cut(line, columns))),
+    ),
+  ];
   const space = Math.max(0, rows - 1 - body.length);
   const told = events.slice(-space || events.length).map((event) => cut(event, columns));
   return [paint(color, cut(title, columns)), ...body, ...(space === 0 ? [] : told)].slice(0, rows);
 }
 
 const cut = (line: string, columns: number): string => line.trimEnd().slice(0, columns);
+
+/** Faults are wrapped, because their ends say what the cluster did. They take half the rows at most. */
+function faultLines(faults: readonly Fault[], columns: number, rows: number): readonly string[] {
+  const lines: string[] = [];
+  for (const fault of faults) {
+    lines.push('fault:');
+    for (const word of lineOf(faultFinding(fault)).split(' ')) {
+      const longer = `${lines.at(-1)} ${word}`;
+      if (longer.length <= columns) lines[lines.length - 1] = longer;
+      else lines.push(`  ${word}`);
+    }
+  }
+  return lines.slice(0, Math.floor(rows / 2)).map((line) => cut(line, columns));
+}
 
 type Loads = ReadonlyMap<string, Load>;
 
@@ -70,8 +91,23 @@ function metadataTable(report: ClusterReport, loads: Loads): readonly string[] {
   return plainTable(head, rows);
 }
 
-function blockTable({ servers, registry, lackingCopies }: ClusterReport, loads: Loads): readonly string[] {
-  const head = ['blocks', 'used', 'free', 'full', 'gets/s', 'ms', 'puts/s', 'ms', 'lack copies', 'state'];
+/** A server times only its own part of a request. `client ms` includes its link and its queues. */
+function blockTable(report: ClusterReport, loads: Loads): readonly string[] {
+  const { servers, registry, lackingCopies, leader, faults } = report;
+  const head = [
+    'blocks',
+    'used',
+    'free',
+    'full',
+    'gets/s',
+    'ms',
+    'puts/s',
+    'ms',
+    'client ms',
+    'lack copies',
+    'state',
+  ];
+  const seen = servers.find(({ id }) => id === leader)?.findings?.seenByClients ?? [];
   const rows = servers.flatMap(({ id, ring }) => {
     if (ring === null) {
       const registered = registry?.nodes.some((node) => node.id === id && node.mode !== 'removed') === true;
@@ -87,12 +123,20 @@ function blockTable({ servers, registry, lackingCopies }: ClusterReport, loads: 
         formatBytes(availableBytes),
         percent(fileBytes, fileBytes + availableBytes),
         ...[perSecond(gets), meanMs(gets), perSecond(puts), meanMs(puts)],
+        seen.find((peer) => peer.id === id)?.delayMs ?? '-',
         lackingCopies.all ? ring.blocks : underReplicated,
-        ring.readOnly ? 'full' : state,
+        detour(faults, id) ?? (ring.readOnly ? 'full' : state),
       ],
     ];
   });
   return plainTable(head, rows);
+}
+
+/** How the cluster gets along without a faulty node. Undefined if it uses the node as usual. */
+function detour(faults: readonly Fault[], id: string): string | undefined {
+  const actions = faults.flatMap((fault) => (fault.server === id ? fault.actions : []));
+  if (actions.includes('left-ring')) return 'out of the ring';
+  return actions.includes('avoided') ? 'avoided' : undefined;
 }
 
 /** Nothing without tiers. The counts are those of all nodes since their starts. */

@@ -1,3 +1,4 @@
+import { withFreeSpace } from '../../../admin/free-space.ts';
 import { clusterReport, type Target } from '../../../admin/health/cluster-report.ts';
 import { eventsBetween } from '../../../admin/health/events.ts';
 import { lineOf } from '../../../admin/health/finding.ts';
@@ -32,7 +33,9 @@ export async function runTop(flags: TopFlags): Promise<void> {
 }
 
 async function sample(targets: readonly Target[]): Promise<Sample> {
-  return { report: await clusterReport(targets), atMs: timers.nowMs() };
+  const report = await clusterReport(targets);
+  const atMs = timers.nowMs();
+  return { report: await withFreeSpace(report), atMs };
 }
 
 /** Two samples, because rates need an interval. */

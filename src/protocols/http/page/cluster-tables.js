@@ -7,11 +7,23 @@ import { paint } from './ring.js';
  * @typedef {import('./cluster.js').Server} Server
  * @typedef {import('./cluster.js').Ring} Ring
  * @typedef {import('./cluster.js').Rate} Rate
+ * @typedef {import('./cluster.js').Fault} Fault
  * @typedef {import('./cluster.js').ServerPoint} ServerPoint
  */
 
 /** @type {Record<string, string | undefined>} */
 const MARKS = { ok: 'good', degraded: 'warn', starting: 'warn', stopping: 'warn', warning: 'warn' };
+
+/** What the cluster does about a fault, for the table that it concerns. */
+const LEAD_ACTIONS = new Map([
+  ['handed-over', 'has handed over the lead'],
+  ['kept-lead', 'no sound follower can lead'],
+]);
+const RING_ACTIONS = new Map([
+  ['left-ring', 'out of the ring'],
+  ['kept-in-ring', 'the ring cannot spare it'],
+  ['avoided', 'reads and writes go around it'],
+]);
 
 /**
  * Gives the body of a table these rows. Each cell gets the name of its column, which a narrow
@@ -51,6 +63,19 @@ export const eventRow = ({ atUnixMs, state, what, advice }) =>
     make('td', { class: advice === undefined ? 'none' : 'long' }, advice ?? '–'),
   );
 
+/**
+ * Names each fault for which the cluster has taken one of these actions.
+ * @param {Fault[]} faults
+ * @param {Map<string, string>} texts
+ */
+const faultMarks = (faults, texts) =>
+  faults.flatMap(({ part, kind, actions }) => {
+    const done = actions.flatMap((action) => texts.get(action) ?? []).join(', ');
+    return done === ''
+      ? []
+      : [make('div', {}, make('span', { class: 'mark warn' }, `${part}: ${kind}`), ...note(done))];
+  });
+
 /** @param {Rate | undefined} rate */
 function rateCell(rate) {
   if (rate === undefined) return number(undefined);
@@ -67,14 +92,20 @@ function rateCell(rate) {
  * @param {Server} server
  * @param {ServerPoint} load
  * @param {number | undefined} behind
+ * @param {Fault[]} faults
  */
-export function raftRow({ id, raft, health }, { commits, reads }, behind) {
+export function raftRow({ id, raft, health }, { commits, reads }, behind, faults) {
   const role = raft?.role ?? health;
   return make(
     'tr',
     { class: health === 'down' && 'down' },
     make('th', { scope: 'row' }, id),
-    make('td', {}, role === 'leader' ? make('strong', {}, role) : raft === null ? mark(role) : role),
+    make(
+      'td',
+      {},
+      role === 'leader' ? make('strong', {}, role) : raft === null ? mark(role) : role,
+      ...faultMarks(faults, LEAD_ACTIONS),
+    ),
     number(raft?.term),
     raft === null && behind !== undefined
       ? make('td', { class: 'number' }, String(behind), ...note('receives none'))
@@ -87,16 +118,22 @@ export function raftRow({ id, raft, health }, { commits, reads }, behind) {
 /**
  * @param {import('./cluster.js').BlockNode} node
  * @param {ServerPoint} load
- * @param {boolean} allLack whether every block lacks a copy
+ * @param {object} seen
+ * @param {boolean} seen.allLack whether every block lacks a copy
+ * @param {Fault[]} seen.faults
+ * @param {number | undefined} seen.delayMs what clients wait for 256 KiB
  */
-export function nodeRow({ id, ring, color }, { gets, puts }, allLack) {
+export function nodeRow({ id, ring, color }, { gets, puts }, { allLack, faults, delayMs }) {
   const name = make('th', { scope: 'row' }, paint(make('span', { class: 'swatch' }), color), id);
   if (ring === null) {
     const text = 'Its copies are out of reach. The red arcs have gone to the nodes that are up.';
-    const state = make('td', { colspan: '4', class: 'long' }, mark('down'), ...note(text));
+    const state = make('td', { colspan: '5', class: 'long' }, mark('down'), ...note(text));
     return make('tr', { class: 'down' }, name, number('0 %'), state);
   }
-  const progress = progressOf(ring, allLack ? ring.blocks : ring.underReplicated);
+  const progress = [
+    ...faultMarks(faults, RING_ACTIONS),
+    ...progressOf(ring, allLack ? ring.blocks : ring.underReplicated),
+  ];
   return make(
     'tr',
     {},
@@ -106,6 +143,9 @@ export function nodeRow({ id, ring, color }, { gets, puts }, allLack) {
     make('td', { class: 'long' }, ...capacityOf(ring)),
     rateCell(gets),
     rateCell(puts),
+    delayMs === undefined
+      ? number(undefined)
+      : make('td', { class: 'number' }, `${delayMs} ms`, ...note('for 256 KiB')),
   );
 }
 

@@ -21,12 +21,14 @@ import { drawRing } from './ring.js';
  *   id: string, address: string, roles: string[], health: string, detail: string,
  *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string,
  *   history?: import('./cluster-history.js').History, tiers?: import('./cluster-tiers.js').Tier[],
- *   mirror?: import('./cluster-mirror.js').Mirror
+ *   mirror?: import('./cluster-mirror.js').Mirror,
+ *   findings?: { seenByClients: { id: string, delayMs?: number }[] }
  * }} Server
+ * @typedef {{ server: string, part: string, kind: string, actions: string[] }} Fault
  * @typedef {{ blocks: number, all: boolean, complete: boolean }} Lacking
  * @typedef {{
  *   health: string, leader: string | null, servers: Server[], mayFail: number,
- *   lackingCopies: Lacking
+ *   lackingCopies: Lacking, faults: Fault[], freeBytes?: number | null
  * }} Report
  * @typedef {{ state: 'ok' | 'warning' | 'failure', what: string, advice?: string }} Finding
  * @typedef {Finding & { atUnixMs: number }} Event
@@ -110,18 +112,27 @@ function showActivity(activity) {
       : findings.map(findingItem)),
   );
   const loadOf = (/** @type {{ id: string }} */ { id }) => now.servers[id] ?? {};
+  const faultsOf = (/** @type {{ id: string }} */ { id }) =>
+    report.faults.filter(({ server }) => server === id);
+  const delays = new Map(leader?.findings?.seenByClients.map(({ id, delayMs }) => [id, delayMs]));
   const named = new Set(
     servers.flatMap(({ raft }) => (raft ? [...raft.voters, ...raft.peers.map(({ id }) => id)] : [])),
   );
   const members = servers.filter(({ id, raft }) => raft !== null || named.has(id) || named.size === 0);
   showRows(
     'raft',
-    members.map((server) => raftRow(server, loadOf(server), behind[server.id])),
+    members.map((server) => raftRow(server, loadOf(server), behind[server.id], faultsOf(server))),
   );
   const nodes = blockNodes(activity);
   showRows(
     'nodes',
-    nodes.map((node) => nodeRow(node, loadOf(node), report.lackingCopies.all)),
+    nodes.map((node) =>
+      nodeRow(node, loadOf(node), {
+        allLack: report.lackingCopies.all,
+        faults: faultsOf(node),
+        delayMs: delays.get(node.id),
+      }),
+    ),
   );
   update(byId('ring'), drawRing(nodes));
   showRows('servers', servers.map(serverRow));
@@ -154,9 +165,8 @@ function blockNodes({ report: { servers }, absentPositions }) {
 
 /** @param {Report} report */
 function showSummary(report) {
-  const { health, leader, servers, mayFail, lackingCopies } = report;
-  const sum = (/** @type {'storedBytes' | 'availableBytes'} */ key) =>
-    servers.reduce((total, { ring }) => total + (ring?.[key] ?? 0), 0);
+  const { health, leader, servers, mayFail, lackingCopies, freeBytes } = report;
+  const storedBytes = servers.reduce((total, { ring }) => total + (ring?.storedBytes ?? 0), 0);
   const healthy = servers.filter((server) => server.health === 'ok').length;
   /** @type {[string, Node | string][]} */
   const parts = [
@@ -164,8 +174,8 @@ function showSummary(report) {
     ['Healthy servers', `${healthy} of ${servers.length}`],
     ['Leader', leader ?? 'none'],
     ['Voters to spare', String(mayFail)],
-    ['Copies stored', bytes(sum('storedBytes'))],
-    ['Free for copies', bytes(sum('availableBytes'))],
+    ['Copies stored', bytes(storedBytes)],
+    ['Free for files', typeof freeBytes === 'number' ? bytes(freeBytes) : 'unknown'],
     ['Lacking copies', lackingOf(lackingCopies)],
   ];
   update(

@@ -4,7 +4,9 @@ import { clusterFindings } from '../../../../src/admin/health/cluster-findings.t
 import type { ClusterReport, ServerReport } from '../../../../src/admin/health/cluster-report.ts';
 import { eventsBetween } from '../../../../src/admin/health/events.ts';
 import { lineOf } from '../../../../src/admin/health/finding.ts';
+import { EMPTY_BYTES } from '../../../../src/base/bytes.ts';
 import { frame } from '../../../../src/cli/commands/top/frame.ts';
+import { PeerHealth } from '../../../../src/gen/ringfs/v1/health.ts';
 import { commits, DOWN, leading, report, server } from '../../../support/cli/reports.ts';
 
 describe('ringfs top', () => {
@@ -32,6 +34,45 @@ describe('ringfs top', () => {
       frame(restarted, before, [], { columns: 200, rows: 9, colors: false })[2]!,
       /leader +4 +0 +- +-/,
     );
+  });
+
+  describe('with a slow server', () => {
+    const ring = { fileBytes: 1, availableBytes: 1, underReplicated: 0, mode: 'active', drain: null };
+    const node = { ring: ring as ServerReport['ring'] };
+    const seenByClients = [3, 262].map((delayMs, i) => ({
+      ...PeerHealth.decode(EMPTY_BYTES),
+      id: `s${i + 1}`,
+      delayMs,
+    }));
+    const servers = [
+      { ...leading(), ...node, findings: { findings: [], seenByClients } },
+      server('s2', node),
+    ];
+    const slow = {
+      server: 's2',
+      part: 'network',
+      kind: 'slow',
+      ageMs: 9_000,
+      actions: ['avoided'],
+      holds: [],
+    };
+    const faults = [{ ...slow, detail: 'some \u001b[2J figures' }];
+    const sample = { report: { ...report(...servers), faults, freeBytes: 2 ** 30 }, atMs: 0 };
+
+    it('names it, and shows its delay as clients see it', () => {
+      const lines = frame(sample, undefined, [], { columns: 200, rows: 50, colors: false });
+      assert.match(lines[0]!, /, 1\.0 GiB free for files$/);
+      assert.match(lines[1]!, /^fault: the network of s2 is slow .*; reads and writes go around it; check/);
+      assert.match(lines.at(-2)!, /^s1 .* 3 +0 +active$/);
+      assert.match(lines.at(-1)!, /^s2 .* 262 +0 +avoided$/);
+      assert.ok(!lines.join().includes('\u001b'));
+    });
+
+    it('says what the cluster did in a narrow terminal too', () => {
+      const lines = frame(sample, undefined, [], { columns: 40, rows: 24, colors: false });
+      assert.ok(lines.every((line) => line.length <= 40));
+      assert.match(lines.join('').replaceAll('  ', ' '), /reads and writes go around it/);
+    });
   });
 
   it('tells what has changed', () => {
