@@ -11,7 +11,7 @@ import { BlockStoreError, type HashedBlock } from '../../ports/block-store.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { REPAIR_COPIES_IN_FLIGHT_MAX, REPAIR_RETRY_MS } from './limits.ts';
+import { BAD_COPIES_MAX, REPAIR_COPIES_IN_FLIGHT_MAX, REPAIR_RETRY_MS } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import type { RateLimiter } from './rate-limiter.ts';
 import type { RingDriver } from './ring-driver.ts';
@@ -68,6 +68,8 @@ export class RepairCopies {
    * good copy now. Never rejects.
    */
   heal(id: BlockId): Promise<boolean> {
+    // The scrubber finds the others again.
+    if (this.#healing.size >= BAD_COPIES_MAX) return this.#healing.get(id) ?? Promise.resolve(false);
     return getOrInsert(this.#healing, id, () =>
       this.#copying
         .run(() => this.#heal(id))
