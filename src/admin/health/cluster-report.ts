@@ -3,7 +3,7 @@ import { CallDenied, fetchServerStatus, requestBlockNodes } from '../../io/grpc/
 import { formatBytes } from '../../text/output.ts';
 import { leadsAnother } from '../server-statuses.ts';
 import { addressRisks, type Detour } from './address-risks.ts';
-import { type Fault, faultFinding, faultsOf, frameRisks, withFaults } from './faults.ts';
+import { type Fault, faultFinding, faultsOf, frameRisks, metadataFaults, withFaults } from './faults.ts';
 import { type Finding, failure, warning } from './finding.ts';
 import { type LackingCopies, lackingCopies, withAbsentPositions, withTrueShares } from './ring-state.ts';
 import { mayFailOf, risksOf } from './risks.ts';
@@ -29,7 +29,7 @@ export interface ClusterReport {
   readonly servers: readonly ServerReport[];
   /** What makes the cluster weaker than expected, besides the health of its servers. */
   readonly risks: readonly Finding[];
-  /** What the leader has found at single servers. `risks` has each of them in words. */
+  /** Faults of single servers. With a leader, `risks` has each of them in words. */
   readonly faults: readonly Fault[];
   /** Metadata servers that may fail before writes stop. */
   readonly mayFail: number;
@@ -67,10 +67,11 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
   const answers = all.filter(
     (answer) => answer === lead || !strangers.some((other) => follows(answer, other)),
   );
-  const faults = faultsOf(lead?.report.findings?.findings ?? []);
-  const servers = withTrueShares(eachOnce(answers, lead, targets))
-    .map((server) => withFaults(server, faults))
-    .sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
+  const reports = withTrueShares(eachOnce(answers, lead, targets)).sort((a, b) =>
+    a.id.localeCompare(b.id, 'en', { numeric: true }),
+  );
+  const faults = [...faultsOf(lead?.report.findings?.findings ?? []), ...reports.flatMap(metadataFaults)];
+  const servers = reports.map((server) => withFaults(server, faults));
   const unusedAddresses = answers
     .filter(
       ({ report }) => report.health === 'down' && targets.some(({ address }) => address === report.address),

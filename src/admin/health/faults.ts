@@ -18,6 +18,7 @@ const KINDS: ReadonlyMap<string, string> = new Map([
   ['slow', 'is slow'],
   ['full-frames', 'loses full frames'],
   ['unreachable', 'does not reach clients'],
+  ['damaged', 'needs a repair'],
 ]);
 
 const ACTIONS: ReadonlyMap<string, string> = new Map([
@@ -26,9 +27,13 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
   ['left-ring', 'it has left the ring, and returns when the disk works'],
   ['kept-in-ring', 'it stays in the ring, which cannot spare it'],
   ['avoided', 'reads and writes go around it'],
+  ['stopped', 'it takes no part in the metadata cluster meanwhile'],
+  ['repairing', 'it is fetching the metadata from the leader'],
 ]);
 
-function adviceOf({ part, kind }: Fault): string {
+function adviceOf({ part, kind, actions }: Fault): string {
+  if (part === 'metadata') return 'its health says if it needs help';
+  if (actions.includes('kept-in-ring')) return 'add a block node, and check that disk';
   if (part === 'disk') return 'check that disk, and replace it if the fault lasts';
   if (part === 'process') return 'check the CPU and the memory of that machine';
   if (kind === 'full-frames') return 'compare the MTU of that machine with that of its switch port';
@@ -52,10 +57,18 @@ export function faultsOf(findings: readonly HealthFinding[]): Fault[] {
   return [...faults.values()];
 }
 
+/** A server tells of its damaged metadata itself, so this needs no leader. */
+export function metadataFaults({ id, metadataRepair }: ServerReport): Fault[] {
+  if (metadataRepair === undefined || metadataRepair.state === 'done') return [];
+  const { state, cause, ageMs } = metadataRepair;
+  const actions = [state === 'fetching' ? 'repairing' : 'stopped'];
+  return [{ server: id, part: 'metadata', kind: 'damaged', detail: cause, ageMs, actions, holds: [] }];
+}
+
 const partOf = ({ part, holds }: Fault): string => (holds.length === 1 ? `${part} for ${holds[0]}` : part);
 const kindOf = ({ kind }: Fault): string => KINDS.get(kind) ?? `is ${kind}`;
 
-function ageText(ms: number): string {
+export function ageText(ms: number): string {
   if (ms < 120_000) return `${Math.round(ms / 1_000)} s`;
   return ms < 7_200_000 ? `${Math.round(ms / 60_000)} minutes` : `${Math.round(ms / 3_600_000)} hours`;
 }

@@ -1,16 +1,27 @@
 import { formatDuration } from '../../text/duration.ts';
+import { printable } from '../../text/terminal-text.ts';
+import { ageText } from './faults.ts';
 import { type Finding, ok, warning } from './finding.ts';
 import type { ServerReport } from './server-report.ts';
+
+const REPAIR_SHOWN_MS = 86_400_000;
 
 /** What an operator should know of a cluster, although it is no reason to call it degraded. */
 export function noticesOf(servers: readonly ServerReport[]): readonly Finding[] {
   return [
     ...servers.flatMap(setBackNotice),
+    ...servers.flatMap(repairNotice),
     ...servers.flatMap(graceNotice),
     ...servers.flatMap(historyNotice),
     ...differentGraces(servers),
     ...servers.flatMap(suspensionNotice),
   ];
+}
+
+function repairNotice({ id, metadataRepair: repair }: ServerReport): readonly Finding[] {
+  if (repair?.state !== 'done' || repair.ageMs > REPAIR_SHOWN_MS) return [];
+  const what = `${id} fetched its metadata from the leader ${ageText(repair.ageMs)} ago: ${printable(repair.cause)}`;
+  return [warning(what, 'if that happens again, check its disk')];
 }
 
 function setBackNotice({ id, raft }: ServerReport): readonly Finding[] {

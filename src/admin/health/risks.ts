@@ -38,6 +38,9 @@ const isDown = ({ servers }: Seen, id: string): boolean =>
 const hasFault = ({ faults = [] }: Seen, id: string): boolean =>
   faults.some(({ server, kind }) => server === id && kind !== 'unreachable');
 
+const hasBadBlockDisk = ({ faults = [] }: Seen, id: string): boolean =>
+  faults.some(({ server, holds }) => server === id && holds.includes('blocks'));
+
 /** The server runs without its replica, and its own row says why. It may be repairing it. */
 const lacksReplica = ({ servers }: Seen, id: string): boolean =>
   servers.some((server) => server.id === id && server.health === 'degraded' && server.raft === null);
@@ -50,7 +53,8 @@ export function mayFailOf(seen: Seen): number {
   return raft === null ? 0 : votersThatMayFail(raft, votes);
 }
 
-const isCatchingUp = ({ raft }: ServerReport): boolean => raft?.lostEntries?.regained === false;
+const isCatchingUp = ({ raft, metadataRepair }: ServerReport): boolean =>
+  raft?.lostEntries?.regained === false || metadataRepair?.state === 'fetching';
 
 /** Servers of version 0.1 do not tell how their cluster was made. */
 const madeWithTwo = ({ servers }: Seen): boolean =>
@@ -93,7 +97,7 @@ function nodeRisks(seen: Seen): readonly Finding[] {
   const { servers, registry } = seen;
   if (registry === undefined) return [];
   const active = registry.nodes.filter(({ mode }) => mode === 'active');
-  const risks = active.flatMap((node) => (hasFault(seen, node.id) ? [] : absenceOf(node, servers)));
+  const risks = active.flatMap((node) => (hasBadBlockDisk(seen, node.id) ? [] : absenceOf(node, servers)));
   if (servers.length === 1 && active.length === 1) return risks;
   const { replicas } = registry;
   const copies = numbered(replicas, 'copy', 'copies');

@@ -8,6 +8,7 @@ import type {
   ContentTotals,
   GraceStatus,
   KeyStatus,
+  MetadataRepair,
   RaftStatus,
   RequestCount,
   ServerChoices,
@@ -60,6 +61,8 @@ export interface ServerReport {
   readonly grace?: GraceStatus | undefined;
   /** Only of the leader. */
   readonly suspendedClients?: number | undefined;
+  /** During and after a repair of its metadata. */
+  readonly metadataRepair?: MetadataRepair | undefined;
   /** What it says of its disks and peers. Absent if it is down, or older than version 0.4. */
   readonly ownHealth?: ServerHealth | undefined;
   /** Only of the leader. */
@@ -150,6 +153,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,
+    metadataRepair: status.metadataRepair,
     ownHealth: status.ownHealth,
     findings: status.findings,
   };

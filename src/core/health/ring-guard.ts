@@ -1,3 +1,4 @@
+import { DiskUse } from '../../gen/ringfs/v1/health.ts';
 import type { Observation, RingNode } from './types.ts';
 
 /** Repair needs some time to notice an absent node. Until then, no node says that it repairs. */
@@ -26,10 +27,14 @@ export class RingGuard {
    * True if a majority of a block's owners can still be found without `id`, and no block can have
    * all its copies on nodes that are absent.
    */
-  canSpare(id: string, { nodes, replicas }: Observation, out: ReadonlySet<string>): boolean {
+  canSpare(id: string, { nodes, replicas, reports }: Observation, out: ReadonlySet<string>): boolean {
     const copies = Math.min(replicas, nodes.length);
     const isGone = (node: RingNode): boolean => node.id === id || !node.alive || out.has(node.id);
-    if (2 * nodes.filter((node) => !isGone(node)).length <= copies) return false;
+    const left = nodes.filter((node) => !isGone(node)).length;
+    // Such a disk has no copy that could be taken away, and its node would only fail the writes.
+    const disk = reports.get(id)?.health.disks.find(({ use }) => use === DiskUse.BLOCKS);
+    if (disk?.unreadable === true) return left > 0;
+    if (2 * left <= copies) return false;
     const domainOf = (node: RingNode): string => node.domain ?? `\n${node.id}`;
     // With fewer domains than copies, one domain can have several copies of a block.
     const unitOf = new Set(nodes.map(domainOf)).size >= copies ? domainOf : (node: RingNode) => node.id;

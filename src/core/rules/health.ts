@@ -37,7 +37,15 @@ const diskText = textUpTo(DISK_TEXT_LENGTH_MAX);
 /** A later release may know more uses and states of a disk. The model ignores those. */
 export const serverHealth: Rule<ServerHealth> = message({
   disks: listOf(
-    message({ use: free, path: diskText, state: free, error: diskText, delayMs: free, waitingMs: free }),
+    message({
+      use: free,
+      path: diskText,
+      state: free,
+      error: diskText,
+      delayMs: free,
+      waitingMs: free,
+      unreadable: free,
+    }),
     DISKS_MAX,
   ),
   lagMs: free,

@@ -95,6 +95,7 @@ export class WatchedDisk implements OwnDisk {
       path: this.path,
       state: states[this.#condition],
       error: this.#failure?.reason ?? '',
+      ...(this.#failure !== undefined && this.#failure.kind !== 'writes' && { unreadable: true }),
       delayMs: wholeMs(sorted[Math.floor((sorted.length - 1) / 2)] ?? 0),
       waitingMs: wholeMs(this.#wait?.waitedMs ?? 0),
     };
@@ -154,8 +155,9 @@ export class WatchedDisk implements OwnDisk {
     const isUrgent = this.#asked !== undefined || (this.#failures > 0 && this.#failure === undefined);
     const dueMs = this.#lastProbeMs + (isUrgent ? PROBE_RETRY_MS : PROBE_INTERVAL_MS);
     this.#timer?.cancel();
-    if (!this.#stopped)
+    if (!this.#stopped) {
       this.#timer = timers.after(Math.max(0, dueMs - timers.nowMs()), () => void this.#probe());
+    }
   }
 
   /** Returns whether the kind of the failure or the generation has changed. */
@@ -199,11 +201,12 @@ export class WatchedDisk implements OwnDisk {
   #log(before: DiskCondition, now: DiskCondition): void {
     const { logger } = this.#c;
     const disk = this.path;
-    if (now === 'failed')
+    if (now === 'failed') {
       logger.error({ disk, reason: this.#failure?.reason }, 'a disk of this server fails');
-    else if (now === 'hung') logger.warn({ disk }, 'a disk of this server hangs: it finishes no write');
-    else if (before === 'failed' || before === 'hung')
+    } else if (now === 'hung') logger.warn({ disk }, 'a disk of this server hangs: it finishes no write');
+    else if (before === 'failed' || before === 'hung') {
       logger.info({ disk }, 'a disk of this server works again');
+    }
   }
 }
 

@@ -63,6 +63,8 @@ export interface DiskHealth {
   delayMs: number;
   /** age of the oldest unfinished operation; 0 if there is none */
   waitingMs: number;
+  /** of a failed disk: its files cannot be read either */
+  unreadable?: boolean | undefined;
 }
 
 /** What a client or a server has seen of one other server in the last ten seconds. */
@@ -179,7 +181,7 @@ export interface HealthTarget {
 }
 
 function createBaseDiskHealth(): DiskHealth {
-  return { use: 0, path: "", state: 0, error: "", delayMs: 0, waitingMs: 0 };
+  return { use: 0, path: "", state: 0, error: "", delayMs: 0, waitingMs: 0, unreadable: undefined };
 }
 
 export const DiskHealth: MessageFns<DiskHealth> = {
@@ -201,6 +203,9 @@ export const DiskHealth: MessageFns<DiskHealth> = {
     }
     if (message.waitingMs !== 0) {
       writer.uint32(48).uint32(message.waitingMs);
+    }
+    if (message.unreadable !== undefined) {
+      writer.uint32(56).bool(message.unreadable);
     }
     return writer;
   },
@@ -264,6 +269,14 @@ export const DiskHealth: MessageFns<DiskHealth> = {
             }
 
             message.waitingMs = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.unreadable = reader.bool();
             continue;
           }
         }

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { faultsOf, metadataFaults } from '../../../../src/admin/health/faults.ts';
 import { lineOf } from '../../../../src/admin/health/finding.ts';
 import { noticesOf } from '../../../../src/admin/health/notices.ts';
 import { lackingCopies, withTrueShares } from '../../../../src/admin/health/ring-state.ts';
@@ -16,6 +17,7 @@ import {
   ServerStatus,
 } from '../../../../src/gen/ringfs/v1/admin.ts';
 import { NodeInfo, RepairProgress } from '../../../../src/gen/ringfs/v1/block.ts';
+import { DiskUse, HealthFinding } from '../../../../src/gen/ringfs/v1/health.ts';
 import { DOWN } from '../../../support/cli/reports.ts';
 
 const NONE = new Uint8Array(0);
@@ -178,5 +180,47 @@ describe('the notices of a cluster', () => {
 
   it('name servers whose grace periods differ', () => {
     assert.match(told({ ...s1, choices: { peers: 2, gcGraceMs: graceMs } }, s2), /s1 14 days, s2 none/);
+  });
+});
+
+describe('the risks beside a fault', () => {
+  const SILENT = { recentlyActive: false, lagMs: 9_000 };
+  const found = (changes: Partial<HealthFinding>): HealthFinding => ({
+    ...HealthFinding.decode(NONE),
+    ...changes,
+  });
+  const lines = (each: Seen): string[] => risksOf(each).map(lineOf);
+  const WEAK = 'one more failure of a metadata server stops all writes; stop no other server meanwhile';
+
+  it('blame no follower that a faulty leader does not hear', () => {
+    const all = seen({ voters: 3, s2: SILENT });
+    assert.match(lines(all)[0]!, /^s2 does not answer the leader/);
+    const findings = [found({ server: 's1', part: 'network', kind: 'full-frames' })];
+    const leader = { ...all.leader, findings: { findings, seenByClients: [] } };
+    assert.deepEqual(lines({ ...all, leader, faults: faultsOf(findings) }), [WEAK]);
+  });
+
+  it('do not advise to replace a server that repairs itself, and remember the repair for a day', () => {
+    const all = seen({ voters: 3, s2: SILENT });
+    const s2 = (state: string, ageMs: number): ServerReport => ({
+      ...{ ...all.servers[1]!, health: 'degraded', raft: null },
+      metadataRepair: { state, ageMs, cause: 'a table is missing' },
+    });
+    const servers = [all.servers[0]!, s2('waiting', 0), all.servers[2]!];
+    assert.deepEqual(lines({ ...all, servers, faults: servers.flatMap(metadataFaults) }), [WEAK]);
+    assert.match(
+      noticesOf([s2('done', 7_200_000)])[0]!.what,
+      /^s2 fetched .* 2 hours ago: a table is missing$/,
+    );
+    assert.deepEqual([noticesOf([s2('done', 90_000_000)]), metadataFaults(s2('done', 0))], [[], []]);
+  });
+
+  it('do not advise to start a node whose disk has failed', () => {
+    const all = seen({ voters: 3, nodes: ['s1', 's2', 's3', 's4'], block: { underReplicated: 1 } });
+    const servers = all.servers.map((each) =>
+      each.id === 's4' ? { ...each, ring: { ...each.ring!, joined: false } } : each,
+    );
+    const faults = faultsOf([found({ server: 's4', part: 'disk', kind: 'failed', disk: DiskUse.BLOCKS })]);
+    assert.deepEqual(lines({ ...all, servers, faults }), ['4 blocks lack a copy; wait for the repair']);
   });
 });

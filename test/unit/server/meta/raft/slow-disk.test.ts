@@ -1,6 +1,7 @@
 import { strict as assert } from 'node:assert';
 import { describe, it } from 'node:test';
 import { deferred } from '../../../../../src/base/async.ts';
+import { getOrInsert } from '../../../../../src/base/get-or-insert.ts';
 import type { ServerId } from '../../../../../src/base/ids.ts';
 import { listSessions } from '../../../../../src/core/namespace/read.ts';
 import type { SnapshotPart } from '../../../../../src/gen/ringfs/v1/raft.ts';
@@ -13,7 +14,7 @@ import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/rep
 async function start() {
   const disks = new Map<ServerId, MemoryMetaStorage>();
   const cluster = new ReplicaCluster({
-    storage: async (id) => disks.set(id, new MemoryMetaStorage()).get(id)!,
+    storage: async (id) => getOrInsert(disks, id, () => new MemoryMetaStorage()),
   });
   await cluster.startAll();
   const leader = await cluster.elect();
@@ -53,6 +54,49 @@ describe('Raft driver on a slow disk', () => {
       await cluster.stopAll();
     });
   }
+
+  it('resigns to the chosen follower while its write hangs, sooner than an election', async () => {
+    const { cluster, leader, stall } = await start();
+    const resume = stall([leader.id]);
+    const lost = assert.rejects(leader.propose(openSessionCommand(1)), { name: 'ProposalLostError' });
+    await cluster.wait(300);
+    assert(leader.logWaitMs() >= 290);
+    const [successor, sinceMs] = [cluster.followers()[1]!, cluster.timers.nowMs()];
+    leader.resign(successor.id);
+    assert(!leader.isLeader() && !leader.leaseValid());
+    await lost;
+    assert.equal(await cluster.elect(), successor);
+    assert(cluster.timers.nowMs() - sinceMs < LEASE_MS);
+    resume();
+    await cluster.untilCaughtUp();
+    await cluster.stopAll();
+  });
+
+  it('stops serving once it has lost its quorum, although its write still hangs', async () => {
+    const { cluster, leader, stall } = await start();
+    const resume = stall([leader.id]);
+    const lost = assert.rejects(leader.propose(openSessionCommand(1)), { name: 'ProposalLostError' });
+    await cluster.until(() => !leader.isLeader(), 'the end of the lead');
+    await lost;
+    resume();
+    await cluster.stopAll();
+  });
+
+  it('leaves elections to the others while it abstains, unless all do', async () => {
+    const { cluster } = await start();
+    for (let round = 0; round < 6; round++) {
+      const { id } = await cluster.elect();
+      const [faulty, sound] = round % 2 === 0 ? cluster.followers() : cluster.followers().reverse();
+      faulty!.abstain(true);
+      sound!.abstain(round === 5);
+      await cluster.stop(id);
+      const next = await cluster.elect();
+      if (round < 5) assert.equal(next, sound);
+      await cluster.start(id);
+      await cluster.untilCaughtUp();
+    }
+    await cluster.stopAll();
+  });
 
   it('answers reads of the last commits without a write of the state', async () => {
     const { cluster, leader, disks } = await start();
