@@ -1,5 +1,6 @@
 import type { ChildProcess } from 'node:child_process';
 import type { Machine } from './cluster.ts';
+import type { Link } from './faults/link.ts';
 import type { Released } from './released-build.ts';
 
 /**
@@ -21,7 +22,9 @@ export interface Backend {
   /** The directory on this host for data, clocks and logs. */
   readonly root: string;
   /** Creates the network and connects all machines to it. No process runs yet. */
-  connect(machines: readonly Machine[]): Promise<void>;
+  connect(machines: readonly Machine[], mtu?: number): Promise<void>;
+  /** Absent if the links of this backend cannot fail. */
+  link?(machine: Machine): Link;
   /** The path of a directory below `root`, as the machine's process sees it. */
   inside(machine: Machine, folder: 'data' | 'clock'): string;
   /** The path of `KEY_FILE`, as the machine's process sees it. */

@@ -1,13 +1,15 @@
 import { seededRandom } from '../../src/base/random.ts';
-import type { ClusterSpec } from './cluster.ts';
+import { type ClusterSpec, hasHardware, JUMBO_FRAMES, LOOP_DISKS } from './cluster.ts';
+import type { Rig } from './rig.ts';
 import { type Scenario, Stage } from './scenario.ts';
 import { SCENARIOS } from './scenarios/all.ts';
 
-export const CHAOS_CLUSTER: Partial<ClusterSpec> = {
+export const chaosCluster = (form: Rig['form']): Partial<ClusterSpec> => ({
+  ...(form === 'netns' && { ...LOOP_DISKS, ...JUMBO_FRAMES }),
   blocks: 2,
   // A short grace period, so that removed blocks free their space during the run.
   serverFlags: ['--gc-grace', '60'],
-};
+});
 
 /**
  * A scenario that breaks servers, and possibly one that breaks a mount at the same time. More than
@@ -27,22 +29,22 @@ export interface ChaosStep {
 const MOUNT_TOO = 1 / 3;
 const REST_SECONDS_MAX = 10;
 const SCALE = { least: 0.5, most: 2 };
-/** All machines are off, so there is nothing to cut a mount off from. */
-const ALONE = new Set(['all-off']);
+/** With all machines off, there is nothing to cut a mount off from. Some scenarios need both mounts. */
+const isAlone = ({ name, cluster }: Scenario): boolean => name === 'all-off' || hasHardware(cluster);
 
 /** An endless sequence of steps. Equal seeds give equal sequences. */
-export function* chaosSteps(seed: number): Generator<ChaosStep, never> {
+export function* chaosSteps(seed: number, form: Rig['form']): Generator<ChaosStep, never> {
   const random = seededRandom(seed);
-  const named = (kind: Scenario['chaos']): readonly string[] =>
-    SCENARIOS.filter((scenario) => scenario.chaos === kind).map(({ name }) => name);
-  const [servers, mounts] = [named('servers'), named('mount')];
+  const ofKind = (kind: Scenario['chaos']): readonly Scenario[] =>
+    SCENARIOS.filter(({ chaos, cluster }) => chaos === kind && (form === 'netns' || !hasHardware(cluster)));
+  const [servers, mounts] = [ofKind('servers'), ofKind('mount')];
   for (;;) {
-    const name = servers[random.below(servers.length)]!;
+    const scenario = servers[random.below(servers.length)]!;
     const mount = mounts[random.below(mounts.length)];
-    const withMount = random.next() < MOUNT_TOO && !ALONE.has(name);
+    const withMount = random.next() < MOUNT_TOO && !isAlone(scenario);
     yield {
-      servers: name,
-      mount: withMount ? mount : undefined,
+      servers: scenario.name,
+      mount: withMount ? mount?.name : undefined,
       scale: SCALE.least + random.next() * (SCALE.most - SCALE.least),
       seed: random.below(0x1_0000_0000),
       restSeconds: random.next() * REST_SECONDS_MAX,
@@ -58,16 +60,16 @@ async function perform(stage: Stage, name: string, scale: number, seed: number):
 }
 
 /** The steps as one scenario. Each step begins with a healthy cluster. */
-export function chaos(minutes: number, seed: number): Scenario {
+export function chaos(minutes: number, seed: number, form: Rig['form']): Scenario {
   return {
     name: 'chaos',
     summary: `a random mixture for ${minutes} minutes`,
-    cluster: CHAOS_CLUSTER,
+    cluster: chaosCluster(form),
     marksSpans: true,
     async run(stage) {
       stage.note(`seed ${seed}`);
       const endMs = stage.elapsedMs + minutes * 60_000;
-      for (const step of chaosSteps(seed)) {
+      for (const step of chaosSteps(seed, form)) {
         await stage.hold(step.restSeconds);
         if (stage.elapsedMs >= endMs) return;
         await stage.during(

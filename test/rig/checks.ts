@@ -22,11 +22,14 @@ const NETNS_PROGRAMS = {
   git: 'git',
   sqlite3: 'sqlite3',
 };
+const HARDWARE_PROGRAMS = { 'mkfs.ext4': 'e2fsprogs', fsfreeze: 'util-linux', tc: 'iproute2' };
 
 export interface Needs {
   readonly form: 'netns' | 'docker';
   /** Whether the clocks of the machines can be set. */
   readonly clocks: boolean;
+  /** Whether disks or links fail. */
+  readonly hardware: boolean;
 }
 
 /**
@@ -48,7 +51,13 @@ export async function checkMachine(needs: Needs, machine: MachineView = THIS_MAC
       'there is no /dev/fuse: load the fuse module (modprobe fuse), or give the container --device /dev/fuse',
     );
   }
-  const programs = needs.form === 'docker' ? DOCKER_PROGRAMS : NETNS_PROGRAMS;
+  if (needs.hardware && !(await holds('test', '-c', '/dev/loop-control'))) {
+    throw new RigError('there is no /dev/loop-control: load the loop module (modprobe loop)');
+  }
+  const programs = {
+    ...(needs.form === 'docker' ? DOCKER_PROGRAMS : NETNS_PROGRAMS),
+    ...(needs.hardware && HARDWARE_PROGRAMS),
+  };
   const missing = new Set<string>();
   for (const [command, name] of Object.entries(programs)) {
     if (!(await holds('sh', '-c', `command -v ${command}`))) missing.add(name);

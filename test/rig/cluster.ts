@@ -14,6 +14,10 @@ export interface ClusterSpec {
   readonly serverFlags: readonly string[];
   /** Size of each server's volume. Undefined: no limit. */
   readonly volumeMegabytes: number | undefined;
+  /** Size of each server's ext4 on a loop device. Undefined: servers use the host's file system. */
+  readonly diskGibibytes: number | undefined;
+  /** Set if scenarios break the links of machines. */
+  readonly mtu: number | undefined;
   /** Whether the clocks of the servers can be set. */
   readonly clocks: boolean;
   /** Machines that begin with an earlier release. */
@@ -27,9 +31,19 @@ export const CLUSTER_DEFAULT: ClusterSpec = {
   mounts: 2,
   serverFlags: [],
   volumeMegabytes: undefined,
+  diskGibibytes: undefined,
+  mtu: undefined,
   clocks: false,
   released: {},
 };
+
+/** The images are sparse. An hour of work fits. */
+export const LOOP_DISKS: Partial<ClusterSpec> = { diskGibibytes: 64 };
+export const JUMBO_FRAMES: Partial<ClusterSpec> = { mtu: 9_000 };
+
+/** Whether disks or links fail. Containers have neither. */
+export const hasHardware = ({ diskGibibytes, mtu }: Partial<ClusterSpec> = {}): boolean =>
+  diskGibibytes !== undefined || mtu !== undefined;
 
 export const PORT = 7400;
 

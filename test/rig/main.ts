@@ -14,7 +14,7 @@ import Table from 'cli-table3';
 import { Command } from 'commander';
 import { chaos } from './chaos.ts';
 import { checkMachine, RigError } from './checks.ts';
-import type { ClusterSpec } from './cluster.ts';
+import { type ClusterSpec, hasHardware } from './cluster.ts';
 import { messageOf } from './commands.ts';
 import { DockerBackend } from './docker-backend.ts';
 import { NetnsBackend } from './netns-backend.ts';
@@ -23,6 +23,7 @@ import { Rig } from './rig.ts';
 import { type Report, type RunOptions, runScenario } from './run-scenario.ts';
 import type { Scenario, TimelineEntry } from './scenario.ts';
 import { SCENARIOS } from './scenarios/all.ts';
+import { DAMAGED_FILES, damagedFiles } from './scenarios/damaged-files.ts';
 
 interface Flags {
   readonly list?: boolean;
@@ -33,22 +34,33 @@ interface Flags {
   readonly picture?: string;
   readonly scale: string;
   readonly seed?: string;
-  readonly minutes: string;
+  readonly minutes?: string;
+  readonly only?: string;
 }
 
 const CHAOS = 'chaos';
+const CHAOS_MINUTES_DEFAULT = 10;
 /** The shell's convention: 128 plus the number of SIGINT. */
 const INTERRUPTED = 130;
 
-function chosen(names: readonly string[], flags: Flags): readonly Scenario[] {
-  if (names.length === 0) return SCENARIOS;
-  return names.map((name) => {
-    if (name === CHAOS) return chaos(positive(flags.minutes, '--minutes'), seedOf(flags));
+function chosen(
+  names: readonly string[],
+  flags: Flags,
+  form: Rig['form'],
+  seed: number,
+): readonly Scenario[] {
+  const minutes = flags.minutes === undefined ? undefined : positive(flags.minutes, '--minutes');
+  const only = flags.only === undefined ? undefined : new RegExp(flags.only);
+  const fits = ({ cluster }: Scenario): boolean => form === 'netns' || !hasHardware(cluster);
+  const all = SCENARIOS.filter(fits).map(({ name }) => name);
+  return (names.length === 0 ? all : names).map((name) => {
+    if (name === CHAOS) return chaos(minutes ?? CHAOS_MINUTES_DEFAULT, seed, form);
     const scenario = SCENARIOS.find((one) => one.name === name);
     if (scenario === undefined) {
       throw new RigError(`there is no scenario ${name}; see: npm run rig -- --list`);
     }
-    return scenario;
+    if (!fits(scenario)) throw new RigError(`${name} breaks disks or links, and cannot run with --docker`);
+    return name === DAMAGED_FILES ? damagedFiles({ only, minutes }) : scenario;
   });
 }
 
@@ -102,9 +114,9 @@ function print(reports: readonly Report[]): void {
 }
 
 function list(): void {
-  for (const { name, summary } of SCENARIOS) process.stdout.write(`${name.padEnd(20)} ${summary}\n`);
+  for (const { name, summary } of SCENARIOS) process.stdout.write(`${name.padEnd(21)} ${summary}\n`);
   const summary = 'a random mixture of the scenarios for --minutes N; equal seeds (--seed S) give equal runs';
-  process.stdout.write(`${CHAOS.padEnd(20)} ${summary}\n`);
+  process.stdout.write(`${CHAOS.padEnd(21)} ${summary}\n`);
 }
 
 async function opener(form: Rig['form']): Promise<RunOptions['open']> {
@@ -120,7 +132,7 @@ async function opener(form: Rig['form']): Promise<RunOptions['open']> {
 function closeWhenInterrupted(rig: Rig): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.removeAllListeners(signal);
-    process.once(signal, () => {
+    process.on(signal, () => {
       void rig.close().finally(() => process.exit(INTERRUPTED));
     });
   }
@@ -131,13 +143,13 @@ async function main(names: readonly string[], flags: Flags): Promise<number> {
     list();
     return 0;
   }
-  const scenarios = chosen(names, flags);
   const scale = positive(flags.scale, '--scale');
   const seed = seedOf(flags);
   if (flags.docker === true && flags.netns === true) throw new RigError('use either --docker or --netns');
   const form = flags.docker === true ? 'docker' : 'netns';
+  const scenarios = chosen(names, flags, form, seed);
   const clocks = scenarios.some(({ cluster }) => cluster?.clocks === true);
-  await checkMachine({ form, clocks });
+  await checkMachine({ form, clocks, hardware: scenarios.some(({ cluster }) => hasHardware(cluster)) });
   const open = await opener(form);
   const reports: Report[] = [];
   let undone = 0;
@@ -147,7 +159,7 @@ async function main(names: readonly string[], flags: Flags): Promise<number> {
       process.stdout.write(`${scenario.name} ${seconds(atMs)}: ${what}\n`);
     };
     try {
-      process.stdout.write(`${scenario.name}: starting a cluster and the workload\n`);
+      process.stdout.write(`${scenario.name}: starting a cluster and the workload, with seed ${seed}\n`);
       const report = await runScenario(scenario, { open, scale, seed, logs, onEntry });
       reports.push(report);
       if (report.undone !== null) undone++;
@@ -174,7 +186,11 @@ const program = new Command('rig')
   .option('--netns', 'processes in network namespaces (the default)')
   .option('--scale <factor>', 'factor for every wait', '1')
   .option('--seed <number>', 'determines the machines that are hit, and the steps of chaos (default: random)')
-  .option('--minutes <number>', 'duration of chaos', '10')
+  .option(
+    '--minutes <number>',
+    `duration of ${CHAOS} (default: ${CHAOS_MINUTES_DEFAULT}), and limit of ${DAMAGED_FILES}`,
+  )
+  .option('--only <pattern>', `the trials of ${DAMAGED_FILES} to run, such as 'wal.* stopped'`)
   .option('--json <file>', 'write the reports to this file')
   .option('--picture <file>', 'draw the last scenario and its effect on the workload to this file, as SVG')
   .option('--logs <directory>', 'save the logs of all machines in this directory')

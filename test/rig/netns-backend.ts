@@ -9,6 +9,7 @@ import { withWorkers } from '../support/processes/mount-processes.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
 import type { Machine } from './cluster.ts';
 import { sh } from './commands.ts';
+import { Link } from './faults/link.ts';
 import { writeNextManifest } from './next-version.ts';
 import { buildReleased } from './released-build.ts';
 
@@ -17,6 +18,7 @@ const WORKER = path.join(import.meta.dirname, 'workers/main.js');
 
 /** A killed process has normally ended within this time. */
 const ABORT_MS = 2_000;
+const MTU_DEFAULT = 1_500;
 
 /**
  * The machines are processes on one bridge, each in a network namespace of its own. Needs root on
@@ -30,6 +32,7 @@ export class NetnsBackend implements Backend {
   readonly #hub = `${this.#prefix}-hub`;
   readonly #namespaces: string[] = [];
   #machines: readonly Machine[] = [];
+  #mtu = MTU_DEFAULT;
   readonly #processes = new Map<string, ChildProcess>();
   readonly #directories = new Set<string>();
 
@@ -41,22 +44,32 @@ export class NetnsBackend implements Backend {
    * Creates a bridge in a namespace of its own, which leaves the host's network unchanged. Connects
    * each machine to it.
    */
-  async connect(machines: readonly Machine[]): Promise<void> {
+  async connect(machines: readonly Machine[], mtu = MTU_DEFAULT): Promise<void> {
     this.#machines = machines;
+    this.#mtu = mtu;
+    const frames = ['mtu', String(mtu)];
     const hub = this.#hub;
     await this.#addNamespace(hub);
     await sh('ip', '-n', hub, 'link', 'add', 'br0', 'type', 'bridge');
+    // An MTU that was set does not follow that of the smallest port.
+    await sh('ip', '-n', hub, 'link', 'set', 'br0', ...frames);
     await sh('ip', '-n', hub, 'addr', 'add', `${this.subnet}254/24`, 'dev', 'br0');
     for (const device of ['lo', 'br0']) await sh('ip', '-n', hub, 'link', 'set', device, 'up');
     for (const { name, host } of machines) {
       const namespace = this.#namespace(name);
       await this.#addNamespace(namespace);
-      const ends = ['type', 'veth', 'peer', 'name', name, 'netns', hub];
+      const ends = [...frames, 'type', 'veth', 'peer', 'name', name, ...frames, 'netns', hub];
       await sh('ip', 'link', 'add', 'eth0', 'netns', namespace, ...ends);
       await sh('ip', '-n', hub, 'link', 'set', name, 'master', 'br0', 'up');
       await sh('ip', '-n', namespace, 'addr', 'add', `${this.subnet}${host}/24`, 'dev', 'eth0');
       for (const device of ['lo', 'eth0']) await sh('ip', '-n', namespace, 'link', 'set', device, 'up');
     }
+  }
+
+  link(machine: Machine): Link {
+    const portOf = ({ name }: Machine) => ({ namespace: this.#namespace(name), device: 'eth0' });
+    const senders = [...this.#machines.map(portOf), { namespace: this.#hub, device: 'br0' }];
+    return new Link(portOf(machine), { namespace: this.#hub, device: machine.name }, senders, this.#mtu);
   }
 
   async #addNamespace(name: string): Promise<void> {

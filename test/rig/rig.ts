@@ -9,8 +9,10 @@ import { KEY_VARIABLE } from '../../src/text/settings.ts';
 import { withWorkers } from '../support/processes/mount-processes.ts';
 import { useOwnSettings } from '../support/sandbox/sandbox.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
-import { type ClusterSpec, type Machine, machinesOf, PORT } from './cluster.ts';
+import { type ClusterSpec, hasHardware, type Machine, machinesOf, PORT } from './cluster.ts';
 import { sh, until } from './commands.ts';
+import type { Link } from './faults/link.ts';
+import { LoopDisk } from './faults/loop-disk.ts';
 import { STORE_ENVIRONMENT, STORE_PORT, storeArgs } from './store.ts';
 
 const LEADER_TIMEOUT_MS = 120_000;
@@ -21,17 +23,26 @@ const FAKETIME = '/usr/$LIB/faketime/libfaketimeMT.so.1';
 
 /** The part of `ringfs status --json` that scenarios use. */
 export interface ClusterStatus {
+  readonly health: string;
   readonly leader: string | null;
+  readonly risks: readonly { readonly what: string }[];
+  readonly faults?: readonly { readonly server: string; readonly part: string }[];
   readonly servers: readonly ServerReport[];
 }
 
 export interface ServerReport {
   readonly id: string;
+  readonly address: string;
   readonly health: string;
   readonly detail: string;
   readonly version?: string;
   readonly raft: { readonly appliedIndex: number } | null;
-  readonly ring: { readonly underReplicated: number; readonly members: number; readonly mode: string } | null;
+  readonly ring: {
+    readonly underReplicated: number;
+    readonly members: number;
+    readonly mode: string;
+    readonly scrub: { readonly passes: number } | null;
+  } | null;
 }
 
 /**
@@ -50,9 +61,12 @@ export class Rig {
   readonly #moved = new Set<string>();
   readonly #builds = new Map<string, Build>();
   readonly #cuts = new Map<string, { readonly from: Machine; readonly to: Machine }>();
+  readonly #flags = new Map<string, readonly string[]>();
   readonly #volumes: string[] = [];
+  readonly #disks = new Map<string, LoopDisk>();
   /** The spare machine that is an S3 store. */
   #store: string | undefined;
+  #closing: Promise<void> | undefined;
 
   private constructor(backend: Backend, spec: ClusterSpec) {
     const machines = machinesOf(spec);
@@ -153,7 +167,7 @@ export class Rig {
   }
 
   async #prepare(): Promise<void> {
-    const { volumeMegabytes } = this.spec;
+    const { volumeMegabytes, diskGibibytes, mtu } = this.spec;
     const key = formatClusterKey(systemRandom.bytes(SECRET_BYTES));
     writeFileSync(this.#keyFile, key, { mode: 0o600 });
     for (const { name, kind } of this.#machines.values()) {
@@ -161,11 +175,31 @@ export class Rig {
       mkdirSync(this.dataOf(name), { recursive: true });
       mkdirSync(path.join(this.#backend.root, 'clock', name), { recursive: true });
       await this.setClock(name, 0);
+      if (diskGibibytes !== undefined) await this.#addDisk(name, diskGibibytes);
       if (volumeMegabytes === undefined) continue;
       await sh('mount', '-t', 'tmpfs', '-o', `size=${volumeMegabytes}m`, 'ringfs-rig', this.dataOf(name));
       this.#volumes.push(this.dataOf(name));
     }
-    await this.#backend.connect([...this.#machines.values()]);
+    await this.#backend.connect([...this.#machines.values()], mtu);
+  }
+
+  async #addDisk(server: string, gibibytes: number): Promise<void> {
+    const disk = new LoopDisk(this.scratch(`${server}.ext4`), this.dataOf(server));
+    this.#disks.set(server, disk);
+    await disk.format(gibibytes);
+    await disk.mount();
+  }
+
+  disk(server: string): LoopDisk {
+    const disk = this.#disks.get(server);
+    if (disk === undefined) throw new Error(`${server} has no disk on a loop device`);
+    return disk;
+  }
+
+  link(node: string): Link {
+    const link = this.#backend.link?.(this.#machine(node));
+    if (link === undefined) throw new Error(`${node} has no link that can fail`);
+    return link;
   }
 
   #argsOf(machine: Machine): string[] {
@@ -191,12 +225,16 @@ export class Rig {
         ? ['--join', contacts.join()]
         : ['--peers', metas.map((meta) => `${meta}=${this.#addressAt(meta, PORT)}`).join()]),
       ...this.spec.serverFlags,
+      ...(this.#flags.get(name) ?? []),
     ];
   }
 
   #environmentOf(machine: Machine): Record<string, string> {
     const key = { [KEY_VARIABLE]: this.#backend.keyFile };
-    if (machine.kind === 'mount') return key;
+    if (machine.kind === 'mount') {
+      // A mount would read the servers' files directly, past their links.
+      return hasHardware(this.spec) ? { ...key, RINGFS_DISABLE: 'local-reads' } : key;
+    }
     if (!this.spec.clocks) return { ...key, ...STORE_ENVIRONMENT };
     return {
       ...key,
@@ -211,10 +249,11 @@ export class Rig {
   }
 
   /** Starts a stopped server or mount. Returns when a mount is usable. */
-  async start(node: string): Promise<void> {
+  async start(node: string, flags: readonly string[] = []): Promise<void> {
     const machine = this.#machine(node);
     if ((await this.#backend.pid(machine)) !== undefined) throw new Error(`${node} is already running`);
-    await this.#backend.run(machine, this.#argsOf(machine), {
+    if (this.#closing !== undefined) throw new Error('the rig is closed');
+    await this.#backend.run(machine, [...this.#argsOf(machine), ...flags], {
       build: this.#builds.get(node) ?? this.spec.released[node] ?? 'this',
       env: this.#environmentOf(machine),
     });
@@ -241,6 +280,10 @@ export class Rig {
   async signal(node: string, signal: 'SIGSTOP' | 'SIGCONT'): Promise<void> {
     const pid = await this.#backend.pid(this.#machine(node));
     for (const each of pid === undefined ? [] : withWorkers(pid)) process.kill(each, signal);
+  }
+
+  async isRunning(node: string): Promise<boolean> {
+    return (await this.#backend.pid(this.#machine(node))) !== undefined;
   }
 
   /** The id of the node's RingFS process. */
@@ -281,6 +324,16 @@ export class Rig {
   /** The next start of the server uses this build. */
   install(server: string, build: Build): void {
     this.#builds.set(server, build);
+  }
+
+  /** All later starts of the server have these flags. */
+  setFlags(server: string, flags: readonly string[]): void {
+    this.#flags.set(server, flags);
+  }
+
+  /** Lets this build take a mount over, under its running keeper. */
+  async replaceWorker(mount: string): Promise<void> {
+    await this.#backend.ringfs(['mount', '--replace', this.#backend.directory(this.#machine(mount))]);
   }
 
   /** Sets the server's wall clock relative to that of this host. */
@@ -384,8 +437,17 @@ export class Rig {
     return tails.join('\n');
   }
 
-  async close(): Promise<void> {
+  /** May be called again, also while a scenario still runs. */
+  close(): Promise<void> {
+    this.#closing ??= this.#close();
+    return this.#closing;
+  }
+
+  async #close(): Promise<void> {
+    // A process that waits for a frozen disk cannot be killed.
+    for (const disk of this.#disks.values()) await disk.thaw();
     await this.#backend.close();
+    for (const disk of this.#disks.values()) await disk.close();
     for (const volume of this.#volumes) await sh('umount', '-l', volume);
     rmSync(this.#backend.root, { recursive: true, force: true });
   }

@@ -64,6 +64,8 @@ async function performed(scenario: Scenario, stage: Stage): Promise<string | nul
     return null;
   } catch (error) {
     stage.note(`could not be completed: ${messageOf(error)}`);
+    // Without its servers, each check of the workload would wait for a timeout.
+    for (const server of stage.rig.servers) await stage.rig.start(server).catch(() => undefined);
     return messageOf(error);
   }
 }
@@ -77,7 +79,7 @@ export async function runScenario(scenario: Scenario, options: RunOptions): Prom
   const rig = await open({ ...CLUSTER_DEFAULT, ...scenario.cluster });
   let workload: Workload | undefined;
   try {
-    const begun = await Workload.start(rig);
+    const begun = await Workload.start(rig, scenario.isCalm === true);
     workload = begun;
     const stage = new Stage(rig, begun, new Timeline(onEntry), { scale, random: seededRandom(seed) });
     await until('the workload is running', WARM_UP_MS, async () => begun.operations >= WARM_UP_OPERATIONS);

@@ -68,6 +68,10 @@ export class Stage {
     return this.workload.elapsedMs;
   }
 
+  get random(): Random {
+    return this.#options.random;
+  }
+
   note(what: string): void {
     this.timeline.add({ atMs: this.elapsedMs, what });
   }
@@ -106,6 +110,14 @@ export class Stage {
       return leader !== null && leader !== than;
     });
     return leader!;
+  }
+
+  /** Hands the lead to `server`, as soon as that may lead. */
+  async lead(server: string): Promise<void> {
+    await until(`${server} takes the lead`, WAIT_MS, async () => {
+      await this.rig.operate(this.rig.metas, 'cluster', 'transfer', server);
+      return true;
+    });
   }
 
   /** Waits until `mount` has made new changes. */
@@ -197,6 +209,8 @@ export interface Scenario {
   readonly chaos?: 'servers' | 'mount';
   /** The scenario marks its own spans with Stage.during. */
   readonly marksSpans?: boolean;
+  /** Only a few small files are written and read, so that a long run fits on a small disk. */
+  readonly isCalm?: boolean;
   /** Causes faults and repairs them. The workload runs before, during and after it. */
   run(stage: Stage): Promise<void>;
 }

@@ -8,6 +8,7 @@ import type { Acknowledged, NameOperation, ToRead, WorkerEvent } from './workers
 
 /** Every mount has one worker of each kind. */
 const KINDS = ['writer', 'reader', 'appender', 'names', 'committer', 'banker', 'counter'] as const;
+const CALM_KINDS = ['calm-writer', 'reader', 'calm-appender'] as const;
 /**
  * Kinds of work with one operation on one file. The others are programs that make many operations.
  */
@@ -67,6 +68,7 @@ interface Worker {
 /** Programs that work on all mounts of a rig and check themselves, from `start` to `finish`. */
 export class Workload {
   readonly #rig: Rig;
+  readonly #kinds: readonly string[];
   readonly #workers: Worker[] = [];
   readonly #tallies: Record<string, WorkTally> = {};
   readonly #changes = new Map<string, number>();
@@ -88,14 +90,15 @@ export class Workload {
   #begun = 0;
   #finishing = false;
 
-  private constructor(rig: Rig) {
+  private constructor(rig: Rig, kinds: readonly string[]) {
+    this.#kinds = kinds;
     this.#rig = rig;
   }
 
-  static async start(rig: Rig): Promise<Workload> {
-    const workload = new Workload(rig);
+  static async start(rig: Rig, isCalm: boolean): Promise<Workload> {
+    const workload = new Workload(rig, isCalm ? CALM_KINDS : KINDS);
     await workload.#runToEnd(rig.mounts[0]!, 'prepare', '');
-    for (const mount of rig.mounts) for (const kind of KINDS) workload.#begin(mount, kind);
+    for (const mount of rig.mounts) for (const kind of workload.#kinds) workload.#begin(mount, kind);
     return workload;
   }
 
@@ -123,10 +126,21 @@ export class Workload {
 
   /** Restarts the workers that died with their machine. */
   revive(mount: string): void {
-    for (const kind of KINDS) {
+    for (const kind of this.#kinds) {
       const works = this.#workers.some((w) => w.mount === mount && w.kind === kind && !w.done);
       if (!works) this.#begin(mount, kind);
     }
+  }
+
+  /**
+   * Reads all files and records that are acknowledged by now, while the work goes on. Throws if one
+   * is lost or wrong.
+   */
+  async recheck(mount: string): Promise<void> {
+    const before = this.#wrong.length;
+    await this.#runToEnd(mount, 'recheck', JSON.stringify(this.#acknowledged()));
+    const found = this.#wrong.slice(before);
+    if (found.length > 0) throw new Error(`${found.length} wrong answers, such as ${found[0]}`);
   }
 
   /** Ends the work, checks on every mount for all acknowledged data, and returns the verdict. */
@@ -182,6 +196,8 @@ export class Workload {
         this.#tally(mount, event);
         break;
       case 'wrong':
+        // The writer may have removed the file during a recheck.
+        if (event.missing !== undefined && !this.#files.has(event.missing)) break;
         this.#wrong.push(`${mount}: ${event.what}: ${event.detail}`);
         break;
       case 'acknowledged':
@@ -241,11 +257,11 @@ export class Workload {
   }
 
   #onAcknowledged(mount: string, kind: string, key: string, value: string): void {
-    if (kind === 'writer') {
+    if (kind.endsWith('writer')) {
       this.#files.set(key, value);
       this.#written++;
       this.#tellReaders(mount, { path: key, sha256: value });
-    } else if (kind === 'appender') this.#records.push(key);
+    } else if (kind.endsWith('appender')) this.#records.push(key);
     else if (kind === 'committer') this.#commits.push([key, value]);
     else if (kind === 'banker') this.#transfers.push(key);
     else this.#onCounted(mount);

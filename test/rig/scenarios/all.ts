@@ -4,7 +4,10 @@ import { changeBlockNodes } from './change-block-nodes.ts';
 import { changeMetas } from './change-metas.ts';
 import { clockJump } from './clock-jump.ts';
 import { corruptVolume } from './corrupt-volume.ts';
+import { damagedFiles } from './damaged-files.ts';
 import { emptyMetaVolume } from './empty-meta-volume.ts';
+import { FAILING_DISKS } from './failing-disks.ts';
+import { FAILING_LINKS } from './failing-links.ts';
 import { fullDisk } from './full-disk.ts';
 import { fullMetadata } from './full-metadata.ts';
 import { killBlockNodes } from './kill-block-nodes.ts';
@@ -24,8 +27,10 @@ import { partitionMount } from './partition-mount.ts';
 import { partitionRing } from './partition-ring.ts';
 import { pauseLeader } from './pause-leader.ts';
 import { pauseMount } from './pause-mount.ts';
+import { POWER_CUTS } from './power-cuts.ts';
 import { rebuildFragments } from './rebuild-fragments.ts';
 import { forcedRecovery, restoreDump } from './recoveries.ts';
+import { rejoin } from './rejoin.ts';
 import { rollingRestart } from './rolling-restart.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import { slowNode } from './slow-node.ts';
@@ -70,4 +75,9 @@ export const SCENARIOS: readonly Scenario[] = [
   restoreDump,
   forcedRecovery,
   allOff,
+  ...POWER_CUTS,
+  ...FAILING_DISKS,
+  ...FAILING_LINKS,
+  rejoin,
+  damagedFiles(),
 ];

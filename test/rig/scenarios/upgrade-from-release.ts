@@ -16,7 +16,7 @@ async function replace(stage: Stage, server: string, build: Build): Promise<void
 }
 
 async function lead(stage: Stage, server: string): Promise<void> {
-  await stage.rig.operate(stage.rig.metas, 'cluster', 'transfer', server);
+  await stage.lead(server);
   for (const mount of stage.rig.mounts) await stage.worksOn(mount);
   stage.note(`both mounts work while ${server} leads`);
 }
@@ -24,7 +24,7 @@ async function lead(stage: Stage, server: string): Promise<void> {
 const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenario => ({
   name,
   summary: `the servers go from release ${release} to this one, one goes back, and the level is raised`,
-  // m1 stays old to the end. m2 is new from the start.
+  // m1 stays old until the level is raised. m2 is new from the start.
   cluster: { released: { s1: release, s2: release, s3: release, m1: release } },
   async run(stage) {
     const { rig } = stage;
@@ -43,6 +43,12 @@ const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenari
     assert.deepEqual([before, level], [itsLevel, LEVEL_MAX]);
     stage.note(`raised the cluster to level ${level}`);
     await lead(stage, 's2');
+    // Earlier mounts have no keeper.
+    if (itsLevel >= LEVEL.safetyNets) {
+      await rig.replaceWorker('m1');
+      await stage.worksOn('m1');
+      stage.note(`m1 has a worker of this release under the keeper of ${release}`);
+    }
     if (!hasNewLevel) return;
     await rig.stop('s3');
     rig.install('s3', release);

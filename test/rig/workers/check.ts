@@ -20,11 +20,19 @@ export async function check(directory: string): Promise<void> {
   await told('check lock', () => checkCount(directory, acknowledged));
 }
 
+/** The part of `check` that holds while the other workers go on. */
+export async function recheck(directory: string): Promise<void> {
+  const acknowledged = JSON.parse(await text(process.stdin)) as Acknowledged;
+  await told('check write', () => checkFiles(directory, acknowledged.files));
+  await told('check append', () => checkLog(directory, acknowledged.records));
+}
+
 async function checkFiles(directory: string, files: readonly (readonly [string, string])[]): Promise<void> {
   for (const [file, hash] of files) {
     const bytes = await readFile(path.join(directory, file)).catch((error: NodeJS.ErrnoException) => error);
     if (bytes instanceof Error) {
-      wrong('write', `${file} was acknowledged, but reading it gives ${bytes.code ?? bytes.message}`);
+      const detail = `${file} was acknowledged, but reading it gives ${bytes.code ?? bytes.message}`;
+      emit({ kind: 'wrong', what: 'write', detail, ...(bytes.code === 'ENOENT' && { missing: file }) });
     } else if (sha256(bytes) !== hash) wrong('write', `${file} does not have the acknowledged bytes`);
   }
 }

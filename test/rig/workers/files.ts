@@ -5,7 +5,16 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { emit, type Inbox, told } from './emit.ts';
 
 const PAUSE_MS = 20;
-const FILE_BYTES_MAX = 300_000;
+
+interface Pace {
+  readonly pauseMs: number;
+  readonly fileBytesMax: number;
+}
+
+const BUSY: Pace = { pauseMs: PAUSE_MS, fileBytesMax: 300_000 };
+/** Half of these files are inline in the metadata, and the others have blocks. */
+export const CALM: Pace = { pauseMs: 250, fileBytesMax: 64_000 };
+
 /**
  * A writer keeps this many of its files. It announces the removal of an older file some time
  * before.
@@ -16,9 +25,9 @@ const FORGOTTEN_BEFORE = 50;
 export const sha256 = (bytes: Uint8Array): string => createHash('sha256').update(bytes).digest('hex');
 
 /** Writes one file after the other. Each is synced and closed before its hash is acknowledged. */
-export async function writer(directory: string, name: string, inbox: Inbox): Promise<void> {
+export async function writer(directory: string, name: string, inbox: Inbox, pace = BUSY): Promise<void> {
   for (let n = 0; !inbox.ended; n++) {
-    const bytes = randomBytes(1 + Math.floor(Math.random() * FILE_BYTES_MAX));
+    const bytes = randomBytes(1 + Math.floor(Math.random() * pace.fileBytesMax));
     const file = `${name}-${n}`;
     const written = await told('write', async () => {
       const handle = await open(path.join(directory, file), 'w');
@@ -34,7 +43,7 @@ export async function writer(directory: string, name: string, inbox: Inbox): Pro
     if (n >= FILES_KEPT) emit({ kind: 'forgotten', key: `${name}-${n - FILES_KEPT}` });
     const old = n - FILES_KEPT - FORGOTTEN_BEFORE;
     if (old >= 0) await told('unlink', () => rm(path.join(directory, `${name}-${old}`), { force: true }));
-    await sleep(PAUSE_MS);
+    await sleep(pace.pauseMs);
   }
 }
 
@@ -65,7 +74,7 @@ export async function reader(directory: string, _name: string, inbox: Inbox): Pr
 const RECORD_BYTES = 128;
 
 /** Appends records of equal size to a file that all appenders share. */
-export async function appender(directory: string, name: string, inbox: Inbox): Promise<void> {
+export async function appender(directory: string, name: string, inbox: Inbox, pace = BUSY): Promise<void> {
   for (let n = 0; !inbox.ended; n++) {
     const record = `${name} ${n} `.padEnd(RECORD_BYTES - 1, '.');
     const appended = await told('append', async () => {
@@ -79,7 +88,7 @@ export async function appender(directory: string, name: string, inbox: Inbox): P
       return true;
     });
     if (appended === true) emit({ kind: 'acknowledged', key: `${name} ${n}`, value: '' });
-    await sleep(PAUSE_MS);
+    await sleep(pace.pauseMs);
   }
 }
 

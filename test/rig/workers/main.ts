@@ -8,9 +8,9 @@
  */
 import { mkdir } from 'node:fs/promises';
 import path from 'node:path';
-import { check } from './check.ts';
+import { check, recheck } from './check.ts';
 import { emit, Inbox } from './emit.ts';
-import { appender, reader, writer } from './files.ts';
+import { appender, CALM, reader, writer } from './files.ts';
 import { hoard } from './hoard.ts';
 import { names } from './names.ts';
 import { banker, committer, counter, openBank, startCount } from './programs.ts';
@@ -28,6 +28,8 @@ const WORKERS: Readonly<Record<string, Worker>> = {
   banker,
   counter,
   saver,
+  'calm-writer': (...args) => writer(...args, CALM),
+  'calm-appender': (...args) => appender(...args, CALM),
 };
 
 /** These run once, before or after the others. */
@@ -38,6 +40,7 @@ const TASKS: Readonly<Record<string, (directory: string, name: string) => Promis
     await openBank(directory);
   },
   check,
+  recheck,
   hoard,
   saved,
 };

@@ -5,8 +5,8 @@ export type WorkerEvent =
   | { readonly kind: 'done'; readonly what: string; readonly ms: number }
   /** The operation failed. It may have taken effect. */
   | { readonly kind: 'failed'; readonly what: string; readonly ms: number; readonly error: string }
-  /** The worker found missing, wrong or unexpected data. */
-  | { readonly kind: 'wrong'; readonly what: string; readonly detail: string }
+  /** The worker found missing, wrong or unexpected data. `missing` names a file that is gone. */
+  | { readonly kind: 'wrong'; readonly what: string; readonly detail: string; readonly missing?: string }
   /** The data was acknowledged. It must exist from now on. */
   | { readonly kind: 'acknowledged'; readonly key: string; readonly value: string }
   /** The data will be removed soon, and may be missing from now on. */

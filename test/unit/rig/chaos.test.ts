@@ -1,13 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { CHAOS_CLUSTER, type ChaosStep, chaosSteps } from '../../rig/chaos.ts';
-import { CLUSTER_DEFAULT, type ClusterSpec } from '../../rig/cluster.ts';
+import { type ChaosStep, chaosCluster, chaosSteps } from '../../rig/chaos.ts';
+import { CLUSTER_DEFAULT, type ClusterSpec, hasHardware } from '../../rig/cluster.ts';
 import { SCENARIOS } from '../../rig/scenarios/all.ts';
 
 const STEPS = 500;
 
-function first(seed: number): ChaosStep[] {
-  const steps = chaosSteps(seed);
+function first(seed: number, form: 'netns' | 'docker' = 'netns'): ChaosStep[] {
+  const steps = chaosSteps(seed, form);
   return Array.from({ length: STEPS }, () => steps.next().value);
 }
 
@@ -24,8 +24,14 @@ describe('chaos', () => {
     for (const { servers, mount } of steps) if (servers === 'all-off') assert.equal(mount, undefined);
   });
 
+  it('breaks no disks or links of containers', () => {
+    const done = new Set(first(1, 'docker').map(({ servers }) => servers));
+    const clusters = SCENARIOS.filter(({ name }) => done.has(name)).map(({ cluster }) => cluster);
+    assert.deepEqual([chaosCluster('docker'), ...clusters].filter(hasHardware), []);
+  });
+
   it('has a cluster that fits all its scenarios', () => {
-    const cluster: ClusterSpec = { ...CLUSTER_DEFAULT, ...CHAOS_CLUSTER };
+    const cluster: ClusterSpec = { ...CLUSTER_DEFAULT, ...chaosCluster('netns') };
     for (const scenario of SCENARIOS.filter(({ chaos }) => chaos !== undefined)) {
       const { metas, blocks, spares, clocks, volumeMegabytes } = { ...CLUSTER_DEFAULT, ...scenario.cluster };
       assert.ok(
@@ -33,6 +39,9 @@ describe('chaos', () => {
         scenario.name,
       );
       assert.ok(cluster.clocks || !clocks, scenario.name);
+      for (const key of ['diskGibibytes', 'mtu'] as const) {
+        assert.equal(scenario.cluster?.[key] ?? cluster[key], cluster[key], scenario.name);
+      }
       assert.equal(volumeMegabytes, undefined, scenario.name);
     }
   });

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { checkMachine, type MachineView, type Needs, RigError } from '../../rig/checks.ts';
 
-const NETNS: Needs = { form: 'netns', clocks: false };
-const DOCKER: Needs = { form: 'docker', clocks: true };
+const NETNS: Needs = { form: 'netns', clocks: false, hardware: false };
+const DOCKER: Needs = { form: 'docker', clocks: true, hardware: false };
 
 /** A machine on which the commands that match `missing` fail and all others succeed. */
 function machineWithout(missing: RegExp, view: Partial<MachineView> = {}): MachineView {
@@ -49,12 +49,22 @@ describe('the requirements of the rig', () => {
 
   it('include libfaketime, for clocks of processes on this machine only', async () => {
     const without = machineWithout(/faketime/);
-    await assert.rejects(
-      checkMachine({ form: 'netns', clocks: true }, without),
-      refusal(/install faketime$/),
-    );
+    await assert.rejects(checkMachine({ ...NETNS, clocks: true }, without), refusal(/install faketime$/));
     await checkMachine(NETNS, without);
     await checkMachine(DOCKER, without);
+  });
+
+  it('include loop devices and their programs, only if disks or links fail', async () => {
+    for (const [missing, message] of [
+      [/loop-control/, /modprobe loop/],
+      [/mkfs\.ext4/, /install e2fsprogs$/],
+    ] as const) {
+      await assert.rejects(
+        checkMachine({ ...NETNS, hardware: true }, machineWithout(missing)),
+        refusal(message),
+      );
+      await checkMachine(NETNS, machineWithout(missing));
+    }
   });
 
   it('include a Docker engine, for containers', async () => {

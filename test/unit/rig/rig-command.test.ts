@@ -28,6 +28,7 @@ describe('npm run rig', () => {
       [['all-off', '--scale', 'fast'], /^rig: --scale fast: must be a number above 0\n$/],
       [['chaos', '--minutes', '0'], /^rig: --minutes 0: must be a number above 0\n$/],
       [['chaos', '--seed', '-1'], /^rig: --seed -1: must be a whole number\n$/],
+      [['power-cut', '--docker'], /^rig: power-cut breaks disks or links, and cannot run with --docker\n$/],
       [['all-off', '--docker', '--netns'], /^rig: use either --docker or --netns\n$/],
     ];
     for (const [args, message] of cases) {
