@@ -48,6 +48,8 @@ export interface Backend {
   inNetwork(machine: Machine, ...command: readonly string[]): Promise<void>;
   /** Runs a RingFS command that can reach all machines. */
   ringfs(args: readonly string[]): Promise<string>;
+  /** Runs Node.js where it can reach all machines, with pipes for its input and output. */
+  operator(args: readonly string[]): ChildProcess;
   worker(machine: Machine, args: readonly string[]): ChildProcess;
   /** The whole output of the machine's processes so far. */
   log(machine: Machine): Promise<string>;

@@ -1,7 +1,7 @@
 /** What `ringfs status --json` must say about a half-broken machine. */
 import { until } from './commands.ts';
-import type { ClusterStatus } from './rig.ts';
 import type { Stage } from './scenario.ts';
+import type { ClusterStatus } from './status-watcher.ts';
 
 /** The product aims at 15 s. The timeline has the true time, and a loaded machine may take longer. */
 const NAMED_MS = 60_000;
@@ -25,10 +25,11 @@ export async function untilStatus(
   what: string,
   timeoutMs: number,
   fits: (status: ClusterStatus) => boolean | Promise<boolean>,
+  look: 'status' | 'printedStatus' = 'status',
 ): Promise<ClusterStatus> {
   let last: ClusterStatus | undefined;
   await until(what, timeoutMs, async () => {
-    last = await rig.status();
+    last = await rig[look]();
     return await fits(last);
   }).catch((error: Error) => {
     throw new Error(`${error.message}; the status is ${last ? complaintsOf(last) : 'missing'}`, {
@@ -47,6 +48,7 @@ export async function untilNamed(stage: Stage, server: string, part: Part): Prom
     NAMED_MS,
     ({ health, faults = [] }) =>
       health !== 'ok' && faults.some((fault) => fault.server === server && fault.part === part),
+    'printedStatus',
   );
   stage.note(
     `after ${((stage.elapsedMs - fromMs) / 1000).toFixed(1)} s, the status is ${complaintsOf(status)}`,

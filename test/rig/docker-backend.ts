@@ -137,6 +137,10 @@ export class DockerBackend implements Backend {
     return sh(path.join(CLONE, 'ringfs'), ...args);
   }
 
+  operator(args: readonly string[]): ChildProcess {
+    return spawn(process.execPath, args, { stdio: ['pipe', 'pipe', 'inherit'] });
+  }
+
   worker(machine: Machine, [kind = '', ...rest]: readonly string[]): ChildProcess {
     const inside = ['node', '/opt/rig/workers/main.js', kind, DIRECTORY, ...rest];
     return spawn('docker', ['exec', '-i', this.#container(machine), ...inside], {

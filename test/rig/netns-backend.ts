@@ -186,6 +186,12 @@ export class NetnsBackend implements Backend {
     return sh('nsenter', ...this.#entered(this.#hub, [path.join(CLONE, 'ringfs'), ...args]));
   }
 
+  operator(args: readonly string[]): ChildProcess {
+    return spawn('nsenter', this.#entered(this.#hub, [process.execPath, ...args]), {
+      stdio: ['pipe', 'pipe', 'inherit'],
+    });
+  }
+
   worker(machine: Machine, [kind = '', ...rest]: readonly string[]): ChildProcess {
     return spawn(process.execPath, [WORKER, kind, this.directory(machine), ...rest], {
       stdio: ['pipe', 'pipe', 'inherit'],

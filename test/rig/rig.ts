@@ -13,6 +13,7 @@ import { type ClusterSpec, hasHardware, type Machine, machinesOf, PORT } from '.
 import { sh, until } from './commands.ts';
 import type { Link } from './faults/link.ts';
 import { LoopDisk } from './faults/loop-disk.ts';
+import { type ClusterStatus, StatusWatcher } from './status-watcher.ts';
 import { STORE_ENVIRONMENT, STORE_PORT, storeArgs } from './store.ts';
 
 const LEADER_TIMEOUT_MS = 120_000;
@@ -20,30 +21,6 @@ const MOUNT_TIMEOUT_MS = 120_000;
 const LOG_TAIL_CHARS = 4_000;
 /** The dynamic linker replaces $LIB by Debian's folder for this architecture. */
 const FAKETIME = '/usr/$LIB/faketime/libfaketimeMT.so.1';
-
-/** The part of `ringfs status --json` that scenarios use. */
-export interface ClusterStatus {
-  readonly health: string;
-  readonly leader: string | null;
-  readonly risks: readonly { readonly what: string }[];
-  readonly faults?: readonly { readonly server: string; readonly part: string }[];
-  readonly servers: readonly ServerReport[];
-}
-
-export interface ServerReport {
-  readonly id: string;
-  readonly address: string;
-  readonly health: string;
-  readonly detail: string;
-  readonly version?: string;
-  readonly raft: { readonly appliedIndex: number } | null;
-  readonly ring: {
-    readonly underReplicated: number;
-    readonly members: number;
-    readonly mode: string;
-    readonly scrub: { readonly passes: number } | null;
-  } | null;
-}
 
 /**
  * A cluster of servers and mounts that scenarios can break. Each has an address. Scenarios do not
@@ -66,6 +43,7 @@ export class Rig {
   readonly #disks = new Map<string, LoopDisk>();
   /** The spare machine that is an S3 store. */
   #store: string | undefined;
+  #watcher: StatusWatcher | undefined;
   #closing: Promise<void> | undefined;
 
   private constructor(backend: Backend, spec: ClusterSpec) {
@@ -387,12 +365,15 @@ export class Rig {
     await this.#backend.inNetwork(to, 'iptables', '-w', action, ...rule);
   }
 
-  /** The status from all servers that answer. Rejects if none does. */
-  async status(): Promise<ClusterStatus> {
-    const addresses = this.#servers.map((server) => this.address(server)).join();
-    return JSON.parse(
-      await this.#backend.ringfs(['status', addresses, '--key', this.#keyFile, '--json']),
-    ) as ClusterStatus;
+  /** The status from all servers that answer. */
+  status(): Promise<ClusterStatus> {
+    this.#watcher ??= new StatusWatcher(this.#backend, this.#keyFile);
+    return this.#watcher.status(this.#servers.map((server) => this.address(server)).join());
+  }
+
+  /** The same from the command itself. Rejects if no server answers. */
+  async printedStatus(): Promise<ClusterStatus> {
+    return JSON.parse(await this.operate(this.#servers, 'status', '--json')) as ClusterStatus;
   }
 
   /** Runs an operator's command, such as `node drain b1`, through the servers in `through`. */
@@ -444,6 +425,7 @@ export class Rig {
   }
 
   async #close(): Promise<void> {
+    this.#watcher?.close();
     // A process that waits for a frozen disk cannot be killed.
     for (const disk of this.#disks.values()) await disk.thaw();
     await this.#backend.close();

@@ -2,7 +2,8 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import type { Random } from '../../src/base/random.ts';
 import type { ClusterSpec } from './cluster.ts';
 import { until } from './commands.ts';
-import type { ClusterStatus, Rig } from './rig.ts';
+import type { Rig } from './rig.ts';
+import type { ClusterStatus } from './status-watcher.ts';
 import type { Workload } from './workload.ts';
 
 const WAIT_MS = 120_000;

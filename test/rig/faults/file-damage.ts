@@ -10,8 +10,11 @@ const PAGE_BYTES = 4096;
 /** A cut of a few bytes looks like a torn write, which a store forgives. */
 const SHORT_CUT_BYTES_MAX = 64;
 
+/** What a server has set aside is one kind, whatever it was before. */
+const SET_ASIDE = /(?<=^meta\/damaged\/|^block\/quarantine\/).*/;
+
 /** Files whose paths differ only in their numbers are of one kind, such as `meta/rows-N/N.sst`. */
-export const kindOf = (file: string): string => file.replaceAll(/\d+/g, 'N');
+export const kindOf = (file: string): string => file.replace(SET_ASIDE, '*').replaceAll(/\d+/g, 'N');
 
 /** All files below `directory` by their kind, in a fixed order. The paths are relative. */
 export function filesByKind(directory: string): Map<string, string[]> {

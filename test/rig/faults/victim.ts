@@ -2,7 +2,7 @@ import path from 'node:path';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { until } from '../commands.ts';
 import { untilStatus } from '../diagnosis.ts';
-import type { ClusterStatus } from '../rig.ts';
+import type { ClusterStatus } from '../status-watcher.ts';
 import type { Stage } from '../scenario.ts';
 import { damageFile, filesByKind, type Way } from './file-damage.ts';
 
@@ -55,7 +55,11 @@ export class Victim {
       await rig[stop](this.#id);
     }
     await rig.start(this.#id);
-    await this.#proves(trial);
+    if (done === undefined) await this.#healed();
+    else {
+      await this.#proves(trial);
+      await this.#audited();
+    }
     return done;
   }
 
@@ -71,7 +75,7 @@ export class Victim {
     return undefined;
   }
 
-  /** The server heals, gives the right data as the leader, and has the same data as the others. */
+  /** The server heals, and gives the right data as the leader. */
   async #proves({ kind }: Trial): Promise<void> {
     const stage = this.#stage;
     const { rig, workload } = stage;
@@ -84,7 +88,16 @@ export class Victim {
       await workload.recheck(stage.some(rig.mounts));
       hasLed = (await rig.status()).leader === this.#id;
     }
+  }
+
+  /** Damage in rows that are never read waits for the audit, which takes hours. fsck begins one. */
+  async #audited(): Promise<void> {
+    const { rig } = this.#stage;
+    const finding = await rig.operate(rig.metas, 'fsck').then(() => undefined, (error: Error) => (error.cause as { stdout: string }).stdout);
+    if (finding === undefined) return;
+    this.#stage.note(`fsck has found: ${finding.trim().replaceAll(/\s+/g, ' ')}`);
     await until('fsck finds nothing wrong', HEALED_MS, () => rig.operate(rig.metas, 'fsck').then(() => true));
+    await this.#healed();
   }
 
   /** Waits for a pass of the scrubber that begins after now. */
@@ -100,8 +113,15 @@ export class Victim {
     });
   }
 
+  /** The status tells of a repair for a while. Only the end of the scenario waits that out. */
   #healed(): Promise<void> {
-    return this.#until('is healthy', ({ health }) => health === 'ok');
+    return this.#until('is healthy', ({ servers }) =>
+      this.#stage.rig.servers.every((server) => {
+        const row = servers.find(({ id }) => id === server);
+        const isRepaired = server === this.#id && row?.metadataRepair?.state === 'done';
+        return (row?.health === 'ok' || isRepaired) && row.raft !== null && row.ring?.underReplicated === 0;
+      }),
+    );
   }
 
   async #until(what: string, fits: (status: ClusterStatus) => boolean): Promise<void> {

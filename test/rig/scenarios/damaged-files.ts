@@ -1,6 +1,7 @@
 import { seededRandom } from '../../../src/base/random.ts';
 import { LOOP_DISKS } from '../cluster.ts';
 import { messageOf } from '../commands.ts';
+import { untilOk } from '../diagnosis.ts';
 import { WAYS } from '../faults/file-damage.ts';
 import { type Trial, Victim } from '../faults/victim.ts';
 import type { Scenario, Stage } from '../scenario.ts';
@@ -87,6 +88,7 @@ async function damageAll(
   stage.note(`${passed} trials passed, ${failed.length} failed, and ${empty} had nothing to damage`);
   if (failed.length > 0) throw new Error(`these trials failed: ${failed.join(', ')}`);
   if (passed === 0) throw new Error('no file was damaged');
+  await untilOk(stage);
 }
 
 export const damagedFiles = (choice: TrialChoice = {}): Scenario => ({

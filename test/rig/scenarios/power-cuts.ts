@@ -52,7 +52,7 @@ async function namesAsDown(stage: Stage, off: readonly string[]): Promise<void> 
   const { rig } = stage;
   if (off.length === rig.servers.length) {
     // The command then fails, and names the addresses in its message.
-    return await assert.rejects(rig.status(), ({ cause }: Error) =>
+    return await assert.rejects(rig.printedStatus(), ({ cause }: Error) =>
       off.every((server) => (cause as { stderr: string }).stderr.includes(rig.address(server))),
     );
   }
