@@ -21,7 +21,7 @@ async function mounted(t: TestContext): Promise<{ disk: LoopDisk; image: string;
   return { disk, image, file: path.join(directory, 'file') };
 }
 
-describe('a disk of the rig', () => {
+describe('a disk of the rig', { skip: process.getuid?.() !== 0 && 'needs root' }, () => {
   it('loses only unsynced data in a shutdown, even while a file stays open', async (t) => {
     const { disk, file } = await mounted(t);
     const fd = fs.openSync(file, 'w');

@@ -14,7 +14,7 @@ import Table from 'cli-table3';
 import { Command } from 'commander';
 import { chaos } from './chaos.ts';
 import { checkMachine, RigError } from './checks.ts';
-import { type ClusterSpec, hasHardware } from './cluster.ts';
+import { hasHardware } from './cluster.ts';
 import { messageOf } from './commands.ts';
 import { DockerBackend } from './docker-backend.ts';
 import { NetnsBackend } from './netns-backend.ts';
@@ -125,15 +125,16 @@ async function opener(form: Rig['form']): Promise<RunOptions['open']> {
     await DockerBackend.prepare();
   }
   const make = (root: string) => (form === 'docker' ? new DockerBackend(root) : new NetnsBackend(root));
-  return (spec: ClusterSpec) => Rig.open(make, spec, closeWhenInterrupted);
+  return (spec, logs) => Rig.open(make, spec, (rig) => closeWhenInterrupted(rig, logs));
 }
 
 /** Removes the machines when the rig is interrupted. */
-function closeWhenInterrupted(rig: Rig): void {
+function closeWhenInterrupted(rig: Rig, logs: string | undefined): void {
   for (const signal of ['SIGINT', 'SIGTERM'] as const) {
     process.removeAllListeners(signal);
     process.on(signal, () => {
-      void rig.close().finally(() => process.exit(INTERRUPTED));
+      const saved = logs === undefined ? Promise.resolve() : rig.saveLogs(logs);
+      void saved.finally(() => rig.close()).finally(() => process.exit(INTERRUPTED));
     });
   }
 }

@@ -30,7 +30,7 @@ export interface Report {
 }
 
 export interface RunOptions {
-  readonly open: (spec: ClusterSpec) => Promise<Rig>;
+  readonly open: (spec: ClusterSpec, logs: string | undefined) => Promise<Rig>;
   readonly scale: number;
   readonly seed: number;
   /** The directory for the logs of all machines. Undefined: logs are not kept. */
@@ -76,7 +76,7 @@ async function performed(scenario: Scenario, stage: Stage): Promise<string | nul
  */
 export async function runScenario(scenario: Scenario, options: RunOptions): Promise<Report> {
   const { open, scale, seed, logs, onEntry } = options;
-  const rig = await open({ ...CLUSTER_DEFAULT, ...scenario.cluster });
+  const rig = await open({ ...CLUSTER_DEFAULT, ...scenario.cluster }, logs);
   let workload: Workload | undefined;
   try {
     const begun = await Workload.start(rig, scenario.isCalm === true);

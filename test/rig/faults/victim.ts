@@ -2,8 +2,8 @@ import path from 'node:path';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { until } from '../commands.ts';
 import { untilStatus } from '../diagnosis.ts';
-import type { ClusterStatus } from '../status-watcher.ts';
 import type { Stage } from '../scenario.ts';
+import type { ClusterStatus } from '../status-watcher.ts';
 import { damageFile, filesByKind, type Way } from './file-damage.ts';
 
 const HEALED_MS = 90_000;
@@ -93,7 +93,10 @@ export class Victim {
   /** Damage in rows that are never read waits for the audit, which takes hours. fsck begins one. */
   async #audited(): Promise<void> {
     const { rig } = this.#stage;
-    const finding = await rig.operate(rig.metas, 'fsck').then(() => undefined, (error: Error) => (error.cause as { stdout: string }).stdout);
+    const finding = await rig.operate(rig.metas, 'fsck').then(
+      () => undefined,
+      (error: Error) => (error.cause as { stdout: string }).stdout,
+    );
     if (finding === undefined) return;
     this.#stage.note(`fsck has found: ${finding.trim().replaceAll(/\s+/g, ' ')}`);
     await until('fsck finds nothing wrong', HEALED_MS, () => rig.operate(rig.metas, 'fsck').then(() => true));
