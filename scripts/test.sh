@@ -47,6 +47,7 @@ matrix() {
   # These files often wait for timeouts.
   with_clusters 3
   [ -z "${RINGFS_LONG:-}" ] || check 'rig: a mount is killed' node dist/test/rig/main.js kill-mount
+  check 'rig: all servers lose their power' node dist/test/rig/main.js --scale "$holds" power-cut
   stage 'images of the containers'
   wait "$images"
   check 'rig in containers: a mount is cut off from the leader' node dist/test/rig/main.js --scale "$holds" --docker partition-mount

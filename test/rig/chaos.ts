@@ -29,7 +29,10 @@ export interface ChaosStep {
 const MOUNT_TOO = 1 / 3;
 const REST_SECONDS_MAX = 10;
 const SCALE = { least: 0.5, most: 2 };
-/** With all machines off, there is nothing to cut a mount off from. Some scenarios need both mounts. */
+/**
+ * With all machines off, there is nothing to cut a mount off from. The scenarios of disks and links
+ * need both mounts.
+ */
 const isAlone = ({ name, cluster }: Scenario): boolean => name === 'all-off' || hasHardware(cluster);
 
 /** An endless sequence of steps. Equal seeds give equal sequences. */

@@ -3,7 +3,7 @@ import { until } from './commands.ts';
 import type { Stage } from './scenario.ts';
 import type { ClusterStatus } from './status-watcher.ts';
 
-/** The product aims at 15 s. The timeline has the true time, and a loaded machine may take longer. */
+/** The product aims at 15 s. A loaded machine may take longer, and the timeline shows that. */
 const NAMED_MS = 60_000;
 const OK_MS = 300_000;
 
@@ -39,7 +39,7 @@ export async function untilStatus(
   return last!;
 }
 
-/** Waits until the status names this part of `server`. Throws if it then blames another server too. */
+/** Waits until the status names this part of `server`. Throws if it blames another server too. */
 export async function untilNamed(stage: Stage, server: string, part: Part): Promise<void> {
   const fromMs = stage.elapsedMs;
   const status = await untilStatus(

@@ -53,7 +53,7 @@ export class LoopDisk {
 
   /**
    * Unmounts the disk. The old file system lives on while a process has a file open, or another
-   * mount namespace has the mount. The next mount then gets a copy, which the old one cannot change.
+   * mount namespace has the mount. The next mount then gets a copy, out of the old one's reach.
    */
   async unplug(): Promise<void> {
     const old = this.#onOwnDevice((fd) => fs.fstatSync(fd));
