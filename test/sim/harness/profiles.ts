@@ -11,6 +11,7 @@ import { PACKS } from '../packs/simulation.ts';
 import { PROGRAMS } from '../programs/simulation.ts';
 import { PURGE } from '../purge/simulation.ts';
 import { QUOTA } from '../quota/simulation.ts';
+import { REPAIR } from '../repair/simulation.ts';
 import { PAST_ROWS } from '../snapshots/simulator.ts';
 import { HISTORY_SPACE } from '../space/history-simulation.ts';
 import { SPACE } from '../space/simulation.ts';
@@ -35,6 +36,7 @@ export const SIMULATORS: readonly Simulator[] = [
   HISTORY_SPACE,
   BACKUP,
   BOOTSTRAP,
+  REPAIR,
   HOSTILE_COMMITS,
   HOSTILE_MESSAGES,
   SYNC,

@@ -59,6 +59,7 @@ export interface StartOptions {
    */
   readonly data?: string;
   readonly failpoint?: string;
+  readonly flags?: readonly string[];
 }
 
 /** Servers started one by one, as an operator does it. Each is a process with a data directory. */
@@ -104,6 +105,7 @@ export class ServerGroup {
       '--data',
       options.data ?? this.data(id),
       ...origin,
+      ...(options.flags ?? []),
     ];
     const env = options.failpoint === undefined ? {} : { [FAILPOINT_VARIABLE]: options.failpoint };
     const handle = new ServerHandle([...args, '--log-format', 'json'], env);

@@ -169,7 +169,8 @@ export class RaftReplica implements Replica, RaftReceiver {
         if (running.faults.health().status === 'ok') await running.loop.flush();
         if (running.faults.health().status === 'ok') await running.applyLoop.flush();
       } finally {
-        await Promise.all([running.log.close(), running.state.close()]);
+        // On a failed disk, a store is closed although its call rejects.
+        await running.log.close().finally(() => running.state.close());
       }
     }
     this.#running = undefined;
