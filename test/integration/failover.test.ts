@@ -57,4 +57,13 @@ describe('a fault of one of three servers', () => {
     assert(count(waits) > earlier.waits);
     await cluster.healthy();
   });
+
+  it('the servers check each other again, and none was blamed for a kill or a pause', async () => {
+    await until('each server has checked both others', async () =>
+      (await cluster.status()).servers.every(
+        ({ ownHealth }) => ownHealth?.checks.filter(({ failures }) => failures === 0).length === 2,
+      ),
+    );
+    assert.equal(sh(`cat ${cluster.data}/logs/s*.log | grep -F '"msg":"health: ' || true`).trim(), '');
+  });
 });

@@ -83,9 +83,14 @@ export function faultFinding(fault: Fault): Finding {
 
 /** A server cannot see all its faults by itself. With one, it is not `ok`. */
 export function withFaults(server: ServerReport, faults: readonly Fault[]): ServerReport {
-  const own = faults.filter((fault) => fault.server === server.id);
-  if (own.length === 0 || server.health !== 'ok') return server;
-  const detail = printable(own.map((fault) => `its ${partOf(fault)} ${kindOf(fault)}`).join(', '));
+  const isOk = server.health === 'ok';
+  // Its own words cover its disks and its metadata.
+  const own = faults.filter(
+    ({ server: id, part }) => id === server.id && (isOk || part === 'network' || part === 'process'),
+  );
+  if (own.length === 0 || !(isOk || server.health === 'degraded')) return server;
+  const words = printable(own.map((fault) => `its ${partOf(fault)} ${kindOf(fault)}`).join(', '));
+  const detail = isOk ? words : `${words}; ${server.detail}`;
   return { ...server, health: 'degraded', detail };
 }
 

@@ -29,6 +29,13 @@ const briefOf = (health: ServerHealth): ServerHealth => ({
   checks: health.checks.slice(0, BRIEF_CHECKS_MAX),
 });
 
+/** A server that has resigned for lost frames can tell that only in a brief reply. */
+function briefBequest(leader: LeaderHealth | undefined, id: string): LeaderHealth | undefined {
+  if (leader === undefined || leader.leads) return undefined;
+  const own = leader.findings.filter(({ server, kind }) => server === id && kind === 'full-frames');
+  return { leads: false, targets: [], findings: own };
+}
+
 /** Answers checks from memory, so also while a disk hangs. It serves the peers that Raft serves. */
 export const checkService =
   (sources: CheckServiceSources): RpcAcceptor<HealthRequest, HealthReply> =>
@@ -42,7 +49,10 @@ export const checkService =
         server: sources.id,
         clusterId: sources.clusterId,
         padding: paddingOf(check.replyPaddingBytes),
-        ...(check.detail === HealthDetail.BRIEF && { health: briefOf(sources.health()) }),
+        ...(check.detail === HealthDetail.BRIEF && {
+          health: briefOf(sources.health()),
+          leader: briefBequest(sources.leader(), sources.id),
+        }),
         ...(check.detail === HealthDetail.FULL && { health: sources.health(), leader: sources.leader() }),
       };
       return Promise.resolve({ $case: 'check', value });

@@ -8,6 +8,7 @@ import type { TierReport } from '../../../src/admin/health/tier-report.ts';
 import { addressesFor, findServers, namesServers } from '../../../src/cli/find-servers.ts';
 import type { ClusterChoice } from '../../../src/daemon/cluster-choice.ts';
 import { keyFileFor } from '../../../src/daemon/keys.ts';
+import type { ServerHealth } from '../../../src/gen/ringfs/v1/health.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { KeyRing } from '../../../src/io/tls/key-ring.ts';
 import { processKeys, setProcessKeys } from '../../../src/io/tls/process-keys.ts';
@@ -15,6 +16,7 @@ import { processKeys, setProcessKeys } from '../../../src/io/tls/process-keys.ts
 export interface ServerStatusJson {
   readonly tiers?: readonly TierReport[];
   readonly mirror?: MirrorReport;
+  readonly ownHealth?: ServerHealth;
   readonly id: string;
   readonly pid: number | null;
   readonly address: string;

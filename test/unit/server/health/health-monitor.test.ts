@@ -38,8 +38,12 @@ class Monitors {
   readonly all = new Map(IDS.map((id) => [id, this.#start(id)]));
   leader = 's1';
   slow: string | undefined;
+  /** Padded checks from and to this server are lost. */
+  hole: string | undefined;
 
   constructor() {
+    this.network.onDeliver = ({ from, to, body }) =>
+      ![from, to].includes(`${this.hole}:1`) || (body.value as HealthCheckReply).padding.length === 0;
     for (const monitor of this.all.values()) monitor.start();
   }
 
@@ -114,6 +118,19 @@ describe('the health monitors of three servers', () => {
     monitors.slow = undefined;
     await monitors.pass(15_000);
     assert.equal(monitors.leading.verdict(), undefined);
+  });
+
+  it('tell the next leader of a hand-over, although only small messages pass', async () => {
+    const monitors = new Monitors();
+    await monitors.pass(2_000);
+    monitors.hole = 's1';
+    await monitors.pass(5_000);
+    assert.equal(monitors.leader, 's2');
+    const { findings } = monitors.leading.findings()!;
+    assert.deepEqual(
+      findings.map(({ server, kind, actions }) => [server, kind, actions.sort()]),
+      [['s1', 'full-frames', ['avoided', 'handed-over']]],
+    );
   });
 
   it('refute what one client says of a sound server', async () => {
