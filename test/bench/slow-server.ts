@@ -3,7 +3,7 @@
  * with tbf, and loop devices.
  *
  *     node dist/test/bench/slow-server.js [--faults link,disk,process] [--work read,write,small]
- *                                         [--seconds 4] [--leader] [--logs DIR]
+ *                                         [--mbit 8] [--seconds 4] [--leader] [--logs DIR]
  *
  * Each row has a new cluster. The work runs on the sound cluster, and goes on while the fault begins
  * at a follower. The row has the longest wait since then, and the speed after five seconds as a part
@@ -57,8 +57,8 @@ class LoopBackend extends NetnsBackend {
   }
 
   /** Limits the link in both directions. What the machine receives passes an ifb device. */
-  async throttle(machine: Machine): Promise<void> {
-    const limit = 'root tbf rate 8mbit burst 32k latency 100ms';
+  async throttle(machine: Machine, mbit: number): Promise<void> {
+    const limit = `root tbf rate ${mbit}mbit burst ${32 + mbit}k latency 100ms`;
     for (const command of [
       'ip link add ifb0 up type ifb',
       'tc qdisc add dev eth0 ingress',
@@ -81,7 +81,7 @@ type Fault = (rig: Rig, backend: LoopBackend, server: Machine) => Promise<void>;
 
 const FAULTS: Readonly<Record<string, Fault>> = {
   none: () => Promise.resolve(),
-  link: (_, backend, server) => backend.throttle(server),
+  link: (_, backend, server) => backend.throttle(server, mbit),
   disk: (_, backend, server) => backend.freeze(server),
   process: (rig, _, server) => rig.signal(server.name, 'SIGSTOP'),
 };
@@ -135,14 +135,20 @@ const { values } = parseArgs({
   options: {
     faults: { type: 'string', default: 'link,disk,process' },
     work: { type: 'string', default: 'read,write,small' },
+    mbit: { type: 'string', default: '8' },
     seconds: { type: 'string', default: '4' },
     leader: { type: 'boolean', default: false },
     logs: { type: 'string' },
   },
 });
+const mbit = Number(values.mbit);
 const phaseMs = Number(values.seconds) * 1_000;
 const [faults, works] = [values.faults.split(','), values.work.split(',')];
-if (!(phaseMs > 0) || faults.some((name) => !(name in FAULTS)) || works.some((name) => !(name in WORK))) {
+if (
+  !(phaseMs > 0 && mbit > 0) ||
+  faults.some((name) => !(name in FAULTS)) ||
+  works.some((name) => !(name in WORK))
+) {
   exitWithUsage('slow-server.js [--faults none,link,disk,process] [--work read,write,small] [--seconds 4]');
 }
 

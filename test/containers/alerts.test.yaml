@@ -255,3 +255,29 @@ tests:
       - expr: *firing
         eval_time: 35m
         exp_samples: [{ labels: '{alertname="RingfsFaultNotHealed",job="ringfs-bad"}', value: 1 }]
+  - input_series:
+      - {
+          series: 'ringfs_health_replica_repair_age_seconds{job="ringfs-bad",state="waiting"}',
+          values: "0+60x40",
+        }
+      - {
+          series: 'ringfs_health_replica_repair_age_seconds{job="ringfs-good",state="fetching"}',
+          values: "30x40",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsReplicaRepairing",job="ringfs-bad"}', value: 1 }]
+  - input_series:
+      - {
+          series: 'ringfs_health_replica_repair_age_seconds{job="ringfs-bad",state="done"}',
+          values: "0+60x40",
+        }
+      - {
+          series: 'ringfs_health_replica_repair_age_seconds{job="ringfs-good",state="done"}',
+          values: "90000x40",
+        }
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 35m
+        exp_samples: [{ labels: '{alertname="RingfsReplicaRepaired",job="ringfs-bad"}', value: 1 }]

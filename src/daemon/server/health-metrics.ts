@@ -9,7 +9,8 @@ const seconds = (ms: number): number => ms / 1_000;
 export function healthMetrics({
   ownHealth,
   findings,
-}: Pick<ServerStatus, 'ownHealth' | 'findings'>): MetricFamily[] {
+  metadataRepair,
+}: Pick<ServerStatus, 'ownHealth' | 'findings' | 'metadataRepair'>): MetricFamily[] {
   const disks = (ownHealth?.disks ?? []).map((disk) => ({
     ...disk,
     labels: { holds: disk.use === DiskUse.METADATA ? 'metadata' : 'blocks' },
@@ -28,6 +29,13 @@ export function healthMetrics({
         labels,
         value: seconds(Math.max(delayMs, waitingMs)),
       })),
+    ),
+    gauge(
+      'ringfs_health_replica_repair_age_seconds',
+      'Time since the repair of the metadata on this server has reached its state',
+      metadataRepair === undefined
+        ? []
+        : [{ labels: { state: metadataRepair.state }, value: seconds(metadataRepair.ageMs) }],
     ),
     gauge(
       'ringfs_health_fault',

@@ -21,10 +21,17 @@ export interface ServerMetricsInput {
   };
   /** Present with the role block. */
   readonly blockRequests?: readonly RequestSnapshot[];
+  /** The same. See `Replication.skippedCopies`. */
+  readonly skippedCopies?: number;
 }
 
 /** All metrics of a server. docs/operate/metrics.md explains each name. */
-export function serverMetrics({ status, meta, blockRequests }: ServerMetricsInput): MetricFamily[] {
+export function serverMetrics({
+  status,
+  meta,
+  blockRequests,
+  skippedCopies,
+}: ServerMetricsInput): MetricFamily[] {
   const { id, version, clusterId, roles, raft, block, keys, metadataRoomBytes, history } = status;
   const labels = { id, version, cluster_id: clusterId, roles: roles.join(',') };
   return [
@@ -44,6 +51,15 @@ export function serverMetrics({ status, meta, blockRequests }: ServerMetricsInpu
       ? []
       : [...raftCounters(meta.raft), ...sessionMetrics(meta.server), ...metaRequests(meta.requests)]),
     ...(block === undefined ? [] : [...spaceMetrics(block), ...copyMetrics(block), ...scrubMetrics(block)]),
+    ...(skippedCopies === undefined
+      ? []
+      : [
+          counter(
+            'ringfs_blocks_skipped_copies_total',
+            'Copies left to repair because their owner was slow',
+            skippedCopies,
+          ),
+        ]),
     ...(blockRequests === undefined
       ? []
       : requestFamilies(

@@ -364,7 +364,10 @@ export class ServerProcess implements MetricsSource {
           raft: meta.replica.counters.snapshot(),
         },
       }),
-      ...(block && { blockRequests: block.server.requests() }),
+      ...(block && {
+        blockRequests: block.server.requests(),
+        skippedCopies: block.server.replication.skippedCopies,
+      }),
     });
   }
 

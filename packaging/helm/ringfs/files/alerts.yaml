@@ -58,6 +58,16 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: A replica has other data than the majority, and fetches the state from the others. Check its disk and its memory.
+      - alert: RingfsReplicaRepairing
+        expr: ringfs_health_replica_repair_age_seconds{state!="done"} > 600
+        labels: { severity: critical }
+        annotations:
+          summary: The metadata of this server is damaged, and its repair does not end. ringfs status says what it waits for.
+      - alert: RingfsReplicaRepaired
+        expr: ringfs_health_replica_repair_age_seconds{state="done"} < 86400
+        labels: { severity: warning }
+        annotations:
+          summary: This server has replaced its metadata with that of the others. If its disk was not new, look at the disk.
       - alert: RingfsSlowLog
         expr: histogram_quantile(0.99, rate(ringfs_raft_log_write_duration_seconds_bucket[5m])) > 0.1
         for: 5m

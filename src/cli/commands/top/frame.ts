@@ -70,11 +70,23 @@ type Loads = ReadonlyMap<string, Load>;
 function metadataTable(report: ClusterReport, loads: Loads): readonly string[] {
   const head = ['metadata', 'role', 'term', 'behind', 'commits/s', 'ms', 'reads/s', 'ms', 'memory', 'health'];
   const rows = report.servers
-    .filter(({ raft, health }) => raft !== null || health === 'down')
+    .filter(({ raft, health, roles }) => raft !== null || health === 'down' || roles.includes('meta'))
     .map((server) => {
       const { id, raft, health, detail, rssBytes = 0 } = server;
       if (raft === null) {
-        return [id, 'down', '-', entriesBehind(report, id) ?? '-', '-', '-', '-', '-', '-', detail];
+        // A server that repairs its replica runs without one.
+        return [
+          id,
+          health === 'down' ? 'down' : '-',
+          '-',
+          entriesBehind(report, id) ?? '-',
+          '-',
+          '-',
+          '-',
+          '-',
+          '-',
+          detail,
+        ];
       }
       const { commits, reads } = loads.get(id) ?? {};
       const load = [perSecond(commits), meanMs(commits), perSecond(reads), meanMs(reads)];

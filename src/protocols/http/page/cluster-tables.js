@@ -19,6 +19,10 @@ const LEAD_ACTIONS = new Map([
   ['handed-over', 'has handed over the lead'],
   ['kept-lead', 'no sound follower can lead'],
 ]);
+const REPAIR_STATES = new Map([
+  ['waiting', 'its replica waits for repair'],
+  ['fetching', 'it fetches the metadata from the leader'],
+]);
 const RING_ACTIONS = new Map([
   ['left-ring', 'out of the ring'],
   ['kept-in-ring', 'the ring cannot spare it'],
@@ -94,7 +98,7 @@ function rateCell(rate) {
  * @param {number | undefined} behind
  * @param {Fault[]} faults
  */
-export function raftRow({ id, raft, health }, { commits, reads }, behind, faults) {
+export function raftRow({ id, raft, health, metadataRepair }, { commits, reads }, behind, faults) {
   const role = raft?.role ?? health;
   return make(
     'tr',
@@ -104,6 +108,7 @@ export function raftRow({ id, raft, health }, { commits, reads }, behind, faults
       'td',
       {},
       role === 'leader' ? make('strong', {}, role) : raft === null ? mark(role) : role,
+      ...note(REPAIR_STATES.get(metadataRepair?.state ?? '')),
       ...faultMarks(faults, LEAD_ACTIONS),
     ),
     number(raft?.term),

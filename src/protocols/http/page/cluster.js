@@ -21,7 +21,7 @@ import { drawRing } from './ring.js';
  *   id: string, address: string, roles: string[], health: string, detail: string,
  *   raft: Raft | null, ring: Ring | null, uptimeMs?: number, rssBytes?: number, version?: string,
  *   history?: import('./cluster-history.js').History, tiers?: import('./cluster-tiers.js').Tier[],
- *   mirror?: import('./cluster-mirror.js').Mirror,
+ *   mirror?: import('./cluster-mirror.js').Mirror, metadataRepair?: { state: string },
  *   findings?: { seenByClients: { id: string, delayMs?: number }[] }
  * }} Server
  * @typedef {{ server: string, part: string, kind: string, actions: string[] }} Fault

@@ -36,6 +36,15 @@ describe('ringfs top', () => {
     );
   });
 
+  it('shows a server that repairs its replica', () => {
+    const repairing = server('s2', { raft: null, health: 'degraded', detail: 'its metadata is damaged' });
+    const sample = { report: report(leading(), repairing), atMs: 0 };
+    assert.match(
+      frame(sample, undefined, [], { columns: 200, rows: 9, colors: false })[3]!,
+      /^s2 +- .* its metadata is damaged$/,
+    );
+  });
+
   describe('with a slow server', () => {
     const ring = { fileBytes: 1, availableBytes: 1, underReplicated: 0, mode: 'active', drain: null };
     const node = { ring: ring as ServerReport['ring'] };

@@ -23,6 +23,7 @@ it('the metrics of health name a faulty server, its part, and what the cluster d
   };
   const families = healthMetrics({
     ownHealth: { ...ServerHealth.decode(EMPTY_BYTES), disks: [disk] },
+    metadataRepair: { state: 'fetching', cause: '', ageMs: 4_000 },
     findings: {
       // One disk with both uses has two findings. Prometheus refuses two samples with equal labels.
       findings: [
@@ -43,6 +44,7 @@ it('the metrics of health name a faulty server, its part, and what the cluster d
   assert.deepEqual(lines, [
     'ringfs_health_disk_working blocks 0',
     'ringfs_health_disk_delay_seconds blocks 7',
+    'ringfs_health_replica_repair_age_seconds fetching 4',
     'ringfs_health_fault s2,disk,hung 1',
     'ringfs_health_action s2,disk,hung,handed-over 1',
     'ringfs_health_action s2,disk,hung,left-ring 1',
