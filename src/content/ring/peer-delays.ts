@@ -13,6 +13,8 @@ const PROBE_PAUSE_MS_MIN = 1_000;
 const PROBE_PAUSE_MS_MAX = 8_000;
 /** A pause is also so many times as long as the last probe, which keeps a slow link free. */
 const PROBE_PAUSE_FACTOR = 4;
+/** A peer turns slow by a lower bound of its delay. So many probes follow at once, for a true figure. */
+const PROMPT_PROBES = 2;
 /** After this time without being slow, a peer gets the shortest pause again. */
 const RELAPSE_MS = 60_000;
 
@@ -32,6 +34,7 @@ class Peer {
   slowUntilMs = Number.NEGATIVE_INFINITY;
   probePauseMs = PROBE_PAUSE_MS_MIN;
   probeAtMs = 0;
+  promptProbes = 0;
 }
 
 /**
@@ -100,7 +103,8 @@ export class PeerDelays {
     this.probes++;
     const ended = (): void => {
       const pauseMs = Math.max(peer.probePauseMs, PROBE_PAUSE_FACTOR * (clock.nowMs() - startMs));
-      peer.probeAtMs = clock.nowMs() + Math.min(pauseMs, PROBE_PAUSE_MS_MAX);
+      peer.promptProbes = Math.max(0, peer.promptProbes - 1);
+      peer.probeAtMs = clock.nowMs() + (peer.promptProbes > 0 ? 0 : Math.min(pauseMs, PROBE_PAUSE_MS_MAX));
     };
     transfer().then(ended, ended);
   }
@@ -129,6 +133,7 @@ export class PeerDelays {
       peer.probePauseMs = isRelapse
         ? Math.min(2 * peer.probePauseMs, PROBE_PAUSE_MS_MAX)
         : PROBE_PAUSE_MS_MIN;
+      peer.promptProbes = isRelapse ? 0 : PROMPT_PROBES;
       this.#c.onSlow?.(address, own.delayMs);
     }
     peer.slowUntilMs = nowMs;
