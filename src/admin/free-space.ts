@@ -11,9 +11,9 @@ const WAIT_MS = 1_000;
 
 export interface ReportWithSpace extends ClusterReport {
   /**
-   * Content that still fits with all its copies, as `df` shows it without a quota. Null if no leader
-   * has told it. The sum of the nodes' free space is larger: it counts each copy, and shared disks
-   * several times.
+   * Content that still fits with all its copies, as `df` shows it without a quota. Null if no
+   * leader has told it. The sum of the nodes' free space is larger: it counts each copy, and shared
+   * disks several times.
    */
   readonly freeBytes: number | null;
 }

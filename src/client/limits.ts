@@ -67,6 +67,8 @@ export const PARTIAL_FETCH_COST_BYTES = 128 * KIB;
  * are needed. Until then, files that the node deletes take space.
  */
 export const LOCAL_FILES_OPEN_MS = 60_000;
+/** After this time, a read in such files is repeated through the nodes. The disk may hang. */
+export const LOCAL_READ_WAIT_MS = 2_000;
 /** Blocks whose places in such files are remembered, at about 300 bytes each. */
 export const LOCAL_PLACES_MAX = 16_384;
 /** Blocks that are fetched ahead at the same time. More are dropped. */

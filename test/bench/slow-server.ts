@@ -5,9 +5,9 @@
  *     node dist/test/bench/slow-server.js [--faults link,disk,process] [--work read,write,small]
  *                                         [--mbit 8] [--seconds 4] [--leader] [--logs DIR]
  *
- * Each row has a new cluster. The work runs on the sound cluster, and goes on while the fault begins
- * at a follower. The row has the longest wait since then, and the speed after five seconds as a part
- * of the speed before. The fault `none` shows the noise.
+ * Each row has a new cluster. The work runs on the sound cluster, and goes on while the fault
+ * begins at a follower. The row has the longest wait since then, and the speed after five seconds
+ * as a part of the speed before. The fault `none` shows the noise.
  */
 import { randomBytes } from 'node:crypto';
 import { constants } from 'node:fs';

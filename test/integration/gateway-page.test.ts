@@ -379,7 +379,7 @@ it('the page of a real cluster shows a dead server, is accessible, and fits wide
         /Free for files([\d.]+) (\w+)/.exec((await page.textContent('#summary')) ?? '') ?? [];
       const { bavail, bsize } = statfsSync(cluster.path());
       const shownBytes = Number(free) * 1024 ** ['B', 'KiB', 'MiB', 'GiB', 'TiB'].indexOf(unit ?? '');
-      // Other tests use the same disk meanwhile. A sum over the nodes would be at least twice as large.
+      // Other tests use the disk meanwhile. A sum over the nodes would be twice as large.
       assert.ok(Math.abs(shownBytes / (bavail * bsize) - 1) < 0.4, `${free} ${unit} are shown as free`);
       await page.locator('#history', { hasText: 'History is kept for1 d' }).waitFor();
       assert.equal(await page.locator('#ring .arc.down').textContent(), 's3 is down');

@@ -71,7 +71,9 @@ export interface BlockClientComponents {
   readonly everyNode?: () => Promise<readonly string[]>;
   /** Addresses of the nodes that are asked first for a block that its owners lack. Default: all. */
   readonly neighbours?: (blockId: Uint8Array) => readonly string[];
-  /** The id of the node at an address. Without it, no delays are reported, and verdicts are ignored. */
+  /**
+   * The id of the node at an address. Without it, no delays are reported, and verdicts are ignored.
+   */
   readonly idAt?: (address: string) => string | undefined;
   /** `MetaService.seenIndex` of the service that commits the blocks. */
   readonly seenIndex: () => number;
@@ -164,18 +166,15 @@ export class BlockClient implements BlockService {
       name: options.clientName,
       clusterId: options.clusterId ?? '',
     });
+    const isLocal = (address: string): boolean => this.#local.isLocal(address);
+    const peers = new NodeWatch({ ...components, pool: this.#pool, isLocal, clock: this.#runningTime });
+    this.peers = peers;
     this.#local = new LocalCopies({
       pool: this.#pool,
+      delays: peers.reads,
       timers,
       openStoreFiles: components.openStoreFiles,
     });
-    const peers = new NodeWatch({
-      ...components,
-      pool: this.#pool,
-      local: this.#local,
-      clock: this.#runningTime,
-    });
-    this.peers = peers;
     this.#ring = new RingCache(
       {
         pool: this.#pool,

@@ -151,8 +151,9 @@ export class BlockGet {
   }
 
   /**
-   * Living nodes come before dead ones, then fast nodes before slow ones, then nodes on this machine,
-   * then idle nodes before busy ones. The hash of the block orders the rest, which spreads the load.
+   * Living nodes come before dead ones, then fast nodes before slow ones, then nodes on this
+   * machine, then idle nodes before busy ones. The hash of the block orders the rest, which spreads
+   * the load.
    *
    * Nodes on this machine keep one order. The kernel reads ahead in their files, which is in vain
    * if the next block is read from another node.
@@ -251,10 +252,10 @@ export class BlockGet {
     }
   }
 
-  /** Fetches content through a connection, and measures the node by it. */
+  /** Sends a request, and measures the node by it. */
   async #transfer(address: string, value: GetBlock, options: RpcCallOptions): Promise<ReplyBody> {
     const { delays, pool } = this.#c;
-    const blockBytes = bytesAskedFor(value);
+    const blockBytes = value.place ? 0 : bytesAskedFor(value);
     const end = delays.begin(address, blockBytes);
     // A node reports only while it reads from a tier, which takes as long at any other node.
     const onReport = (): void => end('void');
@@ -272,10 +273,12 @@ export class BlockGet {
 
   async #ask<T>(question: Question<T>, address: string, options: RpcCallOptions): Promise<Copy<T>> {
     const { id, request, check } = question;
-    const { local, pool } = this.#c;
-    let reply = await (local.isLocal(address)
-      ? pool.call(address, { $case: 'get', value: { ...request, place: true } }, options)
-      : this.#transfer(address, request, options));
+    const { local } = this.#c;
+    let reply = await this.#transfer(
+      address,
+      local.isLocal(address) ? { ...request, place: true } : request,
+      options,
+    );
     if (reply.$case === 'get' && reply.value.place !== undefined) {
       const content = await local.read(address, reply.value.place, question);
       if (content !== undefined) return { type: 'good', address, content };

@@ -138,7 +138,9 @@ export class BlockPut {
     }
   }
 
-  /** Living nodes come before dead ones, and fast nodes before slow ones. Otherwise in ring order. */
+  /**
+   * Living nodes come before dead ones, and fast nodes before slow ones. Otherwise in ring order.
+   */
   #ordered(owners: readonly string[]): string[] {
     return [...owners].sort((a, b) => latenessOf(this.#c, a) - latenessOf(this.#c, b));
   }
@@ -173,8 +175,9 @@ export class BlockPut {
       return attempt;
     } catch (error) {
       if (!(error instanceof RpcError)) throw error;
-      if (error.code === 'protocol')
+      if (error.code === 'protocol') {
         throw new FsError('EIO', 'the block could not be sent', { cause: error });
+      }
       if (options.signal?.aborted !== true) outcome = 'failed';
       else if (blockBytes >= BULK_BYTES_MIN && delays.isSlow(owner)) pool.closeWhenIdle(owner);
       return { type: 'failed', cause: error };

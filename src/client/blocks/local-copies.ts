@@ -1,18 +1,27 @@
 import { settlesWithin } from '../../base/async.ts';
 import { fromHex } from '../../base/bytes.ts';
 import type { BlockId } from '../../base/ids.ts';
-import { BLOCK_SIZE_BYTES_MAX, CALL_SILENCE_MS, LOCATE_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
+import { BLOCK_SIZE_BYTES_MAX, LOCATE_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import { bytesAskedFor } from '../../content/compressed-block.ts';
 import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
+import type { PeerDelays } from '../../content/ring/peer-delays.ts';
 import type { GetReply } from '../../gen/ringfs/v1/block.ts';
 import { type BlockPlace, BlockStoreError } from '../../ports/block-store.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { OpenStoreFiles, StoreFilesReader } from '../../ports/store-files.ts';
-import { HEDGE_DELAY_MS_DEFAULT, LOCAL_FILES_OPEN_MS, LOCAL_PLACES_MAX } from '../limits.ts';
+import {
+  HEDGE_DELAY_MS_DEFAULT,
+  LOCAL_FILES_OPEN_MS,
+  LOCAL_PLACES_MAX,
+  LOCAL_READ_WAIT_MS,
+} from '../limits.ts';
 import type { Question } from './question.ts';
 
 export interface LocalCopiesComponents {
   readonly pool: BlockNodePool;
+  /** Of reads. A read in the files of a node counts as a transfer from it. */
+  readonly delays: PeerDelays;
   readonly timers: Timers;
   /** Undefined: no files are read. */
   readonly openStoreFiles: OpenStoreFiles | undefined;
@@ -20,6 +29,7 @@ export interface LocalCopiesComponents {
 
 /** A copy of a block in the files of a node on this machine. */
 interface LocalCopy {
+  readonly address: string;
   readonly reader: StoreFilesReader;
   readonly place: BlockPlace;
 }
@@ -69,8 +79,8 @@ export class LocalCopies {
   }
 
   async #locate(ids: readonly BlockId[]): Promise<void> {
-    const { pool } = this.#c;
-    const addresses = pool.locators();
+    const { pool, delays } = this.#c;
+    const addresses = pool.locators().filter((address) => !delays.avoids(address));
     for (const address of addresses) this.isLocal(address);
     await this.#opening;
     let missing = ids;
@@ -81,7 +91,7 @@ export class LocalCopies {
       if (reply.$case !== 'locate' || this.#readers.get(address) !== reader) continue;
       for (const { at, place } of reply.value.copies) {
         const id = missing[at];
-        if (id !== undefined && place && isPossible(place)) this.#copies.set(id, { reader, place });
+        if (id !== undefined && place && isPossible(place)) this.#copies.set(id, { address, reader, place });
       }
       missing = missing.filter((id) => !this.#copies.has(id));
     }
@@ -91,10 +101,10 @@ export class LocalCopies {
   async readAgain<T>(question: Question<T>): Promise<T | undefined> {
     if (!this.#copies.has(question.id)) await this.#locating.get(question.id);
     const copy = this.#copies.get(question.id);
-    if (copy === undefined) return undefined;
+    if (copy === undefined || this.#c.delays.avoids(copy.address)) return undefined;
     const content = await new Promise<T | undefined>((resolve, reject) => {
       // The disk may hang. Without known places, reads ask nodes, and a slow one is passed over.
-      const timer = this.#c.timers.after(CALL_SILENCE_MS, () => {
+      const timer = this.#c.timers.after(LOCAL_READ_WAIT_MS, () => {
         this.#copies.clear();
         resolve(undefined);
       });
@@ -110,10 +120,10 @@ export class LocalCopies {
   async read<T>(address: string, place: BlockPlace, question: Question<T>): Promise<T | undefined> {
     const reader = this.#readers.get(address);
     if (reader === undefined || !isPossible(place)) return undefined;
-    const content = await this.#read({ reader, place }, question);
+    const content = await this.#read({ address, reader, place }, question);
     // The files may have been closed meanwhile.
     if (content !== undefined && this.#readers.get(address) === reader) {
-      this.#copies.set(question.id, { reader, place });
+      this.#copies.set(question.id, { address, reader, place });
     }
     return content;
   }
@@ -143,16 +153,19 @@ export class LocalCopies {
     this.#opening = this.#opening.then(() => opened);
   }
 
-  async #read<T>({ reader, place }: LocalCopy, question: Question<T>): Promise<T | undefined> {
+  async #read<T>({ address, reader, place }: LocalCopy, question: Question<T>): Promise<T | undefined> {
     const { id, request, check } = question;
     const { leaves } = request;
+    const end = this.#c.delays.begin(address, bytesAskedFor(request));
     try {
       const reply: GetReply = leaves
         ? await reader.getLeaves(id, place, leaves)
         : await reader.get(id, place).then(({ bytes, length }) => ({ data: bytes, length }));
+      end('done', reply.data.length);
       this.bytes += reply.data.length;
       return await check(reply);
     } catch (error) {
+      end('void');
       if (error instanceof BlockStoreError) return undefined;
       throw error;
     }

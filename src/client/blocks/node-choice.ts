@@ -14,8 +14,12 @@ export function latenessOf({ pool, delays }: NodeKnowledge, address: string): nu
 }
 
 /** Whether a transfer that waits for `address` should begin at `next` too. */
-export function isOutrun(known: NodeKnowledge, address: string, next: string | undefined): boolean {
-  return next !== undefined && known.delays.avoids(address) && latenessOf(known, next) === 0;
+export function isOutrun(
+  known: NodeKnowledge & { readonly delays: PeerDelays },
+  address: string,
+  next: string | undefined,
+): boolean {
+  return next !== undefined && known.delays.shouldLeave(address) && latenessOf(known, next) === 0;
 }
 
 /** The nodes that a transfer avoids. There are none if its first choice is no better. */

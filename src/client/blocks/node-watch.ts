@@ -6,11 +6,11 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { PeerHealthExchange } from '../../ports/peer-health.ts';
 import { PEER_REPORT_INTERVAL_MS } from '../limits.ts';
-import type { LocalCopies } from './local-copies.ts';
 
 export interface NodeWatchComponents {
   readonly pool: BlockNodePool;
-  readonly local: LocalCopies;
+  /** Whether the client reads the files of the node directly. */
+  readonly isLocal: (address: string) => boolean;
   readonly clock: Pick<Clock, 'nowMs'>;
   readonly logger: Logger;
   /** See `BlockClientComponents`. */
@@ -19,42 +19,46 @@ export interface NodeWatchComponents {
 
 /**
  * What a client knows of the speed of the block nodes: its own measurements, and the verdict of the
- * leader. Reads and writes are measured apart, because a disk or a link can be slow in one direction.
+ * leader. Reads and writes are measured apart, because a disk or a link can be slow in one
+ * direction.
  */
 export class NodeWatch implements PeerHealthExchange {
   readonly #c: NodeWatchComponents;
   readonly reads: PeerDelays;
   readonly writes: PeerDelays;
-  /** Ids of the nodes in the last verdict. */
-  #named: readonly string[] = [];
+  #verdict: HealthVerdict | undefined;
   #reportedMs = Number.NEGATIVE_INFINITY;
   nodesSlow = 0;
 
   constructor(components: NodeWatchComponents) {
     this.#c = components;
+    const isOut = (address: string): boolean => this.#isNamed(address, 'out');
+    const isSlow = (address: string): boolean => this.#isNamed(address, 'slow');
     // The files of a node on this machine are read without its link and its process.
     this.reads = this.#delays(
       'reads',
-      (address) => this.#isNamed(address) && !components.local.isLocal(address),
+      (address) => isOut(address) || (isSlow(address) && !components.isLocal(address)),
     );
-    this.writes = this.#delays('writes', (address) => this.#isNamed(address));
+    this.writes = this.#delays('writes', (address) => isOut(address) || isSlow(address));
   }
 
   report(): PeerReport | undefined {
-    const { clock, pool, idAt } = this.#c;
+    const { clock, pool, idAt, isLocal } = this.#c;
     if (idAt === undefined || clock.nowMs() - this.#reportedMs < PEER_REPORT_INTERVAL_MS) return undefined;
     this.#reportedMs = clock.nowMs();
-    const kinds = [this.reads, this.writes].map((delays) => delays.recent(PEER_REPORT_SPAN_MS));
+    // Beside local files, every other node would look slow.
+    const reads = this.reads.recent(PEER_REPORT_SPAN_MS).filter(({ address }) => !isLocal(address));
+    const kinds = [reads, this.writes.recent(PEER_REPORT_SPAN_MS)];
     const peers = peerReport({ kinds, unreachable: pool.unreachable(PEER_REPORT_SPAN_MS), idAt });
     return peers.length === 0 ? undefined : { peers };
   }
 
   follow(verdict: HealthVerdict | undefined): void {
-    this.#named = verdict === undefined ? [] : [...verdict.slow, ...verdict.out];
+    this.#verdict = verdict;
   }
 
-  #isNamed(address: string): boolean {
-    return this.#named.length > 0 && this.#named.includes(this.#c.idAt?.(address) ?? '');
+  #isNamed(address: string, as: keyof HealthVerdict): boolean {
+    return this.#verdict?.[as].includes(this.#c.idAt?.(address) ?? '') === true;
   }
 
   #delays(work: string, isNamed: (address: string) => boolean): PeerDelays {

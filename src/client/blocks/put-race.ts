@@ -87,7 +87,9 @@ export class PutRace {
     });
   }
 
-  /** `full` only if no attempt has failed otherwise. Throws EINTR, and what an attempt has thrown. */
+  /**
+   * `full` only if no attempt has failed otherwise. Throws EINTR, and what an attempt has thrown.
+   */
   result(): Attempt {
     const decided = this.#decided;
     if (decided?.type !== 'stored' && this.#deadline.signal?.aborted) throw this.#deadline.interrupted();

@@ -103,7 +103,8 @@ export class PeerDelay {
       open.answers++;
       this.failures = 0;
     }
-    // A disk answers a group of writes at once. The rest of a group would make a window without time.
+    // A disk answers a group of writes at once. The rest of a group would make a window without
+    // time.
     const isShortWindowOver =
       !this.isBusy &&
       open.answers > 0 &&

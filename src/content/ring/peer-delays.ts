@@ -13,7 +13,10 @@ const PROBE_PAUSE_MS_MIN = 1_000;
 const PROBE_PAUSE_MS_MAX = 8_000;
 /** A pause is also so many times as long as the last probe, which keeps a slow link free. */
 const PROBE_PAUSE_FACTOR = 4;
-/** A peer turns slow by a lower bound of its delay. So many probes follow at once, for a true figure. */
+/**
+ * A peer turns slow by a lower bound of its delay. So many probes follow at once, for a true
+ * figure.
+ */
 const PROMPT_PROBES = 2;
 /** After this time without being slow, a peer gets the shortest pause again. */
 const RELAPSE_MS = 60_000;
@@ -75,7 +78,12 @@ export class PeerDelays {
   /** Whether other nodes should be asked first. */
   avoids(address: string): boolean {
     const hasFailed = this.#peers.get(address)?.delay.hasFailed(this.#c.clock.nowMs()) === true;
-    return hasFailed || this.isSlow(address) || this.#c.isNamed?.(address) === true;
+    return hasFailed || this.shouldLeave(address);
+  }
+
+  /** Whether transfers under way should move. One failure is too little: it may come from load. */
+  shouldLeave(address: string): boolean {
+    return this.isSlow(address) || this.#c.isNamed?.(address) === true;
   }
 
   bytesUnderWay(address: string): number {
@@ -92,7 +100,8 @@ export class PeerDelays {
 
   /**
    * An avoided node gets no work, so only a probe shows that it has recovered. Runs `transfer` if a
-   * probe is due. `transfer` must call `begin`. No operation waits for it, and its errors are dropped.
+   * probe is due. `transfer` must call `begin`. No operation waits for it, and its errors are
+   * dropped.
    */
   probe(address: string, transfer: () => Promise<unknown>): void {
     const { clock } = this.#c;

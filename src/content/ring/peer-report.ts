@@ -27,8 +27,9 @@ export function peerReport({ kinds, unreachable, idAt }: SeenPeers): PeerHealth[
   const compared = kinds.find((kind) => kind.some(({ isSlow }) => isSlow)) ?? longest;
   const figures = new Map(compared.map((peer) => [peer.address, peer]));
   const failures = new Map(unreachable.map((address) => [address, 0]));
-  for (const peer of kinds.flat())
+  for (const peer of kinds.flat()) {
     failures.set(peer.address, (failures.get(peer.address) ?? 0) + peer.failures);
+  }
   const peers = [...failures].flatMap(([address, count]): PeerHealth[] => {
     const id = idAt(address);
     if (id === undefined) return [];

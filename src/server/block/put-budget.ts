@@ -8,8 +8,9 @@ const CHECK_MS = 100;
 
 /**
  * Limits the bytes of the puts of clients that a node has in memory. A block stays until its last
- * copy ends, so a busy owner slows the writers down and misses no copy. An owner that is slow beside
- * the others must not do that. So its copies do not count, up to the size of a second budget.
+ * copy ends, so a busy owner slows the writers down and misses no copy. An owner that is slow
+ * beside the others must not do that. So its copies do not count, up to the size of a second
+ * budget.
  */
 export class PutBudget {
   readonly #timers: Timers;

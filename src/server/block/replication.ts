@@ -70,7 +70,8 @@ const HAS_WAIT_MS = 200;
 
 /**
  * Stores blocks on their owners. A put ends when a majority of them has the block durably. An owner
- * that is slow and far behind is skipped while the others make that majority. Repair sends its copy.
+ * that is slow and far behind is skipped while the others make that majority. Repair sends its
+ * copy.
  */
 export class Replication {
   readonly #components: ReplicationComponents;

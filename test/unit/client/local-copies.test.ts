@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { BlockId } from '../../../src/base/ids.ts';
-import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX, CALL_SILENCE_MS } from '../../../src/base/limits.ts';
+import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { BlockClient } from '../../../src/client/blocks/block-client.ts';
 import { HEDGE_DELAY_MS_DEFAULT } from '../../../src/client/limits.ts';
@@ -177,10 +177,13 @@ describe('copies in the files of a node on the same machine', () => {
     await rig.findFiles();
     for (const block of [plain, compressed]) await rig.read(block);
     rig.diskHangs = true;
+    const { timers } = rig.cluster;
+    const hungMs = timers.nowMs();
     await rig.read(plain);
-    const startMs = rig.cluster.timers.nowMs();
-    await rig.read(compressed);
-    assert.ok(rig.cluster.timers.nowMs() - startMs < CALL_SILENCE_MS, 'only the first read waits long');
+    const startMs = timers.nowMs();
+    assert.ok(startMs - hungMs < 2_500, `the first read has waited for ${startMs - hungMs} ms`);
+    for (const block of [compressed, plain, compressed]) await rig.read(block);
+    assert.ok(timers.nowMs() - startMs < HEDGE_DELAY_MS_DEFAULT, 'later reads do not try the disk');
     await rig.close();
   });
 

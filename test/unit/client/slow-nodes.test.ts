@@ -57,8 +57,9 @@ class Scene {
   #turn = 0;
 
   constructor() {
-    for (const address of NODES)
+    for (const address of NODES) {
       for (const { id, data } of BLOCKS) this.ring.store(address, fromHex(id), data);
+    }
     this.ring.script = (body, address, progress) => {
       const faulty = address === SLOW ? this.fault?.(body, address, progress) : undefined;
       if (faulty !== undefined || (body.$case !== 'get' && body.$case !== 'put')) return faulty;
@@ -245,8 +246,9 @@ describe('a block node that cannot reach the others', () => {
       const self = { position: new Uint8Array(32), nodeId: SLOW, address: SLOW };
       const whole = { rangeStart: self.position, rangeEnd: self.position };
       scene.fault = (body) => {
-        if (body.$case === 'put')
+        if (body.$case === 'put') {
           return scene.timers.sleep(2_000).then(() => blockError(BlockErrorCode.NO_QUORUM));
+        }
         if (body.$case !== 'findOwners') return undefined;
         return { $case: 'owners', value: { done: true, owners: [self], nextHop: undefined, ...whole } };
       };

@@ -50,7 +50,9 @@ export function frame(
 
 const cut = (line: string, columns: number): string => line.trimEnd().slice(0, columns);
 
-/** Faults are wrapped, because their ends say what the cluster did. They take half the rows at most. */
+/**
+ * Faults are wrapped, because their ends say what the cluster did. They take half the rows at most.
+ */
 function faultLines(faults: readonly Fault[], columns: number, rows: number): readonly string[] {
   const lines: string[] = [];
   for (const fault of faults) {
