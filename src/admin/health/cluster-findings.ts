@@ -3,6 +3,7 @@ import { formatBytes, numbered } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { allDownError } from '../no-servers.ts';
 import type { ClusterReport, ServerReport } from './cluster-report.ts';
+import { hasOnlyFaults } from './faults.ts';
 import { type Finding, failure, ok, warning } from './finding.ts';
 import { noticesOf } from './notices.ts';
 
@@ -16,7 +17,7 @@ export const NO_LEADER = failure(
 
 /** Checks of a cluster by its report. `version` is that of this program. */
 export function clusterFindings(
-  { servers, leader, risks }: ClusterReport,
+  { servers, leader, risks, faults }: ClusterReport,
   version: string,
 ): readonly Finding[] {
   const answering = servers.filter(({ health }) => health !== 'down');
@@ -25,7 +26,7 @@ export function clusterFindings(
     return [failure(message, hint ?? '')];
   }
   return [
-    ...servers.map(serverFinding),
+    ...servers.filter((server) => !hasOnlyFaults(server, faults)).map(serverFinding),
     leader === null ? NO_LEADER : ok(`the leader is ${leader}`),
     versionFinding(answering, version),
     ...risks,

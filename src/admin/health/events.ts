@@ -1,7 +1,7 @@
 import { numbered } from '../../text/output.ts';
 import { drainFinding, NO_LEADER, serverFinding, spaceFinding } from './cluster-findings.ts';
 import type { ClusterReport, ServerReport } from './cluster-report.ts';
-import { type Fault, faultFinding } from './faults.ts';
+import { type Fault, faultFinding, hasOnlyFaults } from './faults.ts';
 import { type Finding, ok, warning } from './finding.ts';
 
 /** Changes between two reports of a cluster, in plain words. */
@@ -14,7 +14,7 @@ export function eventsBetween(before: ClusterReport, now: ClusterReport): readon
   for (const server of now.servers) {
     const previous = old.get(server.id);
     if (previous === undefined) events.push(ok(`${server.id} is new`));
-    else events.push(...serverEvents(previous, server));
+    else events.push(...serverEvents(previous, server, now.faults));
     old.delete(server.id);
   }
   for (const id of old.keys()) events.push(ok(`${id} has left the cluster`));
@@ -29,9 +29,9 @@ function leaderEvent({ leader, servers }: ClusterReport): Finding {
   return ok(`${leader} leads in term ${servers.find(({ id }) => id === leader)?.raft?.term ?? '?'}`);
 }
 
-function serverEvents(before: ServerReport, now: ServerReport): readonly Finding[] {
+function serverEvents(before: ServerReport, now: ServerReport, faults: readonly Fault[]): readonly Finding[] {
   const { id, health, uptimeMs = 0 } = now;
-  const changed = health === before.health ? [] : [serverFinding(now)];
+  const changed = health === before.health || hasOnlyFaults(now, faults) ? [] : [serverFinding(now)];
   if (health === 'down') return changed;
   const restarted = uptimeMs < (before.uptimeMs ?? 0) ? [ok(`${id} was restarted`)] : [];
   return [...changed, ...restarted, ...blockEvents(before, now)];

@@ -81,6 +81,13 @@ export function faultFinding(fault: Fault): Finding {
   return warning(printable([what, ...done].join('; ')), adviceOf(fault));
 }
 
+const wordsOf = (faults: readonly Fault[]): string =>
+  printable(faults.map((fault) => `its ${partOf(fault)} ${kindOf(fault)}`).join(', '));
+
+/** Whether the health of a server says nothing beyond its faults, which are risks of their own. */
+export const hasOnlyFaults = ({ id, health, detail }: ServerReport, faults: readonly Fault[]): boolean =>
+  health === 'degraded' && detail !== '' && detail === wordsOf(faults.filter(({ server }) => server === id));
+
 /** A server cannot see all its faults by itself. With one, it is not `ok`. */
 export function withFaults(server: ServerReport, faults: readonly Fault[]): ServerReport {
   const isOk = server.health === 'ok';
@@ -89,7 +96,7 @@ export function withFaults(server: ServerReport, faults: readonly Fault[]): Serv
     ({ server: id, part }) => id === server.id && (isOk || part === 'network' || part === 'process'),
   );
   if (own.length === 0 || !(isOk || server.health === 'degraded')) return server;
-  const words = printable(own.map((fault) => `its ${partOf(fault)} ${kindOf(fault)}`).join(', '));
+  const words = wordsOf(own);
   const detail = isOk ? words : `${words}; ${server.detail}`;
   return { ...server, health: 'degraded', detail };
 }

@@ -8,6 +8,8 @@ import { type IsFault, msText, type Observation, type Sign, type Subject } from 
 
 /** A checked bandwidth is the best of several tries already. */
 const CHECKS_CONFIRM_MS = 1_000;
+/** The leader has bursts of work, and a hand-over costs more than going around a node. */
+const LEADER_CHECKS_CONFIRM_MS = 4_000;
 /** Longer than a report lasts, so one stall that all senders have seen is no fault. */
 const TRANSFERS_CONFIRM_MS = 12_000;
 const UNREACHABLE_CONFIRM_MS = 3_000;
@@ -77,6 +79,7 @@ export function slownessSigns(seen: Observation, policy: HealthPolicy, isFault: 
   const signs = [...seen.reports.keys()].flatMap((server): Sign[] => {
     const [checks, transfers] = [count(checked.get(server)), count(moved.get(server))];
     if (checks + transfers < policy.witnessesMin) return [];
+    const checksMs = server === seen.leader ? LEADER_CHECKS_CONFIRM_MS : CHECKS_CONFIRM_MS;
     const { accusations } = (checks > 0 ? checked : moved).get(server)!;
     const own = msText(typicalOf(accusations.map(({ ownMs }) => ownMs)) ?? 0);
     const others = msText(typicalOf(accusations.map(({ typicalMs }) => typicalMs)) ?? 0);
@@ -84,7 +87,7 @@ export function slownessSigns(seen: Observation, policy: HealthPolicy, isFault: 
       {
         ...slowNetwork(server),
         detail: `256 KiB take ${own}, and ${others} at the other servers`,
-        confirmMs: checks > 0 ? CHECKS_CONFIRM_MS : TRANSFERS_CONFIRM_MS,
+        confirmMs: checks > 0 ? checksMs : TRANSFERS_CONFIRM_MS,
         barsLead: checks >= policy.witnessesMin,
       },
     ];

@@ -1,6 +1,5 @@
 import { HealthModel } from '../../core/health/health-model.ts';
 import { doubtsItself } from '../../core/health/lead.ts';
-import type { HealthPolicy } from '../../core/health/policy.ts';
 import { FINDINGS_SHARED_MAX, PEERS_REPORTED_MAX } from '../../core/rules/health.ts';
 import {
   type HealthCheckReply,
@@ -43,8 +42,6 @@ export interface HealthMonitorComponents {
 export interface HealthMonitorOptions {
   readonly id: string;
   readonly clusterId: string;
-  /** Simulations plant mistakes here. */
-  readonly policy?: HealthPolicy | undefined;
 }
 
 /**
@@ -56,7 +53,7 @@ export class HealthMonitor implements ClusterHealth {
   readonly accept: RpcAcceptor<HealthRequest, HealthReply>;
   readonly #c: HealthMonitorComponents;
   readonly #options: HealthMonitorOptions;
-  readonly #model: HealthModel;
+  readonly #model = new HealthModel();
   readonly #reports: ReportStore;
   readonly #links = new Map<string, PeerLink>();
   readonly #lag = new LoopLag();
@@ -73,7 +70,6 @@ export class HealthMonitor implements ClusterHealth {
     const { timers, own, replica } = components;
     this.#c = components;
     this.#options = options;
-    this.#model = new HealthModel(options.policy);
     this.#reports = new ReportStore(timers);
     this.accept = checkService({ ...options, health: () => own.report(), leader: () => this.#shared() });
     own.add({

@@ -18,6 +18,8 @@ const SMALL_LATE_MS = 1_000;
 /** A server that is down, or of a release without checks, is tried this often. */
 const RECONNECT_MS_MAX = 4_000;
 const BULK_INTERVAL_MS = 2_000;
+/** Until there are enough samples. */
+const FIRST_BULK_INTERVAL_MS = 250;
 /** The best of these counts. Load delays some transfers, and a slow link all of them. */
 const BULK_SAMPLES = 3;
 
@@ -146,7 +148,8 @@ export class PeerLink {
 
   /** A check without an answer counts with the time that it has waited. */
   #onBulk(answer: Answer | undefined): void {
-    this.#bulkDueMs = this.#c.timers.nowMs() + BULK_INTERVAL_MS;
     if (answer !== undefined) this.#bulkMs = [...this.#bulkMs, answer.tookMs].slice(-BULK_SAMPLES);
+    const lacksSamples = answer !== undefined && this.#bulkMs.length < BULK_SAMPLES;
+    this.#bulkDueMs = this.#c.timers.nowMs() + (lacksSamples ? FIRST_BULK_INTERVAL_MS : BULK_INTERVAL_MS);
   }
 }

@@ -95,11 +95,7 @@ export class GrayFaults {
   /** Load, a stall of shared storage, or a switch with a small MTU. No server is to blame. */
   #strikeAll(servers: readonly SimServer[], faultMs: number): void {
     const [random, { nowMs }] = [this.#random, this.#target.world];
-    const [way, slowerMs, stallMs] = [
-      random.below(3),
-      300 + random.below(1_500),
-      2_500 + random.below(1_500),
-    ];
+    const [way, slowerMs, stallMs] = [random.below(3), 300 + random.below(1_500), 2_300 + random.below(700)];
     if (way === 0) {
       this.#wires.openHoles(
         servers.map(({ address }) => address),
@@ -109,7 +105,7 @@ export class GrayFaults {
     for (const { disk } of servers) {
       if (way === 1) disk.slowerMs = slowerMs * (0.7 + 0.6 * random.next());
       // The disks come back one after the other.
-      if (way === 2) disk.stalledUntilMs = nowMs + Math.min(faultMs, stallMs + random.below(900));
+      if (way === 2) disk.stalledUntilMs = nowMs + Math.min(faultMs, stallMs + random.below(1_400));
     }
   }
 
@@ -133,12 +129,12 @@ export class GrayFaults {
   #judge({ kind, victim, sinceMs, term, isOver }: Episode): Violation | undefined {
     const leader = this.#target.leader();
     const findings = leader?.monitor?.findings()?.findings ?? [];
+    if (victim === undefined && leader !== undefined && leader.replica?.status().term !== term) {
+      return new Violation('needless-hand-over', `${leader.id} has got the lead`);
+    }
     const wrong = findings.find(({ server }) => server !== victim?.id);
     if (wrong !== undefined) return new Violation('false-alarm', `during ${kind}: ${JSON.stringify(wrong)}`);
-    if (victim === undefined) {
-      const isDeposed = leader !== undefined && leader.replica?.status().term !== term;
-      return isDeposed ? new Violation('needless-hand-over', `${leader.id} has got the lead`) : undefined;
-    }
+    if (victim === undefined) return undefined;
     const ageMs = this.#target.world.nowMs - sinceMs;
     if (isOver) return undefined;
     if (ageMs >= (HAND_OVER_MS[kind] ?? 0) && (leader === undefined || victim.replica?.isLeader() === true)) {

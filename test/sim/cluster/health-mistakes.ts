@@ -1,4 +1,6 @@
+import { HealthModel } from '../../../src/core/health/health-model.ts';
 import { RecentPeaks } from '../../../src/core/health/recent-peaks.ts';
+import type { Observation } from '../../../src/core/health/types.ts';
 import { PeerLink } from '../../../src/server/health/peer-link.ts';
 import { Leadership } from '../../../src/server/meta/raft/leadership.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
@@ -6,7 +8,19 @@ import type { Mutation } from './mutation.ts';
 
 export const HEALTH_MUTATIONS = {
   /** A leader judges its disk alone, and so hands over under load. */
-  'compare-with-nothing': { healthPolicy: { ratio: 0 } },
+  'compare-with-nothing': {
+    methods: (mock) => {
+      const { step } = HealthModel.prototype;
+      mock.method(HealthModel.prototype, 'step', function (this: HealthModel, seen: Observation) {
+        const reports = new Map(seen.reports);
+        for (const [id, { health, ageMs }] of reports) {
+          const disks = health.disks.map((disk) => ({ ...disk, delayMs: 0, waitingMs: 0 }));
+          if (id !== seen.leader) reports.set(id, { health: { ...health, disks }, ageMs });
+        }
+        return step.call(this, { ...seen, reports });
+      });
+    },
+  },
   /** The last disk that comes back from a common stall is blamed. */
   'forget-peaks': {
     methods: (mock) =>

@@ -1,4 +1,3 @@
-import { HEALTH_POLICY, type HealthPolicy } from '../../../src/core/health/policy.ts';
 import { DiskUse } from '../../../src/gen/ringfs/v1/health.ts';
 import type { WatchedReplica } from '../../../src/ports/cluster-health.ts';
 import { WatchedDisk } from '../../../src/server/disks/watched-disk.ts';
@@ -8,14 +7,9 @@ import { SimLogger, type SimProcess } from '../harness/world.ts';
 import type { SimDisk } from './disk.ts';
 import type { GrayWires } from './gray-wires.ts';
 
-export interface MonitorParts {
-  readonly wires: GrayWires;
-  readonly policy?: Partial<HealthPolicy> | undefined;
-}
-
 /** Starts the product's disk watch and health monitor in a simulated process. */
 export function startMonitor(
-  { wires, policy }: MonitorParts,
+  wires: GrayWires,
   server: { readonly id: string; readonly clusterId: string; readonly disk: SimDisk },
   process: SimProcess,
   replica: () => WatchedReplica | undefined,
@@ -26,7 +20,7 @@ export function startMonitor(
   own.add({ disks: () => [watch.health(DiskUse.METADATA)] });
   const monitor = new HealthMonitor(
     { ...base, own, replica, connector: wires.connector(process.name, process) },
-    { id: server.id, clusterId: server.clusterId, policy: { ...HEALTH_POLICY, ...policy } },
+    { id: server.id, clusterId: server.clusterId },
   );
   wires.network.listen(process.name, monitor.accept);
   watch.start();

@@ -1,6 +1,5 @@
 import type { TestContext } from 'node:test';
 import type { WriteBehindParts } from '../../../src/client/meta/write-behind/write-behind.ts';
-import type { HealthPolicy } from '../../../src/core/health/policy.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { RpcConnector } from '../../../src/ports/rpc.ts';
 import type { Replica } from '../../../src/server/meta/replica.ts';
@@ -20,7 +19,6 @@ export interface Mutation {
   replica?(replica: Replica, world: SimWorld): Replica;
   /** Replaces parts of the write-behind of each client. */
   readonly parts?: WriteBehindParts;
-  readonly healthPolicy?: Partial<HealthPolicy>;
   connector?(connector: Connector): Connector;
   /** Replaces methods of the product for one test, where no interface lies in between. */
   methods?(mock: TestContext['mock']): void;

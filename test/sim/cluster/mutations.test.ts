@@ -39,7 +39,7 @@ const WIDE: Partial<SimOptions> = {
   glancing: 1,
 };
 
-const only = (fault: keyof SimOptions): Partial<SimOptions> => ({ ...NO_FAULTS, [fault]: 1, seconds: 18 });
+const only = (fault: keyof SimOptions): Partial<SimOptions> => ({ ...NO_FAULTS, [fault]: 1, seconds: 9 });
 
 const CASES: readonly Case[] = [
   { mistake: 'vote-twice', checks: ['leader'], profile: 'crash' },
@@ -193,7 +193,7 @@ const CASES: readonly Case[] = [
     profile: 'gray',
     options: only('sharedFaults'),
   },
-  { mistake: 'forget-peaks', checks: ['false-alarm'], profile: 'gray', options: only('sharedFaults') },
+  { mistake: 'forget-peaks', checks: ['needless-hand-over'], profile: 'gray', options: only('sharedFaults') },
   { mistake: 'transfer-by-log', checks: ['hand-over'], profile: 'gray', options: only('hungDisks') },
   { mistake: 'resign-in-secret', checks: ['hand-over'], profile: 'gray', options: only('hungDisks') },
   { mistake: 'overlook-frames', checks: ['hand-over'], profile: 'gray', options: only('blackHoles') },

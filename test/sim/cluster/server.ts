@@ -20,8 +20,9 @@ import { drawPolicy, withEagerGrants } from '../harness/leader-policies.ts';
 import { SimLogger, SimProcess, Violation } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
 import { SimDisk } from './disk.ts';
+import type { GrayWires } from './gray-wires.ts';
 import type { RaftLinks } from './links.ts';
-import { type MonitorParts, startMonitor } from './monitor.ts';
+import { startMonitor } from './monitor.ts';
 import { principalOf } from './tenant.ts';
 import type { SimWorld } from './world.ts';
 
@@ -30,7 +31,7 @@ export interface SimServerComponents {
   readonly network: MemoryNetwork<MetaRequest, MetaReply>;
   readonly links: RaftLinks;
   readonly checks: ClusterChecks;
-  readonly health: MonitorParts;
+  readonly wires: GrayWires;
   readonly processes: Map<string, SimProcess>;
   /** Inserts planted mistakes between the replica and the metadata server. */
   readonly wrapReplica: (replica: RaftReplica, process: SimProcess) => Replica;
@@ -155,9 +156,7 @@ export class SimServer {
     this.#server = server;
     if (world.options.monitored > 0) {
       const machine = { ...this.#options, disk: this.disk };
-      this.monitor = startMonitor(this.#c.health, machine, process, () =>
-        watchedReplica({ replica, server }),
-      );
+      this.monitor = startMonitor(this.#c.wires, machine, process, () => watchedReplica({ replica, server }));
     }
     replica.start().then(
       () => {
@@ -329,7 +328,7 @@ export class SimServer {
     links.detach(this.id);
     this.disk.crash(power);
     network.kill(this.address);
-    this.#c.health.wires.network.kill(this.address);
+    this.#c.wires.network.kill(this.address);
   }
 
   restartLater(): void {

@@ -413,7 +413,7 @@ class Simulation implements Breakable {
       network: this.#network,
       links: this.#links,
       checks: this.#checks,
-      health: { wires: this.#wires, policy: this.#mutation?.healthPolicy },
+      wires: this.#wires,
       processes: this.#processes,
       wrapReplica: (replica) => this.#mutation?.replica?.(replica, this.world) ?? replica,
     };

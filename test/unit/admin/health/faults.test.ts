@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { clusterFindings } from '../../../../src/admin/health/cluster-findings.ts';
 import { eventsBetween } from '../../../../src/admin/health/events.ts';
 import { faultFinding, faultsOf, frameRisks, withFaults } from '../../../../src/admin/health/faults.ts';
 import { lineOf } from '../../../../src/admin/health/finding.ts';
@@ -32,6 +33,15 @@ describe('the words for a fault', () => {
     assert.deepEqual(
       rows.map((row) => withFaults(row, faults)).map(({ health, detail }) => `${health} ${detail}`),
       ['degraded its disk for blocks hangs', 'ok ', 'degraded own'],
+    );
+  });
+
+  it('come once in the findings of doctor', () => {
+    const faults = faultsOf(FINDINGS);
+    const all = { ...report(withFaults(server('s1'), faults)), faults, risks: faults.map(faultFinding) };
+    assert.deepEqual(
+      clusterFindings(all, '1.0.0').filter(({ what }) => what.includes('s1')),
+      all.risks,
     );
   });
 
