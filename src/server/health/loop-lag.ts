@@ -2,6 +2,8 @@
 const TICKS_AVERAGED = 20;
 /** A tick that is so late shows that the process has stood still. */
 const STALL_MS = 500;
+/** So one long pause, as of a virtual machine, does not make a process slow. */
+const LATE_MS_MAX = 2_000;
 
 /** How late the timers of this process are. A busy process sees all its disks and peers as slow. */
 export class LoopLag {
@@ -11,7 +13,7 @@ export class LoopLag {
 
   tick(nowMs: number, nextDueMs: number): void {
     const lateMs = Math.max(0, nowMs - this.#dueMs);
-    if (this.#lateMs.push(lateMs) > TICKS_AVERAGED) this.#lateMs.shift();
+    if (this.#lateMs.push(Math.min(lateMs, LATE_MS_MAX)) > TICKS_AVERAGED) this.#lateMs.shift();
     if (lateMs >= STALL_MS) this.#runsSinceMs = nowMs;
     this.#dueMs = nextDueMs;
   }
