@@ -91,8 +91,9 @@ describe('a server with damaged or lost metadata', () => {
     rmSync(meta('s2', 'wal'), { recursive: true });
     const rows = readFileSync(meta('s2', 'CURRENT'), 'utf8').trim();
     const [first, second] = group.founders.map((id) => group.start(id)) as [ServerHandle, ServerHandle];
-    for (const server of [first, second])
+    for (const server of [first, second]) {
       await logs(server, /its data: stop s3, and run there: ringfs meta recover/);
+    }
     assert.ok(existsSync(meta('s1', 'rows-1')) && existsSync(meta('s2', rows)));
     await group.kill('s3');
     assert.equal(ringfs('meta', 'recover', '--data', group.data('s3'), '--force-new-cluster').status, 0);

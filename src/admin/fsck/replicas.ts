@@ -1,6 +1,5 @@
 import { hashText } from '../../core/namespace/row-hash.ts';
 import type { CheckReplicaReply } from '../../gen/ringfs/v1/admin.ts';
-import { CallDenied, CallUnknown } from '../../io/grpc/admin-client.ts';
 
 const ASK_TIMEOUT_MS = 10_000;
 const POLL_MS = 100;
@@ -33,7 +32,7 @@ export const isWrong = ({ state }: ReplicaResult): boolean => state === 'damaged
 
 /**
  * Makes each replica read all its rows, and compares their hashes at one log index. A replica that
- * finds itself wrong begins its repair. Throws CallDenied.
+ * finds itself wrong begins its repair.
  */
 export async function compareReplicas(
   calls: ReplicaCalls,
@@ -46,13 +45,17 @@ export async function compareReplicas(
     if (reply.index === 0) throw new Error(String(reply.result?.value ?? 'its replica has stopped'));
     index = reply.index;
   } catch (error) {
-    const detail = `the leader ${leader.id} has not begun a comparison: ${reasonOf(error)}`;
+    const detail = `the leader ${leader.id} has not begun a comparison: ${(error as Error).message}`;
     return members.map(({ id }) => ({ id, state: 'unchecked', detail }));
   }
   const results = await Promise.all(
     members.map((member) =>
       checkOne(calls, member, index).catch(
-        (error: unknown): ReplicaResult => ({ id: member.id, state: 'unchecked', detail: reasonOf(error) }),
+        (error: unknown): ReplicaResult => ({
+          id: member.id,
+          state: 'unchecked',
+          detail: (error as Error).message,
+        }),
       ),
     ),
   );
@@ -93,9 +96,4 @@ function withDifferences(results: readonly ReplicaResult[], index: number): Repl
       detail: `no majority shares its hash ${result.hash} at log index ${index}`,
     };
   });
-}
-
-function reasonOf(error: unknown): string {
-  if (error instanceof CallDenied) throw error;
-  return error instanceof CallUnknown ? 'it runs a RingFS before 0.4.0' : (error as Error).message;
 }

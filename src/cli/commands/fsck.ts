@@ -1,9 +1,9 @@
 import { tmpdir } from 'node:os';
 import type { Member } from '../../admin/cluster-client.ts';
 import { Fsck, type FsckResult } from '../../admin/fsck/fsck.ts';
-import { compareReplicas, isWrong } from '../../admin/fsck/replicas.ts';
+import { compareReplicas, isWrong, type ReplicaCalls } from '../../admin/fsck/replicas.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
-import { checkReplica, fetchDump } from '../../io/grpc/admin-client.ts';
+import { CallUnknown, checkReplica, fetchDump } from '../../io/grpc/admin-client.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
@@ -59,7 +59,7 @@ async function check(
   output: FsckOutput,
 ): Promise<ReturnType<typeof outcomeOf>> {
   const timers = new SystemTimers();
-  const calls = { check: checkReplica, nowMs: () => timers.nowMs(), sleep: (ms: number) => timers.sleep(ms) };
+  const calls = { check: askReplica, nowMs: () => timers.nowMs(), sleep: (ms: number) => timers.sleep(ms) };
   const first = await membersOf(flags);
   output.progress({ phase: 'replicas', done: 0, total: 0, bytes: 0 });
   const metadataReplicas = await compareReplicas(calls, first.leader, first.members);
@@ -97,6 +97,11 @@ async function check(
     open?.close();
   }
 }
+
+const askReplica: ReplicaCalls['check'] = (address, index, timeoutMs) =>
+  checkReplica(address, index, timeoutMs).catch((error: unknown) => {
+    throw error instanceof CallUnknown ? new Error('it runs a RingFS before 0.4.0') : error;
+  });
 
 async function membersOf(flags: FsckFlags): Promise<{ leader: Member; members: Member[] }> {
   const members = await clientOf(flags).members();

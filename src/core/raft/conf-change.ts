@@ -142,8 +142,9 @@ export function changedConfState(conf: RaftConfState, change: ConfChange): RaftC
   const outgoing = new Set(conf.voters);
   const learnersNow = new Set([...learners].filter((id) => !outgoing.has(id)));
   for (const member of conf.addresses) {
-    if (outgoing.has(member.id) && !members.addresses.has(member.id))
+    if (outgoing.has(member.id) && !members.addresses.has(member.id)) {
       members.addresses.set(member.id, member);
+    }
   }
   return {
     ...makeConfState({ ...members, learners: learnersNow }),

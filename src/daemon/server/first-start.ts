@@ -43,7 +43,8 @@ function instanceStateOf(
   const { initialMembers, clusterId, serverId } = claimed;
   if (initialMembers !== undefined) {
     if (holdsMetadata(dir)) return { claimed, initialMembers };
-    // With --join, clusterToJoin() has checked that this server is no member any more, or may rejoin.
+    // With --join, clusterToJoin() has checked that this server is no member any more, or may
+    // rejoin.
     if (origin === 'join') return { claimed: createInstance(dir, claimed), initialMembers: undefined };
     if (rejoin) return { claimed, initialMembers: undefined, hasLostMetadata: true };
     throw new CliError(

@@ -92,8 +92,9 @@ export class SupervisedMeta implements RaftReceiver {
       return { ...none, result: { $case: 'damaged', value } };
     }
     // Without a problem, the replica is starting or has only just stopped. The caller asks again.
-    if (run === undefined)
+    if (run === undefined) {
       return { ...none, result: value === undefined ? undefined : { $case: 'unavailable', value } };
+    }
     return await run.replica.check(index).catch((error: unknown) => {
       if (!(error instanceof NotLeaderError)) throw error;
       return { ...none, result: { $case: 'unavailable', value: 'it does not lead any more' } };

@@ -13,7 +13,9 @@ export function hasRightRows({ stateRows }: MemoryMetaStorage): boolean {
   return hash === RaftSnapshotMeta.decode(mark).stateHash;
 }
 
-/** Raft's promises, as far as its messages show them. They must hold across all stores of a server. */
+/**
+ * Raft's promises, as far as its messages show them. They must hold across all stores of a server.
+ */
 export class RepairChecks {
   readonly #world: World;
   readonly #leaders = new Map<number, string>();
@@ -42,8 +44,9 @@ export class RepairChecks {
 
   committed(index: number, term: number): void {
     const known = this.#committedTerms.get(index) ?? term;
-    if (known !== term)
+    if (known !== term) {
       this.#fail('lost-commit', `entry ${index} was committed in the terms ${known} and ${term}`);
+    }
     this.#committedTerms.set(index, term);
   }
 
@@ -54,8 +57,9 @@ export class RepairChecks {
 
   beginsToServe(id: string, term: number, applied: number): void {
     const last = this.#acknowledged;
-    if (term > last.term && applied <= last.index)
+    if (term > last.term && applied <= last.index) {
       this.#fail('lost-commit', `${id} leads without entry ${last.index}`);
+    }
   }
 
   #leads(id: string, term: number): void {

@@ -82,7 +82,10 @@ export class Drive {
     return true;
   }
 
-  /** Loses a series of batches and keeps later ones, as after a short MANIFEST. The server must be stopped. */
+  /**
+   * Loses a series of batches and keeps later ones, as after a short MANIFEST. The server must be
+   * stopped.
+   */
   loseTable(): boolean {
     const rows = this.memory.stateRows;
     const batches = this.#batches;

@@ -21,8 +21,8 @@ export interface RunOptions {
 }
 
 /**
- * Replicas under their supervisors, whose logs, rows and disks are damaged, lost and swapped. Raft's
- * promises must hold throughout. Afterwards all replicas must be whole, without any command.
+ * Replicas under their supervisors, whose logs, rows and disks are damaged, lost and swapped.
+ * Raft's promises must hold throughout. Afterwards all replicas must be whole, without any command.
  */
 export async function runRepair(
   seed: number,
@@ -116,8 +116,9 @@ async function settle({ world, machines }: Site, passage: Passage, kept: Readonl
     if (drive.isReplaced) world.fail(new Violation('old-disk', `${id} is a member with a replaced disk`));
     const sessions = await passage.resolve(listSessions(replica!.state), 1_000, () => 'the sessions');
     const lost = [...kept].filter((index) => !sessions.some(({ session }) => session === index));
-    if (lost.length > 0)
+    if (lost.length > 0) {
       world.fail(new Violation('lost-commit', `${id} lacks the entries ${lost.join(' ')}`));
+    }
   }
 }
 

@@ -39,8 +39,9 @@ export async function salvageLog(kv: LogKv, state: StateStore): Promise<boolean>
   const start = putSealed(SNAPSHOT_META_KEY, encodeSnapshotMeta({ index, term, confState }));
   await state.sync();
   if (kv.damage === undefined) await kv.write([start], { sync: true });
-  else
+  else {
     await kv.damage.replace([start, ...kept.map(([key, value]): SealedPut => ({ type: 'put', key, value }))]);
+  }
   return true;
 }
 
@@ -58,8 +59,9 @@ async function keptRows(kv: LogKv, rows: readonly Pair[], state: StateStore): Pr
   const { index, term } = state.applied;
   const hardState = byKey.get(toBinary(HARD_STATE_KEY));
   const entries = rows.filter(([key]) => isInRange(key, entryRange(index + 1)));
-  if (hardState === undefined || entries.some(([key], at) => indexOfKey(key) !== index + 1 + at))
+  if (hardState === undefined || entries.some(([key], at) => indexOfKey(key) !== index + 1 + at)) {
     return undefined;
+  }
   if (decodeHardState(unseal(HARD_STATE_KEY, hardState)).commit > index + entries.length) return undefined;
   // An append replaces all entries from its first index on. So if one of these two entries is
   // there, no lost write has a later one.

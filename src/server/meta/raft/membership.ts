@@ -76,10 +76,11 @@ export class Membership {
   ): { readonly index: number; readonly term: number } {
     const { id: self, confState, progress, lastIndex } = this.#core.status();
     const member = progress.find((p) => p.id === id);
-    if (member === undefined)
+    if (member === undefined) {
       throw new MemberChangeRefusedError(
         `${id} is not a member; add it: ringfs cluster add ${id}=${address || 'HOST:PORT'}`,
       );
+    }
     if (id === self || member.recentActive) {
       throw new MemberChangeLaterError(
         `the leader still hears a server ${id}; if that lasts, two machines have this name`,
@@ -87,8 +88,9 @@ export class Membership {
     }
     refuseTakenAddress({ id, address }, confState);
     const step = { id: id as ServerId, address };
-    if (level >= LEVEL.readmission)
+    if (level >= LEVEL.readmission) {
       return this.#propose({ ...step, kind: 'readmit', admittedAt: lastIndex + 1 });
+    }
     if (!newDisk) return this.#propose({ ...step, kind: sameRole(id, confState) });
     throw new MemberChangeRefusedError(
       `the former disk of ${id} can be shut out only from cluster level ${LEVEL.readmission} on; run: ringfs cluster upgrade`,

@@ -19,9 +19,9 @@ export interface PeerGateOptions {
 }
 
 /**
- * Keeps out replicas that cannot share a log with this one: those of another cluster or epoch, those
- * that do not know the level, and replaced stores. Each message says what its sender is. Raft takes a message that
- * is turned away for a lost one, so this never affects its safety.
+ * Keeps out replicas that cannot share a log with this one: those of another cluster or epoch,
+ * those that do not know the level, and replaced stores. Each message says what its sender is. Raft
+ * takes a message that is turned away for a lost one, so this never affects its safety.
  */
 export class PeerGate {
   readonly levelMax: number;

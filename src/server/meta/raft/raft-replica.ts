@@ -345,8 +345,9 @@ export class RaftReplica implements Replica, RaftReceiver {
     if (!mark.ok) throw new NotLeaderError(this.leader());
     loop.kick();
     await applyLoop.waitUntilApplied(mark.index);
-    if (mark.term !== change.term || core.term(mark.index) !== mark.term)
+    if (mark.term !== change.term || core.term(mark.index) !== mark.term) {
       throw new NotLeaderError(this.leader());
+    }
     return mark;
   }
 

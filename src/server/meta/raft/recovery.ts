@@ -50,8 +50,8 @@ export interface RecoveryOptions {
 
 /**
  * Opens or creates the data directory, and restores the Raft state of the replica. Drops no entry
- * that the rows lack. Throws DataDirectoryError if the log and the state do not account for everything that
- * was synced. Rejects with the error of `beforeTakingPart`, if it throws one.
+ * that the rows lack. Throws DataDirectoryError if the log and the state do not account for
+ * everything that was synced. Rejects with the error of `beforeTakingPart`, if it throws one.
  */
 export async function recover(
   storage: MetaStorage,
@@ -139,8 +139,9 @@ async function initialize(
   loaded: LoadedLog,
   options: RecoveryOptions,
 ): Promise<void> {
-  if (loaded.entries.length > 0)
+  if (loaded.entries.length > 0) {
     throw new StoreDamagedError(storage.location, 'the log has entries and no identity');
+  }
   if (options.restarts === true) throw new StoreDamagedError(storage.location, 'its log is empty');
   if ((await storage.states()).length > 0) {
     // The state is created after the identity of the log. So the log has been lost.

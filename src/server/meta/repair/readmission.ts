@@ -85,8 +85,9 @@ function adviceOf(answers: readonly Answer[]): string {
     if (result?.$case === 'refused') return `the leader refuses to readmit it: ${result.value}`;
     if (result?.$case === 'retry') return `it waits for the leader: ${result.value}`;
   }
-  if (answers.includes('older'))
+  if (answers.includes('older')) {
     return 'it waits for a leader of RingFS 0.4.0 or later: upgrade the other servers';
+  }
   for (const { result } of replies) {
     if (result?.$case === 'notLeader' && result.value.id !== '') {
       return `it waits until it reaches the leader ${result.value.id} at ${result.value.address}`;

@@ -145,7 +145,7 @@ export class ReplicaSupervisor<Run extends ReplicaRun> {
     try {
       await run.start();
       // A state that was found wrong before has failed already.
-      await Promise.race([failed.promise, undefined]);
+      await Promise.race([failed.promise, Promise.resolve()]);
       this.#run = run;
       this.#diskProblem = undefined;
       this.#begin();
@@ -157,10 +157,11 @@ export class ReplicaSupervisor<Run extends ReplicaRun> {
       if (timers.nowMs() - startMs >= SOUND_AFTER_MS) this.#forgetFaults();
       for (const { id, address } of run.replica.members()) readmission.learn(id, address);
       if (error instanceof ReplicaStoppedError) await run.close();
-      else
+      else {
         await run
           .close()
           .catch((err: unknown) => logger.debug({ err }, 'the failed stores did not close cleanly'));
+      }
       throw error;
     }
   }
@@ -186,10 +187,12 @@ export class ReplicaSupervisor<Run extends ReplicaRun> {
   #faultOf(error: unknown): Fault {
     const { message: text } = error as Error;
     if (error instanceof StoreDamagedError) return { kind: 'damaged', text };
-    if (error instanceof StateDivergedError)
+    if (error instanceof StateDivergedError) {
       return { kind: 'damaged', text: `its metadata is wrong: ${text}` };
-    if (error instanceof FsError && error.code === 'ENOSPC' && this.#hasStarted)
+    }
+    if (error instanceof FsError && error.code === 'ENOSPC' && this.#hasStarted) {
       return { kind: 'full', text };
+    }
     const kind = error instanceof KvDamagedError ? 'damaged' : this.#c.storeFaultOf(error);
     if (kind === undefined) throw error;
     return {
@@ -214,7 +217,8 @@ export class ReplicaSupervisor<Run extends ReplicaRun> {
     this.#awaitDisk(text);
     await timers.sleep(this.#retries.nextMs(), signal);
     if (!isHopeless) return;
-    // All servers may have this error, as with a shared array. So each round is followed by another try.
+    // All servers may have this error, as with a shared array. So each round is followed by another
+    // try.
     const result = await readmission.round(false, signal);
     if ('admission' in result) await this.#renew('damaged', text, result.admission);
     else this.#diskProblem = `${text}; ${result.advice}`;
