@@ -9,16 +9,23 @@ export interface OwnDisk {
   readonly condition: DiskCondition;
   /** Undefined unless the condition is `failed`. */
   readonly failure: DiskFailure | undefined;
-  /** Grows when the disk works again after a failure, or was mounted again. Open files may be dead. */
+  /**
+   * Grows when the disk works again after a failure, or was mounted again. Open files may be dead.
+   */
   readonly generation: number;
   /** For the status of this server. Undefined unless the disk has failed or hangs. */
   readonly problem: string | undefined;
   health(use: DiskUse): DiskHealth;
-  /** Calls `listener` when the condition, the failure or the generation changes. Returns its removal. */
+  /**
+   * Calls `listener` when the condition, the failure or the generation changes. Returns its
+   * removal.
+   */
   onChange(listener: () => void): () => void;
   /** Probes the disk soon. Resolves with whether it works. It waits for a hung disk. */
   check(): Promise<boolean>;
-  /** Resolves once a probe that began after this call has succeeded. Throws the reason of `signal`. */
+  /**
+   * Resolves once a probe that began after this call has succeeded. Throws the reason of `signal`.
+   */
   untilWorking(signal: AbortSignal): Promise<void>;
   /**
    * Takes a change of a store on this disk. If it `hasWritten`, its end shows that the disk makes

@@ -15,7 +15,9 @@ import { isDiskFull } from '../os/disk-usage.ts';
 
 export const PROBE_FILE = '.probe';
 const TOKEN_BYTES = 8;
-/** The token stands there twice, so that a damaged file does not look like that of another server. */
+/**
+ * The token stands there twice, so that a damaged file does not look like that of another server.
+ */
 const CONTENT = /^([0-9a-f]{16}) \1\n/;
 const CONTENT_BYTES = 4 * TOKEN_BYTES + 2;
 const SHORTAGES: ReadonlySet<string | undefined> = new Set(['EMFILE', 'ENFILE', 'ENOMEM']);
@@ -56,8 +58,9 @@ export class ProbeFile {
       const { dev: device, ino } = statSync(this.#folder, { bigint: true });
       const [known, found] = [this.#known, this.#read()];
       if (known !== undefined && found !== known.token) {
-        if (found !== undefined)
+        if (found !== undefined) {
           return { outcome: 'fails', kind: 'replaced', reason: 'another disk is there now' };
+        }
         if (device !== known.device) return { outcome: 'fails', kind, reason: 'it is not mounted' };
       }
       const token = known?.token ?? found ?? randomBytes(TOKEN_BYTES).toString('hex');

@@ -13,9 +13,9 @@ interface Running {
 }
 
 /**
- * Probes a disk on a thread of its own. The thread pool would not do: a hung disk can occupy it, and
- * the wait for a busy pool would count as a delay of the disk. The thread also takes the time, so a
- * stalled event loop adds nothing to it.
+ * Probes a disk on a thread of its own. The thread pool would not do: a hung disk can occupy it,
+ * and the wait for a busy pool would count as a delay of the disk. The thread also takes the time,
+ * so a stalled event loop adds nothing to it.
  */
 export class ThreadProbe implements DiskProbe {
   readonly #folder: string;

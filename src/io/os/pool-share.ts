@@ -8,8 +8,8 @@ const WRITES_PART = 1 / 4;
 
 /**
  * The threads of the pool that the files of one disk may occupy. A call on a hung disk keeps its
- * thread, so without a limit the whole process would wait for that disk. Reads have a limit of their
- * own, because a frozen file system still serves them.
+ * thread, so without a limit the whole process would wait for that disk. Reads have a limit of
+ * their own, because a frozen file system still serves them.
  */
 export class PoolShare {
   readonly reads: Semaphore;

@@ -221,8 +221,8 @@ export class BlockServer {
   }
 
   /**
-   * Leaves the ring, or joins it again, as the verdict of the leader says. Outside the ring, this node
-   * still serves its copies, and sends their owners those that they lack.
+   * Leaves the ring, or joins it again, as the verdict of the leader says. Outside the ring, this
+   * node still serves its copies, and sends their owners those that they lack.
    */
   setOut(isOut: boolean): void {
     const { ring, repair, nodeId } = this.#context;

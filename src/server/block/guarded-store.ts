@@ -21,8 +21,8 @@ import { StoreKeeper, type StoreKeeperComponents } from './store-keeper.ts';
 
 /**
  * The store of a block node, behind the watch on its disk. While the disk fails or is silent, each
- * change is refused at once, and the puts under way end. Reads go on for as long as the disk allows,
- * because it may have the last copy of a block. A refusal is BlockStoreError `closed`.
+ * change is refused at once, and the puts under way end. Reads go on for as long as the disk
+ * allows, because it may have the last copy of a block. A refusal is BlockStoreError `closed`.
  */
 export class GuardedStore implements BlockStore {
   readonly #c: StoreKeeperComponents;
@@ -187,8 +187,9 @@ export class GuardedStore implements BlockStore {
       this.#keeper.writeSucceeded();
       return result;
     } catch (error) {
-      if (error instanceof BlockStoreError && error.code === 'io')
+      if (error instanceof BlockStoreError && error.code === 'io') {
         this.#keeper.writeFailed(store, error.message);
+      }
       throw error;
     }
   }

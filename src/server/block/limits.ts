@@ -42,7 +42,9 @@ export const BLOCK_PUT_QUEUE: QueueLimits = {
 };
 
 // The store of a node -----------------------------------------------------------------------------
-/** Reports and the status wait so long for the figures of the store. Then they take the last ones. */
+/**
+ * Reports and the status wait so long for the figures of the store. Then they take the last ones.
+ */
 export const STORE_STATS_WAIT_MS = 1_000;
 /** After so many failed writes in a row, the store is opened again. */
 export const STORE_FAILED_WRITES_MAX = 3;

@@ -58,7 +58,9 @@ export class LocalBlocks {
     return [...this.#bad];
   }
 
-  /** Another store has replaced the one that had these copies. Reads and the scrubber judge anew. */
+  /**
+   * Another store has replaced the one that had these copies. Reads and the scrubber judge anew.
+   */
   forgetBad(): void {
     this.#bad.clear();
   }

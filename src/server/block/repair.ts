@@ -218,7 +218,10 @@ export class Repair {
     }
   }
 
-  /** This node cannot make copies now. The other owners find what is missing, and so does its next walk. */
+  /**
+   * This node cannot make copies now. The other owners find what is missing, and so does its next
+   * walk.
+   */
   #forgetMissing(): void {
     this.#reported.clear();
     this.#failed.clear();

@@ -219,7 +219,9 @@ export class RingDriver {
     return answer;
   }
 
-  /** The first step of a lookup from outside the ring. The node that answered last is asked first. */
+  /**
+   * The first step of a lookup from outside the ring. The node that answered last is asked first.
+   */
   async #askAny(key: Position, count: number): Promise<OwnersAnswer> {
     const addresses = this.#addresses();
     for (let left = addresses.length; left > 0; left--, this.#nextContact++) {

@@ -6,11 +6,14 @@ export const PROBE_RETRY_MS = 100;
 export const PROBE_FAILURES_MAX = 2;
 /** Probes whose median is the delay of a disk. */
 export const PROBE_SAMPLES = 5;
-/** A probe's wait is counted in these steps. A late step counts double at most: the process stalled. */
+/**
+ * A probe's wait is counted in these steps. A late step counts double at most: the process stalled.
+ */
 export const WAIT_STEP_MS = 250;
 /**
  * After this long without any finished write, a block node refuses puts. That is harmless, because
- * their senders try another owner. It frees the budgets of all nodes before a program has waited 5 s.
+ * their senders try another owner. It frees the budgets of all nodes before a program has waited 5
+ * s.
  */
 export const DISK_SILENT_MS = 2_500;
 /** After this long, the disk counts as hung. */

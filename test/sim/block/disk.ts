@@ -191,7 +191,8 @@ export class DiskStore implements BlockStore {
     const stallMs = Math.max(0, this.#disk.stalledUntilMs - this.#process.world.nowMs);
     await this.#process.sleep(stallMs + this.#waitMs());
     const { fault } = this.#disk;
-    if (fault.kind !== undefined || fault.mount !== this.mount)
+    if (fault.kind !== undefined || fault.mount !== this.mount) {
       await fault.pass(this.#process, access, this.mount);
+    }
   }
 }

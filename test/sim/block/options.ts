@@ -80,7 +80,9 @@ export const DEFAULTS = {
   diskFull: 0.03,
   /** A node restarts with an empty disk. */
   diskLosses: 0.02,
-  /** Disks that turn slow, hung, read-only or dead. 0: nodes have no watch, and the leader no model. */
+  /**
+   * Disks that turn slow, hung, read-only or dead. 0: nodes have no watch, and the leader no model.
+   */
   diskFaults: 0,
   diskFaultMs: 30_000,
   /** Share of these that are only slow. */

@@ -5,8 +5,9 @@ import { BlockRequestError, chordReplyToWire, chordRequestFromWire } from '../wi
 
 export async function ring(context: BlockContext, { exchanges }: RingExchanges): Promise<ReplyBody> {
   // The sender then drops all virtual nodes of this one, as if it had stopped.
-  if (context.ring.isOutside)
+  if (context.ring.isOutside) {
     throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, 'this node has left the ring');
+  }
   const replies = context.ring.handle(exchanges.map(chordRequestFromWire));
   return { $case: 'ring', value: { replies: replies.map(chordReplyToWire) } };
 }

@@ -34,7 +34,9 @@ export interface DiskChecksComponents {
 /** Checks what block nodes do about slow, hung, read-only and dead disks. */
 export class DiskChecks {
   readonly #c: DiskChecksComponents;
-  /** For each node whose disk takes no write: its running time since then, and the bytes that wait. */
+  /**
+   * For each node whose disk takes no write: its running time since then, and the bytes that wait.
+   */
   readonly #silent = new Map<SimNode, { ms: number; heldBytes: number; readonly startedMs: number }>();
   readonly #out = new Set<SimNode>();
 
@@ -45,8 +47,9 @@ export class DiskChecks {
   /** To be called every `stepMs`. */
   watch(stepMs: number): void {
     for (const node of this.#c.nodes()) {
-      if (node.isOut && !node.disk.fault.wasBroken)
+      if (node.isOut && !node.disk.fault.wasBroken) {
         this.#fail('false-alarm', `${node.name} has left the ring`);
+      }
       if (node.isOut && !this.#out.has(node)) this.#c.counts.leftRing++;
       if (node.isOut) this.#out.add(node);
       else this.#out.delete(node);
@@ -54,7 +57,9 @@ export class DiskChecks {
     }
   }
 
-  /** The bytes of puts that wait for a silent disk must stop growing, however long it stays silent. */
+  /**
+   * The bytes of puts that wait for a silent disk must stop growing, however long it stays silent.
+   */
   #watchQueue(node: SimNode, stepMs: number): void {
     const { disk, process, startedMs } = node;
     const silent = this.#silent.get(node);
@@ -75,7 +80,10 @@ export class DiskChecks {
     await this.#within('returns', RETURNS_MS_MAX, () => away() && `${away()?.name} does not come back`);
   }
 
-  /** In a calm and whole ring, one disk breaks until the others have replaced it. Then it works again. */
+  /**
+   * In a calm and whole ring, one disk breaks until the others have replaced it. Then it works
+   * again.
+   */
   async breakOne(user: SimUser): Promise<void> {
     const { world, copies, nodes, passage } = this.#c;
     const random = world.random('last disk');
@@ -140,8 +148,9 @@ export class DiskChecks {
     const blockIds = [...disk.content.blocks.keys()].map(fromHex);
     const verified = server!.serve({ $case: 'verify', value: { blockIds, heal: false } });
     await passage.resolve(verified, REPAIRED_MS_MAX, () => 'a check does not end');
-    if ((await server!.info()).corruptFound > corruptFound)
+    if ((await server!.info()).corruptFound > corruptFound) {
       this.#fail('false-damage', `${name} blames its copies`);
+    }
   }
 
   async #within(check: string, limitMs: number, problem: () => string | undefined): Promise<void> {

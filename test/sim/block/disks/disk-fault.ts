@@ -55,8 +55,9 @@ export class DiskFault {
         do await process.sleep(this.kind === undefined ? 1 : POLL_MS);
         while (this.blocks('write') || (this.kind === 'slow' && process.nowMs() < startMs + SLOW_PROBE_MS));
         const { kind } = this;
-        if (this.isBroken)
+        if (this.isBroken) {
           return { outcome: 'fails', kind: kind === 'dead' ? 'reads' : 'writes', reason: `${kind}` };
+        }
         return { outcome: 'works', tookMs: process.nowMs() - startMs, mountId: String(this.mount) };
       },
       // A slow disk is busy with the writes of other programs.

@@ -56,7 +56,7 @@ describe('requests that wait in a server', () => {
     const [writer, other] = [await connect(), await connect()];
     const puts = Array.from({ length: BLOCKS_MAX + 4 }, () => writer.call(put(BLOCK), PATIENT));
     await until(() => counts.received >= BLOCKS_MAX);
-    // The server reads these two blocks in the time in which it would read the next ones of `writer`.
+    // While these two blocks arrive, the server could read the next ones of `writer` too.
     await other.call(HAS, PATIENT);
     puts.push(other.call(put(BLOCK), PATIENT), (await connect()).call(put(BLOCK), PATIENT));
     await until(() => counts.received >= BLOCKS_MAX + 2);

@@ -118,8 +118,9 @@ describe('the store of a block node', () => {
       else if (cause === 'a new mount') probe.mountId = 'second';
       else {
         scene.faults.put = () => Promise.reject(new BlockStoreError('io', 'EBADF'));
-        for (let i = 0; i < STORE_FAILED_WRITES_MAX; i++)
+        for (let i = 0; i < STORE_FAILED_WRITES_MAX; i++) {
           await assert.rejects(store.put(NEW), { code: 'io' });
+        }
       }
       await timers.advance(NOTICED_MS);
       assert.deepEqual([scene.calls, store.refusal], [['open', 'close', 'open', 'told'], undefined]);
