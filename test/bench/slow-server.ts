@@ -14,16 +14,15 @@ import { constants } from 'node:fs';
 import { type FileHandle, open, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { parseArgs } from 'node:util';
-import { defined } from '../../src/base/assert.ts';
 import { KIB, MIB } from '../../src/base/limits.ts';
-import { CLUSTER_DEFAULT, type Machine, machinesOf } from '../rig/cluster.ts';
-import { sh, until } from '../rig/commands.ts';
+import { CLUSTER_DEFAULT, LOOP_DISKS, machinesOf } from '../rig/cluster.ts';
+import { until } from '../rig/commands.ts';
 import { NetnsBackend } from '../rig/netns-backend.ts';
 import { Rig } from '../rig/rig.ts';
 import { rounded } from './bench-servers.ts';
 import { exitWithUsage, printRow } from './systems.ts';
 
-const SPEC = { ...CLUSTER_DEFAULT, mounts: 1 };
+const SPEC = { ...CLUSTER_DEFAULT, ...LOOP_DISKS, mounts: 1 };
 const WARM_UP_MS = 3_000;
 const SETTLING_MS = 5_000;
 /** Larger than the cache of a mount. */
@@ -31,59 +30,11 @@ const READ_FILE_MIB = 384;
 const LARGE_FILE_MIB = 16;
 const SMALL_FILE_BYTES = 300 * KIB;
 
-/** Each server has a loop device of its own, so that one disk can be frozen. */
-class LoopBackend extends NetnsBackend {
-  readonly #disks: string[] = [];
-
-  override async connect(machines: readonly Machine[]): Promise<void> {
-    for (const machine of machines.filter(({ kind }) => kind !== 'mount')) {
-      const [image, folder] = [path.join(this.root, `${machine.name}.img`), this.inside(machine, 'data')];
-      await sh('mkfs.ext4', '-q', '-E', 'lazy_itable_init=1,lazy_journal_init=1', image, '16G');
-      await sh('mount', '-o', 'loop,noinit_itable', image, folder);
-      this.#disks.push(folder);
-    }
-    await super.connect(machines);
-  }
-
-  async freeze(machine: Machine): Promise<void> {
-    await sh(
-      'fsfreeze',
-      '-f',
-      defined(
-        this.#disks.find((disk) => disk === this.inside(machine, 'data')),
-        'its disk',
-      ),
-    );
-  }
-
-  /** Limits the link in both directions. What the machine receives passes an ifb device. */
-  async throttle(machine: Machine, mbit: number): Promise<void> {
-    const limit = `root tbf rate ${mbit}mbit burst ${32 + mbit}k latency 100ms`;
-    for (const command of [
-      'ip link add ifb0 up type ifb',
-      'tc qdisc add dev eth0 ingress',
-      'tc filter add dev eth0 parent ffff: protocol ip u32 match u32 0 0 action mirred egress redirect dev ifb0',
-      `tc qdisc add dev ifb0 ${limit}`,
-      `tc qdisc add dev eth0 ${limit}`,
-    ]) {
-      await this.inNetwork(machine, ...command.split(' '));
-    }
-  }
-
-  override async close(): Promise<void> {
-    for (const disk of this.#disks) await sh('fsfreeze', '-u', disk).catch(() => undefined);
-    await super.close();
-    for (const disk of this.#disks.splice(0)) await sh('umount', '-l', disk);
-  }
-}
-
-type Fault = (rig: Rig, backend: LoopBackend, server: Machine) => Promise<void>;
-
-const FAULTS: Readonly<Record<string, Fault>> = {
+const FAULTS: Readonly<Record<string, (rig: Rig, server: string) => Promise<unknown>>> = {
   none: () => Promise.resolve(),
-  link: (_, backend, server) => backend.throttle(server, mbit),
-  disk: (_, backend, server) => backend.freeze(server),
-  process: (rig, _, server) => rig.signal(server.name, 'SIGSTOP'),
+  link: (rig, server) => rig.link(server).slowDown(mbit),
+  disk: (rig, server) => rig.disk(server).freeze(),
+  process: (rig, server) => rig.signal(server, 'SIGSTOP'),
 };
 
 /** Prepares a directory. Each call of the result is one operation, and resolves with its bytes. */
@@ -155,11 +106,10 @@ if (
 let current: Rig | undefined;
 
 async function measure(fault: string, work: string): Promise<void> {
-  let backend!: LoopBackend;
-  const makeBackend = (root: string): LoopBackend => {
-    // A mount on another machine cannot read the files of the servers.
-    process.env['RINGFS_DISABLE'] = 'local-reads';
-    backend = new LoopBackend(root);
+  let directory = '';
+  const makeBackend = (root: string): NetnsBackend => {
+    const backend = new NetnsBackend(root);
+    directory = backend.directory(machinesOf(SPEC).at(-1)!);
     return backend;
   };
   const rig = await Rig.open(makeBackend, SPEC, (made) => {
@@ -170,15 +120,11 @@ async function measure(fault: string, work: string): Promise<void> {
       (await rig.status()).servers.every(({ ring }) => ring?.members === SPEC.metas),
     );
     const { leader } = await rig.status();
-    const machines = machinesOf(SPEC);
-    const server = machines.find(({ name }) => (name === leader) === values.leader)!;
-    const operation = await WORK[work]!(backend.directory(machines.at(-1)!));
+    const server = rig.servers.find((name) => (name === leader) === values.leader)!;
+    const operation = await WORK[work]!(directory);
     await phase(operation, WARM_UP_MS);
     const before = await phase(operation, phaseMs);
-    const [settling] = await Promise.all([
-      phase(operation, SETTLING_MS),
-      FAULTS[fault]!(rig, backend, server),
-    ]);
+    const [settling] = await Promise.all([phase(operation, SETTLING_MS), FAULTS[fault]!(rig, server)]);
     const after = await phase(operation, phaseMs);
     const figures = [
       rounded(before.mibPerSecond, 1),
@@ -189,13 +135,13 @@ async function measure(fault: string, work: string): Promise<void> {
     printRow([fault, work, ...figures.map(String)]);
     if (values.logs !== undefined) await rig.saveLogs(path.join(values.logs, `${fault}-${work}`));
   } finally {
-    await Promise.allSettled(openFiles.splice(0).map((file) => file.close()));
     await rig.close();
+    await Promise.allSettled(openFiles.splice(0).map((file) => file.close()));
   }
 }
 
 for (const signal of ['SIGINT', 'SIGTERM']) {
-  process.once(signal, () => void Promise.resolve(current?.close()).finally(() => process.exit(130)));
+  process.on(signal, () => void Promise.resolve(current?.close()).finally(() => process.exit(130)));
 }
 printRow(['fault', 'work', 'MiB/s before', 'MiB/s after', 'ratio', 'longest wait, s']);
 printRow(Array.from({ length: 6 }, () => '---'));
