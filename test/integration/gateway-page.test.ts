@@ -13,7 +13,7 @@ import { orLong } from '../support/long.ts';
 import { GatewayFixture } from '../support/mount/gateway-fixture.ts';
 import { GatewayHistory } from '../support/mount/gateway-history.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
-import { TestCluster } from '../support/processes/test-cluster.ts';
+import { TestCluster, until } from '../support/processes/test-cluster.ts';
 
 /** The web page in a real browser, over a gateway with a cluster in memory. */
 
@@ -375,12 +375,14 @@ it('the page of a real cluster shows a dead server, is accessible, and fits wide
         );
       }
       await page.locator('#summary', { hasText: 'Lacking copies1every block' }).waitFor();
-      const [, free, unit] =
-        /Free for files([\d.]+) (\w+)/.exec((await page.textContent('#summary')) ?? '') ?? [];
-      const { bavail, bsize } = statfsSync(cluster.path());
-      const shownBytes = Number(free) * 1024 ** ['B', 'KiB', 'MiB', 'GiB', 'TiB'].indexOf(unit ?? '');
-      // Other tests use the disk meanwhile. A sum over the nodes would be twice as large.
-      assert.ok(Math.abs(shownBytes / (bavail * bsize) - 1) < 0.4, `${free} ${unit} are shown as free`);
+      // The death of s3 changes the figure, and other tests use the disk meanwhile.
+      await until('the page shows the free space of df', async () => {
+        const summary = (await page.textContent('#summary')) ?? '';
+        const [, free, unit = ''] = /Free for files([\d.]+) (.iB)/.exec(summary) ?? [];
+        const shownBytes = Number(free) * 1024 ** ['B', 'KiB', 'MiB', 'GiB', 'TiB'].indexOf(unit);
+        const { bavail, bsize } = statfsSync(cluster.path());
+        return Math.abs(shownBytes / (bavail * bsize) - 1) < 0.1;
+      });
       await page.locator('#history', { hasText: 'History is kept for1 d' }).waitFor();
       assert.equal(await page.locator('#ring .arc.down').textContent(), 's3 is down');
       const shares = await page.locator('#nodes [data-label=Share]').allTextContents();
