@@ -13,6 +13,12 @@ const LEADER_CHECKS_CONFIRM_MS = 4_000;
 /** Longer than a report lasts, so one stall that all senders have seen is no fault. */
 const TRANSFERS_CONFIRM_MS = 12_000;
 const UNREACHABLE_CONFIRM_MS = 3_000;
+/**
+ * If all links begin to lose frames, some servers notice that a second after the others. So a link
+ * that passes them must be known from a new report, and for two steps.
+ */
+const PASSING_REPORT_MS_MAX = 500;
+const FRAMES_CONFIRM_MS = 200;
 
 /** What the witnesses of one sort say of one server. */
 interface Tally {
@@ -108,15 +114,19 @@ export function frameSigns({ reports }: Observation, policy: HealthPolicy): Sign
     getOrInsert(losing, from, () => new Set()).add(to.id);
     getOrInsert(losing, to.id, () => new Set()).add(from);
   }
+  let passesNow = false;
   for (const { from, to } of links) {
     if (to.failures > 0 || to.unreachable || losing.get(from)?.has(to.id) === true) continue;
     passing.add(from).add(to.id);
+    passesNow ||= reports.get(from)!.ageMs <= PASSING_REPORT_MS_MAX;
   }
-  if (passing.size === 0) return [];
+  if (!passesNow) return [];
   return [...losing].flatMap(([server, peers]): Sign[] => {
     if (peers.size < policy.witnessesMin || passing.has(server)) return [];
     const detail = `small messages pass to and from ${[...peers].sort().join(', ')}, and large ones do not`;
-    return [{ server, part: 'network', kind: 'full-frames', detail, confirmMs: 0, barsLead: true }];
+    return [
+      { server, part: 'network', kind: 'full-frames', detail, confirmMs: FRAMES_CONFIRM_MS, barsLead: true },
+    ];
   });
 }
 

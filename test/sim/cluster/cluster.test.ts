@@ -86,6 +86,7 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [1551271354, 'swarm', 'a file revealed an unlink while another client still cached its directory'],
   [3185378741, 'wide', 'an error for the second send of an applied commit left the old state in the cache'],
   [940067658, 'refused', 'a commit that waited at the leader overtook the replay of a withdrawn batch'],
+  [3093085818, 'gray', 'a server was blamed when all links lost full frames, by an old report of another'],
 ];
 
 async function run(seed: number, profile: string, policies = DEFAULT_POLICIES): Promise<SimCounts> {
