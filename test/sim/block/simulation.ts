@@ -142,6 +142,7 @@ class BlocksSimulation {
             ...parts,
             passage: this.#passage,
             copies: this.#copies,
+            replicas: options.replicas,
             nodes: () => this.#nodes,
             hasGood: (node, id) => this.#hasGood(node, id),
           });

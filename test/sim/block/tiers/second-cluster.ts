@@ -97,7 +97,7 @@ export class SecondCluster {
           },
         },
       },
-      this.#options,
+      { ...this.#options, diskFaults: 0 },
       { name: isClone ? 'n1' : 'spare', address: 'spare:1', virtualNodes: 1, domain: undefined },
     );
   }
