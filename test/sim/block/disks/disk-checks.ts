@@ -96,16 +96,18 @@ export class DiskChecks {
     world.trace(`the disk of ${node.name} is ${kind} until it is replaced`);
     node.disk.fault.begin(kind);
     if (kind === 'dead') await this.#checkNoBlame(node);
-    // With two copies, a put needs both owners, and so waits until the node has left.
-    const putMs = this.#c.replicas > 2 ? PUT_MS_MAX : LEAVES_MS_MAX;
+    // The model first waits for the repair of nodes that are lost.
+    const leavesMs = nodes().some(({ retired }) => retired) ? REPAIRED_MS_MAX : LEAVES_MS_MAX;
+    const untilOut = (): Promise<void> =>
+      this.#within('stays', leavesMs, () => (node.isOut ? undefined : `${node.name} stays in the ring`));
+    // With two copies, a put needs both owners.
+    if (this.#c.replicas <= 2) await untilOut();
     for (let i = 0; i < PUTS; i++) {
       let isStored = false;
       void user.put(testBlock(random.below(2 ** 30), 100)).then((stored) => (isStored = stored));
-      await this.#within('writes', putMs, () => (isStored ? undefined : 'a put waits or fails'));
+      await this.#within('writes', PUT_MS_MAX, () => (isStored ? undefined : 'a put waits or fails'));
     }
-    // The model first waits for the repair of nodes that are lost.
-    const leavesMs = nodes().some(({ retired }) => retired) ? REPAIRED_MS_MAX : LEAVES_MS_MAX;
-    await this.#within('stays', leavesMs, () => (node.isOut ? undefined : `${node.name} stays in the ring`));
+    await untilOut();
     if (last !== undefined) await this.#checkLastCopy(node, last);
     await this.#within('replaced', REPAIRED_MS_MAX, () => copies.lacking(undefined, node));
     node.disk.fault.end();
