@@ -33,7 +33,15 @@ export interface Decision {
 }
 
 const breaksBlocks = (subject: Subject): boolean => subject.disk === DiskUse.BLOCKS && isBroken(subject);
-const slowsBlocks = ({ disk, kind }: Subject): boolean => disk !== DiskUse.METADATA && kind !== 'unreachable';
+
+/**
+ * A fault of the metadata disk is found first. It counts for the blocks if they share that disk.
+ */
+function slowsBlocks({ server, disk, kind }: Subject, { reports }: Observation): boolean {
+  if (disk !== DiskUse.METADATA) return kind !== 'unreachable';
+  const [first, second] = reports.get(server)?.health.disks ?? [];
+  return second !== undefined && second.path !== '' && second.path === first?.path;
+}
 
 /**
  * The one model of health: it compares each server with the others, and decides. The leader calls
@@ -197,17 +205,14 @@ export class HealthModel {
   }
 
   /** At most half of the nodes are slow. With more, there would be none to prefer. */
-  #decideSlow(
-    { nodes }: Observation,
-    out: ReadonlySet<string>,
-    act: (fault: Fault, what: Action) => void,
-  ): void {
+  #decideSlow(seen: Observation, out: ReadonlySet<string>, act: (fault: Fault, what: Action) => void): void {
+    const { nodes } = seen;
     const slow = new Set<string>();
     const slowMax = Math.min(nodes.length >> 1, SLOW_NODES_MAX);
     for (const fault of this.#faults.all) {
       const { server } = fault.subject;
       const isAvoided =
-        slowsBlocks(fault.subject) &&
+        slowsBlocks(fault.subject, seen) &&
         !out.has(server) &&
         (slow.has(server) || (slow.size < slowMax && nodes.some(({ id }) => id === server)));
       if (isAvoided) {

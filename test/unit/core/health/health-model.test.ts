@@ -72,6 +72,12 @@ describe('the model of health', () => {
     });
   }
 
+  it('goes around the blocks of a leader at once, if they are on its hung disk', () => {
+    const model = new HealthModel();
+    run(model, 0, 0, { disks: { s1: { waitingMs: 2_000, path: '/data' } } });
+    assert.deepEqual(model.verdict(), { slow: ['s1'], out: [] });
+  });
+
   it('keeps a last copy that can be read, and lets a dead disk go', () => {
     const outOf = (disk: Partial<DiskHealth>) => {
       const model = new HealthModel();
