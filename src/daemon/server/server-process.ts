@@ -220,7 +220,14 @@ export class ServerProcess implements MetricsSource {
         if (this.#meta !== undefined) return await changeMembers(this.#meta.replica, request);
         return { result: { $case: 'refused', value: this.#withoutMetadata() } };
       },
-      readmit: (request) => answerReadmit(this.#options, this.#meta?.replica, request),
+      readmit: (request) => {
+        const isDamaged = this.#supervised?.supervisor.report.state === 'waiting';
+        return answerReadmit(
+          this.#options,
+          this.#meta?.replica ?? (isDamaged ? 'damaged' : undefined),
+          request,
+        );
+      },
       checkReplica: async ({ index }) => {
         if (this.#supervised === undefined) throw new Error(this.#withoutMetadata());
         return await this.#supervised.check(index);

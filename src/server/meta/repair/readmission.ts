@@ -96,7 +96,12 @@ function adviceOf(answers: readonly Answer[]): string {
   const sound = [
     ...new Set(replies.filter(({ result }) => result?.$case === 'notLeader').map(({ id }) => id)),
   ];
-  const start = answers.includes('silent') ? 'start the other servers; if they are lost for good, ' : '';
+  const voters = new Set(replies.flatMap((reply) => reply.voters.map(({ id }) => id)));
+  if (2 * sound.filter((id) => voters.has(id)).length > voters.size) {
+    return 'it waits until the other servers elect a leader';
+  }
+  const mayReturn = answers.includes('silent') || replies.some(({ result }) => result === undefined);
+  const start = mayReturn ? 'start the other servers; if they are lost for good, ' : '';
   if (sound.length > 0) {
     const names = sound.sort().join(', ');
     return `no majority is sound, so it waits and keeps its data: ${start}stop ${names}, and run there: ringfs meta recover --data DIR`;
