@@ -95,7 +95,7 @@ export class Victim {
     const { rig } = this.#stage;
     const finding = await rig.operate(rig.metas, 'fsck').then(
       () => undefined,
-      (error: Error) => (error.cause as { stdout: string }).stdout,
+      (error: Error) => `${(error.cause as { stdout: string }).stdout} ${error.message.split(': ').at(-1)}`,
     );
     if (finding === undefined) return;
     this.#stage.note(`fsck has found: ${finding.trim().replaceAll(/\s+/g, ' ')}`);
