@@ -143,7 +143,13 @@ export class DerivedKv implements KvStore {
 
   async close(): Promise<void> {
     await this.opened();
-    await this.#kv.close();
+    try {
+      await this.#kv.close();
+    } catch (error) {
+      // After a compaction has met damage, RocksDB cannot flush. No row of this store is needed.
+      if (!(error instanceof StoreUnusableError && error.damaged)) throw error;
+      if (!this.#damaged) await this.#mark(error.message);
+    }
   }
 
   async #watch<T>(call: Promise<T>): Promise<T> {
@@ -167,8 +173,13 @@ export class DerivedKv implements KvStore {
   /** Marks the store as damaged, so that the next start sets it aside. */
   async noteDamage(reason: string): Promise<void> {
     if (this.#damaged) return;
+    await this.#mark(reason);
+    this.#components.onDamaged(reason);
+  }
+
+  async #mark(reason: string): Promise<void> {
     this.#damaged = true;
-    const { logger, onDamaged } = this.#components;
+    const { logger } = this.#components;
     logger.error({ directory: this.#directory, reason }, 'a store is damaged: it will be built again');
     try {
       const mark = await open(markOf(this.#directory), 'w');
@@ -178,6 +189,5 @@ export class DerivedKv implements KvStore {
     } catch (error) {
       logger.error({ err: error }, 'the damage could not be marked: the next start may meet it again');
     }
-    onDamaged(reason);
   }
 }

@@ -11,7 +11,7 @@ const PAGE_BYTES = 4096;
 const SHORT_CUT_BYTES_MAX = 64;
 
 /** What a server has set aside is one kind, whatever it was before. */
-const SET_ASIDE = /(?<=^meta\/damaged\/|^block\/quarantine\/).*/;
+const SET_ASIDE = /(?<=^meta\/damaged\/|^block\/(quarantine|index\.damaged)\/).*/;
 
 /** Files whose paths differ only in their numbers are of one kind, such as `meta/rows-N/N.sst`. */
 export const kindOf = (file: string): string => file.replace(SET_ASIDE, '*').replaceAll(/\d+/g, 'N');

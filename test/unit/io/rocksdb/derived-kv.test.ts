@@ -101,6 +101,19 @@ describe('a store of derived rows', () => {
     await anew.kv.close();
   });
 
+  it('closes after a compaction has met damage, and is then set aside', async () => {
+    await fill();
+    await flipByte(await fileLike(/\.sst$/), 10);
+    // Each start adds a table, until RocksDB compacts them.
+    for (let start = 0; !existsSync(`${directory()}.damaged`); start++) {
+      assert.ok(start < 100, 'no compaction has met the damage');
+      const { kv } = await open();
+      const rows = ['b', 'c'].map((key) => ({ type: 'put' as const, key: bytes(key), value: bytes('new') }));
+      await kv.write(rows, { sync: true }).catch(() => undefined);
+      await kv.close();
+    }
+  });
+
   it('is not set aside because it is in use', async () => {
     await fill();
     const holder = await openRocksKv(directory());
