@@ -11,6 +11,7 @@ import { ringfs, until } from '../support/processes/test-cluster.ts';
 
 describe('a server with damaged or lost metadata', () => {
   let group: ServerGroup;
+  let first: ServerHandle;
   const content = randomBytes(100_000).toString('hex');
   const run = (...args: string[]) => ringfs(...args, '--servers', group.addresses());
   const meta = (id: string, ...names: string[]): string => path.join(group.data(id), 'meta', ...names);
@@ -42,7 +43,7 @@ describe('a server with damaged or lost metadata', () => {
 
   before(async () => {
     group = await ServerGroup.make(3);
-    for (const id of group.founders) group.start(id);
+    first = group.founders.map((id) => group.start(id))[0]!;
     await group.healthy();
     writeFileSync(path.join(group.root, 'file'), content);
     assert.equal(run('put', path.join(group.root, 'file'), '/file').status, 0);
@@ -70,6 +71,19 @@ describe('a server with damaged or lost metadata', () => {
     assert.deepEqual([states, status], [['sound', 'sound', 'sound'], 0]);
   });
 
+  it('notices that its log and its segments are deleted while it runs', async () => {
+    rmSync(meta('s1', 'wal'), { recursive: true });
+    const blocks = path.join(group.data('s1'), 'block');
+    const segments = () => readdirSync(blocks).filter((name) => name.startsWith('seg-'));
+    for (const name of segments()) rmSync(path.join(blocks, name));
+    await isRepaired(first);
+    await logs(first, /seg-\d+\.dat has been deleted.*the block store was opened again/);
+    await until(
+      'repair has copied the blocks again',
+      () => run('fsck').status === 0 && segments().length > 0,
+    );
+  });
+
   it('comes back from an empty disk only with --rejoin, and its old disk counts no more', async () => {
     const old = path.join(group.root, 'old');
     await group.kill('s2');
@@ -87,18 +101,18 @@ describe('a server with damaged or lost metadata', () => {
 
   it('changes nothing without a sound majority, and is repaired after the command that it names', async () => {
     for (const id of group.founders) await group.kill(id);
+    const states = ['s1', 's2'].map((id) => meta(id, readFileSync(meta(id, 'CURRENT'), 'utf8').trim()));
     writeFileSync(meta('s1', 'CURRENT'), 'rows-7\n');
-    rmSync(meta('s2', 'wal'), { recursive: true });
-    const rows = readFileSync(meta('s2', 'CURRENT'), 'utf8').trim();
-    const [first, second] = group.founders.map((id) => group.start(id)) as [ServerHandle, ServerHandle];
-    for (const server of [first, second]) {
+    rmSync(meta('s2', 'CURRENT'));
+    const [s1, s2] = group.founders.map((id) => group.start(id)) as [ServerHandle, ServerHandle];
+    for (const server of [s1, s2]) {
       await logs(server, /its data: stop s3, and run there: ringfs meta recover/);
     }
-    assert.ok(existsSync(meta('s1', 'rows-1')) && existsSync(meta('s2', rows)));
+    assert.ok(states.every((folder) => existsSync(folder)));
     await group.kill('s3');
     assert.equal(ringfs('meta', 'recover', '--data', group.data('s3'), '--force-new-cluster').status, 0);
     group.start('s3');
-    await logs(first, /s1 is not a member; add it: ringfs cluster add s1=/);
+    await logs(s1, /s1 is not a member; add it: ringfs cluster add s1=/);
     const added = run('cluster', 'add', `s1=${group.address('s1')}`);
     assert.equal(added.status, 0, added.stderr);
     await servesAsLeader('s1');

@@ -78,6 +78,8 @@ export class MetaRole {
     );
     const storage = await openMetaStorage(path.join(data, 'meta'), {
       onDamaged: (error) => replica?.damaged(error.message),
+      // The next start finds out whether the files are gone for good.
+      onLost: (reason) => replica?.diskFailed(reason),
     });
     replica = new RaftReplica(
       {

@@ -21,6 +21,6 @@ export async function refuseClone({
   if (there?.id !== id || (there.host === hostname() && there.pid === process.pid)) return;
   throw new CliError(
     `another server ${id} runs at ${advertise}, which this one would tell others as its address`,
-    'if this is a clone, run ringfs meta recover --force-new-cluster on it, and name only its own address in --peers',
+    'if this machine replaces that one, stop that one first; if this is a clone of its disk, run ringfs meta recover --force-new-cluster on it, and name only its own address in --peers',
   );
 }

@@ -29,6 +29,8 @@ const FOLDER_NAME = new RegExp(`^(${SEALED}|${UNSEALED})\\d+$`);
 export interface MetaStorageOptions {
   /** Called when a read of a state finds a row that differs from what was written. */
   readonly onDamaged?: (error: KvDamagedError) => void;
+  /** Called when a file of the open log has been deleted, or its disk was unmounted. */
+  readonly onLost?: (reason: string) => void;
 }
 
 /**
@@ -64,6 +66,7 @@ class RocksMetaStorage implements MetaStorage {
   /** By the name of the folder. */
   readonly #open = new Map<string, OpenStore>();
   #hasDroppedSetAside = false;
+  #logFolder: LogFolder | undefined;
 
   constructor(directory: string, options: MetaStorageOptions, writeBufferBytes: number) {
     this.#writeBufferBytes = writeBufferBytes;
@@ -76,7 +79,8 @@ class RocksMetaStorage implements MetaStorage {
     const database = await this.#openStore(LOG, { openFilesMax: 64, compression: false });
     // The spare files then fit into the space that the budget has for the database.
     const segmentBytes = Math.floor(this.#writeBufferBytes / 4);
-    return await MovableLog.open(database, new LogFolder(join(this.location, LOG_FILES)), segmentBytes);
+    this.#logFolder = new LogFolder(join(this.location, LOG_FILES), this.#options.onLost);
+    return await MovableLog.open(database, this.#logFolder, segmentBytes);
   }
 
   async openState(name: string): Promise<KvStore> {
@@ -105,6 +109,7 @@ class RocksMetaStorage implements MetaStorage {
   }
 
   use(): Promise<DiskUse> {
+    this.#logFolder?.expected.check();
     return this.#files(async () => {
       const { totalBytes, availableBytes } = await fileSystemSpace(this.location);
       // While a snapshot is installed, the smaller state is the second copy.

@@ -2,6 +2,7 @@ import { type FileHandle, mkdir, open, readdir, rename, rm, stat, unlink } from 
 import { join, resolve } from 'node:path';
 import { MIB } from '../../base/limits.ts';
 import { fileSystemSpace } from '../os/disk-usage.ts';
+import { ExpectedFiles } from '../os/expected-files.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { ifGone } from '../os/system-errors.ts';
 import { FileWrites, openDirect } from './file-writes.ts';
@@ -59,10 +60,13 @@ export async function segmentsIn(directory: string): Promise<number[]> {
   return numbers.sort((a, b) => a - b);
 }
 
-/** Segment files in a folder of the local file system. */
-export function localSegmentFiles(folder: string): SegmentFiles {
+/**
+ * Segment files in a folder of the local file system. `onLost`: another program has deleted one.
+ */
+export function localSegmentFiles(folder: string, onLost?: (reason: string) => void): SegmentFiles {
   const directory = resolve(folder);
   const writes = new FileWrites();
+  const expected = new ExpectedFiles(directory, onLost);
   const openFile = async (segment: number, flags: 'r' | 'r+' | 'wx+'): Promise<SegmentFile> => {
     const path = segmentPath(directory, segment);
     const handle = await open(path, flags);
@@ -72,7 +76,9 @@ export function localSegmentFiles(folder: string): SegmentFiles {
     directory,
     async list() {
       await mkdir(directory, { recursive: true });
-      return await segmentsIn(directory);
+      const segments = await segmentsIn(directory);
+      for (const segment of segments) expected.add(fileName(segment));
+      return segments;
     },
     async create(segment) {
       const file = await openFile(segment, 'wx+');
@@ -83,13 +89,16 @@ export function localSegmentFiles(folder: string): SegmentFiles {
         await Promise.allSettled([file.close(), unlink(segmentPath(directory, segment))]);
         throw error;
       }
+      expected.add(fileName(segment));
       return file;
     },
     open: (segment, mode) => openFile(segment, mode === 'read' ? 'r' : 'r+'),
     async remove(segment) {
+      expected.forget(fileName(segment));
       await rm(segmentPath(directory, segment), { force: true });
     },
     async quarantine(segment) {
+      expected.forget(fileName(segment));
       const folder = join(directory, QUARANTINE_FOLDER);
       await mkdir(folder, { recursive: true });
       await rename(join(directory, fileName(segment)), join(folder, fileName(segment)));
@@ -114,7 +123,10 @@ export function localSegmentFiles(folder: string): SegmentFiles {
         if (Date.now() - (await stat(file)).ctimeMs > ageMs) await rm(file, { force: true });
       }
     },
-    space: () => fileSystemSpace(directory),
+    space() {
+      expected.check();
+      return fileSystemSpace(directory);
+    },
   };
 }
 

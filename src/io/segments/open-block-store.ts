@@ -7,7 +7,7 @@ import { filesInShare } from './files-in-share.ts';
 import { openSegmentStore, type SegmentStoreComponents, type SegmentStoreOptions } from './segment-store.ts';
 
 export interface BlockStoreComponents extends Pick<SegmentStoreComponents, 'timers' | 'random' | 'logger'> {
-  /** Called when the index is damaged. The next opening builds it again from the segments. */
+  /** Called when the index is damaged, or names a deleted segment. The next opening mends it. */
   readonly onIndexDamaged: (reason: string) => void;
   /** The threads of the disk. Default: a share for this store alone. */
   readonly share?: PoolShare;
@@ -45,7 +45,8 @@ async function attempt(
     },
   });
   try {
-    const files = filesInShare(localSegmentFiles(directory), share);
+    const onLost = (reason: string): void => (open ? onIndexDamaged(reason) : undefined);
+    const files = filesInShare(localSegmentFiles(directory, onLost), share);
     const noteDamage = (reason: string): Promise<void> => kv.noteDamage(reason);
     const store = await openSegmentStore({ ...components, files, kv, onIndexDamaged: noteDamage }, options);
     open = true;

@@ -1,8 +1,9 @@
 import { constants, write, writeSync } from 'node:fs';
 import { type FileHandle, mkdir, open, readdir, readFile, rm } from 'node:fs/promises';
-import { dirname, join } from 'node:path';
+import { basename, dirname, join } from 'node:path';
 import { MIB } from '../../base/limits.ts';
 import { ALIGNMENT_BYTES, alignedBuffer } from '../os/aligned-buffer.ts';
+import { ExpectedFiles } from '../os/expected-files.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { ifGone } from '../os/system-errors.ts';
 import { isEnabled } from '../unstable/switches.ts';
@@ -21,10 +22,13 @@ const WEIGHT = 1 / 8;
 /** The files of a log in a folder, which is made with its first file. */
 export class LogFolder implements LogFiles {
   readonly location: string;
+  readonly expected: ExpectedFiles;
   #buffer: Uint8Array | undefined;
 
-  constructor(directory: string) {
+  /** `onLost`: another program has deleted a file that this log has written to. */
+  constructor(directory: string, onLost?: (reason: string) => void) {
     this.location = directory;
+    this.expected = new ExpectedFiles(directory, onLost);
   }
 
   async list(): Promise<readonly number[]> {
@@ -53,6 +57,7 @@ export class LogFolder implements LogFiles {
   async open(file: number): Promise<LogFile> {
     this.#buffer ??= alignedBuffer(WRITE_BYTES_MAX) ?? new Uint8Array(WRITE_BYTES_MAX);
     const path = this.#path(file);
+    this.expected.add(basename(path));
     const flags = constants.O_RDWR | constants.O_DSYNC;
     const direct = isEnabled('direct-io')
       ? await open(path, flags | constants.O_DIRECT).catch(() => undefined)
@@ -68,6 +73,7 @@ export class LogFolder implements LogFiles {
   }
 
   remove(file: number): Promise<void> {
+    this.expected.forget(basename(this.#path(file)));
     return rm(this.#path(file), { force: true });
   }
 

@@ -114,7 +114,7 @@ export class StoreKeeper {
     let damage: string | undefined;
     let store: BlockStore | undefined;
     store = await open((reason) => {
-      damage = `its index is damaged: ${reason}`;
+      damage = `its index is wrong: ${reason}`;
       if (store !== undefined && store === this.#store) this.#reopen(damage);
     });
     this.#store = store;
