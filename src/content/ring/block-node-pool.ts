@@ -68,7 +68,7 @@ export interface BlockNodePoolOptions {
    * The node does not answer, or no connection to it could be opened. With this option, a broken
    * connection is opened again at once. The attempt tells whether the node lives.
    */
-  readonly onDown?: (nodeId: string) => void;
+  readonly onDown?: (nodeId: string, address: string) => void;
   /** A connection to the node was opened. */
   readonly onUp?: (nodeId: string) => void;
 }
@@ -433,7 +433,7 @@ export class BlockNodePool {
 
   #lost(node: Node): void {
     node.retryAtMs = this.#c.timers.nowMs() + node.backoff.nextMs();
-    if (node.nodeId !== undefined && !this.#closed) this.#options.onDown?.(node.nodeId);
+    if (node.nodeId !== undefined && !this.#closed) this.#options.onDown?.(node.nodeId, node.address);
   }
 
   /** The connection is no longer in the map if this side has closed it. */

@@ -131,7 +131,7 @@ export class BlockServer {
         name: nodeId,
         clusterId,
         origin: () => registry.originAt(address),
-        onDown: (other) => ring.nodeDown(other),
+        onDown: (other, at) => ring.nodeDown(other, at),
         onUp: (other) => ring.nodeUp(other),
       },
     );

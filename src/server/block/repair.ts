@@ -79,6 +79,8 @@ export class Repair {
   #doubtsSettled = 0;
   /** The walk that is under way has met missing copies, so it may meet more. */
   #walkRepairs = false;
+  /** The walk has met a block with fewer owners than a whole ring has. */
+  #walkLacksOwners = false;
   /** When the leader first answered a report of this node. */
   #registeredMs: number | undefined;
 
@@ -282,6 +284,7 @@ export class Repair {
     this.#urgent = false;
     let failedBlocks = 0;
     let deferredBlocks = 0;
+    this.#walkLacksOwners = false;
     const repairedBefore = this.#copies.repaired;
     const stats = await local.store.stats();
     this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
@@ -306,7 +309,11 @@ export class Repair {
       await this.#pause();
     }
     this.#progress.end();
-    this.#doubtsSettled = Math.max(this.#doubtsSettled, doubts);
+    if (this.#walkLacksOwners) {
+      // The ring lacks a living node, so this walk has not asked it.
+      const pauseMs = pauseAfterWalkMs(timers.nowMs() - startMs, REPAIR_RETRY_MS);
+      this.#walkDueMs = Math.min(this.#walkDueMs, timers.nowMs() + pauseMs);
+    } else this.#doubtsSettled = Math.max(this.#doubtsSettled, doubts);
     this.#deferred = deferredBlocks;
     if (deferredBlocks === 0) this.#absences.replaced(startMs);
     else this.#walkDueMs = Math.min(this.#walkDueMs, this.#absences.expectedUntilMs ?? 0);
@@ -385,6 +392,7 @@ export class Repair {
     lastCopiesOnly: boolean,
   ): Promise<Outcome> {
     const { nodeId } = this.#options;
+    this.#walkLacksOwners ||= owners.length < this.#ownersExpected;
     // The first owner that has the block sends it. If none has it, each node with a copy does.
     const has = (member: Member): boolean =>
       member.nodeId === nodeId || presence.get(member.nodeId)?.get(id) === true;

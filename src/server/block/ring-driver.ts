@@ -157,8 +157,11 @@ export class RingDriver {
     this.#timer?.cancel();
   }
 
-  nodeDown(nodeId: string): void {
+  /** The former address of a node that has moved is still tried, and never answers. */
+  nodeDown(nodeId: string, address: string): void {
     if (!this.#running) return;
+    const members = this.#core.knownMembers().filter((member) => member.nodeId === nodeId);
+    if (members.length > 0 && members.every((member) => member.address !== address)) return;
     this.#core.nodeDown(nodeId);
     void this.#flush();
   }

@@ -46,6 +46,7 @@ export class BlockCluster {
   readonly #options: BlockClusterOptions;
   readonly #connections = new Map<string, RpcConnection<BlockRequest, BlockReply>>();
   readonly #seeds = new Set<string>();
+  readonly #ports = new Map<string, number>();
   #starts = 0;
 
   constructor(options: BlockClusterOptions = {}) {
@@ -62,9 +63,9 @@ export class BlockCluster {
 
   /** Starts nodes. Every node started so far is a seed of all others. */
   start(...names: string[]): void {
-    for (const name of names) this.#seeds.add(`${name}:1`);
+    for (const name of names) this.#seeds.add(this.#addressOf(name));
     for (const name of names) {
-      const address = `${name}:1`;
+      const address = this.#addressOf(name);
       const known = this.nodes.get(name);
       const store = known?.store ?? new MemoryBlockStore(name);
       const logger = known?.logger ?? new RecordingLogger();
@@ -102,6 +103,15 @@ export class BlockCluster {
       this.network.listen(address, server.acceptor);
       server.start();
     }
+  }
+
+  /** The next start of a stopped node uses another address. The former one stays a seed. */
+  move(name: string): void {
+    this.#ports.set(name, (this.#ports.get(name) ?? 1) + 1);
+  }
+
+  #addressOf(name: string): string {
+    return `${name}:${this.#ports.get(name) ?? 1}`;
   }
 
   /**
