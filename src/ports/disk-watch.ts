@@ -4,7 +4,7 @@ import type { DiskHealth } from '../gen/ringfs/v1/health.ts';
 export interface DiskWatch {
   /**
    * One entry for each use that the server has. Touches no disk, so it answers while one hangs.
-   * `waitingMs` is as of the call. Times are whole milliseconds, and leave out stalls of the process.
+   * `waitingMs` is as of the call. Times are whole milliseconds without stalls of the process.
    */
   disks(): DiskHealth[];
 }

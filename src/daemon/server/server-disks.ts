@@ -82,7 +82,9 @@ export class ServerDisks implements DiskWatch {
   /** Undefined unless a disk has failed or hangs. */
   get problem(): string | undefined {
     const problem = [...this.#watched.values()].find((disk) => disk.problem !== undefined)?.problem;
-    return problem && `${problem}: check the disk; this server uses it again as soon as it works`;
+    const advice =
+      'this server uses it again as soon as it works, and a new disk after a restart with --rejoin';
+    return problem && `${problem}: check the disk; ${advice}`;
   }
 
   stopWaiting(): void {

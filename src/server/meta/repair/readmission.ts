@@ -98,7 +98,7 @@ function adviceOf(answers: readonly Answer[]): string {
   ];
   const voters = new Set(replies.flatMap((reply) => reply.voters.map(({ id }) => id)));
   if (2 * sound.filter((id) => voters.has(id)).length > voters.size) {
-    return 'it waits until the other servers elect a leader';
+    return 'it waits until the other servers elect a leader: if that lasts, check the network between them';
   }
   const mayReturn = answers.includes('silent') || replies.some(({ result }) => result === undefined);
   const start = mayReturn ? 'start the other servers; if they are lost for good, ' : '';

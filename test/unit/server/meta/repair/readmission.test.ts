@@ -44,8 +44,11 @@ describe('the advice of a server that is not readmitted', () => {
   it('names no recovery while there is or may be a leader', async () => {
     const known: Result = { $case: 'notLeader', value: { id: 's2', address: 's2:1' } };
     assert.equal(await adviceAfter(undefined, known), 'it waits until it reaches the leader s2 at s2:1');
-    assert.equal(await adviceAfter(NO_LEADER, NO_LEADER), 'it waits until the other servers elect a leader');
-    assert.match(await adviceAfter(NO_LEADER, NO_LEADER, NO_LEADER, DAMAGED), /elect a leader$/);
+    assert.match(
+      await adviceAfter(NO_LEADER, NO_LEADER),
+      /^it waits until the other servers elect a leader: /,
+    );
+    assert.match(await adviceAfter(NO_LEADER, NO_LEADER, NO_LEADER, DAMAGED), /network between them$/);
     assert.match(await adviceAfter('older', known), /upgrade the other servers$/);
     assert.match(
       await adviceAfter({ $case: 'retry', value: 'busy' }, 'older'),
