@@ -21,6 +21,7 @@ describe('the codec of messages that carry blocks', () => {
       const data = new Uint8Array(size).fill(id & 0xff);
       const request: BlockRequest = {
         id,
+        cancel: undefined,
         body: {
           $case: 'put',
           value: {
