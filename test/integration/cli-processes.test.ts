@@ -198,12 +198,10 @@ describe('ringfs processes', () => {
 
   it('up names the server that could not start, with the reason', async () => {
     const base = String(await freePorts(1));
-    const broken = path.join(dir, 's1');
-    mkdirSync(broken);
-    writeFileSync(path.join(broken, 'ringfs.json'), 'no JSON');
+    mkdirSync(path.join(dir, 's1', 'block'), { recursive: true });
     const up = ringfs('up', '--nodes', '1', '--data', dir, '--base-port', base);
     assert.equal(up.status, 1);
-    assert.match(up.stderr, /^ringfs: server s1: .*ringfs\.json is damaged/m);
+    assert.match(up.stderr, /^ringfs: server s1: .*ringfs\.json is missing/m);
     assert.ok(!existsSync(path.join(dir, 'run.json')));
   });
 
