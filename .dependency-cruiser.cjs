@@ -84,7 +84,13 @@ module.exports = {
       'files-know-no-wire',
       'The VFS, and all above it, reach the cluster through ports.',
       { path: '^src/(protocols|sync|client/(files|vfs))/' },
-      { path: '^src/(client/(?!files|vfs|intents)|content/ring)' },
+      { path: '^src/(client/(?!files|vfs|state)|content/ring)' },
+    ),
+    forbid(
+      'state-owns-the-records',
+      'What survives a worker is declared through src/client/state. Its types are in kinds.ts.',
+      { path: '^(src|mount)/', pathNot: '^src/(client/state|gen)/' },
+      { path: '^src/(gen/ringfs/v1/(kernel_)?intents|client/state/(record-store|segment|segment-pool))\\.ts$' },
     ),
     forbid(
       'protocols-are-separate',

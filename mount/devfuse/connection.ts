@@ -1,6 +1,4 @@
-import type { IntentLog } from '../../src/client/intents/intent-log.ts';
-import { IntentKind } from '../../src/gen/ringfs/v1/intents.ts';
-import { ConnectionIntent } from '../../src/gen/ringfs/v1/kernel_intents.ts';
+import type { IntentLog } from '../../src/client/state/intent-log.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
@@ -106,7 +104,7 @@ export class Connection {
   async initialized(): Promise<void> {
     const negotiated = await this.#dispatcher.initialized;
     if (this.takeoverLimit !== undefined) return;
-    this.#shared?.intents.slot(IntentKind.CONNECTION, ConnectionIntent).set(negotiated);
+    this.#shared?.intents.slot('CONNECTION').set(negotiated);
   }
 
   /** Answers requests until the kernel ends the connection. See Channel.run. */
@@ -140,7 +138,7 @@ export class Connection {
   }
 
   #resume({ intents, inbox }: SharedParts): void {
-    const negotiated = intents.slot(IntentKind.CONNECTION, ConnectionIntent).inherited;
+    const negotiated = intents.slot('CONNECTION').inherited;
     if (negotiated === undefined) throw new TakeoverError('the last worker has recorded no connection');
     this.#awaitsProbe = false;
     this.#unanswered = inbox.inherit((unique) => isOpenRequest(this.#device, unique));

@@ -1,7 +1,6 @@
-import type { IntentLog } from '../../src/client/intents/intent-log.ts';
-import { KeyedRecords } from '../../src/client/intents/keyed-records.ts';
-import { IntentKind } from '../../src/gen/ringfs/v1/intents.ts';
-import { DirectHandleIntent } from '../../src/gen/ringfs/v1/kernel_intents.ts';
+import type { IntentLog } from '../../src/client/state/intent-log.ts';
+import { KeyedRecords } from '../../src/client/state/keyed-records.ts';
+import type { DirectHandleIntent } from '../../src/client/state/kinds.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
@@ -78,10 +77,7 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
     pages: new AppendedPages({ channel, timers }),
     inodes,
     notices,
-    directHandles: new KeyedRecords(
-      intents?.table(IntentKind.DIRECT_HANDLE, DirectHandleIntent),
-      ({ handle }) => handle,
-    ),
+    directHandles: new KeyedRecords(intents?.table('DIRECT_HANDLE'), ({ handle }) => handle),
     inherited,
   };
 }

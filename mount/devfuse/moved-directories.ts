@@ -1,10 +1,9 @@
 import type { Ino } from '../../src/base/ids.ts';
 import { LruMap } from '../../src/base/lru-map.ts';
 import { SetMap } from '../../src/base/set-map.ts';
-import type { IntentLog } from '../../src/client/intents/intent-log.ts';
-import { KeyedRecords } from '../../src/client/intents/keyed-records.ts';
-import { IntentKind } from '../../src/gen/ringfs/v1/intents.ts';
-import { AliasIntent } from '../../src/gen/ringfs/v1/kernel_intents.ts';
+import type { IntentLog } from '../../src/client/state/intent-log.ts';
+import { KeyedRecords } from '../../src/client/state/keyed-records.ts';
+import type { AliasIntent } from '../../src/client/state/kinds.ts';
 
 /** Directories whose place in the kernel is remembered. */
 const PLACES_MAX = 131_072;
@@ -52,7 +51,7 @@ export class MovedDirectories {
   /** `onAlias` must drop what the kernel keeps of the directory. */
   constructor(onAlias: (ino: Ino) => void, intents?: IntentLog) {
     this.#onAlias = onAlias;
-    this.#aliases = new KeyedRecords(intents?.table(IntentKind.ALIAS, AliasIntent), ({ node }) => node);
+    this.#aliases = new KeyedRecords(intents?.table('ALIAS'), ({ node }) => node);
     for (const { node, ino, parent } of this.#aliases.values().sort((a, b) => a.node - b.node)) {
       this.#aliasesOf.add(ino, node);
       this.#parents.set(ino, null);

@@ -4,9 +4,9 @@ import { BlockClient } from '../client/blocks/block-client.ts';
 import { type PathStep, stepsTo } from '../client/files/subdirectory.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../client/meta/options.ts';
+import type { ClientIntent } from '../client/state/kinds.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
 import { ContentCipher } from '../content/content-cipher.ts';
-import { ClientIntent, IntentKind } from '../gen/ringfs/v1/intents.ts';
 import type { ClientCounts } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts';
@@ -172,7 +172,7 @@ export class TreeClient {
       { connector: contact.connector, timers, random: systemRandom, logger, onSession, intents },
       { addresses, clientName, operationTimeoutMs: timeoutMs, followers, worksAhead, without, staleMsMax },
     );
-    const recorded = intents?.slot(IntentKind.CLIENT, ClientIntent);
+    const recorded = intents?.slot('CLIENT');
     let cluster: ClientIntent;
     let cipher: ContentCipher | undefined;
     try {

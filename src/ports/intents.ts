@@ -1,4 +1,4 @@
-/** What the layers of a mount tell each other about its intent log (`src/client/intents`). */
+/** What the layers of a mount tell each other about its intent log (`src/client/state`). */
 import type { CommitOk } from '../gen/ringfs/v1/namespace.ts';
 
 export interface IntentRecord {

@@ -6,7 +6,6 @@ import { Inbox } from '../../mount/devfuse/takeover/inbox.ts';
 import { bootId, keptMounts, memoryFolder, writeKept } from '../../mount/keeper/kept-mount.ts';
 import { F_WRLCK } from '../../src/base/posix.ts';
 import { readNote } from '../../src/daemon/mount/cluster-note.ts';
-import { HandleIntent, IntentKind, LockOwnerIntent, WriteIntent } from '../../src/gen/ringfs/v1/intents.ts';
 import { ownPidSpace } from '../../src/io/os/process-state.ts';
 import { connect } from '../../src/library/index.ts';
 import { Volumes } from '../../src/volumes/volumes.ts';
@@ -45,12 +44,12 @@ describe('a killed mount of 1140d1bb, and its server', () => {
       shared.regions.set(path.parse(file).name, new Uint8Array(readFileSync(path.join(folder, file))));
     }
     const memory = new WorkerMemory(new VirtualTimers(), shared);
-    const writes = memory.intents.table(IntentKind.WRITE, WriteIntent);
+    const writes = memory.intents.table('WRITE');
     const append = writes.inherited().at(-1)!;
     assert.equal(Buffer.from(writes.payloadOf(append.record)).toString(), ' unflushed');
-    const handles = memory.intents.table(IntentKind.HANDLE, HandleIntent).inherited();
+    const handles = memory.intents.table('HANDLE').inherited();
     const { handle } = handles.find(({ value }) => value.ino === append.value.ino)!.value;
-    const [owner] = memory.intents.table(IntentKind.LOCK_OWNER, LockOwnerIntent).inherited();
+    const [owner] = memory.intents.table('LOCK_OWNER').inherited();
     assert.deepEqual(
       [owner!.value.handles, owner!.value.held.map(({ type }) => type)],
       [[handle], [F_WRLCK]],

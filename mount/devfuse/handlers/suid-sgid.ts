@@ -1,6 +1,6 @@
 import { FsError } from '../../../src/base/errno.ts';
 import { isRegular, withoutSuidSgid } from '../../../src/base/posix.ts';
-import { withoutCall } from '../../../src/client/intents/calls.ts';
+import { withoutCall } from '../../../src/client/state/calls.ts';
 import type { FileHandle } from '../../../src/ports/file-system.ts';
 import type { HandlerContext, Request } from './handler.ts';
 

@@ -1,8 +1,7 @@
 import { versionRefusal } from '../../../src/base/format-version.ts';
-import type { IntentLog } from '../../../src/client/intents/intent-log.ts';
-import type { IntentSlot } from '../../../src/client/intents/table.ts';
-import { IntentKind } from '../../../src/gen/ringfs/v1/intents.ts';
-import { InboxIntent } from '../../../src/gen/ringfs/v1/kernel_intents.ts';
+import type { IntentLog } from '../../../src/client/state/intent-log.ts';
+import type { InboxIntent } from '../../../src/client/state/kinds.ts';
+import type { IntentSlot } from '../../../src/client/state/table.ts';
 import type { TimerHandle, Timers } from '../../../src/ports/clock.ts';
 import { type SharedMemory, TakeoverError } from '../../../src/ports/shared-memory.ts';
 import { MAX_BACKGROUND } from '../limits.ts';
@@ -38,7 +37,7 @@ export class InboxBuffers {
   /** Inherited buffers keep their size and content. Throws TakeoverError. */
   constructor(components: InboxComponents, bufferBytes: number) {
     this.#c = components;
-    this.#slot = components.intents.slot(IntentKind.INBOX, InboxIntent);
+    this.#slot = components.intents.slot('INBOX');
     this.#bufferBytes = this.#slot.inherited?.bufferBytes ?? bufferBytes;
     if (components.intents.isInherited) this.#open(this.#slot.inherited);
     while (this.#numbers.size < INBOX_BUFFERS_MIN) {

@@ -1,6 +1,5 @@
-import type { IntentTable } from '../../../src/client/intents/table.ts';
-import { IntentKind } from '../../../src/gen/ringfs/v1/intents.ts';
-import { RequestIntent } from '../../../src/gen/ringfs/v1/kernel_intents.ts';
+import type { RequestIntent } from '../../../src/client/state/kinds.ts';
+import type { IntentTable } from '../../../src/client/state/table.ts';
 import type { Call, IntentRecord } from '../../../src/ports/intents.ts';
 import { TakeoverError } from '../../../src/ports/shared-memory.ts';
 import type { ReadRequest, RequestBuffers } from '../buffer-pool.ts';
@@ -44,7 +43,7 @@ export class Inbox implements RequestBuffers {
   constructor(components: InboxComponents, requestBytesMax: number) {
     this.#c = components;
     this.#buffers = new InboxBuffers(components, requestBytesMax);
-    this.#table = components.intents.table(IntentKind.REQUEST, RequestIntent);
+    this.#table = components.intents.table('REQUEST');
   }
 
   /**

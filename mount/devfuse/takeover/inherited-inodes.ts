@@ -1,9 +1,8 @@
 import type { Ino } from '../../../src/base/ids.ts';
 import { O_ACCMODE, O_RDONLY } from '../../../src/base/posix.ts';
-import type { IntentLog } from '../../../src/client/intents/intent-log.ts';
-import { KeyedRecords } from '../../../src/client/intents/keyed-records.ts';
-import { HandleIntent, IntentKind } from '../../../src/gen/ringfs/v1/intents.ts';
-import { PinnedIntent } from '../../../src/gen/ringfs/v1/kernel_intents.ts';
+import type { IntentLog } from '../../../src/client/state/intent-log.ts';
+import { KeyedRecords } from '../../../src/client/state/keyed-records.ts';
+import type { PinnedIntent } from '../../../src/client/state/kinds.ts';
 import type { FileHandle } from '../../../src/ports/file-system.ts';
 import type { SharedMemory } from '../../../src/ports/shared-memory.ts';
 import { InodeFilter } from './inode-filter.ts';
@@ -34,8 +33,8 @@ export class InheritedInodes {
   constructor({ shared, intents }: { readonly shared: SharedMemory; readonly intents: IntentLog }) {
     this.#shared = intents.isInherited ? InodeFilter.open(shared) : InodeFilter.create(shared);
     this.#inherited = intents.isInherited ? this.#shared.copy() : undefined;
-    this.#pinned = new KeyedRecords(intents.table(IntentKind.PINNED, PinnedIntent), ({ ino }) => ino);
-    const handles = intents.table(IntentKind.HANDLE, HandleIntent).inherited();
+    this.#pinned = new KeyedRecords(intents.table('PINNED'), ({ ino }) => ino);
+    const handles = intents.table('HANDLE').inherited();
     this.files = handles.flatMap(({ value: { ino, handle, flags } }) =>
       flags === undefined ? [] : { ino: ino as Ino, handle, isWritable: (flags & O_ACCMODE) !== O_RDONLY },
     );

@@ -3,7 +3,7 @@ import type { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';
-import type { IntentLog } from '../intents/intent-log.ts';
+import type { IntentLog } from '../state/intent-log.ts';
 import type { MetaCacheOptions } from './cache/meta-cache.ts';
 import type { SessionTicket } from './connection/session.ts';
 import type { Mechanism } from './mechanisms.ts';

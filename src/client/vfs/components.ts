@@ -2,7 +2,7 @@ import type { BlockService } from '../../ports/block-service.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
-import type { IntentLog } from '../intents/intent-log.ts';
+import type { IntentLog } from '../state/intent-log.ts';
 
 export interface VfsComponents {
   readonly meta: MetaService;

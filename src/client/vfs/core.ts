@@ -4,7 +4,7 @@ import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../../ports/meta-service.ts';
-import type { IntentLog } from '../intents/intent-log.ts';
+import type { IntentLog } from '../state/intent-log.ts';
 import { BlocksAhead } from './blocks-ahead.ts';
 import type { VfsComponents } from './components.ts';
 import { PositionTable } from './directory-positions.ts';

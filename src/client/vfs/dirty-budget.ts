@@ -1,5 +1,5 @@
 import type { WriteMemory } from '../../content/write-memory.ts';
-import type { IntentLog } from '../intents/intent-log.ts';
+import type { IntentLog } from '../state/intent-log.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_MOUNT_RUNS_MAX } from './limits.ts';
 

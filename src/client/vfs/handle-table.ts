@@ -1,11 +1,11 @@
 import { count } from '../../base/counts.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import type { HandleIntent } from '../../gen/ringfs/v1/intents.ts';
 import type { FileHandle } from '../../ports/file-system.ts';
 import type { Call } from '../../ports/intents.ts';
-import type { IntentLog } from '../intents/intent-log.ts';
-import type { Inherited } from '../intents/table.ts';
+import type { IntentLog } from '../state/intent-log.ts';
+import type { HandleIntent } from '../state/kinds.ts';
+import type { Inherited } from '../state/table.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_HANDLES_MAX } from './limits.ts';
 import type { OpenDirectory, OpenFile } from './open-file.ts';

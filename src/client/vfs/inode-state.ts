@@ -6,12 +6,12 @@ import { withoutSuidSgid } from '../../base/posix.ts';
 import { DirtyBuffer } from '../../content/dirty-buffer.ts';
 import type { Piece } from '../../content/extents.ts';
 import type { WriteMemory } from '../../content/write-memory.ts';
-import type { WriteIntent } from '../../gen/ringfs/v1/intents.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
-import type { IntentLog } from '../intents/intent-log.ts';
-import type { Inherited } from '../intents/table.ts';
+import type { IntentLog } from '../state/intent-log.ts';
+import type { WriteIntent } from '../state/kinds.ts';
+import type { Inherited } from '../state/table.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
   VFS_RUNS_PER_SLICE_MAX,

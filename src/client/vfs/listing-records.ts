@@ -1,10 +1,9 @@
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import { IntentKind } from '../../gen/ringfs/v1/intents.ts';
-import { CookiesIntent, ListingIntent } from '../../gen/ringfs/v1/kernel_intents.ts';
 import type { FileHandle } from '../../ports/file-system.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
-import type { IntentLog } from '../intents/intent-log.ts';
-import type { IntentSlot, IntentTable } from '../intents/table.ts';
+import type { IntentLog } from '../state/intent-log.ts';
+import type { CookiesIntent, ListingIntent } from '../state/kinds.ts';
+import type { IntentSlot, IntentTable } from '../state/table.ts';
 
 /** Recorded replies of a handle. readdir(3) needs only the last one, seekdir(3) also the others. */
 export const RECORDED_REPLIES_MAX = 8;
@@ -35,8 +34,8 @@ export class ListingRecords {
 
   constructor(intents: IntentLog) {
     this.#intents = intents;
-    this.#table = intents.table(IntentKind.LISTING, ListingIntent);
-    this.#cookies = intents.slot(IntentKind.COOKIES, CookiesIntent);
+    this.#table = intents.table('LISTING');
+    this.#cookies = intents.slot('COOKIES');
     const end = this.#cookies.inherited?.end;
     this.firstCookie = end !== undefined && end <= FIRST_COOKIE_MAX ? end : undefined;
     for (const { record, value } of this.#table.inherited()) {

@@ -1,10 +1,10 @@
 import { ERRNO, type FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
-import { IntentKind, LossesIntent } from '../../gen/ringfs/v1/intents.ts';
-import { inheritedError } from '../intents/inherited-error.ts';
-import type { IntentLog } from '../intents/intent-log.ts';
-import type { IntentSlot } from '../intents/table.ts';
+import { inheritedError } from '../state/inherited-error.ts';
+import type { IntentLog } from '../state/intent-log.ts';
+import type { LossesIntent } from '../state/kinds.ts';
+import type { IntentSlot } from '../state/table.ts';
 import { VFS_LOSSES_MAX } from './limits.ts';
 
 /** How often a mount has lost something that it had accepted. */
@@ -26,7 +26,7 @@ export class Losses {
   #isReporting = false;
 
   constructor(intents: IntentLog | undefined) {
-    this.#slot = intents?.slot(IntentKind.LOSSES, LossesIntent);
+    this.#slot = intents?.slot('LOSSES');
     const { inos = [], changes = 0, files = 0, reported = 0 } = this.#slot?.inherited ?? {};
     this.counts = { changes, files };
     this.#reported = reported;

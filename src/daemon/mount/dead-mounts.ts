@@ -15,8 +15,8 @@ import {
 } from '../../../mount/keeper/kept-mount.ts';
 import { isRingfs, resolveMount } from '../../../mount/mount-point.ts';
 import { keptMount } from '../../../mount/serving-process.ts';
-import { DamagedLog } from '../../client/intents/head.ts';
-import { IntentLog } from '../../client/intents/intent-log.ts';
+import { DamagedLog } from '../../client/state/head.ts';
+import { IntentLog } from '../../client/state/intent-log.ts';
 import { MappedFolder } from '../../io/os/mapped-folder.ts';
 import { ownPidSpace } from '../../io/os/process-state.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';

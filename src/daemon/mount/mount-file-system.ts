@@ -1,7 +1,7 @@
 import { callerGroups } from '../../../mount/caller-groups.ts';
 import type { MountFlags } from '../../../mount/front-end.ts';
 import { honoursPrivileges } from '../../../mount/mount-point.ts';
-import type { IntentLog } from '../../client/intents/intent-log.ts';
+import type { IntentLog } from '../../client/state/intent-log.ts';
 import { PastFiles } from '../../client/vfs/past/past-files.ts';
 import { SLOTS } from '../../client/vfs/past/past-numbers.ts';
 import { withPast } from '../../client/vfs/past/with-past.ts';

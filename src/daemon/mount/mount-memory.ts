@@ -1,8 +1,8 @@
 /** The memory that the workers of one mount hand to each other. */
 import fs from 'node:fs';
-import { DamagedLog, LogHead } from '../../client/intents/head.ts';
-import { IntentLog } from '../../client/intents/intent-log.ts';
 import { abandonedChanges } from '../../client/meta/takeover/abandoned-changes.ts';
+import { DamagedLog, LogHead } from '../../client/state/head.ts';
+import { IntentLog } from '../../client/state/intent-log.ts';
 import { MappedFolder } from '../../io/os/mapped-folder.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { unsentFolder, writeUnsent } from '../../io/os/unsent-folder.ts';

@@ -5,7 +5,7 @@ import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { O_APPEND, O_RDONLY, O_WRONLY, S_IFDIR, S_IFREG } from '../../../src/base/posix.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
 import { KernelCache } from '../../../src/client/vfs/kernel-cache.ts';
-import { HandleIntent, IntentKind } from '../../../src/gen/ringfs/v1/intents.ts';
+import { HandleIntent } from '../../../src/gen/ringfs/v1/intents.ts';
 import { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { FileSystem, InvalidationListener } from '../../../src/ports/file-system.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
@@ -196,7 +196,7 @@ export class AttributesSimulation {
       setattr: () => this.#fetch(),
       open: async ({ caller: { pid: handle } }, ino, flags) => {
         const record = { ...HandleIntent.decode(new Uint8Array()), handle, ino, flags };
-        this.#memory?.intents.table(IntentKind.HANDLE, HandleIntent).add(record);
+        this.#memory?.intents.table('HANDLE').add(record);
         return { handle, keepCache: true, directIo: false, lockable: true };
       },
       read: async (_ctx, _ino, _handle, _offset, length) => [

@@ -1,9 +1,9 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
+import type { Kind } from '../../../src/client/state/kinds.ts';
 import { wholeFileRequests } from '../../../src/core/namespace/locks/releases.ts';
 import { IntentKind } from '../../../src/gen/ringfs/v1/intents.ts';
-import { Time } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { MountOptions, SceneMount } from '../../support/meta/mount-scene.ts';
 import { SurvivingMount } from '../../support/mount/surviving-mount.ts';
 import { bytes, ROOT, text } from '../../support/mount/vfs-fixture.ts';
@@ -145,11 +145,8 @@ class TakeoverRun extends ProgramsRun {
 async function checkIdle(mount: SurvivingMount): Promise<void> {
   for (let tries = 1; ; tries++) {
     const log = mount.readLog();
-    const left = Object.entries(IntentKind).filter(
-      ([name, kind]) =>
-        !LASTING.includes(name) &&
-        log.table(kind, { encode: Time.encode, decode: () => ({ sec: 0, nsec: 0 }) }).inherited().length > 0,
-    );
+    const kinds = Object.keys(IntentKind).slice(1) as Kind[];
+    const left = kinds.filter((kind) => !LASTING.includes(kind) && log.table(kind).inherited().length > 0);
     if (left.length === 0) return;
     if (tries === 5) throw new Violation('leak', `an idle mount has records: ${left.join(' ')}`);
     await mount.pause(1_000);

@@ -1,11 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
-import { IntentLog } from '../../../src/client/intents/intent-log.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { BatchRecords } from '../../../src/client/meta/takeover/batch-records.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
+import { IntentLog } from '../../../src/client/state/intent-log.ts';
+import type { Kind, NumberedBatch } from '../../../src/client/state/kinds.ts';
 import { HandleRecords } from '../../../src/client/vfs/takeover/handle-records.ts';
-import { IntentKind, type NumberedBatch } from '../../../src/gen/ringfs/v1/intents.ts';
 import type { BlockService } from '../../../src/ports/block-service.ts';
 import { STORIES, Stage, type Story } from './stories.ts';
 
@@ -37,7 +37,7 @@ async function killEverywhere(story: Story, events: number): Promise<void> {
 }
 
 /** A successor finds no record of the kind. */
-const forgets = (kind: IntentKind) => (t: TestContext) => {
+const forgets = (kind: Kind) => (t: TestContext) => {
   const { table } = IntentLog.prototype;
   t.mock.method(IntentLog.prototype, 'table', function (this: IntentLog, ...args: Parameters<typeof table>) {
     const found = table.apply(this, args);
@@ -67,9 +67,9 @@ const MISTAKES: [string, keyof typeof STORIES, (t: TestContext) => unknown][] = 
       );
     },
   ],
-  ['an effect lacks the number of its request', 'saves and appends', forgets(IntentKind.RESULT)],
-  ['sequence numbers begin at 1 again', 'saves and appends', forgets(IntentKind.WINDOW)],
-  ['a commit in flight is forgotten', 'saves and appends', forgets(IntentKind.COMMIT)],
+  ['an effect lacks the number of its request', 'saves and appends', forgets('RESULT')],
+  ['sequence numbers begin at 1 again', 'saves and appends', forgets('WINDOW')],
+  ['a commit in flight is forgotten', 'saves and appends', forgets('COMMIT')],
   [
     'a write is freed before its batch is applied',
     'saves and appends',
@@ -94,8 +94,8 @@ const MISTAKES: [string, keyof typeof STORIES, (t: TestContext) => unknown][] = 
       });
     },
   ],
-  ['a lock owner is forgotten', 'a wait for a lock', forgets(IntentKind.LOCK_OWNER)],
-  ['a lost lock is forgotten', 'a lost lock', forgets(IntentKind.LOST_TENURES)],
+  ['a lock owner is forgotten', 'a wait for a lock', forgets('LOCK_OWNER')],
+  ['a lost lock is forgotten', 'a lost lock', forgets('LOST_TENURES')],
   [
     'an error is forgotten',
     'a failed write-back',
@@ -112,8 +112,8 @@ const MISTAKES: [string, keyof typeof STORIES, (t: TestContext) => unknown][] = 
       });
     },
   ],
-  ['a renumbering is forgotten', 'a reintegration in a new session', forgets(IntentKind.SWAP)],
-  ['a reintegration starts over', 'a reintegration', forgets(IntentKind.REPLAY)],
+  ['a renumbering is forgotten', 'a reintegration in a new session', forgets('SWAP')],
+  ['a reintegration starts over', 'a reintegration', forgets('REPLAY')],
 ];
 
 describe('a kill after any record, send or reply', () => {

@@ -1,4 +1,4 @@
-import { IntentLog } from '../../../src/client/intents/intent-log.ts';
+import { IntentLog } from '../../../src/client/state/intent-log.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
 import { HeapMemory } from './heap-memory.ts';
 

@@ -1,9 +1,9 @@
 import type { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
-import type { BatchIntent, NumberedBatch } from '../../../gen/ringfs/v1/intents.ts';
 import type { Batch, CommitResult, Op, Precondition, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
 import type { CommitOutcome, LockGuard } from '../../../ports/meta-service.ts';
+import type { BatchIntent, NumberedBatch } from '../../state/kinds.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 

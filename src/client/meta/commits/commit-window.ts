@@ -2,8 +2,8 @@ import { assert } from '../../../base/assert.ts';
 import { FsError } from '../../../base/errno.ts';
 import { COMMAND_BYTES_MAX, SESSION_WINDOW_MAX } from '../../../base/limits.ts';
 import { encode } from '../../../core/encode.ts';
-import type { NumberedBatch, WindowIntent } from '../../../gen/ringfs/v1/intents.ts';
 import { Command, type Op, type Precondition, type Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { NumberedBatch, WindowIntent } from '../../state/kinds.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
 import type { BatchBody, CommitBody, Entry } from './commit-entry.ts';
 

@@ -1,6 +1,6 @@
-import { IntentKind, SwapIntent } from '../../../gen/ringfs/v1/intents.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { SwapIntent } from '../../state/kinds.ts';
+import type { IntentTable } from '../../state/table.ts';
 
 /** The fields of the messages of the metadata service that hold inode numbers. */
 const INO_FIELDS: ReadonlySet<string> = new Set([
@@ -45,7 +45,7 @@ export class Renumbering {
   readonly #records: IntentTable<SwapIntent> | undefined;
 
   constructor(intents?: IntentLog) {
-    this.#records = intents?.table(IntentKind.SWAP, SwapIntent);
+    this.#records = intents?.table('SWAP');
     for (const { value } of this.#records?.inherited() ?? []) this.#swap(value);
   }
 

@@ -1,8 +1,8 @@
 import type { Random } from '../../../base/random.ts';
 import { followed, relationOf } from '../../../core/namespace/identity.ts';
-import type { SessionIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../../gen/ringfs/v1/namespace.ts';
+import type { SessionIntent } from '../../state/kinds.ts';
 import type { Mechanism } from '../mechanisms.ts';
 
 const NONCE_BYTES = 16;

@@ -1,6 +1,6 @@
-import { type BatchIntent, IntentKind, ReplayIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { Unsent } from '../../../gen/ringfs/v1/unsent.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { BatchIntent } from '../../state/kinds.ts';
 import { Renumbering } from '../connection/renumbering.ts';
 import { BatchRecords } from './batch-records.ts';
 import { InheritedWrites } from './inherited-writes.ts';
@@ -32,7 +32,7 @@ export function abandonedChanges(log: IntentLog): { unsent: Unsent; wasBegun: bo
   const stamp = cluster === undefined || isOldEpoch ? undefined : { ...cluster, index: seenIndex };
   return {
     unsent: { ...changes, clusterId, cluster: stamp, rights, client },
-    wasBegun: log.table(IntentKind.REPLAY, ReplayIntent).inherited().length > 0,
+    wasBegun: log.table('REPLAY').inherited().length > 0,
   };
 }
 

@@ -1,17 +1,11 @@
 import { getOrInsert } from '../../../base/get-or-insert.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
-import {
-  BatchIntent,
-  ChangeIntent,
-  IntentKind,
-  type NumberedBatch,
-  type SliceWrites,
-} from '../../../gen/ringfs/v1/intents.ts';
 import type { Delegation, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { UnsentBase } from '../../../gen/ringfs/v1/unsent.ts';
 import type { CommitPurpose, IntentRecord, SliceRecords } from '../../../ports/intents.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { BatchIntent, ChangeIntent, NumberedBatch, SliceWrites } from '../../state/kinds.ts';
+import type { IntentTable } from '../../state/table.ts';
 import type { BatchRecorder, CommitEnding } from '../commits/commit-entry.ts';
 import { toMessage } from '../replay/unsent.ts';
 import type { PendingChange } from '../write-behind/log/change-batch.ts';
@@ -50,8 +44,8 @@ export class BatchRecords implements BatchRecorder {
   constructor(log: IntentLog, batch: number) {
     this.#log = log;
     this.#batch = batch;
-    this.#changeTable = log.table(IntentKind.CHANGE, ChangeIntent);
-    this.#stateTable = log.table(IntentKind.BATCH, BatchIntent);
+    this.#changeTable = log.table('CHANGE');
+    this.#stateTable = log.table('BATCH');
   }
 
   /** In their order. */
@@ -59,14 +53,14 @@ export class BatchRecords implements BatchRecorder {
     const batches = new Map<number, { records: BatchRecords; changes: ChangeIntent[] }>();
     const batchOf = ({ batch }: { batch: number }): { records: BatchRecords; changes: ChangeIntent[] } =>
       getOrInsert(batches, batch, () => ({ records: new BatchRecords(log, batch), changes: [] }));
-    for (const { record, value } of log.table(IntentKind.CHANGE, ChangeIntent).inherited()) {
+    for (const { record, value } of log.table('CHANGE').inherited()) {
       const { records, changes } = batchOf(value);
       const { index, reliesOn, slices } = value;
       changes[index] = value;
       records.#changes[index] = { record, reliesOn, slices };
       for (const slice of slices) records.#keep(writes.recordsOf(slice));
     }
-    for (const { record, value } of log.table(IntentKind.BATCH, BatchIntent).inherited()) {
+    for (const { record, value } of log.table('BATCH').inherited()) {
       const { records } = batchOf(value);
       records.#state = record;
       records.inherited = value.state;

@@ -1,8 +1,8 @@
-import { CommitIntent, IntentKind, type SliceWrites } from '../../../gen/ringfs/v1/intents.ts';
 import type { CommitOk } from '../../../gen/ringfs/v1/namespace.ts';
 import type { CommitPurpose, IntentRecord, SliceRecords } from '../../../ports/intents.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { Inherited, IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { CommitIntent, SliceWrites } from '../../state/kinds.ts';
+import type { Inherited, IntentTable } from '../../state/table.ts';
 import type { CommitEnding, CommitRecorder } from '../commits/commit-entry.ts';
 
 /** The commits that the cluster decides, from their sequence number until their outcome. */
@@ -12,7 +12,7 @@ export class CommitRecords {
 
   constructor(log: IntentLog) {
     this.#log = log;
-    this.#table = log.table(IntentKind.COMMIT, CommitIntent);
+    this.#table = log.table('COMMIT');
   }
 
   inherited(): Inherited<CommitIntent>[] {

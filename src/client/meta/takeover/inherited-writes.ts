@@ -5,11 +5,11 @@ import { BLOCK_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { DirtyBuffer } from '../../../content/dirty-buffer.ts';
 import { WriteMemory } from '../../../content/write-memory.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
-import { IntentKind, type SliceWrites, WriteIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SliceRecords } from '../../../ports/intents.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { Inherited, IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { SliceWrites, WriteIntent } from '../../state/kinds.ts';
+import type { Inherited, IntentTable } from '../../state/table.ts';
 
 /**
  * The written bytes that an earlier worker has left, for the commits and changes that name them.
@@ -19,7 +19,7 @@ export class InheritedWrites {
   readonly #byId: ReadonlyMap<number, Inherited<WriteIntent>>;
 
   constructor(log: IntentLog) {
-    this.#table = log.table(IntentKind.WRITE, WriteIntent);
+    this.#table = log.table('WRITE');
     this.#byId = new Map(this.#table.inherited().map((write) => [write.record.id, write]));
   }
 

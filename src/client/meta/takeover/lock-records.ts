@@ -1,10 +1,10 @@
 import type { Lock } from '../../../core/namespace/locks/ranges.ts';
 import { lockRequestOf, lockWanted } from '../../../core/namespace/ops/lock.ts';
-import { DelegatedLocksIntent, IntentKind } from '../../../gen/ringfs/v1/intents.ts';
 import type { Delegation, SetLock } from '../../../gen/ringfs/v1/namespace.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { DelegatedLocksIntent } from '../../state/kinds.ts';
+import type { IntentTable } from '../../state/table.ts';
 import type { LockedFile } from '../write-behind/locks/lock-reports.ts';
 import { isSecured, isUnreported, type LockReports } from '../write-behind/locks/lock-reports.ts';
 
@@ -17,7 +17,7 @@ export class DelegatedLockRecords {
   >();
 
   constructor(log: IntentLog) {
-    this.#table = log.table(IntentKind.DELEGATED_LOCKS, DelegatedLocksIntent);
+    this.#table = log.table('DELEGATED_LOCKS');
   }
 
   save(file: LockedFile, reliesOn: Delegation | undefined): void {

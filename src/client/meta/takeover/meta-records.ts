@@ -1,13 +1,7 @@
-import {
-  ClientIntent,
-  IntentKind,
-  SessionIntent,
-  StrandedIntent,
-  WindowIntent,
-} from '../../../gen/ringfs/v1/intents.ts';
 import { TakeoverError } from '../../../ports/shared-memory.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { IntentSlot } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { ClientIntent, SessionIntent, StrandedIntent, WindowIntent } from '../../state/kinds.ts';
+import type { IntentSlot } from '../../state/table.ts';
 import { CommitRecords } from './commit-records.ts';
 import { Transcript } from './transcript.ts';
 
@@ -24,10 +18,10 @@ export class MetaRecords {
 
   constructor(log: IntentLog) {
     this.log = log;
-    this.client = log.slot(IntentKind.CLIENT, ClientIntent).inherited;
-    this.session = log.slot(IntentKind.SESSION, SessionIntent);
-    this.window = log.slot(IntentKind.WINDOW, WindowIntent);
-    this.stranded = log.slot(IntentKind.STRANDED, StrandedIntent);
+    this.client = log.slot('CLIENT').inherited;
+    this.session = log.slot('SESSION');
+    this.window = log.slot('WINDOW');
+    this.stranded = log.slot('STRANDED');
     this.commits = new CommitRecords(log);
     this.transcript = new Transcript(log, this.commits);
   }

@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import { getOrInsert } from '../../../base/get-or-insert.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
 import type { ChangeBatch } from '../write-behind/log/change-batch.ts';
 import { BatchRecords } from './batch-records.ts';
 

@@ -1,11 +1,11 @@
 import { ERRNO, errnoName, FsError } from '../../../base/errno.ts';
-import { IntentKind, ReplayIntent, type ReplayStart } from '../../../gen/ringfs/v1/intents.ts';
 import type { MetaReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { CommitResult, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { ReplayIntent, ReplayStart } from '../../state/kinds.ts';
+import type { IntentTable } from '../../state/table.ts';
 import type { CommitEnding, CommitRecorder } from '../commits/commit-entry.ts';
 import { SessionEnded } from '../commits/commit-entry.ts';
 import type { MetaQuestion } from '../connection/meta-requests.ts';
@@ -39,7 +39,7 @@ export class Transcript {
   constructor(log: IntentLog, commits: CommitRecords) {
     this.#log = log;
     this.#commits = commits;
-    this.#table = log.table(IntentKind.REPLAY, ReplayIntent);
+    this.#table = log.table('REPLAY');
     const inherited = this.#table.inherited();
     this.#records = inherited.map(({ record }) => record);
     this.#ahead = inherited.map(({ value }) => value);

@@ -5,10 +5,10 @@ import { LOCKED_INODES_PER_BUCKET_MAX } from '../../../core/namespace/limits.ts'
 import type { Lock } from '../../../core/namespace/locks/ranges.ts';
 import { lockBucket } from '../../../core/namespace/locks/session-locks.ts';
 import { lockWanted } from '../../../core/namespace/ops/lock.ts';
-import type { LockOwnerIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { LockRequest } from '../../../ports/file-system.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { Inherited } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { LockOwnerIntent } from '../../state/kinds.ts';
+import type { Inherited } from '../../state/table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_OWNERS_MAX } from '../limits.ts';
 import { LockRecords } from '../takeover/lock-records.ts';

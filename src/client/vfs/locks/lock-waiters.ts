@@ -3,7 +3,7 @@ import type { Ino } from '../../../base/ids.ts';
 import type { TimerHandle, Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { LockEvent, MetaService } from '../../../ports/meta-service.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
 import { LOCK_POLL_MS } from '../limits.ts';
 
 /** How the wait for a lock ended. `lost`: the session has ended, or the file was displaced. */

@@ -1,8 +1,8 @@
 import type { Ino } from '../../../base/ids.ts';
-import { IntentKind, LostTenuresIntent, type RecordedTenure } from '../../../gen/ringfs/v1/intents.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { LockGuard } from '../../../ports/meta-service.ts';
-import type { IntentSlot } from '../../intents/table.ts';
+import type { LostTenuresIntent, RecordedTenure } from '../../state/kinds.ts';
+import type { IntentSlot } from '../../state/table.ts';
 import type { VfsComponents } from '../components.ts';
 import type { HandleTable } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
@@ -33,7 +33,7 @@ export class Tenures {
 
   constructor(components: Components) {
     this.#c = components;
-    this.#slot = components.intents?.slot(IntentKind.LOST_TENURES, LostTenuresIntent);
+    this.#slot = components.intents?.slot('LOST_TENURES');
   }
 
   /**

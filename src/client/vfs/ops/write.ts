@@ -2,7 +2,7 @@ import { asFsError, FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.ts';
-import { atomically } from '../../intents/intent-log.ts';
+import { atomically } from '../../state/intent-log.ts';
 import type { VfsContext } from '../context.ts';
 import { locksLostError, staleError } from '../handle-table.ts';
 import { isTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';

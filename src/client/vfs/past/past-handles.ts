@@ -1,12 +1,11 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { IntentKind } from '../../../gen/ringfs/v1/intents.ts';
-import { PastHandleIntent } from '../../../gen/ringfs/v1/kernel_intents.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../ports/file-system.ts';
-import { withoutCall } from '../../intents/calls.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import { KeyedRecords } from '../../intents/keyed-records.ts';
+import { withoutCall } from '../../state/calls.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import { KeyedRecords } from '../../state/keyed-records.ts';
+import type { PastHandleIntent } from '../../state/kinds.ts';
 import { PAST_BASE, type PastNumbers } from './past-numbers.ts';
 import type { PastPlaces, Place } from './past-places.ts';
 
@@ -44,7 +43,7 @@ export class PastHandles {
     this.#numbers = numbers;
     this.#places = places;
     this.#last = PAST_BASE + (intents?.nextId ?? 0);
-    const table = intents?.table(IntentKind.PAST_HANDLE, PastHandleIntent);
+    const table = intents?.table('PAST_HANDLE');
     this.#records = new KeyedRecords(table, ({ handle }) => handle);
     for (const { handle, node, call } of this.#records.values()) {
       this.#enter(handle, node as Ino, undefined);

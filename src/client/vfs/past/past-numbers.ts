@@ -1,6 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import type { PastSlot } from '../../../gen/ringfs/v1/kernel_intents.ts';
+import type { PastSlot } from '../../state/kinds.ts';
 
 /** Inode numbers and handles from here on are those of snapshots. The cluster's stay below it. */
 export const PAST_BASE = 2 ** 52;

@@ -1,10 +1,9 @@
 import type { Ino } from '../../../base/ids.ts';
-import { IntentKind } from '../../../gen/ringfs/v1/intents.ts';
-import { PastPlaceIntent } from '../../../gen/ringfs/v1/kernel_intents.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { PastPlaceIntent } from '../../state/kinds.ts';
+import type { IntentTable } from '../../state/table.ts';
 import type { OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
 import type { PastUse } from './past-names.ts';
 import type { PastNumbers } from './past-numbers.ts';
@@ -45,7 +44,7 @@ export class PastPlaces implements PastUse {
   constructor(components: PastPlacesComponents, numbers: PastNumbers<Place>) {
     this.#c = components;
     this.#numbers = numbers;
-    this.#table = components.intents?.table(IntentKind.PAST_PLACE, PastPlaceIntent);
+    this.#table = components.intents?.table('PAST_PLACE');
   }
 
   /** Takes over the places of an earlier worker. Returns them in the order of their last use. */

@@ -1,12 +1,11 @@
 import type { Ino } from '../../../base/ids.ts';
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
-import { IntentKind } from '../../../gen/ringfs/v1/intents.ts';
-import { ExposedIntent } from '../../../gen/ringfs/v1/kernel_intents.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KernelControl } from '../../../ports/file-system.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import { KeyedRecords } from '../../intents/keyed-records.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import { KeyedRecords } from '../../state/keyed-records.ts';
+import type { ExposedIntent } from '../../state/kinds.ts';
 
 /**
  * The directories that the kernel references. The kernel's memory limits their number.
@@ -23,7 +22,7 @@ export class KnownDirectories {
   readonly #exposed: KeyedRecords<ExposedIntent>;
 
   constructor(intents?: IntentLog) {
-    this.#exposed = new KeyedRecords(intents?.table(IntentKind.EXPOSED, ExposedIntent), ({ ino }) => ino);
+    this.#exposed = new KeyedRecords(intents?.table('EXPOSED'), ({ ino }) => ino);
     // One reference stands for all inherited ones. The kernel gives them back together.
     for (const { ino } of this.#exposed.values()) this.#references.set(ino, 1);
   }

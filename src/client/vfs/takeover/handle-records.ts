@@ -2,11 +2,11 @@ import { defined } from '../../../base/assert.ts';
 import { ERRNO } from '../../../base/errno.ts';
 import { O_APPEND, O_RDONLY, O_RDWR, O_WRONLY } from '../../../base/posix.ts';
 import { SetMap } from '../../../base/set-map.ts';
-import { HandleIntent, IntentKind } from '../../../gen/ringfs/v1/intents.ts';
 import type { FileHandle } from '../../../ports/file-system.ts';
 import type { Call, IntentRecord } from '../../../ports/intents.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { Inherited, IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { HandleIntent } from '../../state/kinds.ts';
+import type { Inherited, IntentTable } from '../../state/table.ts';
 import type { OpenDirectory, OpenFile } from '../open-file.ts';
 
 interface Recorded {
@@ -24,7 +24,7 @@ export class HandleRecords {
   readonly #failing = new Set<Recorded>();
 
   constructor(log: IntentLog) {
-    this.#table = log.table(IntentKind.HANDLE, HandleIntent);
+    this.#table = log.table('HANDLE');
   }
 
   inherited(): Inherited<HandleIntent>[] {

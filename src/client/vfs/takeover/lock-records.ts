@@ -3,11 +3,11 @@ import { F_UNLCK } from '../../../base/posix.ts';
 import type { Lock } from '../../../core/namespace/locks/ranges.ts';
 import { LOCK_END_MAX, withoutRange } from '../../../core/namespace/locks/ranges.ts';
 import { lockRequestOf } from '../../../core/namespace/ops/lock.ts';
-import { IntentKind, LockOwnerIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { DisplacedLocks } from '../../../ports/meta-service.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { Inherited, IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { LockOwnerIntent } from '../../state/kinds.ts';
+import type { Inherited, IntentTable } from '../../state/table.ts';
 import type { LockOwner } from '../locks/lock-owner.ts';
 import { cancelLock, setLock } from '../op.ts';
 
@@ -16,7 +16,7 @@ export class LockRecords {
   readonly #table: IntentTable<LockOwnerIntent>;
 
   constructor(log: IntentLog) {
-    this.#table = log.table(IntentKind.LOCK_OWNER, LockOwnerIntent);
+    this.#table = log.table('LOCK_OWNER');
   }
 
   inherited(): Inherited<LockOwnerIntent>[] {

@@ -2,11 +2,11 @@
 
 import { defined } from '../../../base/assert.ts';
 import { DirtyBuffer } from '../../../content/dirty-buffer.ts';
-import { IntentKind, WriteIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
 import type { InheritedCommit, Takeover } from '../../../ports/meta-service.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { Inherited, IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { WriteIntent } from '../../state/kinds.ts';
+import type { Inherited, IntentTable } from '../../state/table.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import type { OpenSlice, WriteSlice } from '../write-slice.ts';
@@ -29,7 +29,7 @@ export function restoreWrites(
   inodes: InheritedInodes,
   takeover: Takeover,
 ): void {
-  const table = log.table(IntentKind.WRITE, WriteIntent);
+  const table = log.table('WRITE');
   const parts = { core, inodes, table };
   const writes = table.inherited().filter(({ record }) => !takeover.keptWrites.has(record.id));
   const left = new Map(writes.map((write) => [write.record, write]));

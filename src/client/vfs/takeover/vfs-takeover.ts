@@ -1,12 +1,12 @@
 import { forEachLimited } from '../../../base/async.ts';
 import type { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import type { HandleIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { FileSystem } from '../../../ports/file-system.ts';
 import type { Takeover } from '../../../ports/meta-service.ts';
-import { inheritedError } from '../../intents/inherited-error.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { Inherited } from '../../intents/table.ts';
+import { inheritedError } from '../../state/inherited-error.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { HandleIntent } from '../../state/kinds.ts';
+import type { Inherited } from '../../state/table.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import { VFS_FLUSHES_MAX } from '../limits.ts';

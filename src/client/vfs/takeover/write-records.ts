@@ -1,10 +1,10 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { getOrInsert } from '../../../base/get-or-insert.ts';
 import type { DirtyBuffer } from '../../../content/dirty-buffer.ts';
-import { IntentKind, WriteIntent } from '../../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
-import type { IntentLog } from '../../intents/intent-log.ts';
-import type { Inherited, IntentTable } from '../../intents/table.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { WriteIntent } from '../../state/kinds.ts';
+import type { Inherited, IntentTable } from '../../state/table.ts';
 
 /** Stands for the records that only the last slice of the open writes may take. */
 const NO_WINDOW = -1;
@@ -25,7 +25,7 @@ export class WriteRecords {
 
   constructor(log: IntentLog, windowBytes: number) {
     this.#log = log;
-    this.#table = log.table(IntentKind.WRITE, WriteIntent);
+    this.#table = log.table('WRITE');
     this.#windowBytes = windowBytes;
   }
 

@@ -8,7 +8,6 @@ import type { CommitResult, Delegation, Op } from '../../../../gen/ringfs/v1/nam
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { CommitPurpose } from '../../../../ports/intents.ts';
 import type { Logger } from '../../../../ports/logger.ts';
-import type { IntentLog } from '../../../intents/intent-log.ts';
 import {
   BATCH_BYTES_MAX,
   BATCH_DELAY_MS,
@@ -16,6 +15,7 @@ import {
   KEPT_BLOCK_BYTES_MAX,
   UPLOADS_AGAIN_MAX,
 } from '../../../limits.ts';
+import type { IntentLog } from '../../../state/intent-log.ts';
 import type { BatchRecorder } from '../../commits/commit-entry.ts';
 import { type BatchBody, SessionEnded } from '../../commits/commit-entry.ts';
 import { type ReplayPort, storePatiently } from '../../replay/cluster-access.ts';

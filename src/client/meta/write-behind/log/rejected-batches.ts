@@ -1,5 +1,5 @@
 import { FsError } from '../../../../base/errno.ts';
-import { atomically, type IntentLog } from '../../../intents/intent-log.ts';
+import { atomically, type IntentLog } from '../../../state/intent-log.ts';
 import type { StrandedChanges } from '../../replay/stranded-changes.ts';
 import type { PendingRecords } from '../../takeover/pending-records.ts';
 import type { ChangeBatch, PendingChange } from './change-batch.ts';

@@ -3,11 +3,10 @@ import { it } from 'node:test';
 import { EMPTY_BYTES } from '../../../../src/base/bytes.ts';
 import type { Ino } from '../../../../src/base/ids.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
-import { IntentLog } from '../../../../src/client/intents/intent-log.ts';
-import { RecordStore } from '../../../../src/client/intents/record-store.ts';
+import { IntentLog } from '../../../../src/client/state/intent-log.ts';
+import { RecordStore } from '../../../../src/client/state/record-store.ts';
 import { InodeState } from '../../../../src/client/vfs/inode-state.ts';
 import { WriteMemory } from '../../../../src/content/write-memory.ts';
-import { IntentKind, WriteIntent } from '../../../../src/gen/ringfs/v1/intents.ts';
 import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { HeapMemory } from '../../../support/mount/heap-memory.ts';
@@ -31,10 +30,7 @@ it('each slice has the records of exactly its bytes, also if a flush divides a w
     }
     state.freezeAll();
     assert.ok(state.slices.length > 1);
-    const table = IntentLog.open({ ...store, memory: store.memory.copy() }).table(
-      IntentKind.WRITE,
-      WriteIntent,
-    );
+    const table = IntentLog.open({ ...store, memory: store.memory.copy() }).table('WRITE');
     const writes = table.inherited().sort((a, b) => a.value.order - b.value.order);
     assert.equal(state.slices.flatMap(({ records }) => records).length, writes.length);
     for (const { buffer, records } of state.slices) {

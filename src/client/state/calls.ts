@@ -1,9 +1,9 @@
 import { FsError } from '../../base/errno.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import type { ResultIntent } from '../../gen/ringfs/v1/intents.ts';
 import type { CommitOk } from '../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../ports/file-system.ts';
 import type { Call, IntentRecord } from '../../ports/intents.ts';
+import type { ResultIntent } from './kinds.ts';
 import type { IntentTable } from './table.ts';
 
 class LoggedCall implements Call {

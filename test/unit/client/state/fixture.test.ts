@@ -4,17 +4,10 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { F_WRLCK, O_WRONLY } from '../../../../src/base/posix.ts';
-import { IntentLog } from '../../../../src/client/intents/intent-log.ts';
 import { abandonedChanges } from '../../../../src/client/meta/takeover/abandoned-changes.ts';
 import { MetaRecords } from '../../../../src/client/meta/takeover/meta-records.ts';
+import { IntentLog } from '../../../../src/client/state/intent-log.ts';
 import { keptBlocks } from '../../../../src/content/block-upload.ts';
-import {
-  DelegatedLocksIntent,
-  HandleIntent,
-  IntentKind,
-  LockOwnerIntent,
-  WriteIntent,
-} from '../../../../src/gen/ringfs/v1/intents.ts';
 import { Stage } from '../../../sim/takeover/stories.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { HeapMemory } from '../../../support/mount/heap-memory.ts';
@@ -67,20 +60,17 @@ describe('an intent log', () => {
       ['makeNode', 'writeExtents', 'rename'],
     );
     assert.equal(text(Buffer.concat(changes.flatMap(({ blocks }) => blocks))), LARGE.slice(0, 128));
-    const writes = log.table(IntentKind.WRITE, WriteIntent);
+    const writes = log.table('WRITE');
     const append = writes.inherited().at(-1)!;
     assert.deepEqual([append.value.offset, text(writes.payloadOf(append.record))], [undefined, ' unflushed']);
-    const [handle] = log.table(IntentKind.HANDLE, HandleIntent).inherited();
+    const [handle] = log.table('HANDLE').inherited();
     assert.deepEqual([handle!.value.ino, handle!.value.flags], [append.value.ino, O_WRONLY]);
-    const [owner] = log.table(IntentKind.LOCK_OWNER, LockOwnerIntent).inherited();
+    const [owner] = log.table('LOCK_OWNER').inherited();
     assert.deepEqual(
       [owner!.value.handles, owner!.value.held.map(({ type }) => type)],
       [[handle!.value.handle], [F_WRLCK]],
     );
-    assert.deepEqual(
-      log.slot(IntentKind.DELEGATED_LOCKS, DelegatedLocksIntent).inherited?.held,
-      owner!.value.held,
-    );
+    assert.deepEqual(log.slot('DELEGATED_LOCKS').inherited?.held, owner!.value.held);
     const { nonce, nextSequence } = new MetaRecords(log).inheritedSession();
     assert.ok(nonce.length === 16 && nextSequence > 1);
   });

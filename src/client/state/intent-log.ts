@@ -1,10 +1,10 @@
 import { assert } from '../../base/assert.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
-import type { Codec } from '../../core/encode.ts';
-import { IntentKind, ResultIntent } from '../../gen/ringfs/v1/intents.ts';
+import { IntentKind } from '../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import { TakeoverError } from '../../ports/shared-memory.ts';
 import { Calls } from './calls.ts';
+import { codecOf, type Intent, type Kind } from './kinds.ts';
 import { RecordStore, type StoreComponents } from './record-store.ts';
 import type { StoredRecord } from './segment.ts';
 import { IntentSlot, IntentTable } from './table.ts';
@@ -30,7 +30,7 @@ export class IntentLog {
       if (!KINDS.has(record.kind)) throw new TakeoverError('the intent log has records of a later RingFS');
       getOrInsert(this.#inherited, record.kind, () => []).push(record);
     }
-    this.calls = new Calls(this.table(IntentKind.RESULT, ResultIntent));
+    this.calls = new Calls(this.table('RESULT'));
   }
 
   /** Throws TakeoverError. */
@@ -51,12 +51,13 @@ export class IntentLog {
     return this.#store.nextId;
   }
 
-  table<T>(kind: IntentKind, codec: Codec<T>): IntentTable<T> {
-    return new IntentTable(this.#store, kind, codec, this.#inherited.get(kind) ?? []);
+  table<K extends Kind>(kind: K): IntentTable<Intent<K>> {
+    const number = IntentKind[kind];
+    return new IntentTable(this.#store, number, codecOf(kind), this.#inherited.get(number) ?? []);
   }
 
-  slot<T>(kind: IntentKind, codec: Codec<T>): IntentSlot<T> {
-    return new IntentSlot(this.table(kind, codec));
+  slot<K extends Kind>(kind: K): IntentSlot<Intent<K>> {
+    return new IntentSlot(this.table(kind));
   }
 
   /** A successor sees all changes of `work` or none. So `work` must neither reply nor send. */

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { seededRandom } from '../../../../src/base/random.ts';
-import { RecordStore } from '../../../../src/client/intents/record-store.ts';
-import type { StoredRecord } from '../../../../src/client/intents/segment.ts';
+import { RecordStore } from '../../../../src/client/state/record-store.ts';
+import type { StoredRecord } from '../../../../src/client/state/segment.ts';
 import { TakeoverError } from '../../../../src/ports/shared-memory.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { HeapMemory } from '../../../support/mount/heap-memory.ts';
