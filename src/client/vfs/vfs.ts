@@ -52,6 +52,7 @@ import { tryWrite, write } from './ops/write.ts';
 import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
 import { readFile } from './reader.ts';
+import type { Settling } from './settling.ts';
 import { storeAll, storeOrDrop } from './store-all.ts';
 import { earlierWrite } from './takeover/steps.ts';
 import { VfsTakeover } from './takeover/vfs-takeover.ts';
@@ -99,7 +100,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   #closing: Promise<void> | undefined;
   /** False: `syncfs` fails at once, so that an unmount does not wait for the servers again. */
   syncWaits = true;
-  readonly #takeover: VfsTakeover | undefined;
+  readonly #takeover: Settling | undefined;
 
   constructor(components: VfsComponents, options: Partial<VfsOptions> = {}) {
     const encrypted = components.blocks.encryptedLength !== undefined;
@@ -115,7 +116,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     if (!encrypted) components.meta.packInto(components.blocks);
     const { intents } = components;
     const parts = { core: this.#core, writeBack: this.#writeBack, locks: this.#locks, files: this };
-    if (intents?.isInherited === true) this.#takeover = new VfsTakeover(parts, intents);
+    if (intents?.isInherited === true) this.#takeover = new VfsTakeover(parts, intents).settling;
   }
 
   /**

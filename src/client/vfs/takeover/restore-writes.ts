@@ -9,12 +9,12 @@ import type { WriteIntent } from '../../state/kinds.ts';
 import type { Inherited, IntentTable } from '../../state/table.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
+import type { Settling } from '../settling.ts';
 import type { OpenSlice, WriteSlice } from '../write-slice.ts';
-import type { InheritedInodes } from './inherited-inodes.ts';
 
 interface Parts {
   readonly core: VfsCore;
-  readonly inodes: InheritedInodes;
+  readonly inodes: Settling;
   readonly table: IntentTable<WriteIntent>;
 }
 
@@ -23,12 +23,7 @@ type Write = Inherited<WriteIntent>;
 const byOrder = (a: Write, b: Write): number => a.value.order - b.value.order;
 
 /** The lock owners must be restored before. */
-export function restoreWrites(
-  core: VfsCore,
-  log: IntentLog,
-  inodes: InheritedInodes,
-  takeover: Takeover,
-): void {
+export function restoreWrites(core: VfsCore, log: IntentLog, inodes: Settling, takeover: Takeover): void {
   const table = log.table('WRITE');
   const parts = { core, inodes, table };
   const writes = table.inherited().filter(({ record }) => !takeover.keptWrites.has(record.id));

@@ -1,0 +1,83 @@
+import { forEachLimited } from '../../base/async.ts';
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { asFsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { S_IFREG } from '../../base/posix.ts';
+import { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Takeover } from '../../ports/meta-service.ts';
+import type { VfsContext } from './context.ts';
+import { isOutage } from './flusher.ts';
+import type { InodeState } from './inode-state.ts';
+import { VFS_FLUSHES_MAX } from './limits.ts';
+import { interruptible } from './wait.ts';
+
+/** Pause before attributes are read again, after the servers have not answered. */
+const RETRY_MS = 100;
+/** Attributes that are read at the same time. */
+const READS_MAX = 64;
+const UNKNOWN: Attr = { ...Attr.decode(EMPTY_BYTES), mode: S_IFREG, nlink: 1 };
+
+type Parts = Pick<VfsContext, 'core' | 'writeBack'>;
+
+/** What a successor needs from the cluster, after it has restored its state from the intent log. */
+export class Settling {
+  /** Resolves when calls can run. Never rejects. */
+  readonly done: Promise<void>;
+  readonly #parts: Parts;
+  readonly #meta: Takeover | undefined;
+  readonly #unread = new Set<InodeState>();
+
+  /** The caller must restore all inodes in the same turn of the event loop. */
+  constructor(parts: Parts, meta: Takeover | undefined) {
+    this.#parts = parts;
+    this.#meta = meta;
+    parts.core.isTakingOver = true;
+    this.done = this.#settle();
+  }
+
+  /**
+   * The state of an inode that a record names. The log has no attributes. These have the version 0,
+   * so any others replace them.
+   */
+  get(ino: number, directory = 0): InodeState {
+    const state = this.#parts.core.inodes.ensure(ino as Ino, { ...UNKNOWN, ino });
+    state.directory ||= directory;
+    this.#unread.add(state);
+    return state;
+  }
+
+  /** Throws as a call does while the servers are away. */
+  async wait(signal: AbortSignal | undefined): Promise<void> {
+    await (this.#meta?.within(this.done, signal) ?? interruptible(this.done, signal));
+  }
+
+  async #settle(): Promise<void> {
+    const { core, writeBack } = this.#parts;
+    await this.#meta?.settled;
+    while (!(await this.#read())) await core.timers.sleep(RETRY_MS);
+    // Pages of maps must be committed before a later change can announce them.
+    const mappable = core.handles.mappableStates();
+    const due = core.inodes
+      .dirty()
+      .filter((state) => !state.unnamed && (state.handles === 0 || mappable.has(state)));
+    await forEachLimited(due, VFS_FLUSHES_MAX, (state) => writeBack.flushClosed(state));
+    core.isTakingOver = false;
+    for (const state of core.inodes.dirty()) writeBack.wrote(state);
+  }
+
+  /** Also ends each doubt about a commit. Returns false if the servers have not answered. */
+  async #read(): Promise<boolean> {
+    const { core } = this.#parts;
+    await forEachLimited([...this.#unread], READS_MAX, async (state) => {
+      try {
+        if (!state.stale) await core.freshAttr(state);
+      } catch (error) {
+        // The next call on the file meets any other error again.
+        if (isOutage(asFsError(error))) return;
+      }
+      this.#unread.delete(state);
+      core.inodes.collect(state);
+    });
+    return this.#unread.size === 0;
+  }
+}
