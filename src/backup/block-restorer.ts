@@ -1,4 +1,4 @@
-import { forEachLimited } from '../base/async.ts';
+import { forEachLimited, TaskGroup } from '../base/async.ts';
 import type { BlockId } from '../base/ids.ts';
 import { LruMap } from '../base/lru-map.ts';
 import { extentsSentBy } from '../core/namespace/operations.ts';
@@ -8,7 +8,6 @@ import { BlocksMissing, type MetaService } from '../ports/meta-service.ts';
 import { DamageError } from './backup-error.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 import { idOf, type Repository } from './repository.ts';
-import { TaskWindow } from './task-window.ts';
 
 /** Blocks that are known to be in the ring. The files of a pack are near each other in a tree. */
 const STORED_BLOCKS_MAX = 65_536;
@@ -26,7 +25,7 @@ export interface BlockRestorerComponents {
 export class BlockRestorer {
   uncommittedBytes = 0;
   readonly #c: BlockRestorerComponents;
-  readonly #puts = new TaskWindow(BLOCKS_IN_FLIGHT_MAX);
+  readonly #puts = new TaskGroup(BLOCKS_IN_FLIGHT_MAX);
   /** The index that was known before each put. */
   readonly #stored = new LruMap<BlockId, number>(STORED_BLOCKS_MAX);
 

@@ -1,3 +1,4 @@
+import { TaskGroup } from '../base/async.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Random } from '../base/random.ts';
 import { formOf } from '../content/block-form.ts';
@@ -9,7 +10,6 @@ import { BundleWriter } from './bundle-writer.ts';
 import { BLOCKS_IN_FLIGHT_MAX, INDEX_INTERVAL_MS } from './limits.ts';
 import type { Lock } from './lock.ts';
 import type { Repository } from './repository.ts';
-import { TaskWindow } from './task-window.ts';
 
 export interface BlockSenderComponents {
   readonly repository: Repository;
@@ -24,7 +24,7 @@ export class BlockSender {
   readonly lost = new Set<BlockId>();
   readonly #c: BlockSenderComponents;
   readonly #bundles: BundleWriter;
-  readonly #fetches = new TaskWindow(BLOCKS_IN_FLIGHT_MAX);
+  readonly #fetches = new TaskGroup(BLOCKS_IN_FLIGHT_MAX);
   readonly #sent = new Set<BlockId>();
   readonly #unindexed: Bundle[] = [];
   #indexedMs = Number.NEGATIVE_INFINITY;

@@ -1,10 +1,10 @@
+import { TaskGroup } from '../base/async.ts';
 import { concatBytes, fromHex, toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Random } from '../base/random.ts';
 import type { Bundle } from '../gen/ringfs/v1/backup.ts';
 import { type ObjectStore, ObjectStoreError } from '../ports/object-store.ts';
 import { BUNDLE_BLOCKS_MAX, BUNDLE_BYTES, BUNDLES_IN_FLIGHT_MAX } from './limits.ts';
-import { TaskWindow } from './task-window.ts';
 
 export interface BundleWriterComponents {
   readonly store: ObjectStore;
@@ -18,7 +18,7 @@ export class BundleWriter {
   /** Of the stored bundles. */
   bytes = 0;
   readonly #c: BundleWriterComponents;
-  readonly #puts = new TaskWindow(BUNDLES_IN_FLIGHT_MAX);
+  readonly #puts = new TaskGroup(BUNDLES_IN_FLIGHT_MAX);
   #open = { size: 0, blocks: [] as Bundle['blocks'], forms: [] as Uint8Array[] };
 
   constructor(components: BundleWriterComponents) {

@@ -59,25 +59,72 @@ export function settlesWithin(
   });
 }
 
+type Task = () => Promise<unknown>;
+
 /**
- * Runs `task` for each item, at most `limit` at a time. Rejects with the first failure. No further
- * item begins after it, but tasks that run already go on.
+ * Runs tasks beside its caller, at most `limit` at a time. After a failure no further task begins.
+ * The first failure is thrown only when no task runs, so the caller may then close what they use.
  */
-export async function forEachLimited<T>(
+export class TaskGroup {
+  readonly #limit: number;
+  readonly #waiting: Task[] = [];
+  #workers = 0;
+  #workerEnded = deferred();
+  #failure: { readonly error: unknown } | undefined;
+
+  constructor(limit: number) {
+    assert(limit > 0, 'a task group runs tasks');
+    this.#limit = limit;
+  }
+
+  get hasFailed(): boolean {
+    return this.#failure !== undefined;
+  }
+
+  /** Tasks may call it. The newest task begins first, so a walk of a tree keeps few waiting. */
+  add(task: Task): void {
+    this.#waiting.push(task);
+    if (this.#workers < this.#limit) void this.#work();
+  }
+
+  /** Resolves when the task has begun. Throws the failure of an earlier task. */
+  async start(task: Task): Promise<void> {
+    while (this.#workers >= this.#limit) await this.#workerEnded.promise;
+    if (this.hasFailed) await this.finish();
+    this.add(task);
+  }
+
+  /** Resolves when all tasks are done. Throws the first failure. */
+  async finish(): Promise<void> {
+    while (this.#workers > 0) await this.#workerEnded.promise;
+    if (this.#failure !== undefined) throw this.#failure.error;
+  }
+
+  async #work(): Promise<void> {
+    this.#workers++;
+    try {
+      while (this.#waiting.length > 0 && !this.hasFailed) await this.#waiting.pop()!();
+    } catch (error) {
+      this.#failure ??= { error };
+    }
+    this.#workers--;
+    this.#workerEnded.resolve();
+    this.#workerEnded = deferred();
+  }
+}
+
+/** Runs `task` for each item in a TaskGroup. The items begin in their order. */
+export function forEachLimited<T>(
   items: readonly T[],
   limit: number,
-  task: (item: T) => Promise<void>,
+  task: (item: T) => Promise<unknown>,
 ): Promise<void> {
+  if (items.length === 0) return Promise.resolve();
+  const tasks = new TaskGroup(limit);
   let next = 0;
-  const worker = async (): Promise<void> => {
-    try {
-      while (next < items.length) await task(items[next++]!);
-    } catch (error) {
-      next = items.length;
-      throw error;
-    }
-  };
-  await Promise.all(Array.from({ length: Math.min(limit, items.length) }, worker));
+  const runNext = (): Promise<unknown> => task(items[next++]!);
+  for (let count = items.length; count > 0; count--) tasks.add(runNext);
+  return tasks.finish();
 }
 
 /** A semaphore has as many waiters as it allows. The call has taken nothing. */

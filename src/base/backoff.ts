@@ -5,24 +5,27 @@ export interface BackoffOptions {
   readonly maxMs: number;
 }
 
+/** The pause after so many earlier ones. It begins at `minMs`, and doubles up to `maxMs`. */
+export const backoffMs = ({ minMs, maxMs }: BackoffOptions, earlier: number): number =>
+  Math.min(maxMs, minMs * 2 ** Math.min(earlier, 30));
+
 /**
- * Exponential backoff from `minMs` to `maxMs`. Each pause is shortened at random by up to a half,
- * so that clients do not retry together.
+ * Counts the pauses for `backoffMs`. With `random`, each pause is shortened by up to a half, so
+ * that clients do not retry together.
  */
 export class Backoff {
-  readonly #random: Random;
   readonly #options: BackoffOptions;
+  readonly #random: Random | undefined;
   #tries = 0;
 
-  constructor(random: Random, options: BackoffOptions) {
-    this.#random = random;
+  constructor(options: BackoffOptions, random?: Random) {
     this.#options = options;
+    this.#random = random;
   }
 
   nextMs(maxMs = this.#options.maxMs): number {
-    const limit = Math.min(this.#options.maxMs, maxMs);
-    const ceiling = Math.min(limit, this.#options.minMs * 2 ** Math.min(this.#tries, 30));
-    this.#tries++;
+    const ceiling = Math.min(maxMs, backoffMs(this.#options, this.#tries++));
+    if (this.#random === undefined) return ceiling;
     return Math.max(this.#options.minMs / 2, ceiling * (0.5 + this.#random.next() / 2));
   }
 

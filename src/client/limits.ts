@@ -2,11 +2,10 @@ import { BLOCK_SIZE_BYTES_MAX, DELEGATIONS_PER_SESSION_MAX, KIB, MIB } from '../
 
 // Clients -----------------------------------------------------------------------------------------
 /** Retries wait for a random time in this range, which grows. */
-export const CLIENT_BACKOFF_MS_MIN = 20;
-export const CLIENT_BACKOFF_MS_MAX = 500;
+export const CLIENT_BACKOFF = { minMs: 20, maxMs: 500 } as const;
 /** Interval at which servers are asked for a new leader. It adds to the time of a failover. */
 export const LEADER_PROBE_MS_MAX = 100;
-/** After this time, the search slows down to CLIENT_BACKOFF_MS_MAX. */
+/** After this time, the search slows down to CLIENT_BACKOFF.maxMs. */
 export const LEADER_PROBE_EAGER_MS = 5_000;
 /** Delay before a second server is asked. In a healthy cluster, the first one answers before. */
 export const LEADER_PROBE_STAGGER_MS = 50;
@@ -174,8 +173,7 @@ export const LOCK_REPORT_MS = 1_000;
  * A client looks again so long after it has found waiters, or locks of other clients, in a file.
  * The time doubles with each such look.
  */
-export const LOCKS_SHARED_MS_MIN = 8;
-export const LOCKS_SHARED_MS_MAX = 1_000;
+export const LOCKS_SHARED_PAUSE = { minMs: 8, maxMs: 1_000 } as const;
 
 // Raft --------------------------------------------------------------------------------------------
 /**

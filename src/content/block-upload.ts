@@ -109,7 +109,7 @@ export async function storeBlocks(
   { atOnce = 1, signal }: { readonly atOnce?: number; readonly signal?: AbortSignal } = {},
 ): Promise<Stored> {
   const upload = new BlockUpload(target, planned);
-  await forEachLimited(upload.missing, atOnce, async (index) => void (await upload.put(index, signal)));
+  await forEachLimited(upload.missing, atOnce, (index) => upload.put(index, signal));
   return { extents: upload.extents(), uploadedAt: upload.uploadedAt };
 }
 

@@ -2,19 +2,19 @@ import { Semaphore } from '../base/async.ts';
 import { FsError } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import { LruMap } from '../base/lru-map.ts';
+import type { RateLimiter } from '../base/rate-limiter.ts';
 import { blockOf } from '../content/extents.ts';
 import { extentsSentBy } from '../core/namespace/operations.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 import { BlockLost } from '../ports/block-service.ts';
 import { BlocksMissing, type MetaService } from '../ports/meta-service.ts';
-import type { Bandwidth } from './bandwidth.ts';
 import { BLOCKS_IN_FLIGHT_MAX, COMMIT_TRIES_MAX, STORED_BLOCKS_MAX } from './limits.ts';
 import { type Site, unlessLost } from './site.ts';
 
 export interface BlockCopierComponents {
   readonly from: Site;
   readonly to: Site;
-  readonly bandwidth: Bandwidth;
+  readonly bandwidth: RateLimiter;
   readonly signal: AbortSignal;
 }
 
@@ -58,7 +58,7 @@ export class BlockCopier {
       this.#stored.set(id, stored);
     }
     const inline = extents.reduce((sum, extent) => sum + extent.inline.length, 0);
-    await Promise.all([bandwidth.take(inline, signal), this.#uploadedAt(blocks.keys())]);
+    await Promise.all([bandwidth.take(inline, signal, 'end'), this.#uploadedAt(blocks.keys())]);
     return [...blocks].find(([id]) => this.#lost.has(id))?.[1];
   }
 
@@ -104,7 +104,7 @@ export class BlockCopier {
     const { from, to, bandwidth, signal } = this.#c;
     return this.#inFlight.run(async () => {
       signal.throwIfAborted();
-      await bandwidth.take(blockLength, signal);
+      await bandwidth.take(blockLength, signal, 'end');
       const block = await unlessLost(from.blocks.getStored(id));
       if (block === undefined) {
         const [isInUse] = await from.meta.mirror.knownBlocks([blockId], signal);

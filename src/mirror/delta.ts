@@ -1,15 +1,15 @@
-import { forEachLimited, Semaphore } from '../base/async.ts';
+import { forEachLimited, Semaphore, TaskGroup } from '../base/async.ts';
 import { EMPTY_BYTES, toHex } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 import { type Ino, ROOT_INO } from '../base/ids.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular } from '../base/posix.ts';
 import type { Random } from '../base/random.ts';
+import type { RateLimiter } from '../base/rate-limiter.ts';
 import * as op from '../client/vfs/op.ts';
 import type { DamagedFile } from '../gen/ringfs/v1/mirror.ts';
 import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
-import type { Bandwidth } from './bandwidth.ts';
 import { type Baseline, unlessGone } from './baseline.ts';
 import { BlockCopier } from './block-copier.ts';
 import { Committer } from './committer.ts';
@@ -18,7 +18,6 @@ import { DirectoryMover, type Place } from './directory-mover.ts';
 import { type InodeWriterComponents, setAttributes, writeInode } from './inode-writer.ts';
 import { BLOCKS_IN_FLIGHT_MAX, DIRECTORIES_IN_FLIGHT_MAX, FILES_IN_FLIGHT_MAX } from './limits.ts';
 import { loadLayouts, type Pair, pairedPages } from './paired-pages.ts';
-import { Pool } from './pool.ts';
 import type { Site } from './site.ts';
 
 export interface DeltaComponents {
@@ -31,7 +30,7 @@ export interface DeltaComponents {
   readonly checksAll?: boolean;
   /** What earlier deltas have passed over. */
   readonly damaged?: readonly DamagedFile[] | undefined;
-  readonly bandwidth: Bandwidth;
+  readonly bandwidth: RateLimiter;
   readonly random: Random;
   readonly signal: AbortSignal | undefined;
   readonly onProgress?: ((sums: DeltaSums) => void) | undefined;
@@ -78,7 +77,7 @@ export class Delta {
   readonly #abort = new AbortController();
   readonly #io: InodeWriterComponents;
   readonly #mover: DirectoryMover;
-  readonly #directories = new Pool(DIRECTORIES_IN_FLIGHT_MAX);
+  readonly #directories = new TaskGroup(DIRECTORIES_IN_FLIGHT_MAX);
   readonly #files = new Semaphore(FILES_IN_FLIGHT_MAX);
   readonly #moves: Move[] = [];
   /** Files with several names that a task has taken. */
@@ -130,9 +129,7 @@ export class Delta {
     for (const attr of new Set(moves.map(({ parentAttr }) => parentAttr))) committer.add(setAttributes(attr));
     await committer.settled();
     for (const { attr } of moves) {
-      this.#directories.add(
-        async () => void (await this.#compare(attr, await target.getattr(attr.ino as Ino, signal))),
-      );
+      this.#directories.add(async () => this.#compare(attr, await target.getattr(attr.ino as Ino, signal)));
     }
     await this.#directories.finish();
   }

@@ -1,4 +1,4 @@
-import { Semaphore } from '../base/async.ts';
+import { Semaphore, TaskGroup } from '../base/async.ts';
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { type BlockId, ROOT_INO } from '../base/ids.ts';
 import { LruMap } from '../base/lru-map.ts';
@@ -18,7 +18,6 @@ import {
 } from './limits.ts';
 import { loadLayouts, type Pair, pairedPages, type Trees } from './paired-pages.ts';
 import { needsRejoin, relationOf, sidesOf } from './pairing.ts';
-import { Pool } from './pool.ts';
 import { MirrorError, type Site, unlessLost } from './site.ts';
 
 const LISTED_MAX = 100;
@@ -54,7 +53,7 @@ class Comparison {
   readonly #sites: readonly [Site, Site];
   readonly #trees: Trees;
   readonly #baseline: Baseline;
-  readonly #directories = new Pool(DIRECTORIES_IN_FLIGHT_MAX);
+  readonly #directories = new TaskGroup(DIRECTORIES_IN_FLIGHT_MAX);
   readonly #files = new Semaphore(FILES_IN_FLIGHT_MAX);
   readonly #readsBlocks: boolean;
   readonly #reading = new Semaphore(BLOCKS_IN_FLIGHT_MAX);

@@ -85,15 +85,13 @@ export class Round {
   async #runGroup(group: readonly Step[], total: number): Promise<void> {
     const { onProgress, signal } = this.#options;
     const waiting = new Set(this.#incomplete);
-    const errors: unknown[] = [];
     await forEachLimited(group, TRANSFERS_MAX, async (step) => {
       const repository = repositoryOf(step.path, this.#scan.repositories);
-      if (errors.length > 0 || signal?.aborted === true) return;
+      if (signal?.aborted === true) return;
       if (repository !== undefined && waiting.has(repository)) return;
       onProgress?.(this.done.length, total, step.path);
-      await this.#runStep(step, repository).catch((thrown: unknown) => errors.push(thrown));
+      await this.#runStep(step, repository);
     });
-    if (errors.length > 0) throw errors[0];
   }
 
   async #runStep(step: Step, repository: string | undefined): Promise<void> {

@@ -1,3 +1,4 @@
+import { TaskGroup } from '../../base/async.ts';
 import { FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX } from '../../base/limits.ts';
 import { checkNamespace, type NamespaceSums } from '../../core/namespace/check/check-namespace.ts';
 import { holdsByBlock } from '../../core/namespace/check/content.ts';
@@ -140,24 +141,17 @@ export class Fsck {
     const { sorted, census, onProgress } = this.#components;
     const lanes = Math.min(FSCK_LANES_MAX, Math.ceil(census.nodeCount / this.#options.replicas) || 1);
     const bound = (lane: number): number => Math.floor((256 * lane) / lanes);
-    let failure: { readonly error: unknown } | undefined;
+    const checks = new TaskGroup(lanes);
     const check = async (lane: number): Promise<void> => {
       const blocks = referenced(sorted, bound(lane), bound(lane + 1));
       for await (const page of pages(blocks, this.#options.verify)) {
-        if (failure !== undefined) return;
+        if (checks.hasFailed) return;
         await this.#checkPage(page);
         onProgress({ phase: 'blocks', done: this.#sums.blocks, total, bytes: this.#sums.bytes });
       }
     };
-    // All lanes end before the caller closes the stores.
-    await Promise.all(
-      Array.from({ length: lanes }, (_, lane) =>
-        check(lane).catch((error: unknown) => {
-          failure ??= { error };
-        }),
-      ),
-    );
-    if (failure !== undefined) throw failure.error;
+    for (let lane = 0; lane < lanes; lane++) checks.add(() => check(lane));
+    await checks.finish();
   }
 
   async #checkPage(page: readonly ReferencedBlock[]): Promise<void> {

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import { lchown, mkdir, readdir, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { TaskGroup } from '../../base/async.ts';
 import { equalBytes, toHex } from '../../base/bytes.ts';
 import type { BlockId, ServerId } from '../../base/ids.ts';
 import { decodeBlockSync } from '../../content/block-coding.ts';
@@ -92,20 +93,17 @@ export async function withBlockStore<T>(
 }
 
 async function copyBlocks(old: OldServer, store: BlockStore, onProgress: OnProgress): Promise<void> {
-  let batch: { readonly content: Uint8Array; readonly uploadedAt: number }[] = [];
-  const flush = async (): Promise<void> => {
-    await Promise.all(
-      batch.map(({ content, uploadedAt }) =>
-        store.put({ ...hashBlock(content), ...withCompressed(content) }, uploadedAt),
-      ),
-    );
-    for (const { content } of batch) onProgress(`writing ${old.identity.serverId}`, content.length);
-    batch = [];
-  };
-  for await (const block of old.blocks.blocks()) {
-    if (batch.push(block) >= PUTS_AT_ONCE) await flush();
+  const puts = new TaskGroup(PUTS_AT_ONCE);
+  try {
+    for await (const { content, uploadedAt } of old.blocks.blocks()) {
+      await puts.start(async () => {
+        await store.put({ ...hashBlock(content), ...withCompressed(content) }, uploadedAt);
+        onProgress(`writing ${old.identity.serverId}`, content.length);
+      });
+    }
+  } finally {
+    await puts.finish();
   }
-  await flush();
 }
 
 /** The content under each new name must have the old name too. So it is the old content. */

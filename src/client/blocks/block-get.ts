@@ -13,7 +13,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
-import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, HEDGE_DELAYS_AFTER_PROGRESS } from '../limits.ts';
+import { CLIENT_BACKOFF, HEDGE_DELAYS_AFTER_PROGRESS } from '../limits.ts';
 import type { LocalCopies } from './local-copies.ts';
 import { isOutrun, latenessOf, passedOver } from './node-choice.ts';
 import type { Question } from './question.ts';
@@ -74,10 +74,7 @@ export class BlockGet {
     if (near !== undefined) return { content: near, bad: [] };
     const { id } = question;
     const key = question.request.blockId;
-    const backoff = new Backoff(this.#c.random, {
-      minMs: CLIENT_BACKOFF_MS_MIN,
-      maxMs: CLIENT_BACKOFF_MS_MAX,
-    });
+    const backoff = new Backoff(CLIENT_BACKOFF, this.#c.random);
     // Ends at the deadline.
     for (let round = 1; ; round++) {
       const asking = round === 1 ? question : { ...question, request: { ...question.request, again: true } };

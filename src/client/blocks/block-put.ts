@@ -15,7 +15,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type RpcCallOptions, RpcError } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
-import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN } from '../limits.ts';
+import { CLIENT_BACKOFF } from '../limits.ts';
 import { isOutrun, latenessOf, passedOver } from './node-choice.ts';
 import { type Attempt, PutRace } from './put-race.ts';
 import type { RingCache } from './ring-cache.ts';
@@ -81,10 +81,7 @@ export class BlockPut {
    */
   async store(block: OutgoingBlock, deadline: Deadline): Promise<void> {
     const { id } = block;
-    const backoff = new Backoff(this.#c.random, {
-      minMs: CLIENT_BACKOFF_MS_MIN,
-      maxMs: CLIENT_BACKOFF_MS_MAX,
-    });
+    const backoff = new Backoff(CLIENT_BACKOFF, this.#c.random);
     // Ends at the deadline.
     for (;;) {
       const attempt = await this.#storeAtOwners(block, deadline);

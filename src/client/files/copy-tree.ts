@@ -1,4 +1,4 @@
-import { Semaphore } from '../../base/async.ts';
+import { TaskGroup } from '../../base/async.ts';
 import type { FileType } from './file-info.ts';
 
 /** An entry of a tree that is copied. */
@@ -51,8 +51,7 @@ export async function copyTree<E extends SourceEntry>(
   { filesAtOnce, onProgress, onFailure }: CopyTreeOptions<E>,
 ): Promise<CopySums> {
   const sums: CopySums = { files: 0, bytes: 0, directories: 0, unchanged: 0, special: 0, failed: 0 };
-  const slots = new Semaphore(filesAtOnce);
-  const running = new Set<Promise<void>>();
+  const copies = new TaskGroup(filesAtOnce);
   const directories: E[] = [];
   const copy = async (entry: E): Promise<void> => {
     try {
@@ -62,8 +61,6 @@ export async function copyTree<E extends SourceEntry>(
     } catch (error) {
       sums.failed++;
       onFailure(entry, error);
-    } finally {
-      slots.release();
     }
     onProgress?.(sums);
   };
@@ -74,16 +71,14 @@ export async function copyTree<E extends SourceEntry>(
         directories.push(entry);
         sums.directories++;
       } else if (entry.type === 'file' || entry.type === 'symlink') {
-        await slots.acquire();
-        const task = copy(entry).finally(() => running.delete(task));
-        running.add(task);
+        await copies.start(() => copy(entry));
       } else {
         sums.special++;
       }
       onProgress?.(sums);
     }
   } finally {
-    await Promise.all(running);
+    await copies.finish();
   }
   // The deepest first: to finish a directory changes the times of none above it.
   for (const entry of directories.reverse()) await ends.finishDirectory(entry);

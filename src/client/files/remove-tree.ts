@@ -1,3 +1,4 @@
+import { forEachLimited } from '../../base/async.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { asFsError, type ErrnoName, FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
@@ -35,7 +36,9 @@ export async function removeTree(
       const { entries } = await meta.readdir(ino, EMPTY_BYTES, page, false, ctx.signal);
       const directory = entries.find((entry) => entry.type === S_IFDIR);
       const names = entries.filter((entry) => entry.type !== S_IFDIR).map((entry) => entry.name);
-      await inParallel(names, (name) => done(files.unlink(ctx, ino, name), 'ENOENT', 'EISDIR'));
+      await forEachLimited(names, DELETES_IN_FLIGHT_MAX, (name) =>
+        done(files.unlink(ctx, ino, name), 'ENOENT', 'EISDIR'),
+      );
       removed += names.length;
       onProgress?.(removed);
       if (directory !== undefined) {
@@ -79,11 +82,5 @@ async function done(work: Promise<void>, gone: ErrnoName, stays: ErrnoName): Pro
     const { code } = asFsError(thrown);
     if (code !== gone && code !== stays) throw thrown;
     return code === gone;
-  }
-}
-
-async function inParallel<T>(items: readonly T[], work: (item: T) => Promise<unknown>): Promise<void> {
-  for (let i = 0; i < items.length; i += DELETES_IN_FLIGHT_MAX) {
-    await Promise.all(items.slice(i, i + DELETES_IN_FLIGHT_MAX).map(work));
   }
 }

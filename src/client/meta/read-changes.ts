@@ -1,6 +1,6 @@
 import { errnoName, FsError } from '../../base/errno.ts';
 import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
-import { CLIENT_BACKOFF_MS_MAX } from '../limits.ts';
+import { CLIENT_BACKOFF } from '../limits.ts';
 import type { ClientState } from './client-state.ts';
 
 /** See MetaService.readChanges. */
@@ -16,7 +16,7 @@ export async function readChanges(
       async (error: unknown) => {
         // The session has expired. The cursor outlives it.
         if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
-        await deadline.sleep(CLIENT_BACKOFF_MS_MAX, error);
+        await deadline.sleep(CLIENT_BACKOFF.maxMs, error);
       },
     );
     if (page === undefined) continue;

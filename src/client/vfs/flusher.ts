@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
@@ -311,8 +312,8 @@ export class Flusher {
       if (error.code === 'EIO') state.ioErrorAttempts++;
       if (state.handles === 0) state.closedAttempts++;
     }
-    const delay = Math.min(VFS_RETRY_DELAY_MS_MAX, options.retryDelayMs * 2 ** (state.failedAttempts - 1));
-    state.retryAtMs = timers.nowMs() + delay;
+    const pauses = { minMs: options.retryDelayMs, maxMs: VFS_RETRY_DELAY_MS_MAX };
+    state.retryAtMs = timers.nowMs() + backoffMs(pauses, state.failedAttempts - 1);
     logger.warn(
       { ino: state.ino, errno: error.code, err: error, attempt: state.failedAttempts },
       'write-back failed',

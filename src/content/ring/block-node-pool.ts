@@ -16,13 +16,7 @@ import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { type RpcCallOptions, type RpcConnection, type RpcConnector, RpcError } from '../../ports/rpc.ts';
-import {
-  NODE_BACKOFF_MS_MAX,
-  NODE_BACKOFF_MS_MIN,
-  NODE_DOWN_MS,
-  NODE_IDLE_MS,
-  NODE_STALLED_MS_MAX,
-} from './limits.ts';
+import { NODE_BACKOFF, NODE_DOWN_MS, NODE_IDLE_MS, NODE_STALLED_MS_MAX } from './limits.ts';
 import { SilenceWatch } from './silence-watch.ts';
 
 type Connection = RpcConnection<BlockRequest, BlockReply>;
@@ -335,7 +329,7 @@ export class BlockNodePool {
   #node(address: string): Node {
     let node = this.#nodes.get(address);
     if (node === undefined) {
-      const backoff = new Backoff(this.#c.random, { minMs: NODE_BACKOFF_MS_MIN, maxMs: NODE_BACKOFF_MS_MAX });
+      const backoff = new Backoff(NODE_BACKOFF, this.#c.random);
       const watch = new SilenceWatch(this.#c.timers, {
         probe: () => this.#isAlive(address),
         onSilent: () => this.#stalled(made),

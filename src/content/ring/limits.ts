@@ -1,6 +1,5 @@
 /** Pause before the next attempt to connect to a block node. It doubles with each failure. */
-export const NODE_BACKOFF_MS_MIN = 20;
-export const NODE_BACKOFF_MS_MAX = 500;
+export const NODE_BACKOFF = { minMs: 20, maxMs: 500 } as const;
 /** For this long, a node that could not be reached is tried last. */
 export const NODE_DOWN_MS = 1_000;
 /**

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import { isSlowBeside, SLOW_FLOOR_MS } from '../../core/health/slow.ts';
 import type { Clock } from '../../ports/clock.ts';
@@ -7,10 +8,11 @@ import { type Outcome, PeerDelay } from './peer-delay.ts';
 const COMPARED_MS = 50;
 /** A single transfer takes this many round trips more than one in a stream of transfers. */
 const ROUND_TRIPS_ALLOWED = 2;
-/** Pause between two probes of a peer. It doubles each time that the peer turns slow again. */
-const PROBE_PAUSE_MS_MIN = 1_000;
-/** This is less than the time for which the leader counts a report. */
-const PROBE_PAUSE_MS_MAX = 8_000;
+/**
+ * Pause between two probes of a peer. It doubles each time that the peer turns slow again. It stays
+ * below the time for which the leader counts a report.
+ */
+const PROBE_PAUSE = { minMs: 1_000, maxMs: 8_000 };
 /** A pause is also so many times as long as the last probe, which keeps a slow link free. */
 const PROBE_PAUSE_FACTOR = 4;
 /**
@@ -35,7 +37,7 @@ class Peer {
   isSlow = false;
   comparedMs = Number.NEGATIVE_INFINITY;
   slowUntilMs = Number.NEGATIVE_INFINITY;
-  probePauseMs = PROBE_PAUSE_MS_MIN;
+  relapses = 0;
   probeAtMs = 0;
   promptProbes = 0;
 }
@@ -111,9 +113,12 @@ export class PeerDelays {
     peer.probeAtMs = Number.POSITIVE_INFINITY;
     this.probes++;
     const ended = (): void => {
-      const pauseMs = Math.max(peer.probePauseMs, PROBE_PAUSE_FACTOR * (clock.nowMs() - startMs));
+      const pauseMs = Math.max(
+        backoffMs(PROBE_PAUSE, peer.relapses),
+        PROBE_PAUSE_FACTOR * (clock.nowMs() - startMs),
+      );
       peer.promptProbes = Math.max(0, peer.promptProbes - 1);
-      peer.probeAtMs = clock.nowMs() + (peer.promptProbes > 0 ? 0 : Math.min(pauseMs, PROBE_PAUSE_MS_MAX));
+      peer.probeAtMs = clock.nowMs() + (peer.promptProbes > 0 ? 0 : Math.min(pauseMs, PROBE_PAUSE.maxMs));
     };
     transfer().then(ended, ended);
   }
@@ -139,9 +144,7 @@ export class PeerDelays {
     if (own === undefined || !peer.isSlow) return;
     if (!wasSlow) {
       const isRelapse = nowMs - peer.slowUntilMs < RELAPSE_MS;
-      peer.probePauseMs = isRelapse
-        ? Math.min(2 * peer.probePauseMs, PROBE_PAUSE_MS_MAX)
-        : PROBE_PAUSE_MS_MIN;
+      peer.relapses = isRelapse ? peer.relapses + 1 : 0;
       peer.promptProbes = isRelapse ? 0 : PROMPT_PROBES;
       this.#c.onSlow?.(address, own.delayMs);
     }

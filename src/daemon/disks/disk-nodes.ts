@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { deferred, raceAbort } from '../../base/async.ts';
+import { Backoff } from '../../base/backoff.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily } from '../../ports/metrics.ts';
@@ -11,8 +12,7 @@ import { tryDisk } from './disk-marker.ts';
 import { DISK_VARIABLE, type DiskTask } from './disk-node.ts';
 
 /** A node that ends soon after its start waits twice as long each time. */
-const RESTART_MS_MIN = 2_000;
-const RESTART_MS_MAX = 60_000;
+const RESTART_PAUSE = { minMs: 2_000, maxMs: 60_000 };
 /** The start of a server waits no longer for a node. Its disk may hang, or be full. */
 const START_MS = 60_000;
 const STOP_MS = 30_000;
@@ -93,7 +93,8 @@ export class DiskNodes {
   /** Never rejects. */
   async #keep(task: DiskTask, tried: () => void): Promise<void> {
     const { signal } = this.#abort;
-    for (let pauseMs = RESTART_MS_MIN; !signal.aborted; ) {
+    const backoff = new Backoff(RESTART_PAUSE);
+    while (!signal.aborted) {
       const startMs = performance.now();
       const unusable = await tryDisk(task.disk).then(
         () => undefined,
@@ -104,9 +105,11 @@ export class DiskNodes {
       if (signal.aborted) break;
       this.#note(task.disk, problem);
       tried();
-      const isRepeated = unusable === undefined && performance.now() - startMs < RESTART_MS_MAX;
-      await sleep(isRepeated ? pauseMs : RESTART_MS_MIN, undefined, { signal }).catch(() => undefined);
-      pauseMs = isRepeated ? Math.min(2 * pauseMs, RESTART_MS_MAX) : RESTART_MS_MIN;
+      const isRepeated = unusable === undefined && performance.now() - startMs < RESTART_PAUSE.maxMs;
+      if (!isRepeated) backoff.reset();
+      await sleep(isRepeated ? backoff.nextMs() : RESTART_PAUSE.minMs, undefined, { signal }).catch(
+        () => undefined,
+      );
     }
     tried();
   }

@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { Backoff } from '../../base/backoff.ts';
 import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
 import { KnownServers } from '../../client/meta/connection/known-servers.ts';
 import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
@@ -80,7 +81,7 @@ export class BlockRole {
   /** An operator has removed this node, so it serves no blocks. */
   #removed = false;
   #reportTimer: TimerHandle | undefined;
-  #reportIntervalMs = FIRST_REPORT_INTERVAL_MS;
+  readonly #reportPauses = new Backoff({ minMs: FIRST_REPORT_INTERVAL_MS, maxMs: REPORT_INTERVAL_MS });
   #knownNodes: readonly string[] = [];
   #clients: ClientTable | undefined;
   #stopping = false;
@@ -281,8 +282,7 @@ export class BlockRole {
           }
         })
         .finally(() => {
-          if (!this.#stopping) this.#reportSoon(this.#reportIntervalMs);
-          this.#reportIntervalMs = Math.min(2 * this.#reportIntervalMs, REPORT_INTERVAL_MS);
+          if (!this.#stopping) this.#reportSoon(this.#reportPauses.nextMs());
         });
     });
   }
@@ -322,7 +322,7 @@ export class BlockRole {
     if (mismatch !== undefined) return this.#components.fail(mismatch);
     const serving = reply.nodes.filter((node) => node.mode !== BlockNodeMode.REMOVED);
     const isFirstAnswer = this.#knownNodes.length === 0 && serving.length > 0;
-    if (isFirstAnswer) this.#reportIntervalMs = FIRST_REPORT_INTERVAL_MS;
+    if (isFirstAnswer) this.#reportPauses.reset();
     this.#knownNodes = serving.flatMap((node) => node.info?.address || []);
     await this.#followRegistry(reply);
   }

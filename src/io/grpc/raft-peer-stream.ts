@@ -1,4 +1,5 @@
 import { type Client, connectivityState } from '@grpc/grpc-js';
+import { Backoff } from '../../base/backoff.ts';
 import type { ServerId } from '../../base/ids.ts';
 import { MIB } from '../../base/limits.ts';
 import { RaftEnvelope } from '../../gen/ringfs/v1/raft.ts';
@@ -17,8 +18,7 @@ import { type Endpoints, endpointsOf, targetOf } from './resolved-target.ts';
 const QUEUED_ENVELOPES_MAX = 256;
 /** Their bytes. All appends that a leader has in flight to one follower need less. */
 const QUEUED_BYTES_MAX = 72 * MIB;
-const RECONNECT_DELAY_MS_MIN = 50;
-const RECONNECT_DELAY_MS_MAX = 500;
+const RECONNECT_PAUSE = { minMs: 50, maxMs: 500 };
 /**
  * An open stream is compared with DNS this often. The old IP address of a peer can have gone to
  * another server of the cluster, which accepts the stream.
@@ -49,7 +49,7 @@ export class PeerStream {
   #timer: NodeJS.Timeout | undefined;
   /** Spans several streams, because each fails at once after a first failure to connect. */
   #connectDeadline: NodeJS.Timeout | undefined;
-  #delayMs = RECONNECT_DELAY_MS_MIN;
+  readonly #backoff = new Backoff(RECONNECT_PAUSE);
   #quietUntilMs = 0;
   /** Set while the peer has accepted the stream. */
   #writer: FrameWriter | undefined;
@@ -131,7 +131,7 @@ export class PeerStream {
         opened.discard(); // the peer sends no messages
         if (this.#stream !== stream) return;
         this.#writer = new FrameWriter(opened);
-        this.#delayMs = RECONNECT_DELAY_MS_MIN;
+        this.#backoff.reset();
       },
       onEnd: (ended) => {
         if (!this.ready && !this.#closed) void this.#explain(connection, ended);
@@ -187,7 +187,6 @@ export class PeerStream {
   }
 
   #connectLater(): void {
-    this.#timer = setTimeout(() => void this.#connect(), this.#delayMs).unref();
-    this.#delayMs = Math.min(this.#delayMs * 2, RECONNECT_DELAY_MS_MAX);
+    this.#timer = setTimeout(() => void this.#connect(), this.#backoff.nextMs()).unref();
   }
 }

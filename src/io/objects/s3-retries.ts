@@ -26,7 +26,7 @@ export class S3Retries {
 
   /** Throws the failure of the last try. */
   async run<T>(request: () => Promise<T>): Promise<T> {
-    const backoff = new Backoff(systemRandom, PAUSES);
+    const backoff = new Backoff(PAUSES, systemRandom);
     let firstFailureMs: number | undefined;
     for (let tries = 1; ; tries++) {
       try {

@@ -1,3 +1,4 @@
+import { TaskGroup } from '../../base/async.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { SegmentFiles } from './files.ts';
@@ -256,34 +257,24 @@ export class Compaction {
     const { storeId } = this.#options;
     const liveBefore = usage.live(segment);
     const file = await files.open(segment, 'read');
-    const moving = new Set<Promise<void>>();
-    let failure: unknown;
+    const moves = new TaskGroup(MOVES_IN_FLIGHT_MAX);
     try {
       const options = { storeId, segment, from: SEGMENT_HEADER_BYTES, verifyContent: false };
       await scanSegment(file, options, async (record) => {
         // Delete records are not copied. If a start still finds the deleted put, the node only has
         // one more unreferenced copy.
         if (!hasContent(record.type) && record.type !== RECORD_TOUCH) return;
-        if (failure !== undefined || signal.aborted) return;
-        while (moving.size >= MOVES_IN_FLIGHT_MAX) await Promise.race(moving);
-        const move: Promise<void> = this.#c.store
-          .move(segment, record)
-          .catch((error: unknown) => {
-            failure ??= error;
-          })
-          .finally(() => moving.delete(move));
-        moving.add(move);
+        if (signal.aborted) return;
+        await moves.start(() => this.#c.store.move(segment, record));
         await this.#throttle(recordSize(record.type, record), hurry);
       });
     } catch (error) {
       // A bad sector would end each pass at this segment. So it is kept, like a damaged record.
-      if ((error as NodeJS.ErrnoException).code !== 'EIO') throw error;
+      if (moves.hasFailed || (error as NodeJS.ErrnoException).code !== 'EIO') throw error;
       logger.error({ err: error, segment }, 'a segment cannot be read');
     } finally {
-      await Promise.all(moving);
-      await file.close();
+      await moves.finish().finally(() => file.close());
     }
-    if (failure !== undefined) throw failure;
     const left = usage.live(segment);
     if (left === 0 || signal.aborted) return;
     this.#unreadable.set(segment, left);

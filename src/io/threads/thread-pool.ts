@@ -1,4 +1,5 @@
 import { availableParallelism } from 'node:os';
+import { Backoff } from '../../base/backoff.ts';
 import { MIB } from '../../base/limits.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { counter, gauge, type MetricFamily } from '../../ports/metrics.ts';
@@ -22,8 +23,7 @@ const CARRIED_BYTES_MAX = 4 * START_BYTES;
  */
 const IDLE_MS = 300_000;
 /** After a thread has died, none starts for this long. The time doubles with each further death. */
-const PAUSE_MS_MIN = 1_000;
-const PAUSE_MS_MAX = 600_000;
+const PAUSE = { minMs: 1_000, maxMs: 600_000 };
 /** By default, a process has at most so many threads. Its event loop could not keep more busy. */
 const THREADS_DEFAULT_MAX = 8;
 /** The default gives a container one thread for so much of its memory. */
@@ -73,7 +73,7 @@ export class ThreadPool {
   #carriedBytes = 0;
   #look = { atMs: 0, cpuMs: 0 };
   #noStartBeforeMs = 0;
-  #pauseMs = PAUSE_MS_MIN;
+  readonly #backoff = new Backoff(PAUSE);
   #idleTimer: NodeJS.Timeout | undefined;
   #died = 0;
 
@@ -171,15 +171,14 @@ export class ThreadPool {
   #failed(cause: unknown): void {
     this.#died++;
     this.#logger?.error({ err: cause }, 'a block thread has died; its transfers are repeated');
-    this.#noStartBeforeMs = performance.now() + this.#pauseMs;
-    this.#pauseMs = Math.min(2 * this.#pauseMs, PAUSE_MS_MAX);
+    this.#noStartBeforeMs = performance.now() + this.#backoff.nextMs();
   }
 
   #endIdle(): void {
     for (const thread of this.#threads) {
       if (!thread.wasIdle()) continue;
       this.#end(thread);
-      this.#pauseMs = PAUSE_MS_MIN;
+      this.#backoff.reset();
     }
   }
 

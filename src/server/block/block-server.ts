@@ -43,10 +43,10 @@ import {
   EXCESS_GRACE_MS_DEFAULT,
 } from './limits.ts';
 import { LocalBlocks } from './local-blocks.ts';
-import { RateLimiter } from './rate-limiter.ts';
 import { Reconcile, type ReconcileComponents } from './reconcile.ts';
 import { RegistryView } from './registry-view.ts';
 import { Repair } from './repair.ts';
+import { RepairRate } from './repair-rate.ts';
 import { Replication } from './replication.ts';
 import { RingDriver } from './ring-driver.ts';
 import { Scrub, type ScrubOptions } from './scrub.ts';
@@ -140,7 +140,7 @@ export class BlockServer {
       { pool, timers, logger },
       { nodeId, address, positions, replicas, seeds, avoids, onChange: () => this.#ringChanged() },
     );
-    const rateLimiter = new RateLimiter({ timers }, options.repairBytesPerSecond);
+    const rateLimiter = new RepairRate(timers, options.repairBytesPerSecond);
     const registry = new RegistryView({ logger }, { nodeId, replicas, lineage: options.lineage });
     const scrubOptions = scrubOptionsOf(options);
     const shared = { ring, pool, local, workers, rateLimiter, timers, logger };

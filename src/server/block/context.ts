@@ -2,9 +2,9 @@ import type { Semaphore } from '../../base/async.ts';
 import type { BlockWorkers } from '../../ports/block-workers.ts';
 import type { ExcessReplicas } from './excess-replicas.ts';
 import type { LocalBlocks } from './local-blocks.ts';
-import type { RateLimiter } from './rate-limiter.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { Repair } from './repair.ts';
+import type { RepairRate } from './repair-rate.ts';
 import type { Replication } from './replication.ts';
 import type { RingDriver } from './ring-driver.ts';
 import type { Scrub } from './scrub.ts';
@@ -23,7 +23,7 @@ export interface BlockContext {
   readonly scrub: Scrub;
   readonly tiers: Tiers | undefined;
   readonly registry: RegistryView;
-  readonly rateLimiter: RateLimiter;
+  readonly rateLimiter: RepairRate;
   /** Copies of each block. */
   readonly replicas: number;
   /** Failure domain of this node. */

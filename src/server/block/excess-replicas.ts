@@ -18,8 +18,8 @@ import {
 } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import { OwnersInOrder } from './owners-in-order.ts';
-import type { RateLimiter } from './rate-limiter.ts';
 import type { RegistryView } from './registry-view.ts';
+import type { RepairRate } from './repair-rate.ts';
 import type { RingDriver } from './ring-driver.ts';
 import { Sleeper } from './sleeper.ts';
 import { pauseAfterWalkMs } from './walk-pause.ts';
@@ -30,7 +30,7 @@ export interface ExcessReplicasComponents {
   readonly registry: RegistryView;
   readonly pool: BlockNodePool;
   readonly local: LocalBlocks;
-  readonly rateLimiter: RateLimiter;
+  readonly rateLimiter: RepairRate;
   readonly timers: Timers;
   readonly logger: Logger;
 }

@@ -51,8 +51,7 @@ export const STORE_FAILED_WRITES_MAX = 3;
 /** A store that takes longer to open again counts as a failed disk. */
 export const STORE_REOPEN_PATIENCE_MS = 5_000;
 /** The pause between two attempts to open the store doubles within these bounds. */
-export const STORE_REOPEN_PAUSE_MS_MIN = 500;
-export const STORE_REOPEN_PAUSE_MS_MAX = 30_000;
+export const STORE_REOPEN_PAUSE = { minMs: 500, maxMs: 30_000 } as const;
 
 // Repair and draining -----------------------------------------------------------------------------
 /** Blocks that are known to lack a copy. The next walk over all blocks finds the others. */

@@ -13,7 +13,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { BAD_COPIES_MAX, REPAIR_COPIES_IN_FLIGHT_MAX, REPAIR_RETRY_MS } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
-import type { RateLimiter } from './rate-limiter.ts';
+import type { RepairRate } from './repair-rate.ts';
 import type { RingDriver } from './ring-driver.ts';
 import { blockIdToWire } from './wire.ts';
 
@@ -22,7 +22,7 @@ export interface RepairComponents {
   readonly pool: BlockNodePool;
   readonly workers: BlockWorkers;
   readonly local: LocalBlocks;
-  readonly rateLimiter: RateLimiter;
+  readonly rateLimiter: RepairRate;
   /** Those of the blocks that a tier has, and that need no copies. Never rejects. */
   readonly replaced?: ((ids: readonly BlockId[]) => Promise<ReadonlySet<BlockId>>) | undefined;
   readonly timers: Timers;

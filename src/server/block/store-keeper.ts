@@ -1,13 +1,9 @@
+import { backoffMs } from '../../base/backoff.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { OwnDisk } from '../../ports/own-disk.ts';
-import {
-  STORE_FAILED_WRITES_MAX,
-  STORE_REOPEN_PATIENCE_MS,
-  STORE_REOPEN_PAUSE_MS_MAX,
-  STORE_REOPEN_PAUSE_MS_MIN,
-} from './limits.ts';
+import { STORE_FAILED_WRITES_MAX, STORE_REOPEN_PATIENCE_MS, STORE_REOPEN_PAUSE } from './limits.ts';
 
 export interface StoreKeeperComponents {
   readonly disk: OwnDisk;
@@ -37,8 +33,8 @@ export class StoreKeeper {
   #closing: Promise<void> = Promise.resolve();
   #failedWrites = 0;
   #openedMs = Number.NEGATIVE_INFINITY;
-  /** Before the next attempt. It grows while stores fail soon after they were opened. */
-  #pauseMs = 0;
+  /** Attempts to open the store again. The count goes on while stores fail soon after that. */
+  #attempts = 0;
   #stopListening: (() => void) | undefined;
 
   constructor(components: StoreKeeperComponents) {
@@ -130,7 +126,7 @@ export class StoreKeeper {
     if (this.#due !== undefined || this.#abort.signal.aborted) return;
     const nowMs = this.#c.timers.nowMs();
     this.#due = { reason, sinceMs: nowMs };
-    if (nowMs - this.#openedMs > STORE_REOPEN_PAUSE_MS_MAX) this.#pauseMs = 0;
+    if (nowMs - this.#openedMs > STORE_REOPEN_PAUSE.maxMs) this.#attempts = 0;
     const before = this.#reopening;
     this.#reopening = this.#openUntilOpen(this.#due, before);
   }
@@ -143,11 +139,8 @@ export class StoreKeeper {
     const { reason: cause } = due;
     while (!signal.aborted) {
       try {
-        await timers.sleep(this.#pauseMs, signal);
-        this.#pauseMs = Math.min(
-          Math.max(2 * this.#pauseMs, STORE_REOPEN_PAUSE_MS_MIN),
-          STORE_REOPEN_PAUSE_MS_MAX,
-        );
+        const earlier = this.#attempts++;
+        await timers.sleep(earlier === 0 ? 0 : backoffMs(STORE_REOPEN_PAUSE, earlier - 1), signal);
         await disk.untilWorking(signal);
         this.#close();
         await this.#closing;

@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import { CHECK_PADDING_BYTES_MAX } from '../../core/rules/health.ts';
 import {
   type HealthCheck,
@@ -16,7 +17,7 @@ const SMALL_ANSWERS_MIN = 4;
 /** If a small check takes this long, the link or the peer was out for all sizes. */
 const SMALL_LATE_MS = 1_000;
 /** A server that is down, or of a release without checks, is tried this often. */
-const RECONNECT_MS_MAX = 4_000;
+const RECONNECT_PAUSE = { minMs: HEALTH_TICK_MS, maxMs: 4_000 };
 const BULK_INTERVAL_MS = 2_000;
 /** Until there are enough samples. */
 const FIRST_BULK_INTERVAL_MS = 250;
@@ -121,7 +122,7 @@ export class PeerLink {
     this.#smallAnswers = 0;
     this.#isUnreachable = answer === undefined;
     if (answer?.reply === undefined) {
-      this.#paddedDueMs = nowMs + Math.min(HEALTH_TICK_MS * 2 ** this.#failures++, RECONNECT_MS_MAX);
+      this.#paddedDueMs = nowMs + backoffMs(RECONNECT_PAUSE, this.#failures++);
       return;
     }
     this.#paddedDueMs = nowMs - answer.tookMs + HEALTH_INTERVAL_MS - HEALTH_TICK_MS / 2;

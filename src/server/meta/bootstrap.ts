@@ -1,4 +1,5 @@
 import { raceAbort } from '../../base/async.ts';
+import { Backoff } from '../../base/backoff.ts';
 import {
   type BlankServer,
   type Decision,
@@ -15,8 +16,7 @@ import {
   BOOTSTRAP_ASK_TIMEOUT_MS,
   BOOTSTRAP_NOTICE_MS_MAX,
   BOOTSTRAP_NOTICE_MS_MIN,
-  BOOTSTRAP_PAUSE_MS_MAX,
-  BOOTSTRAP_PAUSE_MS_MIN,
+  BOOTSTRAP_PAUSE,
 } from './limits.ts';
 
 /** Rejects when the server does not answer within `timeoutMs`. */
@@ -101,7 +101,7 @@ export class Bootstrap {
   async decided(signal: AbortSignal): Promise<InitialMembers> {
     const { logger, timers } = this.#components;
     this.#startedMs = timers.nowMs();
-    let pauseMs = BOOTSTRAP_PAUSE_MS_MIN;
+    const backoff = new Backoff(BOOTSTRAP_PAUSE);
     for (;;) {
       this.#news = false;
       const before = this.#round;
@@ -120,8 +120,7 @@ export class Bootstrap {
       this.#waiting = decision.waiting;
       this.#notice();
       if (this.#hasNews()) continue;
-      await this.#pause(pauseMs, signal);
-      pauseMs = Math.min(2 * pauseMs, BOOTSTRAP_PAUSE_MS_MAX);
+      await this.#pause(backoff.nextMs(), signal);
     }
   }
 

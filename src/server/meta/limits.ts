@@ -222,8 +222,7 @@ export const RAFT_STRANGER_TICKS_MAX = 200;
 /** Time that a blank server waits for an answer of another one. Then it asks again. */
 export const BOOTSTRAP_ASK_TIMEOUT_MS = 2_000;
 /** Pause between two rounds of questions. It grows; a server that starts is asked at once. */
-export const BOOTSTRAP_PAUSE_MS_MIN = 50;
-export const BOOTSTRAP_PAUSE_MS_MAX = 1_000;
+export const BOOTSTRAP_PAUSE = { minMs: 50, maxMs: 1_000 } as const;
 /** First and longest interval at which the log names the servers that have not answered. */
 export const BOOTSTRAP_NOTICE_MS_MIN = 3_000;
 export const BOOTSTRAP_NOTICE_MS_MAX = 300_000;

@@ -6,6 +6,7 @@ import { isAlive } from '../../../mount/keeper/kept-mount.ts';
 import { findMount } from '../../../mount/mount-point.ts';
 import { keptMount } from '../../../mount/serving-process.ts';
 import { settlesWithin } from '../../base/async.ts';
+import { Backoff } from '../../base/backoff.ts';
 import type { ChildMessage } from '../../daemon/local-cluster/ringfs-child.ts';
 import { linkToMount } from '../../daemon/mount/mount-link.ts';
 import { packageFolder } from '../../daemon/package-manifest.ts';
@@ -23,8 +24,7 @@ export interface MountRunnerOptions {
 }
 
 /** The pause after a failure doubles, because each attempt starts two processes. */
-const PAUSE_MS_MIN = 500;
-const PAUSE_MS_MAX = 8_000;
+const PAUSE = { minMs: 500, maxMs: 8_000 };
 /** Below the grace period of the pod. Data that is not stored by then waits in the intent log. */
 const STORE_MS_MAX = 20_000;
 
@@ -55,7 +55,7 @@ export class MountRunner {
   async run(): Promise<void> {
     const { mountPoint, stateFile } = this.#options;
     writeFileSync(stateFile, 'the mount is starting\n');
-    let pauseMs = PAUSE_MS_MIN;
+    const backoff = new Backoff(PAUSE);
     while (!this.#isStopping) {
       const entry = await findMount(mountPoint);
       if (entry === undefined) mkdirSync(mountPoint, { recursive: true });
@@ -64,8 +64,8 @@ export class MountRunner {
       // A pod that was replaced takes the mount back only if its successor dies.
       const waits = this.#isStopping || (replaces && this.#hasServed);
       const hasFailed = !waits && !(await this.#keep(replaces));
-      pauseMs = hasFailed ? Math.min(2 * pauseMs, PAUSE_MS_MAX) : PAUSE_MS_MIN;
-      await sleep(pauseMs);
+      if (!hasFailed) backoff.reset();
+      await sleep(backoff.nextMs());
     }
   }
 

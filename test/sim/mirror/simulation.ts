@@ -1,9 +1,9 @@
 import { FsError } from '../../../src/base/errno.ts';
 import type { Random } from '../../../src/base/random.ts';
+import { RateLimiter } from '../../../src/base/rate-limiter.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { listMoments } from '../../../src/core/namespace/history/moments.ts';
 import { readSnapshot } from '../../../src/core/namespace/history/read.ts';
-import { Bandwidth } from '../../../src/mirror/bandwidth.ts';
 import { Mirror } from '../../../src/mirror/mirror.ts';
 import type { Site } from '../../../src/mirror/site.ts';
 import { promote, type StandbyComponents } from '../../../src/mirror/standby.ts';
@@ -226,7 +226,7 @@ class MirrorRun {
   ): Promise<{ value: T } | { error: unknown }> {
     const [source, target] = [this.#source.site.connect(), this.#target.site.connect()];
     this.#watchSnapshots(this.#source.site, source.meta);
-    const c = { bandwidth: new Bandwidth(this.timers), random: this.#random, signal: undefined };
+    const c = { bandwidth: new RateLimiter(this.timers), random: this.#random, signal: undefined };
     const clients = [source.meta, target.meta];
     const hasFault = this.#random.next() < faults;
     const timer = hasFault

@@ -2,7 +2,14 @@ import assert from 'node:assert/strict';
 import { getEventListeners } from 'node:events';
 import { describe, it } from 'node:test';
 import { shareListener } from '../../../src/base/abort.ts';
-import { deferred, forEachLimited, QueueFullError, raceAbort, Semaphore } from '../../../src/base/async.ts';
+import {
+  deferred,
+  forEachLimited,
+  QueueFullError,
+  raceAbort,
+  Semaphore,
+  TaskGroup,
+} from '../../../src/base/async.ts';
 import { settle } from '../../support/clock/virtual-timers.ts';
 
 describe('raceAbort', () => {
@@ -72,6 +79,46 @@ describe('forEachLimited', () => {
     await assert.rejects(all, /broken/);
     await settle();
     assert.ok(begun.length < 5, begun.join());
+  });
+});
+
+describe('a task group', () => {
+  it('throws the first failure only after the running tasks have ended', async () => {
+    const [tasks, slow] = [new TaskGroup(2), deferred()];
+    tasks.add(() => slow.promise);
+    tasks.add(() => Promise.reject(new Error('first')));
+    const outcomes: string[] = [];
+    const note = (error: Error): number => outcomes.push(error.message);
+    const calls = [tasks.start(async () => outcomes.push('begun')).catch(note), tasks.finish().catch(note)];
+    await settle();
+    assert.equal(outcomes.length, 0);
+    slow.reject(new Error('second'));
+    await Promise.all(calls);
+    assert.deepEqual(outcomes, ['first', 'first']);
+  });
+
+  it('makes its callers wait while the limit is reached', async () => {
+    const [tasks, gates] = [new TaskGroup(1), [deferred(), deferred(), deferred()]];
+    const begun: number[] = [];
+    for (const [n, { promise }] of gates.entries()) void tasks.start(() => promise).then(() => begun.push(n));
+    for (const [n, gate] of gates.entries()) {
+      await settle();
+      assert.deepEqual(begun, [0, 1, 2].slice(0, n + 1));
+      gate.resolve();
+    }
+    await tasks.finish();
+  });
+
+  it('also waits for the tasks that tasks add, and begins the newest first', async () => {
+    const tasks = new TaskGroup(1);
+    const visited: string[] = [];
+    const visit = async (path: string): Promise<void> => {
+      visited.push(path);
+      for (const name of path.length < 2 ? 'ab' : '') tasks.add(() => visit(path + name));
+    };
+    tasks.add(() => visit(''));
+    await tasks.finish();
+    assert.deepEqual(visited, ['', 'b', 'bb', 'ba', 'a', 'ab', 'aa']);
   });
 });
 

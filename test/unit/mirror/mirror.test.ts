@@ -4,6 +4,7 @@ import { mirrorLines, mirrorReport, mirrorRisks } from '../../../src/admin/healt
 import { fromHex } from '../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
+import { RateLimiter } from '../../../src/base/rate-limiter.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import { inodeKey } from '../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
@@ -13,7 +14,6 @@ import { readCluster } from '../../../src/core/namespace/read.ts';
 import { ATTR } from '../../../src/core/namespace/rows.ts';
 import { mirrorMetrics } from '../../../src/daemon/server/mirror-metrics.ts';
 import type { Command, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { Bandwidth } from '../../../src/mirror/bandwidth.ts';
 import { xattrDifferences } from '../../../src/mirror/differences.ts';
 import { Mirror } from '../../../src/mirror/mirror.ts';
 import { relationOf, type Side, sideOf } from '../../../src/mirror/pairing.ts';
@@ -37,7 +37,7 @@ class Pair {
   readonly source = this.one.connect();
   readonly target = this.two.connect();
   readonly user = this.one.cluster.client('user');
-  readonly c = { bandwidth: new Bandwidth(this.timers), random: this.random, signal: undefined };
+  readonly c = { bandwidth: new RateLimiter(this.timers), random: this.random, signal: undefined };
   readonly mirror = this.mirrorOf();
 
   static test(work: (pair: Pair) => Promise<void>): () => Promise<void> {
@@ -177,7 +177,7 @@ describe('a delta', () => {
       const ino = await p.file('f', 50_000);
       await p.commit(op.copyRange(ino, 0, await p.commit(op.mkfile(ROOT_INO, 'g')), 0, 50_000));
       const startMs = p.timers.nowMs();
-      const { bytes } = await p.mirrorOf({ bandwidth: new Bandwidth(p.timers, 1_000) }).round();
+      const { bytes } = await p.mirrorOf({ bandwidth: new RateLimiter(p.timers, 1_000) }).round();
       assert.deepEqual([bytes, Math.floor((p.timers.nowMs() - startMs) / 1000)], [50_000, 50]);
     }),
   );
@@ -269,7 +269,7 @@ describe('a standby', () => {
       const { snapshots } = p.two.cluster.client('operator');
       await assert.rejects(snapshots.delete(await snapshots.find(SHOWN_SNAPSHOT)), { code: 'EBUSY' });
       await p.file('f', 5_000);
-      const round = p.mirrorOf({ bandwidth: new Bandwidth(p.timers, 1_000) }).round();
+      const round = p.mirrorOf({ bandwidth: new RateLimiter(p.timers, 1_000) }).round();
       await p.timers.sleep(2_000);
       const [{ moment }] = await Promise.all([snapshots.take('s', '/', false), round]);
       assert.equal(await p.two.treeOfRows(moment), await p.one.treeOfRows());

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { contactAdvice } from '../../../admin/no-servers.ts';
 import { FsError } from '../../../base/errno.ts';
+import { RateLimiter } from '../../../base/rate-limiter.ts';
 import { keyFileFor, keyFileInUse, useAdministratorKeys } from '../../../daemon/keys.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { ownClusterAt } from '../../../io/os/own-clusters.ts';
@@ -8,7 +9,6 @@ import { systemRandom } from '../../../io/os/system-random.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { processKeys, setProcessKeys } from '../../../io/tls/process-keys.ts';
 import { NoServersError, TreeClient } from '../../../library/tree-client.ts';
-import { Bandwidth } from '../../../mirror/bandwidth.ts';
 import { Mirror, type MirrorComponents } from '../../../mirror/mirror.ts';
 import { MirrorError, type Site } from '../../../mirror/site.ts';
 import type { TransportKeys } from '../../../ports/transport-keys.ts';
@@ -119,7 +119,7 @@ export function partsOf({ every, bandwidth }: Partial<PairFlags>, signal: AbortS
     bar,
     signal,
     random: systemRandom,
-    bandwidth: new Bandwidth(new SystemTimers(), bandwidth),
+    bandwidth: new RateLimiter(new SystemTimers(), bandwidth),
     everySeconds: every ?? EVERY_SECONDS_DEFAULT,
     onProgress: ({ inodes, bytes }) =>
       bar.show(0, 0, `${numbered(inodes, 'file')}; sent ${formatBytes(bytes)}`),

@@ -8,7 +8,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { CommitOutcome } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
-import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, COMMITS_WAITING_MAX } from '../../limits.ts';
+import { CLIENT_BACKOFF, COMMITS_WAITING_MAX } from '../../limits.ts';
 import type { BatchIntent } from '../../state/kinds.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
@@ -54,8 +54,6 @@ interface Submitted {
   readonly entry: Entry;
   readonly answer: Promise<CommitResult>;
 }
-
-const BACKOFF = { minMs: CLIENT_BACKOFF_MS_MIN, maxMs: CLIENT_BACKOFF_MS_MAX };
 
 /**
  * Decides when each commit enters the window of the session, and gives its caller the outcome.
@@ -248,7 +246,7 @@ export class CommitQueue {
 
   #newEntry(body: CommitBody): Submitted {
     if (this.#closed) throw new FsError('EIO', 'the client is closed');
-    const backoff = new Backoff(this.#c.random, BACKOFF);
+    const backoff = new Backoff(CLIENT_BACKOFF, this.#c.random);
     let entry!: Entry;
     const answer = new Promise<CommitResult>((resolve, reject) => {
       entry = new Entry(body, backoff, { resolve, reject });

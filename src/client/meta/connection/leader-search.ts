@@ -7,8 +7,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { type BodyOf, type RpcConnection, type RpcConnector, RpcError } from '../../../ports/rpc.ts';
 import {
-  CLIENT_BACKOFF_MS_MAX,
-  CLIENT_BACKOFF_MS_MIN,
+  CLIENT_BACKOFF,
   FOLLOWERS_ASKED_AFTER_MS,
   LEADER_PROBE_EAGER_MS,
   LEADER_PROBE_MS_MAX,
@@ -123,10 +122,7 @@ export class LeaderSearch {
   }
 
   async #run(address: string, delayMs: number): Promise<void> {
-    const backoff = new Backoff(this.#c.random, {
-      minMs: CLIENT_BACKOFF_MS_MIN,
-      maxMs: CLIENT_BACKOFF_MS_MAX,
-    });
+    const backoff = new Backoff(CLIENT_BACKOFF, this.#c.random);
     if (delayMs > 0) await this.#pause(address, delayMs);
     let connection: MetaConnection | undefined;
     while (!this.#done) {
@@ -137,7 +133,7 @@ export class LeaderSearch {
       if (outcome === 'again') continue;
       const eager =
         this.#refused === undefined && this.#c.timers.nowMs() - this.#startedMs < LEADER_PROBE_EAGER_MS;
-      await this.#pause(address, backoff.nextMs(eager ? LEADER_PROBE_MS_MAX : CLIENT_BACKOFF_MS_MAX));
+      await this.#pause(address, backoff.nextMs(eager ? LEADER_PROBE_MS_MAX : CLIENT_BACKOFF.maxMs));
     }
   }
 

@@ -5,7 +5,7 @@ import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { type BodyOf, RpcError, UnknownRequest, type ValuesOf } from '../../../ports/rpc.ts';
 import type { Deadline } from '../../deadline.ts';
-import { CLIENT_BACKOFF_MS_MAX, CLIENT_BACKOFF_MS_MIN, CLIENT_CALL_SILENCE_MS } from '../../limits.ts';
+import { CLIENT_BACKOFF, CLIENT_CALL_SILENCE_MS } from '../../limits.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderConnection, LeaderLink } from './leader-connection.ts';
 import { isRetryable } from './leader-search.ts';
@@ -54,10 +54,7 @@ export class MetaRequests {
     deadline: Deadline,
   ): Promise<MetaAnswer<Q>> {
     const body = { $case: question, value } as RequestBody;
-    const backoff = new Backoff(this.#c.random, {
-      minMs: CLIENT_BACKOFF_MS_MIN,
-      maxMs: CLIENT_BACKOFF_MS_MAX,
-    });
+    const backoff = new Backoff(CLIENT_BACKOFF, this.#c.random);
     // Monitors ask for these all the time.
     if (question !== 'statFs' && question !== 'topology') this.#c.leader.wake();
     let cause: unknown;

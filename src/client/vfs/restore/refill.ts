@@ -63,7 +63,9 @@ export class Refill {
     // All names are listed first, because a later page would show the new entries.
     await this.#list(kept, copy, parent, name);
     await this.#c.beforeMoves(this.#directories[0]!.aside);
-    await this.#exchangeAll();
+    await forEachLimited(this.#names, COMMITS_AT_ONCE, ({ sides, name, hasNew }) =>
+      this.#exchangeOrPostpone(sides, name, hasNew),
+    );
     for (const each of this.#postponed) await this.#exchange(each.sides, each.name, true);
     for (const sides of this.#directories) {
       await this.#copyAttributes(sides.kept, sides.aside);
@@ -83,16 +85,6 @@ export class Refill {
       this.#names.push({ sides, name: (old ?? next)!.name, hasNew: next !== undefined });
       if (next?.type === S_IFDIR) this.#c.onTree?.({ ino: next.ino });
     }
-  }
-
-  async #exchangeAll(): Promise<void> {
-    // The caller removes the copy after a failure, so no move may be under way then.
-    const failures: unknown[] = [];
-    await forEachLimited(this.#names, COMMITS_AT_ONCE, async ({ sides, name, hasNew }) => {
-      if (failures.length > 0) return;
-      await this.#exchangeOrPostpone(sides, name, hasNew).catch((error: unknown) => failures.push(error));
-    });
-    if (failures.length > 0) throw failures[0];
   }
 
   async #exchangeOrPostpone(sides: Sides, name: Uint8Array, hasNew: boolean): Promise<void> {

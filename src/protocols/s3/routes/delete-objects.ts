@@ -1,4 +1,5 @@
 import { z } from 'zod';
+import { forEachLimited } from '../../../base/async.ts';
 import { asFsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { DELETES_IN_FLIGHT_MAX } from '../../../client/files/limits.ts';
@@ -105,9 +106,7 @@ export async function deleteObjects(call: S3Call): Promise<HttpReply> {
         errors.push({ Key, Code: code, Message: message });
       }
     };
-    for (let i = 0; i < objects.length; i += DELETES_IN_FLIGHT_MAX) {
-      await Promise.all(objects.slice(i, i + DELETES_IN_FLIGHT_MAX).map(one));
-    }
+    await forEachLimited(objects, DELETES_IN_FLIGHT_MAX, one);
     return xml(200, 'DeleteResult', { Deleted: Quiet?.trim() === 'true' ? [] : deleted, Error: errors });
   } finally {
     release();

@@ -2,7 +2,7 @@ import type { TierWork } from '../../../gen/ringfs/v1/tiers.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import type { LocalBlocks } from '../local-blocks.ts';
-import type { RateLimiter } from '../rate-limiter.ts';
+import type { RepairRate } from '../repair-rate.ts';
 import type { CodedForms } from './coded-forms.ts';
 import type { FormRows } from './form-rows.ts';
 import type { Forms } from './forms.ts';
@@ -18,7 +18,7 @@ export interface TierParts {
   readonly coded: CodedForms;
   readonly copies: RingCopies;
   readonly local: LocalBlocks;
-  readonly rateLimiter: RateLimiter;
+  readonly rateLimiter: RepairRate;
   readonly counts: Pick<TierWork, 'converted' | 'convertedBytes' | 'rebuilt' | 'drained' | 'deleted'>;
   readonly timers: Timers;
   readonly logger: Logger;

@@ -83,8 +83,8 @@ export class ReplicaSupervisor<Run extends ReplicaRun> {
   constructor(components: SupervisorComponents<Run>) {
     this.#c = components;
     this.report = new RepairReport(components.timers);
-    this.#retries = new Backoff(components.random, RETRY_PAUSE);
-    this.#renewals = new Backoff(components.random, RENEWAL_PAUSE);
+    this.#retries = new Backoff(RETRY_PAUSE, components.random);
+    this.#renewals = new Backoff(RENEWAL_PAUSE, components.random);
   }
 
   /** Undefined while there is no sound replica. */

@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { BULK_BYTES_MIN } from '../../../../src/base/limits.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { BlockNodePool } from '../../../../src/content/ring/block-node-pool.ts';
-import { NODE_BACKOFF_MS_MAX } from '../../../../src/content/ring/limits.ts';
+import { NODE_BACKOFF } from '../../../../src/content/ring/limits.ts';
 import { BlockErrorCode } from '../../../../src/gen/ringfs/v1/block.ts';
 import { FakeRing } from '../../../support/blocks/fake-ring.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
@@ -118,7 +118,7 @@ describe('BlockNodePool', () => {
     }
     assert.equal(ring.asked('hello').length, 1);
     ring.clusterId = 'c1';
-    await timers.advance(NODE_BACKOFF_MS_MAX);
+    await timers.advance(NODE_BACKOFF.maxMs);
     await timers.resolve(pool.call(NODE, lookup));
     pool.close();
   });

@@ -9,9 +9,9 @@ import {
   REPAIR_QUEUE_MAX,
 } from '../../../../src/server/block/limits.ts';
 import { LocalBlocks } from '../../../../src/server/block/local-blocks.ts';
-import { RateLimiter } from '../../../../src/server/block/rate-limiter.ts';
 import { Repair } from '../../../../src/server/block/repair.ts';
 import type { RepairComponents } from '../../../../src/server/block/repair-copies.ts';
+import { RepairRate } from '../../../../src/server/block/repair-rate.ts';
 import { MemoryBlockStore } from '../../../support/blocks/memory-block-store.ts';
 import { testBlocks } from '../../../support/blocks/test-blocks.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
@@ -35,7 +35,7 @@ function setUp(bytesPerSecond: number) {
   const owners = ['a', 'other'].map((nodeId) => ({ nodeId, address: nodeId }));
   const ring = { lookup: async () => ({ owners, rangeStart: '0'.repeat(64), rangeEnd: 'f'.repeat(64) }) };
   const local = new LocalBlocks({ store, logger });
-  const rateLimiter = new RateLimiter({ timers }, bytesPerSecond);
+  const rateLimiter = new RepairRate(timers, bytesPerSecond);
   const repair = new Repair(
     { ring, pool: { call }, local, rateLimiter, timers, logger } as unknown as RepairComponents,
     { nodeId: 'a', replicas: 2, delayMs: 0 },

@@ -1,4 +1,5 @@
 import { assert } from '../../../../base/assert.ts';
+import { Backoff } from '../../../../base/backoff.ts';
 import { LruMap } from '../../../../base/lru-map.ts';
 import { F_UNLCK, F_WRLCK } from '../../../../base/posix.ts';
 import { executeOps } from '../../../../core/namespace/commit.ts';
@@ -35,8 +36,7 @@ import {
   DELEGATED_LOCK_FILES_MAX,
   DELEGATED_LOCKS_MAX,
   LOCK_REPORT_MS,
-  LOCKS_SHARED_MS_MAX,
-  LOCKS_SHARED_MS_MIN,
+  LOCKS_SHARED_PAUSE,
 } from '../../../limits.ts';
 import { DelegatedLockRecords } from '../../takeover/lock-records.ts';
 import type { MetaRecords } from '../../takeover/meta-records.ts';
@@ -49,7 +49,7 @@ import { isSecured, isUnreported, type LockedFile, LockReports } from './lock-re
 
 interface SharedFile {
   readonly untilMs: number;
-  readonly pauseMs: number;
+  readonly backoff: Backoff;
   readonly epoch: number;
 }
 
@@ -285,9 +285,8 @@ export class DelegatedLocks {
         const attr = this.#c.ownAttr(ino);
         const after = this.#delegationOf(ino);
         if (locks === undefined || locks.length >= DELEGATED_LOCKS_MAX) {
-          const lastMs = shared?.epoch === before.epoch ? shared.pauseMs : 0;
-          const pauseMs = Math.min(Math.max(LOCKS_SHARED_MS_MIN, 2 * lastMs), LOCKS_SHARED_MS_MAX);
-          this.#shared.set(ino, { untilMs: timers.nowMs() + pauseMs, pauseMs, epoch: before.epoch });
+          const backoff = shared?.epoch === before.epoch ? shared.backoff : new Backoff(LOCKS_SHARED_PAUSE);
+          this.#shared.set(ino, { untilMs: timers.nowMs() + backoff.nextMs(), backoff, epoch: before.epoch });
         } else if (attr !== undefined && after?.ino === before.ino && after.epoch === before.epoch) {
           const held = locks.map((lock) => ({ ...lockWanted(lock, 0), ticket: 0 }));
           this.#shared.delete(ino);

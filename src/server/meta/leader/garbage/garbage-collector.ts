@@ -1,3 +1,4 @@
+import { forEachLimited } from '../../../../base/async.ts';
 import { toBinary } from '../../../../base/bytes.ts';
 import { GC_PACE_MS_MAX } from '../../../../base/limits.ts';
 import { idsByNode, Neighbours } from '../../../../content/ring/neighbours.ts';
@@ -326,7 +327,7 @@ export class GarbageCollector {
     const work = [...this.#batches.values()]
       .filter(({ deletedBy }) => alive.some(({ info }) => !deletedBy.has(info!.id)))
       .map((batch) => ({ batch, idsOf: this.#idsOfNodes(batch, alive) }));
-    const lanes = alive.map((node) => async (): Promise<void> => {
+    await forEachLimited(alive, GC_DELETES_IN_FLIGHT_MAX, async (node) => {
       const { id, address } = node.info!;
       for (const { batch, idsOf } of work) {
         if (signal.aborted || batch.deletedBy.has(id)) continue;
@@ -340,11 +341,6 @@ export class GarbageCollector {
         }
       }
     });
-    await Promise.all(
-      Array.from({ length: GC_DELETES_IN_FLIGHT_MAX }, async () => {
-        for (let lane = lanes.pop(); lane !== undefined; lane = lanes.pop()) await lane();
-      }),
-    );
     signal.throwIfAborted();
   }
 

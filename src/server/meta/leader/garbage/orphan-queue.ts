@@ -1,8 +1,11 @@
+import { Backoff } from '../../../../base/backoff.ts';
 import { ORPHAN_QUEUE_MAX, ORPHAN_RETRY_MS_MAX, ORPHAN_ROUND_INTERVAL_MS } from '../../limits.ts';
+
+const RETRY_PAUSE = { minMs: ORPHAN_ROUND_INTERVAL_MS, maxMs: ORPHAN_RETRY_MS_MAX };
 
 interface Held {
   readonly dueMs: number;
-  readonly delayMs: number;
+  readonly backoff: Backoff;
 }
 
 /**
@@ -64,10 +67,9 @@ export class OrphanQueue {
   /** A client has the inode open. It is due again after a pause. */
   retryLater(ino: number, nowMs: number): void {
     this.#fresh.delete(ino);
-    const before = this.#held.get(ino)?.delayMs ?? ORPHAN_ROUND_INTERVAL_MS / 2;
-    const delayMs = Math.min(before * 2, ORPHAN_RETRY_MS_MAX);
+    const backoff = this.#held.get(ino)?.backoff ?? new Backoff(RETRY_PAUSE);
     this.#held.delete(ino);
-    this.#held.set(ino, { dueMs: nowMs + delayMs, delayMs });
+    this.#held.set(ino, { dueMs: nowMs + backoff.nextMs(), backoff });
   }
 
   done(ino: number): void {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { REPAIR_GIVES_WAY_MS } from '../../../../src/server/block/limits.ts';
-import { RateLimiter } from '../../../../src/server/block/rate-limiter.ts';
+import { RepairRate } from '../../../../src/server/block/repair-rate.ts';
 import { BlockCluster } from '../../../support/blocks/block-cluster.ts';
 import { testBlocks } from '../../../support/blocks/test-blocks.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
@@ -11,7 +11,7 @@ const REPAIR_BYTES_PER_SECOND_BUSY = 16 * MIB;
 const REPAIR_BYTES_PER_SECOND_MAX = 64 * MIB;
 
 /** Milliseconds until 64 MiB have been sent in pieces of 4 MiB. */
-async function take64(timers: VirtualTimers, limiter: RateLimiter): Promise<number> {
+async function take64(timers: VirtualTimers, limiter: RepairRate): Promise<number> {
   const start = timers.nowMs();
   const { signal } = new AbortController();
   for (let i = 0; i < 16; i++) await timers.resolve(limiter.take(4 * MIB, signal));
@@ -21,7 +21,7 @@ async function take64(timers: VirtualTimers, limiter: RateLimiter): Promise<numb
 describe('the rate limit of repair', () => {
   it('is lower while clients are served', async () => {
     const timers = new VirtualTimers();
-    const limiter = new RateLimiter({ timers });
+    const limiter = new RepairRate(timers);
     assert.equal(limiter.bytesPerSecond, REPAIR_BYTES_PER_SECOND_MAX);
     // The first piece is sent at once, so the time is that of 15 pieces.
     assert.equal(await take64(timers, limiter), (60 * MIB * 1000) / REPAIR_BYTES_PER_SECOND_MAX);
@@ -39,14 +39,14 @@ describe('the rate limit of repair', () => {
 
   it('allows no burst after an idle time', async () => {
     const timers = new VirtualTimers();
-    const limiter = new RateLimiter({ timers });
+    const limiter = new RepairRate(timers);
     await timers.advance(60_000);
     assert.equal(await take64(timers, limiter), (60 * MIB * 1000) / REPAIR_BYTES_PER_SECOND_MAX);
   });
 
   it('ends a wait when repair stops', async () => {
     const timers = new VirtualTimers();
-    const limiter = new RateLimiter({ timers });
+    const limiter = new RepairRate(timers);
     const abort = new AbortController();
     await limiter.take(64 * MIB, abort.signal);
     const waiting = assert.rejects(limiter.take(1, abort.signal), /stopping/);
