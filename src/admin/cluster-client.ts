@@ -112,7 +112,7 @@ export class ClusterClient {
   /**
    * Waits until the log of `first` is committed, or that of a later leader. The status shows a
    * removal before its closing entry is committed. Until then, a member that loses power needs the
-   * vote of the removed server. See RaftReplica.changeMembers().
+   * vote of the removed server. See member-calls.ts.
    */
   async #untilCommitted(first: ServerStatus, removed: string): Promise<void> {
     const why = `the other members have not stored the removal yet, so keep ${removed} running until they keep up`;

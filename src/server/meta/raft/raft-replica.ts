@@ -22,6 +22,7 @@ import { type Failpoint, noFailpoint } from './failpoint.ts';
 import { firstCommand } from './first-commands.ts';
 import type { RoleListener } from './leadership.ts';
 import { logSum } from './log-sum.ts';
+import { changeMembers, readmit } from './member-calls.ts';
 import type { MemberChange } from './membership.ts';
 import { type AppliedListener, Proposals } from './proposals.ts';
 import { RaftCounters } from './raft-counters.ts';
@@ -38,11 +39,6 @@ import {
 import { wrongDiskError } from './state-audit.ts';
 import type { StateStore } from './state-store.ts';
 import type { ReplicaHealth } from './storage-faults.ts';
-
-interface EntryId {
-  readonly index: number;
-  readonly term: number;
-}
 
 /**
  * The Raft driver: a replica as the session service, the transport and operators see it. The
@@ -223,8 +219,7 @@ export class RaftReplica implements Replica, RaftReceiver {
   }
 
   async readBarrier(): Promise<void> {
-    if (!this.isLeader()) throw new NotLeaderError(this.leader());
-    const { leadership, reads, applyLoop } = this.#require();
+    const { leadership, reads, applyLoop } = this.#requireLead();
     const index = this.leaseValid() ? leadership.standing.commit : await reads.join();
     if (index > this.appliedIndex()) await applyLoop.waitUntilApplied(index);
   }
@@ -300,55 +295,12 @@ export class RaftReplica implements Replica, RaftReceiver {
     return this.#running?.messenger.silence.latest() ?? [];
   }
 
-  /**
-   * Changes the members, or transfers leadership. For a change, resolves with its log index once it
-   * is in force and no longer depends on removed members. For a transfer, resolves with 0 at once;
-   * the core tries it for one election timeout. Throws MemberChangeRefusedError,
-   * MemberChangeLaterError and NotLeaderError. After NotLeaderError, a change may still take
-   * effect.
-   */
   async changeMembers(change: MemberChange): Promise<number> {
-    if (!this.isLeader()) throw new NotLeaderError(this.leader());
-    const { membership, loop } = this.#require();
-    const started = membership.start(change);
-    loop.kick();
-    if (started === undefined) return 0;
-    await this.#complete(started);
-    return started.index;
+    return await changeMembers(this, this.#requireLead(), change);
   }
 
-  /**
-   * Lets a member begin again with an empty store. It must have been silent since before the call,
-   * so the other voters alone commit the entries. Throws like `changeMembers`.
-   */
   async readmit(request: ReadmitRequest): Promise<RaftAdmission> {
-    if (!this.isLeader()) throw new NotLeaderError(this.leader());
-    const { core, membership, gate, messenger, loop } = this.#require();
-    const id = request.id as ServerId;
-    const started = membership.readmit(request, gate.level);
-    loop.kick();
-    const { index, term } = await this.#complete(started);
-    if (request.address !== '') messenger.members.meet(id, request.address);
-    core.reportEmptied(id);
-    return { admittedAt: started.index, index, term, leader: this.id };
-  }
-
-  /** Waits until a majority knows that a change of members is committed. Returns the proof. */
-  async #complete(change: EntryId): Promise<EntryId> {
-    const { core, loop, applyLoop } = this.#require();
-    await applyLoop.waitUntilApplied(change.index);
-    // A removed server may be switched off for good after this call. A member may lose power before
-    // it has stored that the change is committed. It would then need the vote of the removed
-    // server. So a majority of the new members first stores an empty entry, and the commit index
-    // with it.
-    const mark = core.propose(new Uint8Array());
-    if (!mark.ok) throw new NotLeaderError(this.leader());
-    loop.kick();
-    await applyLoop.waitUntilApplied(mark.index);
-    if (mark.term !== change.term || core.term(mark.index) !== mark.term) {
-      throw new NotLeaderError(this.leader());
-    }
-    return mark;
+    return await readmit(this, this.#requireLead(), request);
   }
 
   /** See CheckReplicaRequest. Throws NotLeaderError. */
@@ -498,6 +450,11 @@ export class RaftReplica implements Replica, RaftReceiver {
   /** The parts of this replica, if it may tick, answer and lead. */
   get #active(): ReplicaParts | undefined {
     return this.#running?.faults.usable === true ? this.#running : undefined;
+  }
+
+  #requireLead(): ReplicaParts {
+    if (!this.isLeader()) throw new NotLeaderError(this.leader());
+    return this.#require();
   }
 
   #require(): ReplicaParts {
