@@ -23,6 +23,8 @@ const BULK_INTERVAL_MS = 2_000;
 const FIRST_BULK_INTERVAL_MS = 250;
 /** The best of these counts. Load delays some transfers, and a slow link all of them. */
 const BULK_SAMPLES = 3;
+/** On a full link, each transfer takes seconds. Two are enough if each has taken this long. */
+const BULK_LONG_MS = 750;
 
 const checkOf = (bytes: number, detail: HealthDetail): HealthCheck => ({
   padding: paddingOf(bytes),
@@ -97,11 +99,10 @@ export class PeerLink {
   }
 
   health(): PeerHealth {
-    const samples = this.#bulkMs.length;
     return {
       id: this.target.id,
-      delayMs: samples < BULK_SAMPLES ? undefined : Math.round(Math.min(...this.#bulkMs)),
-      samples,
+      delayMs: this.#delayMs(),
+      samples: this.#bulkMs.length,
       failures: this.#failures + Number(this.isLate || !this.#wasAnswered),
       unreachable: this.#isUnreachable && !this.#losesFullFrames,
       losesFullFrames: this.#losesFullFrames,
@@ -110,6 +111,16 @@ export class PeerLink {
 
   close(): void {
     for (const lane of [this.#padded, this.#small, this.#bulk]) lane.close();
+  }
+
+  /** The second of two long transfers counts while it is under way, by the time that it has taken. */
+  #delayMs(): number | undefined {
+    const nowMs = this.#c.timers.nowMs();
+    const times = [...this.#bulkMs];
+    if (times.length === 1) times.push(nowMs - (this.#bulk.sentMs ?? nowMs));
+    const bestMs = Math.min(...times);
+    const isSure = times.length >= BULK_SAMPLES || (times.length > 0 && bestMs >= BULK_LONG_MS);
+    return isSure ? Math.round(bestMs) : undefined;
   }
 
   #paddedAgeMs(): number {

@@ -38,6 +38,7 @@ class Monitors {
   readonly all = new Map(IDS.map((id) => [id, this.#start(id)]));
   leader = 's1';
   slow: string | undefined;
+  bytesPerMs = SLOW_BYTES_PER_MS;
   /** Padded checks from and to this server are lost. */
   hole: string | undefined;
 
@@ -84,7 +85,7 @@ class Monitors {
       return {
         ...handler,
         onRequest: async (body) => {
-          if (this.slow === id) await timers.sleep(body.value.replyPaddingBytes / SLOW_BYTES_PER_MS);
+          if (this.slow === id) await timers.sleep(body.value.replyPaddingBytes / this.bytesPerMs);
           return await handler.onRequest(body);
         },
       };
@@ -118,6 +119,29 @@ describe('the health monitors of three servers', () => {
     monitors.slow = undefined;
     await monitors.pass(15_000);
     assert.equal(monitors.leading.verdict(), undefined);
+  });
+
+  it('name a server whose full link takes seconds for each transfer, without waiting for three', async () => {
+    const monitors = new Monitors();
+    await monitors.pass(2_000);
+    monitors.slow = 's3';
+    monitors.bytesPerMs = SLOW_BYTES_PER_MS / 12;
+    await monitors.pass(9_000, () => monitors.leading.noteClient('a', accusing('s3')));
+    assert.deepEqual(monitors.leading.verdict(), { slow: ['s3'], out: [] });
+  });
+
+  it('take one long transfer for no sign', async () => {
+    const monitors = new Monitors();
+    await monitors.pass(2_000);
+    monitors.slow = 's3';
+    monitors.bytesPerMs = SLOW_BYTES_PER_MS / 12;
+    const accuse = () => {
+      monitors.leading.noteClient('a', accusing('s3'));
+      assert.equal(monitors.leading.verdict(), undefined);
+    };
+    await monitors.pass(3_000, accuse);
+    monitors.slow = undefined;
+    await monitors.pass(12_000, accuse);
   });
 
   it('tell the next leader of a hand-over, although only small messages pass', async () => {
