@@ -1,3 +1,4 @@
+import { durableCell } from '../../src/client/state/durable.ts';
 import type { IntentLog } from '../../src/client/state/intent-log.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
@@ -104,7 +105,7 @@ export class Connection {
   async initialized(): Promise<void> {
     const negotiated = await this.#dispatcher.initialized;
     if (this.takeoverLimit !== undefined) return;
-    this.#shared?.intents.slot('CONNECTION').set(negotiated);
+    durableCell(this.#shared?.intents, 'CONNECTION').update(negotiated);
   }
 
   /** Answers requests until the kernel ends the connection. See Channel.run. */
@@ -138,7 +139,7 @@ export class Connection {
   }
 
   #resume({ intents, inbox }: SharedParts): void {
-    const negotiated = intents.slot('CONNECTION').inherited;
+    const negotiated = durableCell(intents, 'CONNECTION').recorded;
     if (negotiated === undefined) throw new TakeoverError('the last worker has recorded no connection');
     this.#awaitsProbe = false;
     this.#unanswered = inbox.inherit((unique) => isOpenRequest(this.#device, unique));

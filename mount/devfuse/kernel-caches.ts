@@ -1,6 +1,5 @@
+import { DurableMap } from '../../src/client/state/durable.ts';
 import type { IntentLog } from '../../src/client/state/intent-log.ts';
-import { KeyedRecords } from '../../src/client/state/keyed-records.ts';
-import type { DirectHandleIntent } from '../../src/client/state/kinds.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
@@ -31,7 +30,7 @@ export interface KernelCaches {
   readonly inodes: KernelInodes;
   readonly notices: InvalidationQueue;
   /** Open files that bypass the page cache. */
-  readonly directHandles: KeyedRecords<DirectHandleIntent>;
+  readonly directHandles: DurableMap<'DIRECT_HANDLE'>;
   readonly inherited: InheritedInodes | undefined;
 }
 
@@ -77,7 +76,7 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
     pages: new AppendedPages({ channel, timers }),
     inodes,
     notices,
-    directHandles: new KeyedRecords(intents?.table('DIRECT_HANDLE'), ({ handle }) => handle),
+    directHandles: new DurableMap(intents, 'DIRECT_HANDLE', 'handle'),
     inherited,
   };
 }

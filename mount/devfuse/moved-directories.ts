@@ -1,9 +1,8 @@
 import type { Ino } from '../../src/base/ids.ts';
 import { LruMap } from '../../src/base/lru-map.ts';
 import { SetMap } from '../../src/base/set-map.ts';
+import { DurableMap } from '../../src/client/state/durable.ts';
 import type { IntentLog } from '../../src/client/state/intent-log.ts';
-import { KeyedRecords } from '../../src/client/state/keyed-records.ts';
-import type { AliasIntent } from '../../src/client/state/kinds.ts';
 
 /** Directories whose place in the kernel is remembered. */
 const PLACES_MAX = 131_072;
@@ -41,7 +40,7 @@ export class MovedDirectories {
   /** The parent of each directory in the kernel, by node ids. Null: it is in doubt. */
   readonly #parents = new LruMap<number, number | null>(PLACES_MAX);
   /** By node id, until the kernel forgets it. */
-  readonly #aliases: KeyedRecords<AliasIntent>;
+  readonly #aliases: DurableMap<'ALIAS'>;
   readonly #aliasesOf = new SetMap<number, number>();
   /** By thread. */
   readonly #attempts = new LruMap<number, Attempt>(THREADS_MAX);
@@ -51,7 +50,7 @@ export class MovedDirectories {
   /** `onAlias` must drop what the kernel keeps of the directory. */
   constructor(onAlias: (ino: Ino) => void, intents?: IntentLog) {
     this.#onAlias = onAlias;
-    this.#aliases = new KeyedRecords(intents?.table('ALIAS'), ({ node }) => node);
+    this.#aliases = new DurableMap(intents, 'ALIAS', 'node');
     for (const { node, ino, parent } of this.#aliases.values().sort((a, b) => a.node - b.node)) {
       this.#aliasesOf.add(ino, node);
       this.#parents.set(ino, null);
@@ -78,7 +77,7 @@ export class MovedDirectories {
   nodeFor(place: Place, thread: number): number {
     const node = this.#nodeAt(place) ?? this.#move(place, thread);
     const alias = this.#aliases.get(node);
-    if (alias !== undefined) this.#aliases.put({ ...alias, lookups: alias.lookups + 1 });
+    if (alias !== undefined) alias.lookups++;
     return node;
   }
 
@@ -110,7 +109,7 @@ export class MovedDirectories {
   forgotten(node: number, lookups: number): Ino {
     const alias = node < ALIAS_FIRST ? undefined : this.#aliases.get(node);
     if (alias === undefined) return node as Ino;
-    if (alias.lookups > lookups) this.#aliases.put({ ...alias, lookups: alias.lookups - lookups });
+    if (alias.lookups > lookups) alias.lookups -= lookups;
     else {
       this.#aliases.delete(node);
       this.#aliasesOf.remove(alias.ino, node);
@@ -122,7 +121,7 @@ export class MovedDirectories {
   #place(node: number, parent: number | null): void {
     this.#parents.set(node, parent);
     const alias = this.#aliases.get(node);
-    if (alias !== undefined) this.#aliases.put({ ...alias, parent: parent ?? undefined });
+    if (alias !== undefined) alias.parent = parent ?? undefined;
   }
 
   /** Oldest first. */
@@ -159,7 +158,7 @@ export class MovedDirectories {
     let node: number;
     do node = ALIAS_FIRST + (this.#given++ % ALIASES_MAX);
     while (this.#aliases.has(node));
-    this.#aliases.put({ node, ino, lookups: 0, parent });
+    this.#aliases.set(node, { ino, parent });
     this.#aliasesOf.add(ino, node);
     this.#parents.set(node, parent);
     this.#onAlias(ino);

@@ -4,6 +4,7 @@ import { BlockClient } from '../client/blocks/block-client.ts';
 import { type PathStep, stepsTo } from '../client/files/subdirectory.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../client/meta/options.ts';
+import { durableCell } from '../client/state/durable.ts';
 import type { ClientIntent } from '../client/state/kinds.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
 import { ContentCipher } from '../content/content-cipher.ts';
@@ -172,17 +173,17 @@ export class TreeClient {
       { connector: contact.connector, timers, random: systemRandom, logger, onSession, intents },
       { addresses, clientName, operationTimeoutMs: timeoutMs, followers, worksAhead, without, staleMsMax },
     );
-    const recorded = intents?.slot('CLIENT');
+    const saved = durableCell(intents, 'CLIENT');
     let cluster: ClientIntent;
     let cipher: ContentCipher | undefined;
     try {
-      cluster = recorded?.inherited ?? (await learnCluster(meta, contact, options, signal));
+      cluster = saved.recorded ?? (await learnCluster(meta, contact, options, signal));
       cipher = cipherFor(cluster.contentKey, (keys ?? processKeys())?.contentKey);
     } catch (error) {
       await meta.close();
       throw error;
     }
-    recorded?.set(cluster);
+    saved.update(cluster);
     const { replicas, clusterId, rights, snapshot } = cluster;
     const steps = cluster.steps as PathStep[];
     const tree = snapshot ? meta.snapshots.open(snapshot) : meta;

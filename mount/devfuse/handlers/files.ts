@@ -51,7 +51,7 @@ export function openFlags(opened: OpenResult, flags: number, context: HandlerCon
   const direct = context.hasCoherentDirectIo
     ? appends || opened.directIo
     : appends && (flags & O_ACCMODE) === O_WRONLY;
-  if (direct) context.directHandles.put({ handle: opened.handle });
+  if (direct) context.directHandles.set(opened.handle);
   // An earlier run of the request may have chosen otherwise.
   else context.directHandles.delete(opened.handle);
   return (

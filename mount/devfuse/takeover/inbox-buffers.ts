@@ -1,7 +1,7 @@
 import { versionRefusal } from '../../../src/base/format-version.ts';
+import { type Durable, durableCell } from '../../../src/client/state/durable.ts';
 import type { IntentLog } from '../../../src/client/state/intent-log.ts';
 import type { InboxIntent } from '../../../src/client/state/kinds.ts';
-import type { IntentSlot } from '../../../src/client/state/table.ts';
 import type { TimerHandle, Timers } from '../../../src/ports/clock.ts';
 import { type SharedMemory, TakeoverError } from '../../../src/ports/shared-memory.ts';
 import { MAX_BACKGROUND } from '../limits.ts';
@@ -26,7 +26,7 @@ const nameOf = (number: number): string => `inbox-${number}`;
 /** The regions of shared memory into which the kernel copies its requests. */
 export class InboxBuffers {
   readonly #c: InboxComponents;
-  readonly #slot: IntentSlot<InboxIntent>;
+  readonly #saved: Durable<'INBOX'>;
   readonly #bufferBytes: number;
   readonly #numbers = new Map<Buffer, number>();
   readonly #free: Buffer[] = [];
@@ -37,9 +37,9 @@ export class InboxBuffers {
   /** Inherited buffers keep their size and content. Throws TakeoverError. */
   constructor(components: InboxComponents, bufferBytes: number) {
     this.#c = components;
-    this.#slot = components.intents.slot('INBOX');
-    this.#bufferBytes = this.#slot.inherited?.bufferBytes ?? bufferBytes;
-    if (components.intents.isInherited) this.#open(this.#slot.inherited);
+    this.#saved = durableCell(components.intents, 'INBOX');
+    this.#bufferBytes = this.#saved.recorded?.bufferBytes ?? bufferBytes;
+    if (components.intents.isInherited) this.#open(this.#saved.recorded);
     while (this.#numbers.size < INBOX_BUFFERS_MIN) {
       if (!this.grow()) throw new TakeoverError('there is no room for the inbox');
     }
@@ -104,7 +104,7 @@ export class InboxBuffers {
 
   #record(): void {
     const buffers = [...this.#numbers.values()];
-    this.#slot.set({ version: VERSIONS.newest, bufferBytes: this.#bufferBytes, buffers });
+    this.#saved.update({ version: VERSIONS.newest, bufferBytes: this.#bufferBytes, buffers });
   }
 
   #shrinkLater(): void {

@@ -1,8 +1,7 @@
 import type { Ino } from '../../../src/base/ids.ts';
 import { O_ACCMODE, O_RDONLY } from '../../../src/base/posix.ts';
+import { DurableMap } from '../../../src/client/state/durable.ts';
 import type { IntentLog } from '../../../src/client/state/intent-log.ts';
-import { KeyedRecords } from '../../../src/client/state/keyed-records.ts';
-import type { PinnedIntent } from '../../../src/client/state/kinds.ts';
 import type { FileHandle } from '../../../src/ports/file-system.ts';
 import type { SharedMemory } from '../../../src/ports/shared-memory.ts';
 import { InodeFilter } from './inode-filter.ts';
@@ -27,13 +26,13 @@ export class InheritedInodes {
   readonly #shared: InodeFilter;
   /** Undefined in the first worker. */
   readonly #inherited: InodeFilter | undefined;
-  readonly #pinned: KeyedRecords<PinnedIntent>;
+  readonly #pinned: DurableMap<'PINNED'>;
 
   /** Throws TakeoverError. */
   constructor({ shared, intents }: { readonly shared: SharedMemory; readonly intents: IntentLog }) {
     this.#shared = intents.isInherited ? InodeFilter.open(shared) : InodeFilter.create(shared);
     this.#inherited = intents.isInherited ? this.#shared.copy() : undefined;
-    this.#pinned = new KeyedRecords(intents.table('PINNED'), ({ ino }) => ino);
+    this.#pinned = new DurableMap(intents, 'PINNED', 'ino');
     const handles = intents.table('HANDLE').inherited();
     this.files = handles.flatMap(({ value: { ino, handle, flags } }) =>
       flags === undefined ? [] : { ino: ino as Ino, handle, isWritable: (flags & O_ACCMODE) !== O_RDONLY },
@@ -54,7 +53,7 @@ export class InheritedInodes {
 
   /** The kernel uses the inode without a name, as for a working directory or a bind mount. */
   pin(ino: number): void {
-    if (!this.#pinned.has(ino) && this.#pinned.size < PINNED_MAX) this.#pinned.put({ ino });
+    if (!this.#pinned.has(ino) && this.#pinned.size < PINNED_MAX) this.#pinned.set(ino);
   }
 
   isPinned(ino: number): boolean {

@@ -93,5 +93,11 @@ export class Calls {
   }
 }
 
+/** Runs `work` once the kernel has the reply, and at once if the request has no record. */
+export function afterReply({ call }: Pick<OpContext, 'call'>, work: () => void): void {
+  if (call === undefined) work();
+  else call.afterReply(work);
+}
+
 /** For a side effect that may run twice. Its result must not pass for the request's. */
 export const withoutCall = ({ caller, signal }: OpContext): OpContext => ({ caller, signal });

@@ -4,12 +4,19 @@ import { IntentKind } from '../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import { TakeoverError } from '../../ports/shared-memory.ts';
 import { Calls } from './calls.ts';
-import { codecOf, type Intent, type Kind } from './kinds.ts';
+import { carrying, codecOf, type Intent, type Kind, OPTIONAL_KIND_MIN } from './kinds.ts';
 import { RecordStore, type StoreComponents } from './record-store.ts';
 import type { StoredRecord } from './segment.ts';
-import { IntentSlot, IntentTable } from './table.ts';
+import { bodyOf, IntentSlot, IntentTable } from './table.ts';
 
 const KINDS: ReadonlySet<number> = new Set(Object.values(IntentKind));
+
+/** An optional kind that this release lacks counts as RESULT. */
+function kindOf(record: StoredRecord): number {
+  if (record.kind !== IntentKind.RESULT) return record.kind;
+  const { carried } = codecOf('RESULT').decode(bodyOf(record).message);
+  return carried !== undefined && KINDS.has(carried.kind) ? carried.kind : record.kind;
+}
 
 /**
  * The state of a mount that outlives its worker. Each part of the mount keeps its own kind of
@@ -22,13 +29,14 @@ export class IntentLog {
   readonly calls: Calls;
   readonly #store: RecordStore;
   readonly #inherited = new Map<number, StoredRecord[]>();
+  readonly #tables = new Map<Kind, unknown>();
 
   private constructor(store: RecordStore, isInherited: boolean) {
     this.#store = store;
     this.isInherited = isInherited;
     for (const record of store.records()) {
       if (!KINDS.has(record.kind)) throw new TakeoverError('the intent log has records of a later RingFS');
-      getOrInsert(this.#inherited, record.kind, () => []).push(record);
+      getOrInsert(this.#inherited, kindOf(record), () => []).push(record);
     }
     this.calls = new Calls(this.table('RESULT'));
   }
@@ -52,8 +60,18 @@ export class IntentLog {
   }
 
   table<K extends Kind>(kind: K): IntentTable<Intent<K>> {
-    const number = IntentKind[kind];
-    return new IntentTable(this.#store, number, codecOf(kind), this.#inherited.get(number) ?? []);
+    return (this.#tables.get(kind) ?? this.#addTable(kind)) as IntentTable<Intent<K>>;
+  }
+
+  #addTable<K extends Kind>(kind: K): IntentTable<Intent<K>> {
+    const [number, codec] = [IntentKind[kind], codecOf(kind)];
+    const inherited = this.#inherited.get(number) ?? [];
+    const table =
+      number < OPTIONAL_KIND_MIN
+        ? new IntentTable(this.#store, number, codec, inherited)
+        : new IntentTable(this.#store, IntentKind.RESULT, carrying(number, codec), inherited);
+    this.#tables.set(kind, table);
+    return table;
   }
 
   slot<K extends Kind>(kind: K): IntentSlot<Intent<K>> {

@@ -1,5 +1,5 @@
 /** The kinds of records. Other folders get their types from here, and no codec. */
-import type { Codec } from '../../core/encode.ts';
+import { type Codec, encode } from '../../core/encode.ts';
 import * as client from '../../gen/ringfs/v1/intents.ts';
 import * as kernel from '../../gen/ringfs/v1/kernel_intents.ts';
 
@@ -38,9 +38,23 @@ const CODECS = {
   EXPOSED: kind(kernel.ExposedIntent),
   PAST_PLACE: kind(kernel.PastPlaceIntent),
   PAST_HANDLE: kind(kernel.PastHandleIntent),
+  INODE: kind(client.InodeIntent),
+  OVERDRAFT: kind(client.OverdraftIntent),
 } satisfies Record<Kind, Codec<unknown>>;
 
 /** The message of a record. */
 export type Intent<K extends Kind> = ReturnType<(typeof CODECS)[K]['decode']>;
+
+/**
+ * A worker refuses a log with an unknown kind below this one. A later kind is stored as the result
+ * of no call, which a worker that lacks the kind frees.
+ */
+export const OPTIONAL_KIND_MIN = 64;
+
+export const carrying = <T>(kind: number, codec: Codec<T>): Codec<T> => ({
+  encode: (value, writer) =>
+    CODECS.RESULT.encode({ call: 0, step: '', carried: { kind, message: encode(codec, value) } }, writer),
+  decode: (input) => codec.decode(CODECS.RESULT.decode(input).carried!.message),
+});
 
 export const codecOf = <K extends Kind>(name: K): Codec<Intent<K>> => CODECS[name] as Codec<Intent<K>>;

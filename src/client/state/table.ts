@@ -10,7 +10,8 @@ export interface Inherited<T> {
   readonly value: T;
 }
 
-const bodyOf = (record: StoredRecord): RecordBody => defined(record.segment, 'a live record').read(record);
+export const bodyOf = (record: StoredRecord): RecordBody =>
+  defined(record.segment, 'a live record').read(record);
 
 /** The records of one kind. */
 export class IntentTable<T> {

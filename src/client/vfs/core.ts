@@ -2,9 +2,10 @@ import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
+import type { OpContext } from '../../ports/file-system.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { CommitOptions, MetaService } from '../../ports/meta-service.ts';
-import type { IntentLog } from '../state/intent-log.ts';
+import { atomically, type IntentLog } from '../state/intent-log.ts';
 import { BlocksAhead } from './blocks-ahead.ts';
 import type { VfsComponents } from './components.ts';
 import { PositionTable } from './directory-positions.ts';
@@ -45,7 +46,7 @@ export class VfsCore {
   readonly inodes: InodeTable;
   readonly handles: HandleTable;
   readonly intents: IntentLog | undefined;
-  readonly overdrafts = new Overdrafts();
+  readonly overdrafts: Overdrafts;
   readonly positions: PositionTable;
   readonly listings: ListingRecords | undefined;
   readonly tenures: Tenures;
@@ -73,13 +74,11 @@ export class VfsCore {
     const { intents } = components;
     this.intents = intents;
     this.losses = new Losses(intents);
+    this.overdrafts = new Overdrafts(intents);
     this.listings = intents && new ListingRecords(intents);
     this.positions = new PositionTable(this.listings?.firstCookie);
     this.handles = new HandleTable(intents);
-    this.inodes = new InodeTable(
-      options,
-      intents && { intents, onError: (ino) => this.handles.records?.failed(ino) },
-    );
+    this.inodes = new InodeTable(options, intents);
     this.tenures = new Tenures({ ...components, handles: this.handles, inodes: this.inodes });
     this.kernel = new KernelCache(() => this.timers.nowMs(), this.root, intents?.isInherited);
     this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory, intents);
@@ -87,8 +86,8 @@ export class VfsCore {
     // The other half is for the blocks that the streams are reading, and have just read.
     this.windowShare = new WindowShare(components.timers, this.blocks.prefetchBytesMax / 2);
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
-    this.meta.onLoss((inos, error) => this.#lost(inos, error));
-    this.meta.onRecovery(() => this.#recovered());
+    this.meta.onLoss((inos, error) => atomically(intents, () => this.#lost(inos, error)));
+    this.meta.onRecovery(() => atomically(intents, () => this.#recovered()));
     this.meta.onChange((changes, isUnchanged = () => false) => {
       this.changeCount++;
       if (changes) this.kernel.changed(changes, (ino) => this.inodes.isOpen(ino));
@@ -155,20 +154,12 @@ export class VfsCore {
    * Resolves when everything committed before is on the disks of a majority. If a change of this
    * inode was lost, throws EIO once, and once for each `directory` that was open then.
    */
-  async durable(ino: Ino, signal?: AbortSignal, directory?: OpenDirectory): Promise<void> {
-    await this.meta.durable(signal);
-    const loss = this.losses.take(ino) ?? directory?.loss;
-    if (loss === undefined) return;
-
-    if (directory) directory.loss = undefined;
-    throw new FsError('EIO', 'an earlier change was lost', { cause: loss });
+  async durable(ctx: OpContext, ino: Ino, directory?: OpenDirectory): Promise<void> {
+    await this.meta.durable(ctx.signal);
+    const ofHandle = directory?.takeError(ctx);
+    const loss = this.losses.take(ctx, ino) ?? ofHandle;
+    if (loss !== undefined) throw new FsError('EIO', 'an earlier change was lost', { cause: loss });
   }
-
-  /** To be called after a reply that may have reported an error. */
-  readonly errorsReported = (): void => {
-    this.handles.records?.reported();
-    this.losses.reported();
-  };
 
   /** Whether the cluster may have had room for `bytes` within the last VFS_FREE_SPACE_MS. */
   async hasRoom(bytes: number, signal?: AbortSignal): Promise<boolean> {
@@ -213,8 +204,7 @@ export class VfsCore {
       state?.recordError(error);
       // Its version counts the lost change. The cluster may give that number to another one.
       state?.forgetVersion();
-      for (const directory of this.handles.directoriesOf(ino)) directory.loss = error;
-      this.handles.records?.failed(ino);
+      for (const directory of this.handles.directoriesOf(ino)) directory.fail(error);
     }
   }
 

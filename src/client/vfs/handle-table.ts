@@ -1,15 +1,15 @@
+import { assert } from '../../base/assert.ts';
 import { count } from '../../base/counts.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import type { FileHandle } from '../../ports/file-system.ts';
 import type { Call } from '../../ports/intents.ts';
+import { type Durable, durable } from '../state/durable.ts';
 import type { IntentLog } from '../state/intent-log.ts';
 import type { HandleIntent } from '../state/kinds.ts';
-import type { Inherited } from '../state/table.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_HANDLES_MAX } from './limits.ts';
-import type { OpenDirectory, OpenFile } from './open-file.ts';
-import { HandleRecords } from './takeover/handle-records.ts';
+import { type OpenDirectory, OpenFile } from './open-file.ts';
 
 export const staleError = (): FsError =>
   new FsError('ESTALE', 'the file was open while the cluster was recovered');
@@ -22,14 +22,13 @@ export class HandleTable {
   readonly #directories = new Map<FileHandle, OpenDirectory>();
   /** Number of handles of each open directory. */
   readonly #openDirectories = new Map<Ino, number>();
-  /** Undefined without an intent log. */
-  readonly records: HandleRecords | undefined;
+  readonly #intents: IntentLog | undefined;
   /** The handles of an earlier worker whose open may have had no reply. */
   readonly #openedBy = new Map<Call, FileHandle>();
   #next: FileHandle;
 
   constructor(intents?: IntentLog) {
-    this.records = intents && new HandleRecords(intents);
+    this.#intents = intents;
     // A repeated RELEASE must not meet a new handle of the same number.
     this.#next = intents?.nextId ?? 1;
   }
@@ -38,19 +37,25 @@ export class HandleTable {
     return this.#files.size + this.#directories.size;
   }
 
-  /** Throws ENFILE. */
-  add(open: OpenFile | OpenDirectory, call?: Call): FileHandle {
+  /** Gives a new handle its number and its record. `add` must follow. Throws ENFILE. */
+  record(fields: Partial<HandleIntent>): Durable<'HANDLE'> {
     this.checkRoom();
-    this.records?.add(this.#next, open, call);
-    this.#enter(this.#next, open);
-    return this.#next++;
+    return durable(this.#intents, 'HANDLE', fields).update({ handle: this.#next++ });
   }
 
-  inherit(open: OpenFile | OpenDirectory, inherited: Inherited<HandleIntent>, call: Call | undefined): void {
-    const { handle } = inherited.value;
-    this.records?.keep(open, inherited);
-    this.#enter(handle, open);
-    if (call !== undefined) this.#openedBy.set(call, handle);
+  /** `inheritedCall` has opened it in an earlier worker. */
+  add(open: OpenFile | OpenDirectory, inheritedCall?: Call): FileHandle {
+    const { handle } = open.saved;
+    assert(handle < this.#next && !this.#files.has(handle), 'the number of a handle is used once');
+    if (inheritedCall !== undefined) this.#openedBy.set(inheritedCall, handle);
+    if (open instanceof OpenFile) {
+      this.#files.set(handle, open);
+      open.state.files.add(open);
+    } else {
+      this.#directories.set(handle, open);
+      count(this.#openDirectories, open.ino, 1);
+    }
+    return handle;
   }
 
   /**
@@ -66,23 +71,9 @@ export class HandleTable {
     return handle;
   }
 
-  #enter(handle: FileHandle, open: OpenFile | OpenDirectory): void {
-    if ('state' in open) this.#files.set(handle, open);
-    else {
-      this.#directories.set(handle, open);
-      count(this.#openDirectories, open.ino, 1);
-    }
-  }
-
   /** The inodes whose pages a program may have changed in a map. */
   mappableStates(): Set<InodeState> {
     return new Set([...this.#files.values()].filter(({ mappable }) => mappable).map(({ state }) => state));
-  }
-
-  /** The file refuses writes and locks from now on. */
-  loseLocks(file: OpenFile): void {
-    file.locksLost = true;
-    this.records?.failed(file.state.ino);
   }
 
   /** Throws ENFILE if the table is full. */
@@ -122,7 +113,8 @@ export class HandleTable {
   removeFile(handle: FileHandle): OpenFile {
     const file = this.fileToClose(handle);
     this.#files.delete(handle);
-    this.records?.remove(handle);
+    file.state.files.delete(file);
+    file.saved.free();
     file.readAhead.close();
     return file;
   }
@@ -131,7 +123,7 @@ export class HandleTable {
     const directory = this.directory(handle);
     const { ino } = directory;
     this.#directories.delete(handle);
-    this.records?.remove(handle);
+    directory.saved.free();
     count(this.#openDirectories, ino, -1);
     return directory;
   }

@@ -9,6 +9,7 @@ import type { WriteMemory } from '../../content/write-memory.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
+import { type Durable, durable } from '../state/durable.ts';
 import type { IntentLog } from '../state/intent-log.ts';
 import type { WriteIntent } from '../state/kinds.ts';
 import type { Inherited } from '../state/table.ts';
@@ -19,15 +20,10 @@ import {
   VFS_STREAM_LOOKS_MAX,
 } from './limits.ts';
 import { NO_TENURES } from './locks/tenure.ts';
+import type { OpenHandle } from './open-handle.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
 import { WriteRecords } from './takeover/write-records.ts';
 import type { DoubtfulCommit, OpenSlice, WriteSlice } from './write-slice.ts';
-
-export interface InodeLog {
-  readonly intents: IntentLog;
-  /** The handles of the inode have an error to report. */
-  onError(ino: Ino): void;
-}
 
 /**
  * State of one inode that is open on this mount or has unflushed data. All its handles share it.
@@ -38,8 +34,9 @@ export class InodeState {
   readonly ino: Ino;
   /** The committed attributes with the highest version seen. */
   attr: Attr;
-  /** The last known directory of all its names, also after their removal. 0: none. */
-  directory: number;
+  readonly saved: Durable<'INODE'>;
+  readonly files = new Set<OpenHandle>();
+  /** Number of `files`, and of calls that hold the inode as a handle would. */
   handles = 0;
   /** The user that has last changed the content here. The journal names it for the next commit. */
   writer: number | undefined;
@@ -66,8 +63,6 @@ export class InodeState {
   appending: { readonly dataVersion: number; readonly settled: Promise<void> } | undefined;
   /** While it is set, no slice is committed. */
   doubt: DoubtfulCommit | undefined;
-  /** Number of errors so far. Each handle reports an error once, as errseq_t does in Linux. */
-  errorSequence = 0;
   lastError: FsError | undefined;
   failedAttempts = 0;
   /** The failed attempts that ended with EIO. */
@@ -94,7 +89,7 @@ export class InodeState {
   #sequence = 0;
   readonly #blockSizeBytes: number;
   readonly #memory: WriteMemory;
-  readonly #log: InodeLog | undefined;
+  readonly #log: IntentLog | undefined;
   /** Made at the first write. */
   #records: WriteRecords | undefined;
 
@@ -104,15 +99,21 @@ export class InodeState {
     blockSizeBytes: number,
     putSlots: number,
     memory: WriteMemory,
-    log?: InodeLog,
+    log?: IntentLog,
+    saved: Durable<'INODE'> = durable(log, 'INODE', { ino }),
   ) {
     this.#log = log;
     this.#memory = memory;
     this.ino = ino;
     this.attr = attr;
-    this.directory = attr.parent;
+    this.saved = saved;
     this.#blockSizeBytes = blockSizeBytes;
     this.putSlots = new Semaphore(putSlots);
+  }
+
+  /** The last known directory of all its names, also after their removal. 0: none. */
+  get directory(): number {
+    return this.attr.parent || this.saved.lastDirectory;
   }
 
   get dirty(): boolean {
@@ -159,8 +160,8 @@ export class InodeState {
 
   adopt(attr: Attr): void {
     if (attr.version <= this.attr.version) return;
+    if (attr.parent === 0) this.saved.lastDirectory = this.directory;
     this.attr = attr;
-    if (attr.parent !== 0) this.directory = attr.parent;
   }
 
   /** The next attributes are adopted, even if their version is lower. */
@@ -207,7 +208,7 @@ export class InodeState {
       if (setsMode) layer.clearSuidSgid = false;
     }
     return () => {
-      if (effects !== undefined) this.#log?.intents.free([effects.record]);
+      if (effects !== undefined) this.#log?.free([effects.record]);
       for (const { layer, mtime: earlier, clear } of before) {
         if (layer.mtime === mtime) layer.mtime = earlier;
         layer.clearSuidSgid ||= clear;
@@ -285,7 +286,7 @@ export class InodeState {
   }
 
   #writeRecords(): WriteRecords | undefined {
-    this.#records ??= this.#log && new WriteRecords(this.#log.intents, this.#blockSizeBytes);
+    this.#records ??= this.#log && new WriteRecords(this.#log, this.#blockSizeBytes);
     return this.#records;
   }
 
@@ -327,7 +328,7 @@ export class InodeState {
   #keepEffects(effects: Inherited<WriteIntent>): void {
     if (this.open !== undefined) this.#writeRecords()?.keep(effects, 0);
     else if (this.slices.length > 0) this.slices.at(-1)!.records.push(effects.record);
-    else this.#log?.intents.free([effects.record]);
+    else this.#log?.free([effects.record]);
   }
 
   #copyIn({ buffer }: OpenSlice, offset: number, data: Uint8Array, streaming: boolean): number {
@@ -396,7 +397,7 @@ export class InodeState {
     });
     this.slices.splice(0, this.slices.length, ...kept);
     this.#memory.dirtyBytes -= bytes;
-    this.#log?.intents.free([...gone].flatMap(({ records }) => records.splice(0)));
+    this.#log?.free([...gone].flatMap(({ records }) => records.splice(0)));
     return bytes;
   }
 
@@ -412,7 +413,7 @@ export class InodeState {
 
   endDoubt(): void {
     const record = this.doubt?.purpose?.doubt;
-    if (record !== undefined) this.#log?.intents.free([record]);
+    if (record !== undefined) this.#log?.free([record]);
     this.doubt = undefined;
   }
 
@@ -425,8 +426,7 @@ export class InodeState {
   }
 
   recordError(error: FsError): void {
-    this.errorSequence++;
     this.lastError = error;
-    this.#log?.onError(this.ino);
+    for (const file of this.files) file.fail(error);
   }
 }

@@ -1,19 +1,25 @@
+import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { Ino } from '../../base/ids.ts';
+import { S_IFREG } from '../../base/posix.ts';
 import { WriteMemory } from '../../content/write-memory.ts';
-import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { InodeLog } from './inode-state.ts';
+import { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { Durable } from '../state/durable.ts';
+import type { IntentLog } from '../state/intent-log.ts';
 import { InodeState } from './inode-state.ts';
 import type { VfsOptions } from './options.ts';
+
+/** Its version is 0, so any other attributes replace it. */
+const UNKNOWN: Attr = { ...Attr.decode(EMPTY_BYTES), mode: S_IFREG, nlink: 1 };
 
 /** Inodes that are open on this mount or have unflushed data. */
 export class InodeTable {
   readonly #states = new Map<number, InodeState>();
   readonly #options: VfsOptions;
-  readonly #log: InodeLog | undefined;
+  readonly #log: IntentLog | undefined;
   /** For the unflushed data of all inodes. */
   readonly memory = new WriteMemory();
 
-  constructor(options: VfsOptions, log?: InodeLog) {
+  constructor(options: VfsOptions, log?: IntentLog) {
     this.#log = log;
     this.#options = options;
   }
@@ -47,13 +53,20 @@ export class InodeTable {
   }
 
   /** Like `retain`, without a handle. */
-  ensure(ino: Ino, attr: Attr): InodeState {
+  ensure(ino: Ino, attr: Attr, saved?: Durable<'INODE'>): InodeState {
     let state = this.#states.get(ino);
     if (!state) {
       const { blockSizeBytes, putsPerInodeMax } = this.#options;
-      state = new InodeState(ino, attr, blockSizeBytes, putsPerInodeMax, this.memory, this.#log);
+      state = new InodeState(ino, attr, blockSizeBytes, putsPerInodeMax, this.memory, this.#log, saved);
       this.#states.set(ino, state);
     }
+    return state;
+  }
+
+  /** The state of an inode that a record of an earlier worker names. The log has no attributes. */
+  inherit(ino: number, directory: number, saved?: Durable<'INODE'>): InodeState {
+    const state = this.ensure(ino as Ino, { ...UNKNOWN, ino }, saved);
+    if (state.directory === 0) state.attr = { ...state.attr, parent: directory };
     return state;
   }
 
@@ -64,6 +77,8 @@ export class InodeTable {
     for (const state of all) {
       state.forgetVersion();
       state.stale = true;
+      state.saved.free();
+      for (const file of state.files) file.saved.isStale = true;
     }
     return all;
   }
@@ -72,6 +87,7 @@ export class InodeTable {
   collect(state: InodeState): void {
     if (state.handles === 0 && !state.dirty && this.#states.get(state.ino) === state) {
       this.#states.delete(state.ino);
+      state.saved.free();
     }
   }
 }

@@ -1,9 +1,7 @@
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { FileHandle } from '../../ports/file-system.ts';
-import type { IntentRecord } from '../../ports/intents.ts';
+import { type Durable, durable, durableCell, inheritedOf } from '../state/durable.ts';
 import type { IntentLog } from '../state/intent-log.ts';
-import type { CookiesIntent, ListingIntent } from '../state/kinds.ts';
-import type { IntentSlot, IntentTable } from '../state/table.ts';
 
 /** Recorded replies of a handle. readdir(3) needs only the last one, seekdir(3) also the others. */
 export const RECORDED_REPLIES_MAX = 8;
@@ -25,50 +23,43 @@ export class ListingRecords {
   /** Above the cookies of earlier workers, so that none of these gets a new meaning. */
   readonly firstCookie: number | undefined;
   readonly #intents: IntentLog;
-  readonly #table: IntentTable<ListingIntent>;
-  readonly #cookies: IntentSlot<CookiesIntent>;
+  readonly #cookies: Durable<'COOKIES'>;
   /** Oldest first. */
-  readonly #records = new Map<FileHandle, IntentRecord[]>();
-  readonly #inherited = new Map<FileHandle, ListingState>();
-  #end = 0;
+  readonly #replies = new Map<FileHandle, Durable<'LISTING'>[]>();
 
   constructor(intents: IntentLog) {
     this.#intents = intents;
-    this.#table = intents.table('LISTING');
-    this.#cookies = intents.slot('COOKIES');
-    const end = this.#cookies.inherited?.end;
-    this.firstCookie = end !== undefined && end <= FIRST_COOKIE_MAX ? end : undefined;
-    for (const { record, value } of this.#table.inherited()) {
-      const { handle, startVersion, cookies, names } = value;
-      getOrInsert(this.#records, handle, () => []).push(record);
-      const state = getOrInsert(this.#inherited, handle, () => ({ names: new Map(), startVersion }));
-      state.startVersion = startVersion;
-      const each = names.split('/');
-      for (const [at, cookie] of cookies.entries()) state.names.set(cookie, each[at]!);
-    }
+    this.#cookies = durableCell(intents, 'COOKIES');
+    if (this.#cookies.end > FIRST_COOKIE_MAX) this.#cookies.end = 0;
+    this.firstCookie = this.#cookies.end || undefined;
+    for (const reply of inheritedOf(intents, 'LISTING'))
+      getOrInsert(this.#replies, reply.handle, () => []).push(reply);
   }
 
   inherited(handle: FileHandle): ListingState | undefined {
-    return this.#inherited.get(handle);
+    const replies = this.#replies.get(handle);
+    const names = new Map<number, string>();
+    for (const reply of replies ?? []) {
+      const each = reply.names.split('/');
+      for (const [at, cookie] of reply.cookies.entries()) names.set(cookie, each[at]!);
+    }
+    return replies && { names, startVersion: replies.at(-1)?.startVersion };
   }
 
   /** To be called before the reply with these cookies. */
   add(handle: FileHandle, { names, startVersion }: ListingState): void {
     const cookies = [...names.keys()];
     const highest = Math.max(...cookies);
-    if (highest >= Math.max(this.#end, this.firstCookie ?? 0)) {
-      this.#end = highest + COOKIES_PER_RECORD;
-      this.#cookies.set({ end: this.#end });
-    }
-    const records = getOrInsert(this.#records, handle, () => []);
-    records.push(this.#table.add({ handle, startVersion, cookies, names: [...names.values()].join('/') }));
-    while (records.length > RECORDED_REPLIES_MAX) this.#table.free(records.shift());
+    if (highest >= this.#cookies.end) this.#cookies.end = highest + COOKIES_PER_RECORD;
+    const reply = { handle, startVersion, cookies, names: [...names.values()].join('/') };
+    const replies = getOrInsert(this.#replies, handle, () => []);
+    replies.push(durable(this.#intents, 'LISTING').update(reply));
+    while (replies.length > RECORDED_REPLIES_MAX) replies.shift()!.free();
   }
 
   /** To be called before the record of the handle is freed. */
   close(handle: FileHandle): void {
-    this.#intents.free(this.#records.get(handle) ?? []);
-    this.#records.delete(handle);
-    this.#inherited.delete(handle);
+    for (const reply of this.#replies.get(handle) ?? []) reply.free();
+    this.#replies.delete(handle);
   }
 }

@@ -1,10 +1,11 @@
 import { ERRNO, type FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
+import type { OpContext } from '../../ports/file-system.ts';
+import { afterReply } from '../state/calls.ts';
+import { type Durable, durableCell } from '../state/durable.ts';
 import { inheritedError } from '../state/inherited-error.ts';
 import type { IntentLog } from '../state/intent-log.ts';
-import type { LossesIntent } from '../state/kinds.ts';
-import type { IntentSlot } from '../state/table.ts';
 import { VFS_LOSSES_MAX } from './limits.ts';
 
 /** How often a mount has lost something that it had accepted. */
@@ -17,62 +18,49 @@ export interface LossCounts {
 
 /** What a mount has lost, until fsync(2) and syncfs(2) have reported it. */
 export class Losses {
-  readonly counts: LossCounts;
+  readonly #saved: Durable<'LOSSES'>;
+  /** These two lack what a call has taken. The record keeps that until the kernel has the reply. */
   readonly #byIno = new LruMap<number, FsError>(VFS_LOSSES_MAX);
-  readonly #slot: IntentSlot<LossesIntent> | undefined;
-  /** The sum of the counts at the last syncfs(2). */
   #reported: number;
-  /** A loss was taken, and the intent log still has it. */
-  #isReporting = false;
 
   constructor(intents: IntentLog | undefined) {
-    this.#slot = intents?.slot('LOSSES');
-    const { inos = [], changes = 0, files = 0, reported = 0 } = this.#slot?.inherited ?? {};
-    this.counts = { changes, files };
-    this.#reported = reported;
+    this.#saved = durableCell(intents, 'LOSSES');
+    this.#reported = this.#saved.reported;
     let error: FsError | undefined;
-    for (const ino of inos) {
+    for (const ino of this.#saved.inos) {
       error ??= inheritedError(ERRNO.EIO);
       this.#byIno.set(ino, error);
     }
   }
 
+  get counts(): LossCounts {
+    return { changes: this.#saved.changes, files: this.#saved.files };
+  }
+
   changesLost(inos: readonly Ino[], error: FsError): void {
-    this.counts.changes++;
     for (const ino of inos) this.#byIno.set(ino, error);
-    this.#save();
+    this.#saved.update({ changes: this.#saved.changes + 1, inos: [...this.#byIno.keys()] });
   }
 
   dataLost(): void {
-    this.counts.files++;
-    this.#save();
+    this.#saved.files++;
   }
 
   /** The error of a lost change of the inode. It is returned once. */
-  take(ino: Ino): FsError | undefined {
+  take(ctx: OpContext, ino: Ino): FsError | undefined {
     const loss = this.#byIno.get(ino);
     if (loss === undefined) return undefined;
     this.#byIno.delete(ino);
-    this.#isReporting = true;
+    afterReply(ctx, () => this.#saved.update({ inos: [...this.#byIno.keys()] }));
     return loss;
   }
 
   /** Whether anything was lost since the last call. */
-  takeAny(): boolean {
-    const total = this.counts.changes + this.counts.files;
+  takeAny(ctx: OpContext): boolean {
+    const total = this.#saved.changes + this.#saved.files;
     if (total === this.#reported) return false;
     this.#reported = total;
-    this.#isReporting = true;
+    afterReply(ctx, () => this.#saved.update({ reported: this.#reported }));
     return true;
-  }
-
-  /** The kernel has got an error. Only now may the intent log forget what was taken. */
-  reported(): void {
-    if (this.#isReporting) this.#save();
-  }
-
-  #save(): void {
-    this.#isReporting = false;
-    this.#slot?.set({ ...this.counts, inos: [...this.#byIno.keys()], reported: this.#reported });
   }
 }

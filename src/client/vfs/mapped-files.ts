@@ -44,8 +44,9 @@ export class MappedFiles {
     return this.#written.size === 0 && this.#lingering.size === 0;
   }
 
+  /** A descriptor was closed. The kernel does not tell whether that was the last one. */
   closed(file: OpenFile): void {
-    file.wasClosed = true;
+    file.saved.awaitsClose = false;
     if (file.mappable) this.#lingering.add(file);
   }
 
@@ -85,7 +86,7 @@ export class MappedFiles {
     this.collect();
     const commits: Promise<void>[] = [];
     for (const [state, { file }] of this.#written) {
-      const isFinished = file.wasClosed || file.opener === thread;
+      const isFinished = !file.saved.awaitsClose || file.saved.opener === thread;
       if (!isFinished || state === except || state.unnamed || state.isRefused) continue;
       commits.push(
         this.#commit(state).catch((error: unknown) => {

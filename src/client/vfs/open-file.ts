@@ -1,38 +1,43 @@
-import type { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { O_ACCMODE, O_APPEND, O_RDONLY, O_RDWR } from '../../base/posix.ts';
+import type { Durable } from '../state/durable.ts';
 import type { DirectoryPositions } from './directory-positions.ts';
 import type { InodeState } from './inode-state.ts';
+import { OpenHandle } from './open-handle.ts';
 import type { ReadAhead } from './read-ahead.ts';
-import type { DirectoryStream } from './readdir.ts';
+import { type DirectorySource, DirectoryStream } from './readdir.ts';
 
-export interface OpenFile {
+export class OpenFile extends OpenHandle {
   readonly state: InodeState;
   readonly append: boolean;
   readonly writable: boolean;
-  /** The user that has opened it. Unless that is root, writes clear the setuid and setgid bits. */
-  readonly uid: number;
-  /** The thread that has opened it. */
-  readonly opener: number;
   /** It is open for reading and writing, as a map needs it that changes the file. */
   readonly mappable: boolean;
-  /** One of its descriptors was closed. The kernel does not tell whether that was the last one. */
-  wasClosed: boolean;
   readonly readAhead: ReadAhead;
-  /** The inode's `errorSequence` at the last report through this handle. */
-  errorSeen: number;
-  /**
-   * Locks that were taken through this handle were lost without being released. All further writes
-   * through it fail.
-   */
-  locksLost: boolean;
   /** What the log has told of its pages beyond a quota. */
-  overQuota?: 'accepted' | 'lost';
+  overQuota: 'accepted' | 'lost' | undefined;
+
+  constructor(saved: Durable<'HANDLE'>, state: InodeState, readAhead: ReadAhead) {
+    super(saved);
+    const { flags = 0 } = saved;
+    this.state = state;
+    this.append = (flags & O_APPEND) !== 0;
+    this.writable = (flags & O_ACCMODE) !== O_RDONLY;
+    this.mappable = (flags & O_ACCMODE) === O_RDWR;
+    this.readAhead = readAhead;
+  }
 }
 
-export interface OpenDirectory {
+/** Its error is the loss of a change in the directory, which fsync(2) reports. */
+export class OpenDirectory extends OpenHandle {
   readonly ino: Ino;
   readonly stream: DirectoryStream;
   readonly positions: DirectoryPositions;
-  /** Of a change in the directory, until fsync(2) of this handle has reported it. */
-  loss?: FsError | undefined;
+
+  constructor(saved: Durable<'HANDLE'>, source: DirectorySource, positions: DirectoryPositions) {
+    super(saved);
+    this.ino = saved.ino as Ino;
+    this.stream = new DirectoryStream(source, this.ino, positions);
+    this.positions = positions;
+  }
 }

@@ -1,4 +1,6 @@
 import { MIB } from '../../base/limits.ts';
+import { DurableMap } from '../state/durable.ts';
+import type { IntentLog } from '../state/intent-log.ts';
 
 /**
  * For each user, in the life of a mount. Without a limit, a memory map would defeat every quota.
@@ -12,13 +14,17 @@ const USERS_MAX = 4_096;
  * into a map. If the program has closed its descriptor, it would never learn that the page is lost.
  */
 export class Overdrafts {
-  readonly #bytes = new Map<number, number>();
+  readonly #users: DurableMap<'OVERDRAFT'>;
+
+  constructor(intents?: IntentLog) {
+    this.#users = new DurableMap(intents, 'OVERDRAFT', 'uid');
+  }
 
   tryTake(uid: number, bytes: number): boolean {
-    if (this.#bytes.size === USERS_MAX && !this.#bytes.has(uid)) return false;
-    const taken = (this.#bytes.get(uid) ?? 0) + bytes;
+    if (this.#users.size === USERS_MAX && !this.#users.has(uid)) return false;
+    const taken = (this.#users.get(uid)?.bytes ?? 0) + bytes;
     if (taken > OVERDRAFT_BYTES_MAX) return false;
-    this.#bytes.set(uid, taken);
+    this.#users.set(uid, { bytes: taken });
     return true;
   }
 }

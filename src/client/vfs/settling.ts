@@ -1,9 +1,5 @@
 import { forEachLimited } from '../../base/async.ts';
-import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { asFsError } from '../../base/errno.ts';
-import type { Ino } from '../../base/ids.ts';
-import { S_IFREG } from '../../base/posix.ts';
-import { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Takeover } from '../../ports/meta-service.ts';
 import type { VfsContext } from './context.ts';
 import { isOutage } from './flusher.ts';
@@ -15,7 +11,6 @@ import { interruptible } from './wait.ts';
 const RETRY_MS = 100;
 /** Attributes that are read at the same time. */
 const READS_MAX = 64;
-const UNKNOWN: Attr = { ...Attr.decode(EMPTY_BYTES), mode: S_IFREG, nlink: 1 };
 
 type Parts = Pick<VfsContext, 'core' | 'writeBack'>;
 
@@ -35,13 +30,9 @@ export class Settling {
     this.done = this.#settle();
   }
 
-  /**
-   * The state of an inode that a record names. The log has no attributes. These have the version 0,
-   * so any others replace them.
-   */
+  /** The state of an inode that a record names. Its attributes are read later. */
   get(ino: number, directory = 0): InodeState {
-    const state = this.#parts.core.inodes.ensure(ino as Ino, { ...UNKNOWN, ino });
-    state.directory ||= directory;
+    const state = this.#parts.core.inodes.inherit(ino, directory);
     this.#unread.add(state);
     return state;
   }

@@ -55,7 +55,7 @@ import { readFile } from './reader.ts';
 import type { Settling } from './settling.ts';
 import { storeAll, storeOrDrop } from './store-all.ts';
 import { earlierWrite } from './takeover/steps.ts';
-import { VfsTakeover } from './takeover/vfs-takeover.ts';
+import { takeOver } from './takeover/take-over.ts';
 import { interruptible } from './wait.ts';
 import { WholeContents } from './whole-contents.ts';
 import { WriteBack } from './write-back.ts';
@@ -69,16 +69,6 @@ export interface VfsStats {
   readonly knownInodes: number;
   readonly windowsCompacted: number;
 }
-
-/** These operations tell a program of an earlier failure, once. */
-const REPORTS_ERRORS: ReadonlySet<string> = new Set([
-  'write',
-  'copy_file_range',
-  'flush',
-  'fsync',
-  'fsyncdir',
-  'syncfs',
-]);
 
 /** `ino` is the number that the cluster knows. */
 type Operation<T> = (ctx: VfsContext, ino: Ino) => Promise<T>;
@@ -116,7 +106,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     if (!encrypted) components.meta.packInto(components.blocks);
     const { intents } = components;
     const parts = { core: this.#core, writeBack: this.#writeBack, locks: this.#locks, files: this };
-    if (intents?.isInherited === true) this.#takeover = new VfsTakeover(parts, intents).settling;
+    if (intents?.isInherited === true) this.#takeover = takeOver(parts, intents);
   }
 
   /**
@@ -144,7 +134,6 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
       const { caller, signal, call } = ctx;
       const start = (): Promise<T> =>
         work({ core, writeBack: this.#writeBack, caller, signal, call }, this.#real(ino));
-      if (REPORTS_ERRORS.has(name)) call?.afterReply(core.errorsReported);
       if (!core.isTakingOver) return start();
       // A close releases its locks even if it fails.
       return this.#takeover!.wait(signal).then(start, name === 'flush' ? start : undefined);
@@ -407,9 +396,9 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   release(ino: Ino, handle: FileHandle): Promise<void> {
     return this.#stats.measure('release', ino, async () => {
       const file = this.#core.handles.removeFile(handle);
-      const { state, locksLost } = file;
+      const { state, saved } = file;
       this.#writeBack.mapped.released(file);
-      if (locksLost) this.#core.tenures.closed();
+      if (saved.locksLost) this.#core.tenures.closed();
       const unlocked = this.#locks.releaseHandle(ino, handle);
       // `letGo` drops the data of a deleted file. The next holder of the lock needs it.
       if (state.unnamed && state.dirty) await unlocked;
@@ -449,8 +438,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   fsyncdir(ctx: OpContext, ino: Ino, handle: FileHandle): Promise<void> {
-    return this.#run(ctx, 'fsyncdir', ino, async ({ core, signal }, ino) => {
-      await core.durable(ino, signal, core.handles.directory(handle));
+    return this.#run(ctx, 'fsyncdir', ino, async ({ core }, ino) => {
+      await core.durable(ctx, ino, core.handles.directory(handle));
     });
   }
 
@@ -458,7 +447,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'syncfs', 0 as Ino, async ({ signal }) => {
       if (!this.syncWaits) throw new FsError('ETIMEDOUT', 'the servers do not answer');
       await this.storeAll(signal);
-      if (this.#core.losses.takeAny()) throw new FsError('EIO', 'something was lost since the last sync');
+      if (this.#core.losses.takeAny(ctx)) throw new FsError('EIO', 'something was lost since the last sync');
     });
   }
 
@@ -530,7 +519,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   get lossCounts(): LossCounts {
-    return { ...this.#core.losses.counts };
+    return this.#core.losses.counts;
   }
 
   /** Flushes everything once, and waits until no compaction runs. */

@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
+import type { FsError } from '../../../src/base/errno.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { BatchRecords } from '../../../src/client/meta/takeover/batch-records.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { IntentLog } from '../../../src/client/state/intent-log.ts';
 import type { Kind, NumberedBatch } from '../../../src/client/state/kinds.ts';
-import { HandleRecords } from '../../../src/client/vfs/takeover/handle-records.ts';
+import { OpenHandle } from '../../../src/client/vfs/open-handle.ts';
 import type { BlockService } from '../../../src/ports/block-service.ts';
 import { STORIES, Stage, type Story } from './stories.ts';
 
@@ -99,7 +100,13 @@ const MISTAKES: [string, keyof typeof STORIES, (t: TestContext) => unknown][] = 
   [
     'an error is forgotten',
     'a failed write-back',
-    (t) => t.mock.method(HandleRecords.prototype, 'failed', () => undefined),
+    (t) => {
+      const { fail } = OpenHandle.prototype;
+      t.mock.method(OpenHandle.prototype, 'fail', function (this: OpenHandle, error: FsError) {
+        fail.call(this, error);
+        this.saved.errno = 0;
+      });
+    },
   ],
   [
     'an unlinked file is forgotten',

@@ -5,9 +5,10 @@
 import { asFsError, FsError, unless } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
-import { O_WRONLY, RENAME_EXCHANGE } from '../../../src/base/posix.ts';
+import { O_RDWR, O_WRONLY, RENAME_EXCHANGE } from '../../../src/base/posix.ts';
 import type { VfsOptions } from '../../../src/client/vfs/options.ts';
 import { LOCK_END_MAX } from '../../../src/core/namespace/locks/ranges.ts';
+import { Quotas } from '../../../src/library/quotas.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { SurvivingMount } from '../../support/mount/surviving-mount.ts';
@@ -44,17 +45,19 @@ export class Stage {
   }
 
   /** Opens or creates a file of the directory. */
-  async open(name: string, vfs = this.mount.vfs) {
+  async open(name: string, vfs = this.mount.vfs, flags = O_WRONLY) {
     const found = await vfs.lookup(ROOT, this.directory, bytes(name)).catch(unless('ENOENT'));
     const { attr, handle } = found
-      ? { attr: found, ...(await vfs.open(ROOT, found.ino as Ino, O_WRONLY)) }
-      : await vfs.create(ROOT, this.directory, bytes(name), 0o644, O_WRONLY);
+      ? { attr: found, ...(await vfs.open(ROOT, found.ino as Ino, flags)) }
+      : await vfs.create(ROOT, this.directory, bytes(name), 0o644, flags);
     const ino = attr.ino as Ino;
     const owner = BigInt(handle);
     return {
       ino,
       write: (at: number, content: string) => vfs.write(ROOT, ino, handle, at, bytes(content)),
       append: (content: string) => vfs.write(ROOT, ino, handle, 0, bytes(content), { append: true }),
+      page: (at: number, content: string) =>
+        vfs.write(ROOT, ino, handle, at, bytes(content), { fromPageCache: true }),
       read: async () => text(await readAll(vfs, ino, handle)),
       truncate: (size: number) => vfs.setattr(ROOT, ino, { size }, handle),
       flush: () => vfs.flush(ROOT, ino, handle),
@@ -231,6 +234,34 @@ export const STORIES = {
       await s.see(file.read());
     },
     seen: ['stored and not'],
+    files: {},
+  },
+  'a map beyond a quota': {
+    async play(s) {
+      await new Quotas(s.other.meta).set({ path: '/d' }, { bytes: 8 });
+      const file = await s.open('old', s.mount.vfs, O_RDWR);
+      await s.see(file.page(3, ' and lost'));
+      await s.see(file.flush());
+      await s.see(file.page(3, ' and taken'));
+      await s.mount.pause(1_500);
+    },
+    seen: ['EDQUOT', 'EDQUOT', 'ok'],
+    files: { old: 'old and taken' },
+  },
+  'a listing': {
+    async play(s) {
+      const { vfs } = s.mount;
+      const handle = await vfs.opendir(ROOT, s.directory);
+      for (let cookie = 2; ; ) {
+        const [entry] = await vfs.readdir(ROOT, s.directory, handle, cookie, 1, false);
+        if (entry === undefined) break;
+        s.seen.push(text(entry.name));
+        cookie = entry.cookie;
+      }
+      await s.see(vfs.fsyncdir(ROOT, s.directory, handle));
+      await vfs.releasedir(s.directory, handle);
+    },
+    seen: ['log', 'old', 'ok'],
     files: {},
   },
   'a reintegration': reintegration(0),

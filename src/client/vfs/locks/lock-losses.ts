@@ -3,6 +3,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { releasesOf } from '../../../core/namespace/locks/releases.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { DisplacedLocks } from '../../../ports/meta-service.ts';
+import { durable } from '../../state/durable.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
@@ -48,17 +49,20 @@ export class LockLosses {
     const owners = this.#c.owners.ofInode(ino);
     if (owners.length === 0 && !wasLocked) return;
     const tickets = [
-      ...new Set([...this.#c.waiters.endIn(ino), ...owners.flatMap((owner) => [...owner.tickets])]),
+      ...new Set([...this.#c.waiters.endIn(ino), ...owners.flatMap(({ saved }) => saved.tickets)]),
     ];
     const cancels = tickets.map((ticket) => op.cancelLock({ ino: original, ticket }));
     const holders = [...event.owners, ...owners.map(({ id, flock }) => ({ owner: id, flock }))];
     const releases = releasesOf(original, holders);
-    const released = this.#c.owners.records?.releasing(original, holders, tickets);
-    for (const file of this.#c.core.handles.filesOf(ino)) this.#c.core.handles.loseLocks(file);
+    // A successor releases all that an owner without a key has.
+    const records = holders.map(({ owner, flock }) =>
+      durable(this.#c.core.intents, 'LOCK_OWNER').update({ ino: original, owner, flock, tickets }),
+    );
+    for (const file of this.#c.core.handles.filesOf(ino)) file.saved.locksLost = true;
     this.lose(ino, { isTakenOver: true });
     const free = async (): Promise<void> => {
       for (const request of [...cancels, ...releases]) await this.#c.sendUntilAnswered(request);
-      released?.();
+      for (const record of records) record.free();
     };
     this.#freeing.set(
       original,
@@ -90,10 +94,10 @@ export class LockLosses {
   }
 
   /** The handles through which the owner has locked refuse writes and locks from now on. */
-  failHandles({ handles }: LockOwner): void {
-    for (const handle of handles) {
+  failHandles({ saved }: LockOwner): void {
+    for (const handle of saved.handles) {
       const file = this.#c.core.handles.openFile(handle);
-      if (file !== undefined) this.#c.core.handles.loseLocks(file);
+      if (file !== undefined) file.saved.locksLost = true;
     }
   }
 

@@ -1,15 +1,15 @@
 import type { Ino } from '../../../base/ids.ts';
 import type { Lock } from '../../../core/namespace/locks/ranges.ts';
+import { lockRequestOf } from '../../../core/namespace/ops/lock.ts';
 import type { FileHandle } from '../../../ports/file-system.ts';
-import type { IntentRecord } from '../../../ports/intents.ts';
+import type { Durable } from '../../state/durable.ts';
 import type { InodeState } from '../inode-state.ts';
 import type { Tenure } from './tenure.ts';
 
-/** Called when `held` of an owner has changed. */
-export type OnHeld = (owner: LockOwner, wasExclusive: boolean) => void;
-
 /** The locks of one owner in one inode. They are of one kind, either fcntl(2) or flock(2). */
 export class LockOwner {
+  /** It has a record from its first handle on, and so before its first request. */
+  readonly saved: Durable<'LOCK_OWNER'>;
   #state: InodeState;
   /**
    * Number of the owner within the session. It is the same in all inodes, so that the servers can
@@ -19,8 +19,6 @@ export class LockOwner {
   readonly flock: boolean;
   /** Key of the owner in LockOwners. */
   readonly key: string;
-  /** Handles through which it has locked. */
-  readonly handles = new Set<FileHandle>();
   /** Number of calls in progress. */
   callsInProgress = 0;
   /** Set while locks are being released. The next calls of the owner wait for it. */
@@ -28,18 +26,22 @@ export class LockOwner {
   /** A call got no answer. So the owner may have locks that are not in `held`. */
   uncertain = false;
   tenure: Tenure | undefined;
-  /** Its requests that may wait in the cluster. */
-  readonly tickets = new Set<number>();
-  record: IntentRecord | undefined;
   #held: readonly Lock[] = [];
-  readonly #onHeld: OnHeld;
+  readonly #onExclusive: (owner: LockOwner) => void;
 
-  constructor(state: InodeState, id: number, flock: boolean, key: string, onHeld: OnHeld) {
-    this.#onHeld = onHeld;
+  /** `onExclusive` is called when `exclusive` has changed. */
+  constructor(
+    saved: Durable<'LOCK_OWNER'>,
+    state: InodeState,
+    key: string,
+    onExclusive: (owner: LockOwner) => void,
+  ) {
+    this.saved = saved;
     this.#state = state;
-    this.id = id;
-    this.flock = flock;
+    this.id = saved.owner;
+    this.flock = saved.flock;
     this.key = key;
+    this.#onExclusive = onExclusive;
   }
 
   get state(): InodeState {
@@ -67,7 +69,20 @@ export class LockOwner {
     const before = this.exclusive;
     this.#held = locks;
     this.state.exclusiveLocks += Number(this.exclusive) - Number(before);
-    this.#onHeld(this, before);
+    if (this.exclusive !== before) this.#onExclusive(this);
+    const { ino, directory } = this.#state;
+    this.saved.update({ held: locks.map((lock) => lockRequestOf(ino, lock)), directory });
+  }
+
+  addHandle(handle: FileHandle): void {
+    if (!this.saved.handles.includes(handle)) this.saved.handles = [...this.saved.handles, handle];
+  }
+
+  /** False: the owner has not locked through the handle. */
+  removeHandle(handle: FileHandle): boolean {
+    const had = this.saved.handles.includes(handle);
+    if (had) this.saved.handles = this.saved.handles.filter((each) => each !== handle);
+    return had;
   }
 
   /** An owner outlives the last close while it releases locks. The next open makes a new state. */

@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts';
 import { count } from '../../../base/counts.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
@@ -6,13 +7,10 @@ import type { Lock } from '../../../core/namespace/locks/ranges.ts';
 import { lockBucket } from '../../../core/namespace/locks/session-locks.ts';
 import { lockWanted } from '../../../core/namespace/ops/lock.ts';
 import type { LockRequest } from '../../../ports/file-system.ts';
+import { type Durable, durable } from '../../state/durable.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
-import type { LockOwnerIntent } from '../../state/kinds.ts';
-import type { Inherited } from '../../state/table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_OWNERS_MAX } from '../limits.ts';
-import { LockRecords } from '../takeover/lock-records.ts';
-import type { OnHeld } from './lock-owner.ts';
 import { LockOwner } from './lock-owner.ts';
 import { OwnerNumbers } from './owner-numbers.ts';
 
@@ -25,24 +23,15 @@ export class LockOwners {
   /** Number of inodes with an owner, by their bucket in the cluster. */
   readonly #buckets = new Map<number, number>();
   readonly numbers = new OwnerNumbers();
-  /** Undefined without an intent log. */
-  readonly records: LockRecords | undefined;
-  readonly #onHeld: OnHeld;
+  readonly #intents: IntentLog | undefined;
+  readonly #onExclusive: (owner: LockOwner) => void;
   #count = 0;
 
   /** `onExclusive` is called when `exclusive` of an owner has changed. */
   constructor(onExclusive: (owner: LockOwner) => void, intents?: IntentLog) {
-    this.records = intents && new LockRecords(intents);
+    this.#intents = intents;
+    this.#onExclusive = onExclusive;
     this.numbers.skip(intents?.nextId ?? 0);
-    this.#onHeld = (owner, wasExclusive) => {
-      if (owner.exclusive !== wasExclusive) onExclusive(owner);
-      this.changed(owner);
-    };
-  }
-
-  /** The locks or the handles of an owner have changed. */
-  changed(owner: LockOwner): void {
-    if (owner.record !== undefined) this.records?.save(owner);
   }
 
   get(ino: Ino, flock: boolean, owner: bigint): LockOwner | undefined {
@@ -65,26 +54,31 @@ export class LockOwners {
     known?.moveTo(state);
     if (known !== undefined) return known;
     if (this.#count >= LOCK_OWNERS_MAX) throw new FsError('ENOLCK', 'too many lock owners');
-    return this.#add(state, flock, keyOf(flock, owner));
+    const { ino, directory } = state;
+    const key = keyOf(flock, owner);
+    const id = this.#ids.get(key)?.id ?? this.numbers.take();
+    return this.#add(
+      durable(this.#intents, 'LOCK_OWNER', { ino, owner: id, flock, key, directory }),
+      state,
+      key,
+    );
   }
 
   /** An owner of an earlier worker. */
-  inherit(state: InodeState, { record, value }: Inherited<LockOwnerIntent>): LockOwner {
-    this.numbers.skip(value.owner);
-    const owner = this.#add(state, value.flock, value.key || `record ${record.id}`, value.owner);
-    for (const handle of value.handles) owner.handles.add(handle);
-    for (const ticket of value.tickets) owner.tickets.add(ticket);
-    owner.setHeld(value.held.map((lock) => lockWanted(lock, 0)));
-    owner.record = record;
+  inherit(saved: Durable<'LOCK_OWNER'>, state: InodeState): LockOwner {
+    this.numbers.skip(saved.owner);
+    const owner = this.#add(saved, state, saved.key || `releasing ${this.#count}`);
+    owner.setHeld(saved.held.map((lock) => lockWanted(lock, 0)));
     return owner;
   }
 
-  #add(state: InodeState, flock: boolean, key: string, id?: number): LockOwner {
-    const name = this.#ids.get(key) ?? { id: id ?? this.numbers.take(), inodes: 0 };
+  #add(saved: Durable<'LOCK_OWNER'>, state: InodeState, key: string): LockOwner {
+    const name = this.#ids.get(key) ?? { id: saved.owner, inodes: 0 };
+    assert(name.id === saved.owner, 'an owner has the same number in all inodes');
     this.#ids.set(key, name);
     name.inodes++;
     this.#count++;
-    const made = new LockOwner(state, name.id, flock, key, this.#onHeld);
+    const made = new LockOwner(saved, state, key, this.#onExclusive);
     const ofInode = this.#inodes.get(state.ino) ?? new Map<string, LockOwner>();
     if (ofInode.size === 0) count(this.#buckets, lockBucket(state.ino), 1);
     this.#inodes.set(state.ino, ofInode.set(key, made));
@@ -100,7 +94,7 @@ export class LockOwners {
     const ofInode = this.#inodes.get(owner.ino);
     if (ofInode?.get(owner.key) !== owner) return;
     ofInode.delete(owner.key);
-    this.records?.forget(owner);
+    owner.saved.free();
     if (ofInode.size === 0) {
       this.#inodes.delete(owner.ino);
       count(this.#buckets, lockBucket(owner.ino), -1);

@@ -1,3 +1,4 @@
+import { assert } from '../../../base/assert.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
@@ -12,13 +13,13 @@ import {
 import { LockOutcome, type Op, type SetLock } from '../../../gen/ringfs/v1/namespace.ts';
 import type { FileHandle, HeldLock, LockRequest } from '../../../ports/file-system.ts';
 import type { LockEvent } from '../../../ports/meta-service.ts';
+import { inheritedOf } from '../../state/durable.ts';
 import type { VfsCore } from '../core.ts';
 import { locksLostError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_CANCEL_WAIT_MS, LOCK_OWNERS_MAX, LOCK_RELEASE_RETRY_MS } from '../limits.ts';
 import * as op from '../op.ts';
 import type { OpenFile } from '../open-file.ts';
-import { surplusOf } from '../takeover/lock-records.ts';
 import { interruptible } from '../wait.ts';
 import type { WriteBack } from '../write-back.ts';
 import { LockLine } from './lock-line.ts';
@@ -73,15 +74,15 @@ export class Locks {
    * them.
    */
   takeOver(stateOf: (ino: number, directory: number) => InodeState, settled: Promise<void>): void {
-    for (const inherited of this.#owners.records?.inherited() ?? []) {
-      const owner = this.#owners.inherit(stateOf(inherited.value.ino, inherited.value.directory), inherited);
+    for (const saved of inheritedOf(this.#core.intents, 'LOCK_OWNER')) {
+      const owner = this.#owners.inherit(saved, stateOf(saved.ino, saved.directory));
       const dropSurplus = async (): Promise<void> => {
         for (const request of surplusOf(owner)) await this.#sendUntilAnswered(request);
       };
       this.#noteLocked(owner.ino);
       this.#inBackground(owner, settled.then(dropSurplus));
-      const isOpen = [...owner.handles].some(
-        (handle) => this.#core.handles.openFile(handle)?.locksLost === false,
+      const isOpen = saved.handles.some(
+        (handle) => this.#core.handles.openFile(handle)?.saved.locksLost === false,
       );
       if (!isOpen && !owner.idle) void this.#releaseAll(owner);
     }
@@ -122,7 +123,7 @@ export class Locks {
     const file = this.#usable(handle);
     if (request.type !== 'unlock') this.#owners.checkRoom(file.state.ino);
     const owner = this.#owners.ensure(file.state, request);
-    owner.handles.add(handle);
+    owner.addHandle(handle);
     this.#noteLocked(file.state.ino);
     owner.callsInProgress++;
     try {
@@ -156,8 +157,7 @@ export class Locks {
   releaseOwner(state: InodeState, lockOwner: bigint): Promise<void> | undefined {
     const owner = this.#owners.get(state.ino, false, lockOwner);
     if (owner === undefined || (owner.idle && owner.callsInProgress === 0)) return owner?.releasing;
-    owner.handles.clear();
-    this.#owners.changed(owner);
+    owner.saved.handles = [];
     return this.#releaseAll(owner);
   }
 
@@ -168,7 +168,7 @@ export class Locks {
   async releaseHandle(ino: Ino, handle: FileHandle): Promise<void> {
     const released: Promise<void>[] = [];
     for (const owner of this.#owners.ofInode(ino)) {
-      if (owner.handles.delete(handle) && owner.handles.size === 0 && !owner.idle) {
+      if (owner.removeHandle(handle) && owner.saved.handles.length === 0 && !owner.idle) {
         released.push(this.#releaseAll(owner));
       }
     }
@@ -184,7 +184,7 @@ export class Locks {
   /** Throws EBADF, or EIO if locks of this handle were lost. */
   #usable(handle: FileHandle): OpenFile {
     const file = this.#core.handles.file(handle);
-    if (file.locksLost) throw locksLostError();
+    if (file.saved.locksLost) throw locksLostError();
     return file;
   }
 
@@ -209,9 +209,9 @@ export class Locks {
     signal: AbortSignal | undefined,
   ): Promise<void> {
     const lock = lockOf(request, owner.id, wait ? this.#waiters.newTicket() : 0);
-    if (owner.callsInProgress === 1) owner.tickets.clear();
-    if (wait) owner.tickets.add(lock.ticket);
-    if (wait || owner.record === undefined) this.#owners.records?.save(owner);
+    const { saved } = owner;
+    assert(saved.recorded !== undefined, 'an owner has its record before its first request');
+    if (wait) saved.tickets = [...(owner.callsInProgress === 1 ? [] : saved.tickets), lock.ticket];
     // An exclusive lock that becomes shared lets other readers in. flock(2) even releases the old
     // lock first. So the data written under it is committed before.
     if (owner.exclusive && (!lock.exclusive || lock.flock)) await this.#data.flush(owner, signal);
@@ -227,14 +227,14 @@ export class Locks {
       }
       outcome = await this.#cancelAfterSignal(file, owner, lock, before, granting);
     }
-    owner.tickets.delete(lock.ticket);
+    if (wait) saved.tickets = saved.tickets.filter((ticket) => ticket !== lock.ticket);
     if (outcome === LockOutcome.REFUSED) throw new FsError('EAGAIN', 'locked');
     if (outcome === LockOutcome.DEADLOCK) throw new FsError('EDEADLK');
     if (outcome !== LockOutcome.GRANTED) {
       throw new FsError('EIO', `unexpected outcome ${outcome} of a lock request`);
     }
     await this.#core.kernel.invalidated();
-    if (file.locksLost) throw new FsError('EIO', 'the lock was lost after it was granted');
+    if (file.saved.locksLost) throw new FsError('EIO', 'the lock was lost after it was granted');
   }
 
   /**
@@ -263,14 +263,14 @@ export class Locks {
             waiter.queued();
             const end = await waiter.ended;
             if (end === 'cancelled') throw new FsError('EINTR');
-            if (end === 'lost' && file.locksLost) throw locksLostError();
+            if (end === 'lost' && file.saved.locksLost) throw locksLostError();
             if (end === 'granted') outcome = LockOutcome.GRANTED;
           }
         }
         if (epoch === this.#epoch) {
           if (outcome === LockOutcome.GRANTED) {
             // A close(2) by another thread may have cleared the handles during the wait.
-            owner.handles.add(handle);
+            owner.addHandle(handle);
             owner.setHeld(withLock(owner.held, lock));
           }
           return outcome;
@@ -281,7 +281,7 @@ export class Locks {
         this.#waiters.end(lock.ticket, 'lost');
       }
       if (signal?.aborted) throw new FsError('EINTR');
-      if (file.locksLost || this.#closed) throw new FsError('EIO', 'the session was lost');
+      if (file.saved.locksLost || this.#closed) throw new FsError('EIO', 'the session was lost');
     }
   }
 
@@ -350,7 +350,7 @@ export class Locks {
     // them any more.
     const replaced = before.some((own) => own.first <= lock.last && lock.first <= own.last);
     if (replaced) {
-      this.#core.handles.loseLocks(file);
+      file.saved.locksLost = true;
       this.#losses.failHandles(owner);
     }
     if (lock.ticket !== 0) {
@@ -384,7 +384,7 @@ export class Locks {
     const { first, last } = request;
     owner.setHeld(withoutRange(owner.held, { session: 0, owner: owner.id, flock: owner.flock, first, last }));
     // The lock was lost during this call, and with it the data that success would promise.
-    if (file.locksLost) throw locksLostError();
+    if (file.saved.locksLost) throw locksLostError();
   }
 
   /** Releases all locks of the owner in the inode, even if that takes long. */
@@ -479,6 +479,21 @@ function lockMessage(ino: Ino, owner: number, wanted: Wanted, ticket = 0): SetLo
 
 function unlockOf(owner: LockOwner): Wanted {
   return { flock: owner.flock, type: 'unlock', pid: 0, ...WHOLE_FILE };
+}
+
+/**
+ * The requests after which the cluster has no more than the locks that an inherited owner has
+ * recorded. A request without a reply may have been queued or granted. It runs again afterwards.
+ */
+function surplusOf(owner: LockOwner): Op[] {
+  const { ino, id, flock, held, saved } = owner;
+  const all: Lock = { session: 0, owner: id, flock, exclusive: false, pid: 0, ticket: 0, ...WHOLE_FILE };
+  return [
+    ...saved.tickets.map((ticket) => op.cancelLock({ ino, ticket })),
+    ...held
+      .reduce(withoutRange, [all])
+      .map((range) => op.setLock(lockMessage(ino, id, { ...range, type: 'unlock' }))),
+  ];
 }
 
 /** Whether the request may have taken effect. */

@@ -11,7 +11,8 @@ export interface Tenure {
   readonly file: { readonly ino: Ino; readonly attr: Attr; readonly stale: boolean; adopt(attr: Attr): void };
   readonly directory: number;
   readonly pid: number;
-  readonly handles: ReadonlySet<FileHandle>;
+  /** Its handles are those through which the process has locked. */
+  readonly owner: { readonly handles: readonly FileHandle[] };
   /** The locked file as this mount knew it when the lock was lost, with its own changes since. */
   atLoss?: Attr;
   /** Another program has used the locked file since the loss. */

@@ -1,8 +1,8 @@
 import type { Ino } from '../../../base/ids.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { LockGuard } from '../../../ports/meta-service.ts';
-import type { LostTenuresIntent, RecordedTenure } from '../../state/kinds.ts';
-import type { IntentSlot } from '../../state/table.ts';
+import { type Durable, durableCell } from '../../state/durable.ts';
+import type { RecordedTenure } from '../../state/kinds.ts';
 import type { VfsComponents } from '../components.ts';
 import type { HandleTable } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
@@ -29,11 +29,11 @@ export class Tenures {
   #losses = 0;
   /** The lost ones of `#all`. */
   #lost = NO_TENURES;
-  readonly #slot: IntentSlot<LostTenuresIntent> | undefined;
+  readonly #saved: Durable<'LOST_TENURES'>;
 
   constructor(components: Components) {
     this.#c = components;
-    this.#slot = components.intents?.slot('LOST_TENURES');
+    this.#saved = durableCell(components.intents, 'LOST_TENURES');
   }
 
   /**
@@ -41,16 +41,9 @@ export class Tenures {
    * so they count as taken over. `closed` must follow once the unflushed data has its tenures.
    */
   takeOver(stateOf: (ino: number, directory: number) => InodeState): void {
-    for (const { ino, directory, pid, handles } of this.#slot?.inherited?.tenures ?? []) {
+    for (const { ino, directory, pid, handles } of this.#saved.tenures) {
       const file = stateOf(ino, directory);
-      const tenure = {
-        file,
-        directory,
-        pid,
-        handles: new Set(handles),
-        atLoss: file.attr,
-        isTakenOver: true,
-      };
+      const tenure = { file, directory, pid, owner: { handles }, atLoss: file.attr, isTakenOver: true };
       this.#byDirectory.set(directory, [tenure, ...(this.#byDirectory.get(directory) ?? [])]);
     }
   }
@@ -58,19 +51,17 @@ export class Tenures {
   /** The tenure of an inherited write. Its lock may have been released since. */
   inherit({ ino, directory, pid }: RecordedTenure, file: InodeState): Tenure {
     const known = this.#byDirectory.get(directory)?.find((each) => each.file.ino === ino && each.pid === pid);
-    return known ?? { file, directory, pid, handles: new Set(), isTakenOver: false };
+    return known ?? { file, directory, pid, owner: { handles: [] }, isTakenOver: false };
   }
 
   #noteLost(): void {
     this.#lost = this.#all().filter(isLost);
-    this.#slot?.set({
-      tenures: this.#lost.map(({ file: { ino }, directory, pid, handles }) => ({
-        ino,
-        directory,
-        pid,
-        handles: [...handles],
-      })),
-    });
+    this.#saved.tenures = this.#lost.map(({ file, directory, pid, owner }) => ({
+      ino: file.ino,
+      directory,
+      pid,
+      handles: [...owner.handles],
+    }));
   }
 
   get isEmpty(): boolean {
@@ -79,7 +70,7 @@ export class Tenures {
 
   /** The owner has got its first exclusive lock, or has no such lock any more. */
   changed(owner: LockOwner): void {
-    const { state, handles, tenure } = owner;
+    const { state, saved, tenure } = owner;
     const pid = owner.held.find(({ exclusive }) => exclusive)?.pid ?? 0;
     if (tenure !== undefined && !isLost(tenure)) this.#keep(tenure.directory, (each) => each !== tenure);
     owner.tenure = undefined;
@@ -88,7 +79,7 @@ export class Tenures {
     const isEarlier = (each: Tenure): boolean => isLost(each) && each.file.ino === ino;
     const others = this.#keep(directory, (each) => !(isEarlier(each) && each.pid === pid));
     for (const earlier of others.filter(isEarlier)) this.#takeOver(earlier);
-    owner.tenure = { file: state, directory, pid, handles, isTakenOver: false };
+    owner.tenure = { file: state, directory, pid, owner: saved, isTakenOver: false };
     this.#byDirectory.set(directory, [...others, owner.tenure].slice(-TENURES_PER_DIRECTORY_MAX));
     if (this.#lost.length > 0) this.#noteLost();
   }
@@ -96,7 +87,7 @@ export class Tenures {
   /** A descriptor with lost locks was closed. */
   closed(): void {
     const isInUse = (tenure: Tenure): boolean =>
-      !isLost(tenure) || [...tenure.handles].some((handle) => this.#c.handles.openFile(handle));
+      !isLost(tenure) || tenure.owner.handles.some((handle) => this.#c.handles.openFile(handle));
     for (const directory of this.#byDirectory.keys()) this.#keep(directory, isInUse);
     this.#noteLost();
   }

@@ -53,7 +53,7 @@ export async function copyRange(
     return await write(ctx, to.file, to.offset, concatBytes(data), { append: false });
   }
   if (source !== target) await interruptible(writeBack.flush(source), signal);
-  if (to.file.locksLost) throw locksLostError();
+  if (to.file.saved.locksLost) throw locksLostError();
   const change = op.copyRange({
     ino: target.ino,
     offset: to.offset,
@@ -64,7 +64,7 @@ export async function copyRange(
   });
   noteWriter(ctx, target);
   const commit = (): Promise<Committed> => {
-    if (to.file.locksLost) throw locksLostError();
+    if (to.file.saved.locksLost) throw locksLostError();
     return commitCall(ctx, [change], { sameSession: target.exclusiveLocks > 0 }, target.tenures);
   };
   try {

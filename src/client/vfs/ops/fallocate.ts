@@ -67,7 +67,7 @@ export async function fallocate(
 
 async function commit(ctx: VfsContext, file: OpenFile, change: Fallocate): Promise<void> {
   const { writeBack, signal } = ctx;
-  if (file.locksLost) throw locksLostError();
+  if (file.saved.locksLost) throw locksLostError();
   noteWriter(ctx, file.state);
   await interruptible(
     writeBack.flush(file.state, { extra: [op.fallocate(change)], signal, call: ctx.call }),

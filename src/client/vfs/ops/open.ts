@@ -14,13 +14,13 @@ import {
   S_IFREG,
 } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Caller, FileHandle, OpenResult } from '../../../ports/file-system.ts';
+import type { FileHandle, OpenResult } from '../../../ports/file-system.ts';
+import type { Durable } from '../../state/durable.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
-import type { OpenDirectory, OpenFile } from '../open-file.ts';
+import { OpenDirectory, OpenFile } from '../open-file.ts';
 import { ReadAhead } from '../read-ahead.ts';
-import { DirectoryStream } from '../readdir.ts';
 import { makeNode } from './make.ts';
 import { setattr } from './set-attr.ts';
 
@@ -107,40 +107,38 @@ function openCreated(ctx: VfsContext, flags: number, attr: Attr): OpenResult & {
 
 function addHandle({ core, caller, call }: VfsContext, state: InodeState, flags: number): FileHandle {
   const earlier = core.handles.takeOpenedBy(call, state.ino);
-  if (earlier !== undefined) state.handles--;
-  return earlier ?? core.handles.add(newOpenFile(core, state, flags, caller), call);
+  if (earlier !== undefined) {
+    state.handles--;
+    return earlier;
+  }
+  const saved = core.handles.record({
+    ino: state.ino,
+    flags: flags & (O_ACCMODE | O_APPEND),
+    uid: caller.uid,
+    opener: caller.pid,
+    call: call?.number,
+    isStale: state.stale,
+    awaitsClose: (flags & O_ACCMODE) === O_RDWR,
+  });
+  return core.handles.add(newOpenFile(core, saved, state));
 }
 
 export async function opendir({ core, signal, call }: VfsContext, ino: Ino): Promise<FileHandle> {
   if (!isDirectory(await core.meta.getattr(ino, signal))) throw new FsError('ENOTDIR');
   core.handles.checkRoom();
-  return core.handles.takeOpenedBy(call) ?? core.handles.add(newOpenDirectory(core, ino), call);
+  const earlier = core.handles.takeOpenedBy(call);
+  return (
+    earlier ?? core.handles.add(newOpenDirectory(core, core.handles.record({ ino, call: call?.number })))
+  );
 }
 
-export function newOpenDirectory(core: VfsCore, ino: Ino): OpenDirectory {
+export function newOpenDirectory(core: VfsCore, saved: Durable<'HANDLE'>): OpenDirectory {
   const view = (attr: Attr): Attr => core.viewNow(attr);
   const source = { meta: core.meta, root: core.root, changeCount: () => core.changeCount, view };
-  const positions = core.positions.open(ino);
-  return { ino, positions, stream: new DirectoryStream(source, ino, positions) };
+  return new OpenDirectory(saved, source, core.positions.open(saved.ino as Ino));
 }
 
-export function newOpenFile(
-  core: VfsCore,
-  state: InodeState,
-  flags: number,
-  caller: Pick<Caller, 'uid' | 'pid'>,
-): OpenFile {
+export function newOpenFile(core: VfsCore, saved: Durable<'HANDLE'>, state: InodeState): OpenFile {
   const { blockSizeBytes, readAheadBlocksMax } = core.options;
-  return {
-    state,
-    append: (flags & O_APPEND) !== 0,
-    writable: (flags & O_ACCMODE) !== O_RDONLY,
-    uid: caller.uid,
-    opener: caller.pid,
-    mappable: (flags & O_ACCMODE) === O_RDWR,
-    wasClosed: false,
-    readAhead: new ReadAhead(blockSizeBytes, readAheadBlocksMax, core.windowShare),
-    errorSeen: state.errorSequence,
-    locksLost: false,
-  };
+  return new OpenFile(saved, state, new ReadAhead(blockSizeBytes, readAheadBlocksMax, core.windowShare));
 }

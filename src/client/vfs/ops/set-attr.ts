@@ -56,7 +56,7 @@ export async function setattr(
 
 function checkFile(file: OpenFile | undefined, { size }: SetAttrRequest): void {
   if (file?.state.stale === true) throw staleError();
-  if (size !== undefined && file?.locksLost === true) throw locksLostError();
+  if (size !== undefined && file?.saved.locksLost === true) throw locksLostError();
 }
 
 /** Shortens the file until the rest fits one commit. Each state is a prefix of the old content. */

@@ -11,27 +11,24 @@ import { reportError } from './write.ts';
  */
 export async function fsync(ctx: VfsContext, file: OpenFile): Promise<void> {
   await commitWritten(ctx, file, { synced: true });
-  await ctx.core.durable(file.state.ino, ctx.signal);
+  await ctx.core.durable(ctx, file.state.ino);
   // The fsync of another descriptor may have taken a loss that happened during the wait.
-  reportError(file);
+  reportError(ctx, file);
 }
 
 /** When it resolves, other mounts see everything that was written to the inode before. */
-async function commitWritten(
-  { writeBack, caller, signal }: VfsContext,
-  file: OpenFile,
-  request?: FlushRequest,
-): Promise<void> {
+async function commitWritten(ctx: VfsContext, file: OpenFile, request?: FlushRequest): Promise<void> {
+  const { writeBack, caller, signal } = ctx;
   const barrier = writeBack.mapped.barrier(caller.pid, file.state);
   if (barrier !== undefined) await interruptible(barrier, signal);
   try {
     await interruptible(writeBack.flush(file.state, request), signal);
   } catch (thrown) {
     // Throwing the error reports it. An interrupted wait does not mean that the data has failed.
-    if (!signal?.aborted) file.errorSeen = file.state.errorSequence;
+    if (!signal?.aborted) file.takeError(ctx);
     throw thrown;
   }
-  reportError(file);
+  reportError(ctx, file);
 }
 
 /**
@@ -45,7 +42,7 @@ export async function flush(ctx: VfsContext, file: OpenFile): Promise<void> {
   const { state } = file;
   if (state.unnamed && state.handles === 1) return;
   if (state.dirty) await commitWritten(ctx, file, { ahead: true });
-  else reportError(file);
+  else reportError(ctx, file);
 }
 
 /**

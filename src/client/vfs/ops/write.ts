@@ -38,9 +38,9 @@ async function reserveAndCopy(
   const { state } = file;
   if (data.length === 0) return 0;
   if (!Number.isSafeInteger(offset) || offset < 0) throw new FsError('EINVAL', 'invalid offset');
-  if (file.locksLost) throw locksLostError();
+  if (file.saved.locksLost) throw locksLostError();
   const append = isAppend(file, options);
-  if (options.fromPageCache !== true) reportError(file);
+  if (options.fromPageCache !== true) reportError(ctx, file);
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   await ctx.writeBack.reserve(state, data.length, ctx.signal);
   if (needsCredit(ctx.core)) {
@@ -51,7 +51,7 @@ async function reserveAndCopy(
   }
   const tenures = tenuresOf(ctx, file, append, ctx.caller.pid);
   // A recovery or a lost lock drops unflushed data, and so ends the wait for memory.
-  if (state.stale || file.locksLost || tenures.some(isTakenOver)) {
+  if (state.stale || file.saved.locksLost || tenures.some(isTakenOver)) {
     ctx.core.budget.release(data.length);
     throw state.stale ? staleError() : locksLostError();
   }
@@ -66,9 +66,10 @@ async function overdraw(
   length: number,
   error: FsError,
 ): Promise<void> {
-  const { state, uid } = file;
+  const { state } = file;
+  const { uid, awaitsClose } = file.saved;
   if (error.code === 'EDQUOT') {
-    const fate = file.wasClosed && core.overdrafts.tryTake(uid, length) ? 'accepted' : 'lost';
+    const fate = !awaitsClose && core.overdrafts.tryTake(uid, length) ? 'accepted' : 'lost';
     if (file.overQuota !== fate) {
       core.logger.warn({ ino: state.ino, uid }, `pages of a memory map exceed a quota, and are ${fate}`);
     }
@@ -91,7 +92,7 @@ export function tryWrite(
   const { state } = file;
   const append = isAppend(file, options);
   const isValid = data.length > 0 && Number.isSafeInteger(offset) && offset >= 0;
-  if (!isValid || file.locksLost || file.errorSeen !== state.errorSequence) return false;
+  if (!isValid || file.saved.locksLost || file.error !== undefined) return false;
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) return false;
   if (options.unlessSuidSgid) {
     const mode = ctx.core.meta.cached?.attr(state.ino)?.mode;
@@ -127,8 +128,8 @@ function copyIn(
 ): number {
   const { state } = file;
   const mtime = core.meta.now();
-  state.writer = file.uid;
-  const clear = file.uid !== 0 && withoutSuidSgid(state.attr.mode) !== state.attr.mode;
+  state.writer = file.saved.uid;
+  const clear = state.writer !== 0 && withoutSuidSgid(state.attr.mode) !== state.attr.mode;
   // The kernel has put the bytes into its page cache at `offset`, where it expected the end.
   const isMisplaced = append && state.size() !== offset;
   atomically(core.intents, () => {
@@ -142,9 +143,7 @@ function copyIn(
 }
 
 /** Throws the inode's last error, unless this handle has reported it already. */
-export function reportError(file: OpenFile): void {
-  if (file.errorSeen === file.state.errorSequence) return;
-  file.errorSeen = file.state.errorSequence;
-  const error = file.state.lastError;
-  throw new FsError(error?.code ?? 'EIO', 'earlier write-back failed', { cause: error });
+export function reportError(ctx: VfsContext, file: OpenFile): void {
+  const error = file.takeError(ctx);
+  if (error !== undefined) throw new FsError(error.code, 'earlier write-back failed', { cause: error });
 }

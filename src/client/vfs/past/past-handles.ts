@@ -3,9 +3,8 @@ import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import type { FileHandle, FileSystem, OpContext } from '../../../ports/file-system.ts';
 import { withoutCall } from '../../state/calls.ts';
+import { DurableMap } from '../../state/durable.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
-import { KeyedRecords } from '../../state/keyed-records.ts';
-import type { PastHandleIntent } from '../../state/kinds.ts';
 import { PAST_BASE, type PastNumbers } from './past-numbers.ts';
 import type { PastPlaces, Place } from './past-places.ts';
 
@@ -31,7 +30,7 @@ interface OpenInode extends Omit<Opened, 'handle'> {
 export class PastHandles {
   readonly #numbers: PastNumbers<Place>;
   readonly #places: PastPlaces;
-  readonly #records: KeyedRecords<PastHandleIntent>;
+  readonly #records: DurableMap<'PAST_HANDLE'>;
   /** All but the lists. */
   readonly #inodes = new Map<FileHandle, OpenInode>();
   /** Inherited handles, by the call that has opened them. */
@@ -43,8 +42,7 @@ export class PastHandles {
     this.#numbers = numbers;
     this.#places = places;
     this.#last = PAST_BASE + (intents?.nextId ?? 0);
-    const table = intents?.table('PAST_HANDLE');
-    this.#records = new KeyedRecords(table, ({ handle }) => handle);
+    this.#records = new DurableMap(intents, 'PAST_HANDLE', 'handle');
     for (const { handle, node, call } of this.#records.values()) {
       this.#enter(handle, node as Ino, undefined);
       if (call !== undefined) this.#byCall.set(call, handle);
@@ -58,7 +56,7 @@ export class PastHandles {
 
   /** `own` is the handle in the snapshot's file system. A directory has no `flags`. */
   add({ call }: OpContext, node: Ino, own: FileHandle, flags?: number): FileHandle {
-    this.#records.put({ handle: ++this.#last, node, flags, names: [], call: call?.number });
+    this.#records.set(++this.#last, { node, flags, call: call?.number });
     this.#enter(this.#last, node, own);
     return this.#last;
   }
@@ -67,7 +65,7 @@ export class PastHandles {
     if (this.#records.size - this.#inodes.size >= OPEN_LISTS_MAX) {
       throw new FsError('ENFILE', 'too many lists of snapshots are open');
     }
-    this.#records.put({ handle: ++this.#last, node, names: ['.', '..', ...names], call: call?.number });
+    this.#records.set(++this.#last, { node, names: ['.', '..', ...names], call: call?.number });
     return this.#last;
   }
 

@@ -3,9 +3,8 @@ import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KernelControl } from '../../../ports/file-system.ts';
+import { DurableMap } from '../../state/durable.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
-import { KeyedRecords } from '../../state/keyed-records.ts';
-import type { ExposedIntent } from '../../state/kinds.ts';
 
 /**
  * The directories that the kernel references. The kernel's memory limits their number.
@@ -19,10 +18,10 @@ export class KnownDirectories {
   kernel: KernelControl | undefined;
   readonly #references = new Map<number, number>();
   /** A caller has found these without the right to search their parents. */
-  readonly #exposed: KeyedRecords<ExposedIntent>;
+  readonly #exposed: DurableMap<'EXPOSED'>;
 
   constructor(intents?: IntentLog) {
-    this.#exposed = new KeyedRecords(intents?.table('EXPOSED'), ({ ino }) => ino);
+    this.#exposed = new DurableMap(intents, 'EXPOSED', 'ino');
     // One reference stands for all inherited ones. The kernel gives them back together.
     for (const { ino } of this.#exposed.values()) this.#references.set(ino, 1);
   }
@@ -32,7 +31,7 @@ export class KnownDirectories {
     if (!isDirectory(attr)) return attr;
     const { ino } = attr;
     this.#references.set(ino, (this.#references.get(ino) ?? 0) + 1);
-    if ((this.#exposed.get(ino)?.parent ?? parent) !== parent) this.#exposed.put({ ino, parent });
+    if ((this.#exposed.get(ino)?.parent ?? parent) !== parent) this.#exposed.set(ino, { parent });
     return attr;
   }
 
@@ -47,7 +46,7 @@ export class KnownDirectories {
     const ino = attr.ino as Ino;
     const isKnown =
       this.#references.has(ino) || (isDirectory(attr) && this.kernel?.isInherited?.(ino) === true);
-    if (isKnown && !this.#exposed.has(ino)) this.#exposed.put({ ino, parent });
+    if (isKnown && !this.#exposed.has(ino)) this.#exposed.set(ino, { parent });
     return isKnown;
   }
 

@@ -50,6 +50,9 @@ export const IntentKind = {
   EXPOSED: 40,
   PAST_PLACE: 41,
   PAST_HANDLE: 42,
+  /** INODE - The kinds from 64 on are optional. A ResultIntent carries them, so an earlier release drops them. */
+  INODE: 64,
+  OVERDRAFT: 65,
 } as const;
 
 export type IntentKind = typeof IntentKind[keyof typeof IntentKind];
@@ -83,6 +86,8 @@ export namespace IntentKind {
   export type EXPOSED = typeof IntentKind.EXPOSED;
   export type PAST_PLACE = typeof IntentKind.PAST_PLACE;
   export type PAST_HANDLE = typeof IntentKind.PAST_HANDLE;
+  export type INODE = typeof IntentKind.INODE;
+  export type OVERDRAFT = typeof IntentKind.OVERDRAFT;
 }
 
 /** What the first worker has learned before it mounted. */
@@ -223,15 +228,41 @@ export interface ResultIntent {
   call: number;
   step: string;
   /** absent: whether it has taken effect is unknown */
-  ok?: CommitOk | undefined;
+  ok?:
+    | CommitOk
+    | undefined;
+  /** in place of the other fields */
+  carried?: CarriedIntent | undefined;
+}
+
+export interface CarriedIntent {
+  kind: number;
+  message: Uint8Array;
+}
+
+/** An inode that is open or has unflushed data. It has a record from the first change of a field on. */
+export interface InodeIntent {
+  ino: number;
+  /** that had all its names, before its attributes ceased to name one */
+  lastDirectory: number;
+}
+
+/** Pages of memory maps that the mount has accepted beyond a quota. */
+export interface OverdraftIntent {
+  uid: number;
+  bytes: number;
 }
 
 export interface HandleIntent {
   handle: number;
   ino: number;
   /** of open(2); absent for a directory */
-  flags?: number | undefined;
+  flags?:
+    | number
+    | undefined;
+  /** unless it is root, writes clear the setuid and setgid bits */
   uid: number;
+  /** the thread */
   opener: number;
   /** that has opened it */
   call?:
@@ -239,8 +270,11 @@ export interface HandleIntent {
     | undefined;
   /** not reported yet; 0: none */
   errno: number;
+  /** its locks have ended without a release, so writes through it fail */
   locksLost: boolean;
   isStale: boolean;
+  /** it can be mapped for writing, and none of its descriptors was closed yet */
+  awaitsClose: boolean;
 }
 
 /**
@@ -283,8 +317,10 @@ export interface LockOwnerIntent {
   /** the kernel's name of the owner; empty: all that it has must be released */
   key: string;
   directory: number;
+  /** through which it has locked */
   handles: number[];
   held: SetLock[];
+  /** of its requests that may wait in the cluster */
   tickets: number[];
 }
 
@@ -1439,7 +1475,7 @@ export const DelegatedLocksIntent: MessageFns<DelegatedLocksIntent> = {
 };
 
 function createBaseResultIntent(): ResultIntent {
-  return { call: 0, step: "", ok: undefined };
+  return { call: 0, step: "", ok: undefined, carried: undefined };
 }
 
 export const ResultIntent: MessageFns<ResultIntent> = {
@@ -1452,6 +1488,9 @@ export const ResultIntent: MessageFns<ResultIntent> = {
     }
     if (message.ok !== undefined) {
       CommitOk.encode(message.ok, writer.uint32(26).fork()).join();
+    }
+    if (message.carried !== undefined) {
+      CarriedIntent.encode(message.carried, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -1493,6 +1532,185 @@ export const ResultIntent: MessageFns<ResultIntent> = {
             message.ok = CommitOk.decode(reader, reader.uint32());
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.carried = CarriedIntent.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseCarriedIntent(): CarriedIntent {
+  return { kind: 0, message: new Uint8Array(0) };
+}
+
+export const CarriedIntent: MessageFns<CarriedIntent> = {
+  encode(message: CarriedIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.kind !== 0) {
+      writer.uint32(8).uint32(message.kind);
+    }
+    if (message.message.length !== 0) {
+      writer.uint32(18).bytes(message.message);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): CarriedIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseCarriedIntent();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.kind = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.message = reader.bytes();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseInodeIntent(): InodeIntent {
+  return { ino: 0, lastDirectory: 0 };
+}
+
+export const InodeIntent: MessageFns<InodeIntent> = {
+  encode(message: InodeIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.lastDirectory !== 0) {
+      writer.uint32(16).uint64(message.lastDirectory);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): InodeIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseInodeIntent();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.lastDirectory = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOverdraftIntent(): OverdraftIntent {
+  return { uid: 0, bytes: 0 };
+}
+
+export const OverdraftIntent: MessageFns<OverdraftIntent> = {
+  encode(message: OverdraftIntent, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.uid !== 0) {
+      writer.uint32(8).uint32(message.uid);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OverdraftIntent {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOverdraftIntent();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.uid = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1517,6 +1735,7 @@ function createBaseHandleIntent(): HandleIntent {
     errno: 0,
     locksLost: false,
     isStale: false,
+    awaitsClose: false,
   };
 }
 
@@ -1548,6 +1767,9 @@ export const HandleIntent: MessageFns<HandleIntent> = {
     }
     if (message.isStale !== false) {
       writer.uint32(72).bool(message.isStale);
+    }
+    if (message.awaitsClose !== false) {
+      writer.uint32(80).bool(message.awaitsClose);
     }
     return writer;
   },
@@ -1635,6 +1857,14 @@ export const HandleIntent: MessageFns<HandleIntent> = {
             }
 
             message.isStale = reader.bool();
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.awaitsClose = reader.bool();
             continue;
           }
         }

@@ -20,10 +20,7 @@ it('each slice has the records of exactly its bytes, also if a flush divides a w
       sizes: { segmentBytes: 65_536, segmentsMax: 99 },
     };
     const intents = IntentLog.create(store);
-    const state = new InodeState(2 as Ino, Attr.decode(EMPTY_BYTES), 1_024, 1, new WriteMemory(), {
-      intents,
-      onError: () => undefined,
-    });
+    const state = new InodeState(2 as Ino, Attr.decode(EMPTY_BYTES), 1_024, 1, new WriteMemory(), intents);
     for (let i = 1; i <= 4_000; i++) {
       const data = new Uint8Array(1 + random.below(i % 900 === 0 ? 2_500 : 16)).fill(1 + (i % 255));
       state.write(random.below(20_000), data, { sec: i, nsec: 0 }, false);
