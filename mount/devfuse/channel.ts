@@ -1,4 +1,5 @@
 import { assert, defined } from '../../src/base/assert.ts';
+import type { Timers } from '../../src/ports/clock.ts';
 import type { DevicePoller } from '../../src/ports/device-poller.ts';
 import type { Call } from '../../src/ports/intents.ts';
 import type { Logger } from '../../src/ports/logger.ts';
@@ -221,4 +222,10 @@ export class Channel {
     this.#logger.debug({ err: error }, 'the kernel takes no notice now');
     return true;
   }
+}
+
+/** Resolves when the requests that are queued now were read: the event loop polls between two timers. */
+export async function nextRequestsRead(timers: Pick<Timers, 'sleep'>): Promise<void> {
+  await timers.sleep(1);
+  await timers.sleep(1);
 }

@@ -2,7 +2,7 @@ import { type Deferred, deferred } from '../../src/base/async.ts';
 import { toBinary } from '../../src/base/bytes.ts';
 import type { TimerHandle, Timers } from '../../src/ports/clock.ts';
 import type { Entry } from '../../src/ports/file-system.ts';
-import type { ThreadProgress } from '../thread-progress.ts';
+import { hasRunSince, type ThreadProgress } from '../thread-progress.ts';
 import { CHECKED_NAMES_MAX, NAME_POLL_MS, NAME_SWEEP_MS, NAME_VALIDITY_MARGIN_MS } from './limits.ts';
 
 export interface GivenName {
@@ -27,7 +27,7 @@ class Generation {
   /** Directories with names that may be wrong. */
   readonly closed = new Set<number>();
   /** Threads that got a name and may not have run since, with their progress at the last look. */
-  readonly threads = new Map<number, string | undefined>();
+  readonly threads = new Map<number, number | undefined>();
   /** The validity of the names of all other threads began at this time at the latest. */
   begunMs = 0;
   readonly expired: Deferred<void> = deferred();
@@ -197,8 +197,8 @@ export class GivenNames {
     for (const { threads } of this.#generations.filter((generation) => !youngest.has(generation))) {
       for (const [thread, before] of threads) {
         const progress = this.#progress(thread);
-        if (progress === undefined || (before !== undefined && progress !== before)) this.#hasRun(thread);
-        else threads.set(thread, progress);
+        if (hasRunSince(before, progress)) this.#hasRun(thread);
+        else threads.set(thread, before ?? progress);
       }
     }
     const begunBeforeMs = this.#timers.nowMs() - NAME_VALIDITY_MARGIN_MS;

@@ -5,7 +5,7 @@ import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { Entry, KernelControl } from '../../src/ports/file-system.ts';
 import type { Notices } from './attributes/page-notices.ts';
-import type { Channel } from './channel.ts';
+import { type Channel, nextRequestsRead } from './channel.ts';
 import { DentryTable } from './dentry-table.ts';
 import { encodeInvalEntry, encodePrune } from './protocol/notices.ts';
 import type { InheritedInodes } from './takeover/inherited-inodes.ts';
@@ -95,13 +95,13 @@ export class KernelInodes implements KernelControl {
       this.#dropping = undefined;
     });
     await settlesWithin(this.#dropping, EVICTION_WAIT_MS_MAX, timers);
-    await this.#readRequests();
+    await nextRequestsRead(this.#c.timers);
     // A successor has no names, so it could not tell these inodes from cached ones.
     for (const ino of inos) if (this.#dentries.knows(ino)) this.#c.inherited?.pin(ino);
   }
 
   queuedPages(): Promise<void> | undefined {
-    return this.#kernelMinor < AWAITED_PAGES_FUSE_MINOR_MIN ? this.#readRequests() : undefined;
+    return this.#kernelMinor < AWAITED_PAGES_FUSE_MINOR_MIN ? nextRequestsRead(this.#c.timers) : undefined;
   }
 
   /**
@@ -115,11 +115,5 @@ export class KernelInodes implements KernelControl {
       }
       this.#doomed.delete(ino);
     }
-  }
-
-  /** The event loop polls the device between two timers. */
-  async #readRequests(): Promise<void> {
-    await this.#c.timers.sleep(1);
-    await this.#c.timers.sleep(1);
   }
 }

@@ -1,5 +1,6 @@
 import { settlesWithin } from '../../../src/base/async.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
+import { nextRequestsRead } from '../channel.ts';
 import { type NoticeComponents, type PagedFile, PageNotices } from './page-notices.ts';
 import { allDone, type ReplyUpdate, type Update, updateBy } from './updates.ts';
 
@@ -114,8 +115,7 @@ export class Revalidation {
       const requests = this.#requests;
       this.#requests = NONE;
       await settlesWithin(allDone(requests), REQUEST_MS_MAX, this.#timers);
-      // The next requests of these threads are read meanwhile.
-      await this.#timers.sleep(1);
+      await nextRequestsRead(this.#timers);
     }
   }
 

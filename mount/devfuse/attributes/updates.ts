@@ -1,6 +1,6 @@
 import { type Deferred, deferred } from '../../../src/base/async.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
-import type { ThreadProgress } from '../../thread-progress.ts';
+import { hasRunSince, type ThreadProgress } from '../../thread-progress.ts';
 
 /** Threads whose last reply is remembered. /proc tells about the others. */
 const THREADS_MAX = 4096;
@@ -46,7 +46,7 @@ export class ReplyUpdate implements Update {
   /** Only for thread 0. */
   #sentMs = 0;
   /** Progress of the thread at the first probe after the reply. */
-  #progress: string | undefined;
+  #progress: number | undefined;
   #done: Deferred<void> | undefined;
 
   constructor(observer: Observer, thread: number) {
@@ -88,7 +88,7 @@ export class ReplyUpdate implements Update {
     if (this.thread === 0) return this.#observer.timers.nowMs() >= this.#sentMs + UNKNOWN_THREAD_MS;
     const progress = this.#observer.progress(this.thread);
     this.#progress ??= progress;
-    return progress === undefined || progress !== this.#progress;
+    return hasRunSince(this.#progress, progress);
   }
 }
 

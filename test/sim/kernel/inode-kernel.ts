@@ -30,7 +30,7 @@ export class InodeKernel {
   readonly #random: Random;
   readonly #inodes = new Map<number, Inode>([[ROOT, { size: 0, uid: 0, untilMs: 0, attrVersion: 0 }]]);
   readonly #waiting = new Map<number, (body: Buffer) => void>();
-  readonly #runnable = new Map<number, string>();
+  readonly #runnable = new Map<number, number>();
   readonly #inodeLock = new Semaphore(1);
   readonly #pageLock = new Semaphore(1);
   /** d_alloc_parallel(): the first lookup of a name runs alone. */
@@ -51,7 +51,7 @@ export class InodeKernel {
     return this.#inodes.get(FILE)!.size;
   }
 
-  progress(thread: number): string | undefined {
+  progress(thread: number): number | undefined {
     return this.#runnable.get(thread);
   }
 
@@ -167,7 +167,7 @@ export class InodeKernel {
   }
 
   async #stall(thread: number): Promise<void> {
-    this.#runnable.set(thread, String(this.#random.next()));
+    this.#runnable.set(thread, this.#random.next());
     await this.#timers.sleep(this.#random.next() * (this.#random.below(6) === 0 ? 20 : 0.5));
     this.#runnable.delete(thread);
   }

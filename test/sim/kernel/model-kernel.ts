@@ -43,7 +43,7 @@ export class ModelKernel {
   readonly #inodes = new Map<number, Inode>([[1, { version: 0, untilMs: 0, stamp: 0 }]]);
   readonly #dentries = new Map<string, Dentry>();
   /** Threads that wait for a processor, with a number for each such wait. */
-  readonly #runnable = new Map<number, string>();
+  readonly #runnable = new Map<number, number>();
   #stamp = 0;
   /** Stands for the locks of all directories. */
   #lock: Promise<unknown> = Promise.resolve();
@@ -54,7 +54,7 @@ export class ModelKernel {
     this.#mount = mount;
   }
 
-  progress(thread: number): string | undefined {
+  progress(thread: number): number | undefined {
     return this.#runnable.get(thread);
   }
 
@@ -136,7 +136,7 @@ export class ModelKernel {
   }
 
   async #wake(thread: number): Promise<void> {
-    this.#runnable.set(thread, String(this.#random.next()));
+    this.#runnable.set(thread, this.#random.next());
     await this.#timers.sleep(this.#random.below(12) === 0 ? this.#random.below(120) : 0);
     this.#runnable.delete(thread);
   }

@@ -20,7 +20,7 @@ import { kernelCaches } from '../../../support/mount/kernel-caches.ts';
 import { bytes } from '../../../support/namespace/namespace-ops.ts';
 
 /** Threads by number: their progress, or undefined if they sleep. */
-function names(threads: Record<number, string | undefined>): {
+function names(threads: Record<number, number | undefined>): {
   readonly timers: VirtualTimers;
   readonly names: KernelNames;
 } {
@@ -96,11 +96,11 @@ test('names expire a validity after the reply, if the thread sleeps or has ended
 });
 
 test('the validity of a thread that waits for a processor begins when it runs', async () => {
-  const threads: Record<number, string | undefined> = { [THREAD]: 'not run yet' };
+  const threads: Record<number, number | undefined> = { [THREAD]: 0 };
   const fixture = names(threads);
   fixture.names.give(THREAD, nameIn(DIRECTORY), FILE);
   fixture.timers.after(3_000, () => {
-    threads[THREAD] = 'running';
+    threads[THREAD] = 1_000_000;
   });
   assert.ok((await waitAfterRecall(fixture)) >= 3_000 + NAME_VALIDITY_MS);
 });
@@ -244,7 +244,7 @@ test('a thread of another PID namespace gets no names, nor does a kernel without
 test('the progress of a thread is seen in /proc', async () => {
   const busy = spawn('sh', ['-c', 'while :; do :; done']);
   const idle = spawn('sleep', ['60']);
-  const progress = (): string | undefined => threadProgress(busy.pid ?? 0);
+  const progress = (): number | undefined => threadProgress(busy.pid ?? 0);
   while (progress() === undefined) await new Promise((resolve) => setTimeout(resolve, 5));
   const first = progress();
   while (progress() === first) await new Promise((resolve) => setTimeout(resolve, 5));
@@ -258,7 +258,7 @@ test('the progress of a thread is seen in /proc', async () => {
 test('/proc is not read for a thread that keeps asking', async () => {
   const timers = new VirtualTimers();
   let reads = 0;
-  const given = new KernelNames(timers, () => `${reads++}`);
+  const given = new KernelNames(timers, () => reads++);
   for (let step = 0; step < 100; step++) {
     given.give(THREAD, nameIn(DIRECTORY), FILE + step);
     await timers.advance(5);
