@@ -12,6 +12,7 @@ import type { PeerHealthExchange } from '../../ports/peer-health.ts';
 import { RunningTime } from '../../ports/running-time.ts';
 import { Deadline } from '../deadline.ts';
 import { CLIENT_CALL_SILENCE_MS, SESSION_CONFIRMED_MS_MAX } from '../limits.ts';
+import { atomically } from '../state/intent-log.ts';
 import { type CacheToken, MetaCache } from './cache/meta-cache.ts';
 import { StaleCache } from './cache/stale-cache.ts';
 import type { CommitBody, Entry } from './commits/commit-entry.ts';
@@ -182,6 +183,7 @@ export class ClientState {
       },
       onAnswer: (body, result, token, abandoned) => this.#answered(body, result, token, abandoned),
       isConfirmed: () => this.#clock.nowMs() - this.#confirmedMs < SESSION_CONFIRMED_MS_MAX,
+      hasStranded: () => this.writeBehind?.log.replaying === true,
       refusal: ({ ops, guard }) => guard?.refusal() ?? this.writeBehind?.log.replays.takeRefusal(ops),
       onNotLeader: (link, hint) => this.leader.lost(link, 'not the leader any more', hint),
       onBroken: (link, reason) => this.leader.lost(link, reason),
@@ -195,13 +197,12 @@ export class ClientState {
 
   #recordNumber(entry: Entry, { session, nextSequence, lastBatch }: WindowPosition): void {
     const { records } = this;
-    if (records === undefined) return;
     const lastIno = this.writeBehind?.delegations.lastIno ?? 0;
-    records.log.atomically(() => {
+    atomically(records?.log, () => {
       entry.body.recorder?.numbered(entry);
-      records.window.set({ session, nextSequence, lastBatch, lastIno, seenIndex: this.session.seenIndex });
+      records?.window.set({ session, nextSequence, lastBatch, lastIno, seenIndex: this.session.seenIndex });
     });
-    records.log.assertCommitted();
+    records?.log.assertCommitted();
   }
 
   #recordSession(): void {
@@ -229,7 +230,7 @@ export class ClientState {
         seenIndex: () => this.session.seenIndex,
         isWaiting: () => this.requests.inFlight + this.commits.pending > 0,
         undecided: () => this.commits.undecided,
-        send: (batch, uploadAgain, recorder) => this.commits.submitBatch(batch, uploadAgain, recorder),
+        commits: this.commits,
         upgrade: (value) => this.#tell(this.leader.link?.connection, { $case: 'reclaim', value }),
         paused: () => void this.#tell(this.leader.link?.connection, { $case: 'paused', value: {} }),
         level: () => this.session.known?.level ?? LEVEL.base,
@@ -252,7 +253,6 @@ export class ClientState {
           this.dropAll();
           this.listeners.forgotten(inos, { replayed: true });
         },
-        onReplayed: () => this.commits.replayed(),
         onLost: (inos, error) => {
           // The cache contains the lost changes, and later ones that are based on them.
           this.dropAll();

@@ -48,8 +48,8 @@ import { QuotaClient } from './quota/quota-client.ts';
 import { readChanges } from './read-changes.ts';
 import { RegistryCopy } from './registry-copy.ts';
 import type { ReplayReport } from './replay/replay.ts';
-import type { Adoption, UnsentChanges } from './replay/unsent.ts';
 import { takeOver } from './takeover/take-over.ts';
+import type { Adoption, UnsentChanges } from './write-behind/log/change-log.ts';
 import { Packer } from './write-behind/log/packer.ts';
 
 /** If this process stands still, the kernel's names must expire before the lease does. */

@@ -386,7 +386,7 @@ export const MUTATIONS = {
       mock.method(Replay.prototype, 'run', function (this: Replay, batches: Parameters<typeof run>[0]) {
         return run.call(
           this,
-          batches.filter(({ maybeApplied }) => !maybeApplied),
+          batches.filter(({ reach }) => reach === 'none'),
         );
       });
     },

@@ -3,9 +3,10 @@ import { describe, it, type TestContext } from 'node:test';
 import type { FsError } from '../../../src/base/errno.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { BatchRecords } from '../../../src/client/meta/takeover/batch-records.ts';
+import type { Progress } from '../../../src/client/meta/write-behind/log/pending-batch.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
 import { IntentLog } from '../../../src/client/state/intent-log.ts';
-import type { Kind, NumberedBatch } from '../../../src/client/state/kinds.ts';
+import type { Kind } from '../../../src/client/state/kinds.ts';
 import { OpenHandle } from '../../../src/client/vfs/open-handle.ts';
 import type { BlockService } from '../../../src/ports/block-service.ts';
 import { STORIES, Stage, type Story } from './stories.ts';
@@ -46,7 +47,7 @@ const forgets = (kind: Kind) => (t: TestContext) => {
   });
 };
 
-const { append, numbered } = BatchRecords.prototype;
+const { append, setProgress } = BatchRecords.prototype;
 type Append = Parameters<typeof append>;
 
 const MISTAKES: [string, keyof typeof STORIES, (t: TestContext) => unknown][] = [
@@ -58,14 +59,10 @@ const MISTAKES: [string, keyof typeof STORIES, (t: TestContext) => unknown][] = 
       t.mock.method(BatchRecords.prototype, 'append', function (this: BatchRecords, ...args: Append) {
         late.set(this, [...(late.get(this) ?? []), args]);
       });
-      t.mock.method(
-        BatchRecords.prototype,
-        'numbered',
-        function (this: BatchRecords, numbers: NumberedBatch) {
-          for (const args of late.get(this) ?? []) append.apply(this, args);
-          numbered.call(this, numbers);
-        },
-      );
+      t.mock.method(BatchRecords.prototype, 'setProgress', function (this: BatchRecords, progress: Progress) {
+        for (const args of late.get(this)?.splice(0) ?? []) append.apply(this, args);
+        setProgress.call(this, progress);
+      });
     },
   ],
   ['an effect lacks the number of its request', 'saves and appends', forgets('RESULT')],

@@ -351,7 +351,7 @@ export class MetaCache {
   }
 
   /** All cached rows of this data version, in no order. The file may have more. */
-  knownChunks({ ino, dataVersion }: Attr): readonly Chunk[] {
+  knownChunks({ ino, dataVersion }: Attr): Chunk[] {
     return this.#chunks.rows(ino, dataVersion);
   }
 

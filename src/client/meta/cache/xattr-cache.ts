@@ -29,6 +29,12 @@ export class Xattrs {
     return [...this.#values.keys()].sort().map(fromBinary);
   }
 
+  /** The inverse of `of`. The names with known values come first. */
+  get message(): Pick<ListXattrReply, 'names' | 'values'> {
+    const all = [...this.#values].sort(([, a], [, b]) => Number(a === undefined) - Number(b === undefined));
+    return { names: all.map(([name]) => fromBinary(name)), values: all.flatMap(([, value]) => value ?? []) };
+  }
+
   get memoryBytes(): number {
     let bytes = ENTRY_BYTES;
     for (const [name, value] of this.#values) bytes += ENTRY_BYTES + name.length + (value?.length ?? 0);

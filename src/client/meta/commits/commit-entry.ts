@@ -3,7 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import type { Batch, CommitResult, Op, Precondition, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
 import type { CommitOutcome, LockGuard } from '../../../ports/meta-service.ts';
-import type { BatchIntent, NumberedBatch } from '../../state/kinds.ts';
+import type { NumberedBatch } from '../../state/kinds.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 
@@ -20,17 +20,12 @@ export interface CommitEnding {
 }
 
 /**
- * Keeps a commit in the intent log. Both methods are called before the next message is sent. That
- * message may let the cluster forget the answer.
+ * Follows a commit, and keeps it in the intent log. Both methods are called before the next message
+ * is sent. That message may let the cluster forget the answer.
  */
 export interface CommitRecorder {
   numbered(numbers: NumberedBatch): void;
   ended(ending: CommitEnding): void;
-}
-
-export interface BatchRecorder extends CommitRecorder {
-  /** How far an earlier worker has brought the batch. */
-  readonly inherited: BatchIntent['state'];
 }
 
 export interface CommitBody {
@@ -73,8 +68,6 @@ export class SessionEnded extends FsError {
 /** A commit or a batch in the queue. */
 export class Entry {
   body: CommitBody;
-  /** False while the batch is not known yet. The entries behind it wait too. */
-  ready = true;
   readonly backoff: Backoff;
   readonly resolve: (result: CommitResult) => void;
   readonly reject: (error: Error) => void;
@@ -116,6 +109,11 @@ export class Entry {
 
   get isBatch(): boolean {
     return this.body.uploadAgain !== undefined;
+  }
+
+  /** False while the batch is not known yet. The entries behind it wait too. */
+  get isReady(): boolean {
+    return !this.isBatch || this.body.batch !== undefined;
   }
 
   /** A commit of a program. It must not overtake changes that were answered before it. */

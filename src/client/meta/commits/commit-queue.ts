@@ -9,11 +9,11 @@ import type { Logger } from '../../../ports/logger.ts';
 import type { CommitOutcome } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
 import { CLIENT_BACKOFF, COMMITS_WAITING_MAX } from '../../limits.ts';
-import type { BatchIntent } from '../../state/kinds.ts';
+import type { NumberedBatch } from '../../state/kinds.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
-import type { BatchRecorder, CommitEnding, CommitRecorder } from './commit-entry.ts';
+import type { CommitEnding, CommitRecorder } from './commit-entry.ts';
 import { type BatchBody, type CommitBody, Entry, outcomeOf, SessionEnded } from './commit-entry.ts';
 import { CommitSender, type CommitSenderHooks } from './commit-sender.ts';
 import type { WindowPosition } from './commit-window.ts';
@@ -35,6 +35,8 @@ export interface CommitQueueHooks extends CommitSenderHooks {
   onAnswer(body: CommitBody, result: CommitResult, token: CacheToken | undefined, abandoned: boolean): void;
   /** Whether the leader has confirmed the session lately. If not, `confirmed` must follow. */
   isConfirmed(): boolean;
+  /** Whether a batch is stranded. When that ends, `replayed` must follow. */
+  hasStranded(): boolean;
   /** The error of an ordinary commit that must not be sent. */
   refusal(body: CommitBody): FsError | undefined;
   /** The state machine does not know the session of `link`. */
@@ -83,8 +85,6 @@ export class CommitQueue {
   /** Commits in flight whose callers have given up. */
   readonly #abandoned = new Set<Entry>();
   #queued = 0;
-  /** Stranded batches for which `replayed` was not called yet. */
-  #stranded = 0;
   #closed = false;
   #idle: (() => void)[] = [];
   /** Commits that failed with an unknown outcome. */
@@ -125,7 +125,7 @@ export class CommitQueue {
   }
 
   get pending(): number {
-    return this.#waiting.length + this.#window.size + this.#stranded;
+    return this.#waiting.length + this.#window.size + Number(this.#hooks.hasStranded());
   }
 
   /**
@@ -161,10 +161,8 @@ export class CommitQueue {
     return await answer;
   }
 
-  /** To be called once for each batch that was answered as lost, or failed with SessionEnded. */
+  /** The stranded batches are reintegrated. */
   replayed(): void {
-    assert(this.#stranded > 0, 'a batch is replayed once');
-    this.#stranded--;
     this.#pump();
     this.#notifyIdle();
   }
@@ -175,28 +173,30 @@ export class CommitQueue {
   }
 
   /**
-   * Sends the batch again until it is answered. Rejects if it will not be applied, or if that is
-   * unknown. If blocks are missing, nothing of the batch was applied. Then `uploadAgain` is called,
-   * and the batch is sent again in its old place. A promise of a batch keeps its place, and must
-   * not reject.
+   * Keeps a place for a batch, which the result fills. The batch is sent again until `recorder` gets
+   * its outcome. If blocks are missing, nothing of the batch was applied. Then `uploadAgain` is
+   * called, and the batch is sent again in its old place.
    */
-  async submitBatch(
-    batch: BatchBody | Promise<BatchBody>,
-    uploadAgain: () => Promise<BatchBody>,
-    recorder?: BatchRecorder,
-  ): Promise<CommitResult> {
-    const body = { ops: [], preconditions: [], sameSession: true, uploadAgain, recorder };
-    if (recorder?.inherited !== undefined) return await this.#inheritBatch(body, batch, recorder.inherited);
-    const { entry, answer } = this.#enqueue(body);
-    const send = (known: BatchBody): void => {
-      entry.body = { ...entry.body, batch: known };
-      entry.ready = true;
+  queueBatch(recorder: CommitRecorder, uploadAgain: () => Promise<BatchBody>): (batch: BatchBody) => void {
+    const entry = this.#batchEntry(recorder, uploadAgain);
+    if (this.#closed) this.#fail(entry, closedError());
+    else this.#waiting.push(entry);
+    return (batch) => {
+      entry.body = { ...entry.body, batch };
       this.#pump();
     };
-    entry.ready = false;
-    if (batch instanceof Promise) void batch.then(send);
-    else send(batch);
-    return await answer;
+  }
+
+  /** Like `queueBatch`, for a batch that an earlier worker has numbered. */
+  resendBatch(
+    recorder: CommitRecorder,
+    uploadAgain: () => Promise<BatchBody>,
+    batch: BatchBody,
+    numbers: NumberedBatch,
+  ): void {
+    const entry = this.#batchEntry(recorder, uploadAgain);
+    entry.body = { ...entry.body, batch };
+    this.#window.inherit(entry, numbers);
   }
 
   /**
@@ -221,31 +221,26 @@ export class CommitQueue {
     return outcomeOf(entry, answer);
   }
 
-  #inheritBatch(
-    body: CommitBody,
-    batch: BatchBody | Promise<BatchBody>,
-    state: NonNullable<BatchIntent['state']>,
-  ): Promise<CommitResult> {
-    if (state.$case === 'numbered') {
-      assert(!(batch instanceof Promise), 'a batch with a number has its blocks');
-      const { entry, answer } = this.#newEntry({ ...body, batch });
-      this.#window.inherit(entry, state.value);
-      return answer;
-    }
-    if (state.$case === 'sessionEnded' || isStranded(state.value)) this.#stranded++;
-    return state.$case === 'answered'
-      ? Promise.resolve(state.value)
-      : Promise.reject(new SessionEnded(state.value));
+  #batchEntry(recorder: CommitRecorder, uploadAgain: () => Promise<BatchBody>): Entry {
+    const { entry, answer } = this.#newEntry({
+      ops: [],
+      preconditions: [],
+      sameSession: true,
+      uploadAgain,
+      recorder,
+    });
+    answer.catch(() => undefined);
+    return entry;
   }
 
   #enqueue(body: CommitBody): Submitted {
+    if (this.#closed) throw closedError();
     const submitted = this.#newEntry(body);
     this.#waiting.push(submitted.entry);
     return submitted;
   }
 
   #newEntry(body: CommitBody): Submitted {
-    if (this.#closed) throw new FsError('EIO', 'the client is closed');
     const backoff = new Backoff(CLIENT_BACKOFF, this.#c.random);
     let entry!: Entry;
     const answer = new Promise<CommitResult>((resolve, reject) => {
@@ -288,7 +283,7 @@ export class CommitQueue {
   close(): void {
     this.#closed = true;
     this.#sender.disconnected();
-    const error = new FsError('EIO', 'the client is closed');
+    const error = closedError();
     for (const entry of [...this.#window.entries(), ...this.#waiting.splice(0)]) {
       entry.retry?.cancel();
       this.#fail(entry, error);
@@ -328,7 +323,6 @@ export class CommitQueue {
 
   #endWithSession(entry: Entry, maybeApplied: boolean): void {
     entry.retry?.cancel();
-    if (entry.isBatch) this.#stranded++;
     this.#fail(entry, new SessionEnded(maybeApplied));
   }
 
@@ -347,9 +341,9 @@ export class CommitQueue {
     }
     if (this.#abandoned.size > 0) return;
     while (this.#sender.isConnected && this.#waiting.length > 0 && this.#hooks.isConfirmed()) {
-      const holdsBack = this.#stranded > 0 || this.#sender.hasSuspects;
+      const holdsBack = this.#hooks.hasStranded() || this.#sender.hasSuspects;
       const at = holdsBack ? this.#waiting.findIndex((entry) => !entry.isOrdinary) : 0;
-      if (this.#waiting[at]?.ready !== true || this.#window.full) return;
+      if (this.#waiting[at]?.isReady !== true || this.#window.full) return;
       const entry = at === 0 ? this.#waiting.shift()! : this.#waiting.splice(at, 1)[0]!;
       const refusal = entry.isOrdinary ? this.#hooks.refusal(entry.body) : undefined;
       const error = refusal ?? this.#window.add(entry);
@@ -394,11 +388,8 @@ export class CommitQueue {
     if (entry.isOrdinary && !entry.inherited) {
       this.#hooks.onAnswer(entry.body, result, entry.token, entry.abandoned);
     }
-    if (isStranded(result)) {
-      this.#stranded++;
-      // The commits in flight must wait for the replay, unless they were applied already.
-      this.#withdraw(this.#window.entries());
-    }
+    // The commits in flight must wait for the replay, unless they were applied already.
+    if (body?.$case === 'batch' && body.value.lost) this.#withdraw(this.#window.entries());
     this.#settle(entry, { result }, () => entry.resolve(result));
   }
 
@@ -450,4 +441,4 @@ export class CommitQueue {
 
 const isSessionBound = (entry: Entry): boolean => entry.body.sameSession === true;
 
-const isStranded = ({ body }: CommitResult): boolean => body?.$case === 'batch' && body.value.lost;
+const closedError = (): FsError => new FsError('EIO', 'the client is closed');

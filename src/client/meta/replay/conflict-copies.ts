@@ -5,9 +5,10 @@ import { chunkOf, extentsIn } from '../../../core/namespace/extents.ts';
 import type { Attr, Chunk, Extent, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing } from '../../../ports/meta-service.ts';
 import { BATCH_BYTES_MAX, REPLAY_EXTENTS_PER_COMMIT_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
+import type { Base, TreeChange } from '../write-behind/log/pending-change.ts';
 import { hasVersion } from './cluster-access.ts';
 import { newNode, type ReplayTree, unknownName, untilDone } from './replay-tree.ts';
-import type { AnsweredChange, Base, InodeStep, OpBody, Place } from './steps.ts';
+import type { InodeStep, OpBody, Place } from './steps.ts';
 
 /** Each takes seconds, in which all later changes wait. Beyond it, the copy gets no more rows. */
 const UNREADABLE_CHUNKS_MAX = 16;
@@ -98,13 +99,13 @@ export async function copyByExtents(
   { change, ino, ops }: InodeStep,
   uploadedAt: number | undefined,
 ): Promise<boolean> {
-  const { time, footprint, blocks } = change;
-  const copied = (footprint.copied ?? []).filter((chunk) => chunk.ino === ino);
+  const { time, kept } = change;
+  const copied = change.copied.filter((chunk) => chunk.ino === ino);
   const extents = copied.toSorted((a, b) => a.index - b.index).flatMap((chunk) => chunk.extents);
   let isWhole = true;
   for (const op of ops) {
     if (op.$case !== 'copyRange') {
-      await commitRepeatable(tree, ino, op, time, { uploadedAt, blocks });
+      await commitRepeatable(tree, ino, op, time, { uploadedAt, kept });
       continue;
     }
     const { offset, length, clearSuidSgid } = op.value;
@@ -147,7 +148,7 @@ async function commitRepeatable(
   ino: number,
   op: OpBody,
   time: Time,
-  upload?: Pick<AnsweredChange, 'uploadedAt' | 'blocks'>,
+  upload?: Pick<TreeChange, 'uploadedAt' | 'kept'>,
 ): Promise<void> {
   let beforeDoubt: Attr | undefined;
   for (let tries = 0; tries < REPLAY_TRIES_MAX; tries++) {
@@ -158,7 +159,7 @@ async function commitRepeatable(
     }
     if (!tree.versions.hasOwnContent(now)) break;
     const commit = { ops: [op], time, preconditions: [hasVersion(now)], uploadedAt: upload?.uploadedAt };
-    const outcome = await tree.commit(commit, upload?.blocks);
+    const outcome = await tree.commit(commit, upload?.kept);
     if (typeof outcome !== 'string') return;
     beforeDoubt = outcome === 'doubt' ? now : undefined;
   }

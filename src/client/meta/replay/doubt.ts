@@ -1,7 +1,6 @@
 import { hasSameContent, hasSameCtime, isSameFile } from '../../../core/rules/same-file.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import { netEffectOf, type TreeChange } from '../write-behind/log/pending-change.ts';
 import type { ClusterAccess } from './cluster-access.ts';
-import type { AnsweredChange } from './steps.ts';
 
 /**
  * Whether the cluster has applied a batch whose answer was deleted with its session. A batch is
@@ -10,13 +9,9 @@ import type { AnsweredChange } from './steps.ts';
  */
 export async function wasApplied(
   cluster: ClusterAccess,
-  changes: readonly AnsweredChange[],
+  changes: readonly TreeChange[],
 ): Promise<boolean | undefined> {
-  const inodes = new Map<number, { readonly after: Attr; readonly since: number }>();
-  for (const { attr, previousVersion } of changes.flatMap(({ footprint }) => footprint.ok.touched)) {
-    inodes.set(attr!.ino, { after: attr!, since: inodes.get(attr!.ino)?.since ?? previousVersion });
-  }
-  for (const [ino, { after, since }] of inodes) {
+  for (const [ino, { after, since }] of netEffectOf(changes)) {
     const now = await cluster.attr(ino);
     if (now === undefined) continue;
     // Only this session could use the reserved number.

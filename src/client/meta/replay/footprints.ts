@@ -2,9 +2,8 @@ import { chunkOf } from '../../../core/namespace/extents.ts';
 import type { Attr, CommitOk, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_PATH_DEPTH_MAX } from '../../limits.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
-import { type Base, changesContent, type Place } from './steps.ts';
-
-const NO_BASES: readonly Base[] = [];
+import type { Base } from '../write-behind/log/pending-change.ts';
+import { changesContent, type Place } from './steps.ts';
 
 /** The files whose content `ops` change, as the cache has them before. `ops` have read `attrs`. */
 export function basesOf(
@@ -12,8 +11,8 @@ export function basesOf(
   ops: readonly Op[],
   { results, touched }: CommitOk,
   attrs: readonly Attr[],
-): readonly Base[] {
-  let bases = NO_BASES;
+): Base[] {
+  const bases: Base[] = [];
   for (const [at, { body }] of ops.entries()) {
     const ino = results[at]?.ino;
     if (body === undefined || !changesContent(body) || bases.some(({ attr }) => attr.ino === ino)) continue;
@@ -21,7 +20,7 @@ export function basesOf(
     // A file that the same change has made was empty.
     const attr = read ?? { ...touched.find((inode) => inode.attr?.ino === ino)!.attr!, size: 0 };
     const isEmptied = body.$case === 'setAttr' && body.value.size === 0;
-    bases = [...bases, baseOf(cache, isEmptied ? { ...attr, size: 0 } : attr)];
+    bases.push(baseOf(cache, isEmptied ? { ...attr, size: 0 } : attr));
   }
   return bases;
 }

@@ -6,17 +6,12 @@ import { contentChangedBy } from '../../../core/namespace/operations.ts';
 import { hasSameContent, hasSameCtime } from '../../../core/rules/same-file.ts';
 import type { Attr, SetAttr, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { REPLAY_TRIES_MAX } from '../../limits.ts';
+import { Xattrs } from '../cache/xattr-cache.ts';
+import type { Base } from '../write-behind/log/pending-change.ts';
 import { hasVersion } from './cluster-access.ts';
 import { ConflictCopies, CopyDisturbed, copyByExtents } from './conflict-copies.ts';
 import { type ReplayTree, untilDone } from './replay-tree.ts';
-import {
-  answeredAttr,
-  type Base,
-  changesContent,
-  type InodeOp,
-  type InodeStep,
-  type Place,
-} from './steps.ts';
+import { answeredAttr, changesContent, type InodeOp, type InodeStep, type Place } from './steps.ts';
 
 export interface InodeStepsHooks {
   /** The name that the inode had when the present step was answered, if a later change tells it. */
@@ -91,7 +86,7 @@ export class InodeSteps {
 
   #remember(step: InodeStep): History | undefined {
     const { ino, change } = step;
-    const base = change.footprint.bases.find(({ attr }) => attr.ino === ino);
+    const base = change.bases.find(({ attr }) => attr.ino === ino);
     if (base !== undefined && this.#histories.get(ino)?.base !== base) {
       this.#histories.set(ino, { base, steps: [] });
     }
@@ -106,7 +101,7 @@ export class InodeSteps {
     const { change, ino } = step;
     const hasContent = step.ops.some(changesContent);
     let { uploadedAt } = change;
-    if (tree.isOldEpoch && change.blocks !== undefined) uploadedAt = await tree.cluster.upload(change.blocks);
+    if (tree.isOldEpoch && change.kept !== undefined) uploadedAt = await tree.cluster.upload(change.kept);
     for (let tries = 0; tries < REPLAY_TRIES_MAX; tries++) {
       const now = await tree.find(ino);
       if (now === undefined && !hasContent && tree.isOldEpoch) this.#hooks.onRefused(step);
@@ -118,7 +113,7 @@ export class InodeSteps {
       if (ops.length === 0) return true;
       const preconditions = [now, ...sources].map(hasVersion);
       const outcome = await tree
-        .commit({ ops, time: change.time, uid: change.uid, preconditions, uploadedAt }, change.blocks)
+        .commit({ ops, time: change.time, uid: change.uid, preconditions, uploadedAt }, change.kept)
         .catch((error: unknown) => {
           if (!hasContent || !hasNoRoom(error)) throw error;
           return 'full' as const;
@@ -135,11 +130,11 @@ export class InodeSteps {
   }
 
   async #mayWrite({ change, ops }: InodeStep, now: Attr, mayBeApplied: boolean): Promise<boolean> {
-    const beside = change.footprint.lockedFiles?.filter(({ ino }) => ino !== now.ino);
+    const beside = change.lockedFiles.filter(({ ino }) => ino !== now.ino);
     // The successor does not use a file with a conflict name.
     if (!this.#tree.homes.has(now.ino) && (await this.#tree.hasSuccessor(beside))) return false;
     const isOwn = this.#tree.versions.hasOwnContent(now);
-    if (change.footprint.underLock) return isOwn && !(await this.#tree.isLockedByOthers(now.ino));
+    if (change.underLock) return isOwn && !(await this.#tree.isLockedByOthers(now.ino));
     return isOwn || (!mayBeApplied && ops.every((body) => contentChangedBy({ body }) !== 'offsets'));
   }
 
@@ -187,7 +182,8 @@ export class InodeSteps {
 
   /** The operations without attributes that are set already, or that another client has changed. */
   async #withoutConflicts(step: InodeStep, now: Attr): Promise<InodeOp[]> {
-    const before = step.change.footprint.attrs.find(({ ino }) => ino === step.ino) ?? now;
+    const { attrs, xattrs } = step.change;
+    const before = attrs.find(({ ino }) => ino === step.ino) ?? now;
     const ops: InodeOp[] = [];
     let refused = false;
     for (const op of step.ops) {
@@ -204,7 +200,7 @@ export class InodeSteps {
         case 'removeXattr': {
           const value = await this.#xattr(step.ino, op.value.name);
           if (isSame(value, op.$case === 'setXattr' ? op.value.value : null)) break;
-          if (isSame(value, step.change.footprint.xattrs?.value(op.value.name) ?? null)) ops.push(op);
+          if (isSame(value, (xattrs && Xattrs.of(xattrs).value(op.value.name)) ?? null)) ops.push(op);
           else refused = true;
           break;
         }

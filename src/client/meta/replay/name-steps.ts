@@ -42,7 +42,7 @@ async function make(tree: ReplayTree, { change, ino }: NameStep, node: MakeNode)
     return (await tree.make({ ...node, parent }, change.time, ino)) ? 'done' : 'again';
   }
   // The next opener of a database would roll back an outdated journal.
-  const place = await tree.freePlace(node, node, await tree.hasSuccessor(change.footprint.lockedFiles));
+  const place = await tree.freePlace(node, node, await tree.hasSuccessor(change.lockedFiles));
   const { parent, name } = place;
   if (!(await tree.make({ ...node, parent, name }, change.time, ino))) return 'again';
   tree.settled(ino, node, place);

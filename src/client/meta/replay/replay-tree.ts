@@ -87,7 +87,7 @@ export class ReplayTree {
   }
 
   /** Whether another client has locked, written or removed one of these files. */
-  async hasSuccessor(lockedFiles: readonly Attr[] = []): Promise<boolean> {
+  async hasSuccessor(lockedFiles: readonly Attr[]): Promise<boolean> {
     this.versions.read(lockedFiles);
     for (const { ino } of lockedFiles) {
       if (this.homes.has(ino) || (await this.isLockedByOthers(ino))) return true;

@@ -1,28 +1,19 @@
 import { assert } from '../../../base/assert.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { entriesNamedBy, nodeMadeBy } from '../../../core/namespace/operations.ts';
+import type { Reach } from '../../../core/pending/states.ts';
+import type { TreeChange } from '../write-behind/log/pending-change.ts';
 import { type ClusterAccess, EpochEnded } from './cluster-access.ts';
 import { wasApplied } from './doubt.ts';
 import { InodeSteps } from './inode-steps.ts';
 import { replayName } from './name-steps.ts';
 import { ReplayTree, unknownName } from './replay-tree.ts';
-import {
-  type AnsweredChange,
-  changesContent,
-  type InodeStep,
-  type NameStep,
-  type Place,
-  stepsOf,
-} from './steps.ts';
+import { changesContent, type InodeStep, type NameStep, type Place, stepsOf } from './steps.ts';
 
 /** A batch that the cluster has refused, or whose session has ended. */
 export interface StrandedBatch {
-  readonly changes: readonly AnsweredChange[];
-  /**
-   * The batch was sent, and its answer was deleted with the session. `partly`: an earlier replay
-   * has begun. Its steps are not atomic as a batch is, so no inode tells how far it came.
-   */
-  readonly maybeApplied: boolean | 'partly';
+  readonly changes: readonly TreeChange[];
+  readonly reach: Reach;
 }
 
 /** Something that is not as this client has answered it. */
@@ -42,7 +33,7 @@ export interface ReplayReport {
   readonly doubtful: number;
   readonly conflicts: readonly Conflict[];
   /** Changes whose files or bytes could not be stored anywhere. */
-  readonly losses: ReadonlyMap<AnsweredChange, FsError>;
+  readonly losses: ReadonlyMap<TreeChange, FsError>;
 }
 
 /**
@@ -54,16 +45,15 @@ export class Replay {
   readonly #tree: ReplayTree;
   readonly #inodes: InodeSteps;
   readonly #refused = new Map<NameStep | InodeStep, Conflict>();
-  readonly #losses = new Map<AnsweredChange, FsError>();
+  readonly #losses = new Map<TreeChange, FsError>();
   /** The present change, and those after it. */
-  #left: AnsweredChange[] = [];
+  #left: TreeChange[] = [];
 
   /** `places`: names of the inodes of the changes, and of their directories. */
   constructor(cluster: ClusterAccess, places: ReadonlyMap<number, Place>, isOldEpoch: boolean) {
     this.#tree = new ReplayTree(cluster, places, isOldEpoch);
     this.#inodes = new InodeSteps(this.#tree, {
-      upcomingName: (ino) =>
-        this.#left.flatMap(({ footprint }) => footprint.entries).find((entry) => entry.ino === ino),
+      upcomingName: (ino) => this.#left.flatMap(({ entries }) => entries).find((entry) => entry.ino === ino),
       onRefused: (step) => this.#refuse(step),
       onIncomplete: ({ change }) =>
         this.#losses.set(change, new FsError('EIO', 'a copy lacks bytes that were deleted or are lost')),
@@ -76,7 +66,7 @@ export class Replay {
     const { changes, doubtful } = await this.#unapplied(batches);
     this.#left = [...changes];
     for (const change of changes) {
-      this.#tree.versions.read(change.footprint.attrs);
+      this.#tree.versions.read(change.attrs);
       for (const step of stepsOf(change)) await this.#step(step, doubtful.has(change));
       this.#left.shift();
     }
@@ -87,9 +77,9 @@ export class Replay {
   /** The cluster applies batches in order, so it has a prefix of them. */
   async #unapplied(
     batches: readonly StrandedBatch[],
-  ): Promise<{ changes: AnsweredChange[]; doubtful: ReadonlySet<AnsweredChange> }> {
-    const changes: AnsweredChange[] = [];
-    const doubtful = new Set<AnsweredChange>();
+  ): Promise<{ changes: TreeChange[]; doubtful: ReadonlySet<TreeChange> }> {
+    const changes: TreeChange[] = [];
+    const doubtful = new Set<TreeChange>();
     for (const batch of batches.toReversed()) {
       const applied = await this.#wasApplied(batch);
       if (applied === true) break;
@@ -103,9 +93,10 @@ export class Replay {
   }
 
   /** Undefined: nothing tells. */
-  async #wasApplied({ changes, maybeApplied }: StrandedBatch): Promise<boolean | undefined> {
-    if (maybeApplied === false || this.#tree.isOldEpoch) return false;
-    return maybeApplied === 'partly' ? undefined : await wasApplied(this.#tree.cluster, changes);
+  async #wasApplied({ changes, reach }: StrandedBatch): Promise<boolean | undefined> {
+    if (reach === 'none' || this.#tree.isOldEpoch) return false;
+    // The steps of an earlier replay are not atomic, so no inode tells how far it came.
+    return reach === 'any part' ? undefined : await wasApplied(this.#tree.cluster, changes);
   }
 
   async #step(step: NameStep | InodeStep, mayBeApplied: boolean): Promise<void> {

@@ -3,50 +3,13 @@ import { OPS_PER_COMMIT_MAX } from '../../../base/limits.ts';
 import { RENAME_EXCHANGE } from '../../../base/posix.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import { type BodyOf, contentChangedBy, hasSubject } from '../../../core/namespace/operations.ts';
-import type { Attr, Chunk, CommitOk, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
-import type { KeptBlocks } from '../../../ports/meta-service.ts';
-import type { Xattrs } from '../cache/xattr-cache.ts';
+import type { Attr, CommitOk, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { TreeChange } from '../write-behind/log/pending-change.ts';
 
 /** A name in a directory. */
 export interface Place {
   readonly parent: number;
   readonly name: Uint8Array;
-}
-
-/** A file before a change of its content. A conflict copy begins with it. */
-export interface Base {
-  readonly attr: Attr;
-  /** The rows that were in the cache. */
-  readonly chunks: readonly Chunk[];
-  /** The file had no other rows. */
-  readonly complete: boolean;
-}
-
-/** The rows on which the answer to a change was based. A replay compares the cluster with them. */
-export interface Footprint {
-  readonly attrs: readonly Attr[];
-  /** `ino` is 0 if the name did not exist. */
-  readonly entries: readonly (Place & { readonly ino: number })[];
-  readonly xattrs: Xattrs | undefined;
-  /** Only the first change of a file in each batch keeps it. */
-  bases: readonly Base[];
-  /** The rows that copy_file_range(2) has written. */
-  readonly copied: readonly Chunk[] | undefined;
-  readonly ok: CommitOk;
-  /** The program had an exclusive lock in the file. */
-  readonly underLock: boolean;
-  /** The files of the same directory in which the program had exclusive locks. */
-  readonly lockedFiles?: readonly Attr[] | undefined;
-}
-
-/** A change of the tree that this client has answered. */
-export interface AnsweredChange {
-  readonly time: Time;
-  readonly ops: readonly Op[];
-  readonly uploadedAt: number | undefined;
-  readonly uid?: number | undefined;
-  readonly blocks: KeptBlocks | undefined;
-  readonly footprint: Footprint;
 }
 
 export type OpBody = NonNullable<Op['body']>;
@@ -56,7 +19,7 @@ export type NameOp = BodyOf<'names'>;
 /** One operation on names. `ino` is the inode that it made, linked, removed or moved. */
 export interface NameStep {
   readonly kind: 'name';
-  readonly change: AnsweredChange;
+  readonly change: TreeChange;
   readonly op: NameOp;
   readonly ino: number;
   /** The inode that had the new name of a rename. 0: none. */
@@ -66,7 +29,7 @@ export interface NameStep {
 /** Operations on the content and the attributes of one inode. They take effect together. */
 export interface InodeStep {
   readonly kind: 'inode';
-  readonly change: AnsweredChange;
+  readonly change: TreeChange;
   readonly ops: InodeOp[];
   readonly ino: number;
 }
@@ -76,14 +39,14 @@ export const placeKey = ({ parent, name }: Place): string => `${parent}/${toBina
 export const changesContent = (body: OpBody): boolean => contentChangedBy({ body }) !== undefined;
 
 /** The inode as the answer to the change has shown it. Undefined if the change did not touch it. */
-export const answeredAttr = ({ footprint }: AnsweredChange, ino: number): Attr | undefined =>
-  footprint.ok.touched.find(({ attr }) => attr?.ino === ino)?.attr;
+export const answeredAttr = ({ ok }: TreeChange, ino: number): Attr | undefined =>
+  ok.touched.find(({ attr }) => attr?.ino === ino)?.attr;
 
 const isNameOp = (op: OpBody): op is NameOp => hasSubject(op, 'names');
 
 /** Divides a change into the parts that a replay commits one by one. */
-export function stepsOf(change: AnsweredChange): (NameStep | InodeStep)[] {
-  const { entries, ok } = change.footprint;
+export function stepsOf(change: TreeChange): (NameStep | InodeStep)[] {
+  const { entries, ok } = change;
   const names = new Map(entries.map((entry) => [placeKey(entry), entry.ino]));
   const steps: (NameStep | InodeStep)[] = [];
   for (const [at, { body }] of change.ops.entries()) {

@@ -4,15 +4,16 @@ import { LruMap } from '../../../base/lru-map.ts';
 import { hasSubject } from '../../../core/namespace/operations.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { UnsentName } from '../../../gen/ringfs/v1/unsent.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { REFUSING_INODES_MAX } from '../../limits.ts';
 import { inheritedError } from '../../state/inherited-error.ts';
 import type { MetaRecords } from '../takeover/meta-records.ts';
 import { Diverged } from '../takeover/transcript.ts';
+import type { TreeChange } from '../write-behind/log/pending-change.ts';
 import { ClusterAccess, EpochEnded, type ReplayPort } from './cluster-access.ts';
 import { type Conflict, Replay, type ReplayReport, type StrandedBatch } from './replay.ts';
-import type { AnsweredChange, Place } from './steps.ts';
-import { namesOf } from './unsent.ts';
+import type { Place } from './steps.ts';
 
 /** Locks are never refused. Nor is a compaction, whose error no program would see. */
 const mayBeRefused = ({ body }: Op): boolean =>
@@ -43,11 +44,16 @@ export class StrandedChanges {
     for (const ino of refusing) this.#refusing.set(ino, inheritedError(ERRNO.EIO));
   }
 
+  /** `places`, as they are stored. */
+  get names(): UnsentName[] {
+    return Array.from(this.places, ([ino, { parent, name }]) => ({ parent, name, ino }));
+  }
+
   /** Brings the intent log up to date, as after a change of `places`. */
   save(): void {
     this.#records?.stranded.set({
       isOldEpoch: this.#isOldEpoch,
-      places: namesOf(this.places),
+      places: this.names,
       refusing: [...this.#refusing.keys()],
     });
   }
@@ -96,15 +102,15 @@ export class StrandedChanges {
     return report;
   }
 
-  async #run(batches: readonly StrandedBatch[], changes: readonly AnsweredChange[]): Promise<ReplayReport> {
+  async #run(batches: readonly StrandedBatch[], changes: readonly TreeChange[]): Promise<ReplayReport> {
     const transcript = this.#records?.transcript;
     let inherited = transcript && (await transcript.inheritedStart());
     let wasBegun = inherited?.wasBegun ?? false;
     for (; ; inherited = undefined) {
-      if (inherited === undefined) transcript?.begin({ places: namesOf(this.places), wasBegun });
+      if (inherited === undefined) transcript?.begin({ places: this.names, wasBegun });
       const places = inherited ? new Map(inherited.places.map((place) => [place.ino, place])) : this.places;
       const stranded = wasBegun
-        ? batches.map((batch) => ({ ...batch, maybeApplied: 'partly' as const }))
+        ? batches.map((batch) => ({ ...batch, reach: 'any part' as const }))
         : batches;
       this.#cluster = new ClusterAccess(this.#port);
       try {

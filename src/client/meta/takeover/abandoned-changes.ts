@@ -1,7 +1,7 @@
 import type { Unsent } from '../../../gen/ringfs/v1/unsent.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
-import type { BatchIntent } from '../../state/kinds.ts';
 import { Renumbering } from '../connection/renumbering.ts';
+import { isUnsent, stateAt } from '../write-behind/log/pending-batch.ts';
 import { BatchRecords } from './batch-records.ts';
 import { InheritedWrites } from './inherited-writes.ts';
 import { MetaRecords } from './meta-records.ts';
@@ -11,15 +11,11 @@ import { MetaRecords } from './meta-records.ts';
  * `wasBegun`: a reintegration has applied a part of them. Undefined: there are none.
  */
 export function abandonedChanges(log: IntentLog): { unsent: Unsent; wasBegun: boolean } | undefined {
-  const writes = new InheritedWrites(log);
-  const batches = BatchRecords.inherit(log, writes)
-    .filter(({ records }) => !isApplied(records.inherited))
-    .map(({ changes }) => ({
-      changes: changes.flatMap(({ change, slices }) =>
-        change?.ok === undefined || change.ops.length === 0
-          ? []
-          : { ...change, blocks: writes.blocksOf(change.ops, slices) },
-      ),
+  const batches = BatchRecords.inherit(log, new InheritedWrites(log))
+    .map(({ progress, changes }) => ({
+      changes: changes
+        .filter(({ change }) => isUnsent(stateAt(progress), change))
+        .map(({ change, contents }) => ({ ...change, blocks: contents?.() ?? [] })),
     }))
     .filter(({ changes }) => changes.length > 0);
   if (batches.length === 0) return undefined;
@@ -35,6 +31,3 @@ export function abandonedChanges(log: IntentLog): { unsent: Unsent; wasBegun: bo
     wasBegun: log.table('REPLAY').inherited().length > 0,
   };
 }
-
-const isApplied = (state: BatchIntent['state']): boolean =>
-  state?.$case === 'answered' && state.value.body?.$case === 'batch' && !state.value.body.value.lost;

@@ -7,8 +7,7 @@ import type { CommitOutcome, InheritedCommit, Takeover } from '../../../ports/me
 import { TakeoverError } from '../../../ports/shared-memory.ts';
 import type { ClientState } from '../client-state.ts';
 import type { CommitRecorder } from '../commits/commit-entry.ts';
-import { fromMessage, maybeUnstored } from '../replay/unsent.ts';
-import type { PendingChange } from '../write-behind/log/change-batch.ts';
+import { restored } from '../write-behind/log/pending-change.ts';
 import type { WriteBehind } from '../write-behind/write-behind.ts';
 import type { InheritedBatch } from './batch-records.ts';
 import { BatchRecords } from './batch-records.ts';
@@ -29,16 +28,15 @@ export function takeOver(state: ClientState, target: BlockTarget): Takeover {
   const inDoubt = withdrawCommits(state, records, writes, outcomes);
   if (writeBehind !== undefined) {
     writeBehind.delegations.lastIno = session.lastIno;
-    for (const batch of batches) resend(writeBehind, batch, writes, target);
+    for (const batch of batches) resume(writeBehind, batch, target);
     writeBehind.takeOver();
   } else if (batches.length > 0) {
     throw new TakeoverError('a mount with durable=always cannot send pending changes');
   }
   commits.resumed();
   const settled = settle(state, outcomes);
-  const kept = batches.flatMap(({ changes }) => changes.flatMap(({ slices }) => slices));
   return {
-    keptWrites: new Set(kept.flatMap((slice) => slice.records)),
+    keptWrites: new Set(batches.flatMap(({ records }) => records.writes.map(({ id }) => id))),
     commits: inDoubt,
     settled,
     within: (work, signal) => state.deadline('takeover', signal).race(work),
@@ -75,34 +73,14 @@ function withdrawCommits(
   });
 }
 
-/** A batch that has a number is sent under it again, with the content of its pack inline. */
-function resend(
-  writeBehind: WriteBehind,
-  { records, changes }: InheritedBatch,
-  writes: InheritedWrites,
-  target: BlockTarget,
-): void {
-  const state = records.inherited?.$case;
-  const hasStoredBlocks = state === 'numbered' || state === 'answered';
-  const pending = changes.map(({ change, slices }): PendingChange => {
-    const message = defined(change, 'the change of a record');
-    const { ops, ok } = message;
-    if (ok === undefined) return writeBehind.locks.reports.inherit(message.time!, ops);
+function resume({ log, locks, delegations }: WriteBehind, batch: InheritedBatch, target: BlockTarget): void {
+  const changes = batch.changes.map(({ change, contents }) => {
+    if (change.ok === undefined) return locks.reports.inherit(change.time!, change.ops);
     // Earlier sessions may have had higher numbers, before a restore of the cluster.
-    if (state === undefined) writeBehind.delegations.numbered(ops);
-    const kept =
-      slices.length === 0 || ops.length === 0
-        ? undefined
-        : keptBlocks(target, 0, () => writes.blocksOf(ops, slices));
-    const inos = ok.touched.map(({ attr }) => attr!.ino);
-    const blocks = kept === undefined || hasStoredBlocks ? kept : maybeUnstored(kept);
-    return { ...fromMessage(message, blocks), inos, directories: inos };
+    if (batch.progress === undefined) delegations.numbered(change.ops);
+    return restored(change, contents && keptBlocks(target, 0, contents));
   });
-  writeBehind.log.inherit(
-    records,
-    pending,
-    changes.flatMap(({ reliesOn }) => reliesOn),
-  );
+  log.inherit(batch, changes);
 }
 
 /** Never rejects. */

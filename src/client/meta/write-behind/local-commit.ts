@@ -10,14 +10,15 @@ import { entriesNamedBy, inodeUsedBy, nodeMadeBy } from '../../../core/namespace
 import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
 import type { Attr, Chunk, Delegation, Dentry, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { UnsentName } from '../../../gen/ringfs/v1/unsent.ts';
 import type { CommitOptions } from '../../../ports/meta-service.ts';
 import type { CachedEntry } from '../cache/known-entries.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Xattrs } from '../cache/xattr-cache.ts';
 import { basesOf } from '../replay/footprints.ts';
-import type { Footprint } from '../replay/steps.ts';
 import { CachedRows } from './cached-rows.ts';
 import { leasedAncestry } from './leased-ancestry.ts';
+import { NO_CHANGE, type TreeChange } from './log/pending-change.ts';
 import type { HeldDelegations } from './rights/held-delegations.ts';
 
 /** The part of the tree that this client may change without the cluster. */
@@ -32,13 +33,11 @@ export interface DelegatedTree {
 
 /** A commit that the state machine has applied to cached rows. The cache does not have it yet. */
 export interface LocalCommit {
-  readonly time: Time;
-  /** The operations, with the numbers of the new inodes. */
-  readonly ops: readonly Op[];
+  /** Its operations have the numbers of the new inodes. */
+  readonly pending: TreeChange;
   readonly changes: ChangeSet;
   /** The delegations of all inodes that were read. The result depends on each of them. */
   readonly reliesOn: readonly Delegation[];
-  readonly footprint: Footprint;
 }
 
 /**
@@ -50,7 +49,7 @@ export function commitLocally(
   { cache, delegations, ownAttr, level }: DelegatedTree,
   original: readonly Op[],
   time: Time,
-  { sameSession: underLock = false, guard }: CommitOptions,
+  { sameSession = false, guard, uploadedAt, uid, blocks }: CommitOptions,
 ): LocalCommit | undefined {
   if (removesFullDirectory(cache, original)) fail('ENOTEMPTY');
   // In a shared directory, each commit would pay for an attempt and its exception.
@@ -60,7 +59,7 @@ export function commitLocally(
   if (ops === undefined) return undefined;
   const reliesOn: Delegation[] = [];
   const attrs: Attr[] = [];
-  const entries: Footprint['entries'][number][] = [];
+  const entries: UnsentName[] = [];
   let xattrs: Xattrs | undefined;
   const rows = new CachedRows({
     attr: (ino) => {
@@ -105,13 +104,26 @@ export function commitLocally(
       reliesOn.push(delegation);
     }
     if (ops.some(nodeMadeBy)) delegations.used(rows.read(sessionGrantsKey(0), SESSION_GRANTS)!);
-    const bases = basesOf(cache, original, ok, attrs);
-    const copied = copiedChunks(rows, changes);
-    const lockedFiles = guard?.lockedFiles
-      .map((seen) => cache.attr(seen.ino) ?? seen)
-      .filter(({ nlink }) => nlink > 0);
-    const footprint = { attrs, entries, xattrs, bases, copied, ok, underLock, lockedFiles };
-    return { time, ops, changes, reliesOn, footprint };
+    const lockedFiles = guard?.lockedFiles.map((seen) => cache.attr(seen.ino) ?? seen) ?? [];
+    const pending: TreeChange = {
+      time,
+      ops,
+      uploadedAt,
+      uid: level() >= LEVEL.history ? uid : undefined,
+      blocks: NO_CHANGE.blocks,
+      kept: blocks,
+      ok,
+      attrs,
+      entries,
+      xattrs: xattrs?.message,
+      bases: basesOf(cache, original, ok, attrs),
+      copied: copiedChunks(rows, changes),
+      underLock: sameSession,
+      lockedFiles: lockedFiles.filter(({ nlink }) => nlink > 0),
+      inos: changes.inodes.map(({ attr }) => attr.ino),
+      directories: editedDirectories(changes),
+    };
+    return { pending, changes, reliesOn };
   } catch (error) {
     if (error instanceof RowNotLoaded) return undefined;
     throw error;
@@ -129,13 +141,13 @@ function removesFullDirectory(cache: MetaCache, [first]: readonly Op[]): boolean
 }
 
 /** The directories whose entries the cluster does not know before it has the change. */
-export function editedDirectories({ inodes, edits }: ChangeSet): number[] {
+function editedDirectories({ inodes, edits }: ChangeSet): number[] {
   const made = inodes.filter((inode) => isCreated(inode) && isDirectory(inode.attr));
   return [...edits.entries.map(({ parent }) => parent), ...made.map(({ attr }) => attr.ino)];
 }
 
 /** Gives a reserved number to each new inode, from `first` on. Undefined if no numbers are left. */
-function numbered(ops: readonly Op[], first: number | undefined): readonly Op[] | undefined {
+function numbered(ops: readonly Op[], first: number | undefined): Op[] | undefined {
   let next = first;
   const out = ops.map(ownBytes);
   for (const op of out) {
@@ -162,10 +174,10 @@ function ownBytes(op: Op): Op {
   return { body: { $case: body.$case, value } } as unknown as Op;
 }
 
-/** The rows with extents that a change has taken from a file. Undefined if there are none. */
-function copiedChunks(rows: Rows, { edits }: ChangeSet): Chunk[] | undefined {
+/** The rows with extents that a change has taken from a file. */
+function copiedChunks(rows: Rows, { edits }: ChangeSet): Chunk[] {
   const copies = edits.content.filter(({ sent, extents }) => sent === undefined && extents.length > 0);
-  if (copies.length === 0) return undefined;
+  if (copies.length === 0) return [];
   const keys = copies.flatMap(({ ino, extents }) =>
     splitAtChunks(extents).map(({ index }) => chunkKey(ino, index)),
   );

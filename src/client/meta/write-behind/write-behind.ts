@@ -16,7 +16,7 @@ import type { Credit } from '../quota/credit.ts';
 import { obtainAhead, payAhead } from '../quota/pay-ahead.ts';
 import { notePlaces } from '../replay/footprints.ts';
 import type { MetaRecords } from '../takeover/meta-records.ts';
-import { commitLocally, type DelegatedTree, editedDirectories, type LocalCommit } from './local-commit.ts';
+import { commitLocally, type DelegatedTree, type LocalCommit } from './local-commit.ts';
 import { DelegatedLocks, type DelegatedLocksHooks } from './locks/delegated-locks.ts';
 import { ChangeLog, type ChangeLogHooks } from './log/change-log.ts';
 import { missingFile, missingRows } from './missing-rows.ts';
@@ -217,30 +217,22 @@ export class WriteBehind {
   }
 
   /** Applies an admitted change to the cache, and appends it to the log. */
-  #acknowledge({ time, ops, changes, reliesOn, footprint }: LocalCommit, options: CommitOptions): Outcome {
+  #acknowledge({ pending, changes, reliesOn }: LocalCommit, options: CommitOptions): Outcome {
     const { delegations } = this;
     assert(this.#returnsOfAll === 0, 'no change is acknowledged while all delegations are returned');
     for (const { ino } of reliesOn) {
       assert(isUsable(delegations.explicit.stateOf(ino)), 'a change relies only on usable delegations');
       this.slices.used(ino);
     }
-    this.#moves.acknowledged(changes, footprint.attrs);
+    this.#moves.acknowledged(changes, pending.attrs);
     this.#c.cache.apply(changes, 'delegated');
     this.locks.moving(changes);
     delegations.explicit.named(changes.edits.entries);
-    const { uploadedAt, blocks } = options;
-    const uid = this.#hooks.level() >= LEVEL.history ? options.uid : undefined;
-    const inos = changes.inodes.map(({ attr }) => attr.ino);
-    const directories = editedDirectories(changes);
-    delegations.numbered(ops);
-    this.log.append(
-      { time, ops, uploadedAt, uid, blocks, inos, directories, footprint },
-      reliesOn,
-      options.purpose,
-    );
+    delegations.numbered(pending.ops);
+    this.log.append(pending, reliesOn, options.purpose);
     const crowded = delegations.crowded();
     if (crowded.length > 0) void this.#giveBack(crowded);
-    return { kind: 'acknowledged', ok: footprint.ok };
+    return { kind: 'acknowledged', ok: pending.ok };
   }
 
   async #commitInCluster({ ops, options, route, lock, checkLocks }: Call): Promise<CommitResult> {

@@ -7,8 +7,8 @@ import { lockRequestOf } from '../../../../core/namespace/ops/lock.ts';
 import { inodesOf } from '../../../../core/rules/subtree.ts';
 import type { Delegation, Op, SetLock, Time } from '../../../../gen/ringfs/v1/namespace.ts';
 import { DELEGATED_LOCKS_MAX } from '../../../limits.ts';
-import type { PendingChange } from '../log/change-batch.ts';
 import type { ChangeLog } from '../log/change-log.ts';
+import { NO_CHANGE, type PendingChange } from '../log/pending-change.ts';
 import type { HeldDelegations } from '../rights/held-delegations.ts';
 import { isWithin } from './lock-escalation.ts';
 
@@ -121,7 +121,9 @@ export class LockReports {
   displaced(ino: number): SetLock[] {
     this.#noteLoss({ ino });
     if (!this.#isReporting(ino)) return [];
-    return this.#log.ops.flatMap((op) => lockRequestedBy(op) ?? []).filter((lock) => lock.ino === ino);
+    return this.#log.all
+      .flatMap(({ ops }) => ops.flatMap((op) => lockRequestedBy(op) ?? []))
+      .filter((lock) => lock.ino === ino);
   }
 
   /** The session has ended, and with it all its locks. */
@@ -149,14 +151,14 @@ export class LockReports {
   /**
    * A pending report of an earlier worker. If it is refused, all locks in its inode count as lost.
    */
-  inherit(time: Time, ops: readonly Op[]): PendingChange {
+  inherit(time: Time, ops: Op[]): PendingChange {
     const locks = ops.flatMap((op) => lockRequestedBy(op) ?? []);
     const inos = locks.slice(0, 1).map(({ ino }) => ino);
     for (const ino of inos) this.#reporting.set(ino, ++this.#reports);
     const onLost = (): void => {
       for (const ino of inos) this.#lost(ino, releasesOf(ino, locks));
     };
-    return { time, ops, inos, directories: [], onLost };
+    return { ...NO_CHANGE, time, ops, inos, directories: [], onLost };
   }
 
   /** Takes an escalation. On success, it is among the `secured` locks. Never rejects. */
@@ -222,7 +224,15 @@ export class LockReports {
 
   #append(ino: number, ops: readonly Op[], reliesOn: readonly Delegation[], onLost?: () => void): void {
     this.#reporting.set(ino, ++this.#reports);
-    this.#log.append({ time: this.#hooks.now(), ops, inos: [ino], directories: [], onLost }, reliesOn);
+    const change = {
+      ...NO_CHANGE,
+      time: this.#hooks.now(),
+      ops: [...ops],
+      inos: [ino],
+      directories: [],
+      onLost,
+    };
+    this.#log.append(change, reliesOn);
   }
 }
 

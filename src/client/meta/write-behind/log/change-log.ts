@@ -1,13 +1,16 @@
 import { assert } from '../../../../base/assert.ts';
-import { deferred, forEachLimited } from '../../../../base/async.ts';
+import { forEachLimited } from '../../../../base/async.ts';
 import { count } from '../../../../base/counts.ts';
-import { asFsError, errnoName, FsError } from '../../../../base/errno.ts';
+import { asFsError, FsError } from '../../../../base/errno.ts';
 import { coveringDirectory } from '../../../../core/namespace/delegations.ts';
+import { awaitsReintegration, isStranded, isUnanswered, reachOf } from '../../../../core/pending/states.ts';
 import { isCostly } from '../../../../core/rules/commit.ts';
-import type { CommitResult, Delegation, Op } from '../../../../gen/ringfs/v1/namespace.ts';
+import type { Delegation, Op } from '../../../../gen/ringfs/v1/namespace.ts';
+import type { Unsent } from '../../../../gen/ringfs/v1/unsent.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { CommitPurpose } from '../../../../ports/intents.ts';
 import type { Logger } from '../../../../ports/logger.ts';
+import type { KeptBlocks } from '../../../../ports/meta-service.ts';
 import {
   BATCH_BYTES_MAX,
   BATCH_DELAY_MS,
@@ -15,48 +18,47 @@ import {
   KEPT_BLOCK_BYTES_MAX,
   UPLOADS_AGAIN_MAX,
 } from '../../../limits.ts';
-import type { IntentLog } from '../../../state/intent-log.ts';
-import type { BatchRecorder } from '../../commits/commit-entry.ts';
-import { type BatchBody, SessionEnded } from '../../commits/commit-entry.ts';
+import { atomically, type IntentLog } from '../../../state/intent-log.ts';
+import type { BatchBody } from '../../commits/commit-entry.ts';
+import type { CommitQueue } from '../../commits/commit-queue.ts';
 import { type ReplayPort, storePatiently } from '../../replay/cluster-access.ts';
 import type { ReplayReport } from '../../replay/replay.ts';
-import type { AnsweredChange } from '../../replay/steps.ts';
 import { StrandedChanges } from '../../replay/stranded-changes.ts';
-import { type Adoption, strandedBatches, toUnsent, type UnsentChanges } from '../../replay/unsent.ts';
-import type { BatchRecords } from '../../takeover/batch-records.ts';
+import { BatchRecords, type InheritedBatch } from '../../takeover/batch-records.ts';
 import type { MetaRecords } from '../../takeover/meta-records.ts';
-import { PendingRecords } from '../../takeover/pending-records.ts';
+import { type Packer, packableBytesOf } from './packer.ts';
 import {
-  bodyOf,
+  type BatchEffects,
   bytesOf,
-  type ChangeBatch,
   hasRoom,
   hasRoomInPack,
   isComplete,
-  isEmpty,
-  isTreeChange,
-  newBatch,
-  type PendingChange,
-} from './change-batch.ts';
-import { type Packer, packableBytesOf } from './packer.ts';
-import type { ReintegrationHooks, Rejected } from './rejected-batches.ts';
-import { RejectedBatches } from './rejected-batches.ts';
+  isUnsent,
+  PendingBatch,
+  stateAt,
+} from './pending-batch.ts';
+import { isTreeChange, type PendingChange, restored } from './pending-change.ts';
 
-export interface ChangeLogHooks extends ReintegrationHooks {
-  /**
-   * Sends a batch after all earlier ones. Rejects if the batch will never be applied, or if its
-   * outcome stays unknown. `uploadAgain` is called if blocks of the batch are missing. It returns
-   * the batch to send in its place.
-   */
-  send(
-    batch: BatchBody | Promise<BatchBody>,
-    uploadAgain: () => Promise<BatchBody>,
-    recorder?: BatchRecorder,
-  ): Promise<CommitResult>;
+export interface ChangeLogHooks {
+  readonly commits: Pick<CommitQueue, 'queueBatch' | 'resendBatch' | 'replayed'>;
   readonly replay: ReplayPort;
-  /** A rejected batch is not pending any more. */
-  onReplayed(): void;
+  /** A reintegration in these inodes begins or ends. Their versions may differ afterwards. */
+  onReplay(inos: readonly number[]): void;
+  /** Changes of these inodes were acknowledged to programs, and did not take effect that way. */
+  onLost(inos: readonly number[], error: FsError): void;
 }
+
+export type UnsentChanges = Pick<Unsent, 'batches' | 'places'>;
+
+export interface Adoption {
+  /** The changes are from another epoch of the cluster. */
+  readonly isOldEpoch: boolean;
+  /** An earlier replay of them has not ended. */
+  readonly wasBegun: boolean;
+  readonly keep: (blocks: readonly Uint8Array[]) => KeptBlocks;
+}
+
+const NOTHING_REPLAYED: ReplayReport = { replayed: 0, doubtful: 0, conflicts: [], losses: new Map() };
 
 /**
  * The changes that this client has acknowledged locally, in order. They are sent in batches, each
@@ -64,25 +66,22 @@ export interface ChangeLogHooks extends ReintegrationHooks {
  *
  * Batches that are full of small files wait for each other, and share a pack. They are a group.
  *
- * A batch whose delegations or whose session have ended is rejected. It stays pending until
- * `../../replay` has reintegrated its changes.
+ * `core/pending/states.ts` decides what happens to a batch, and this class carries it out.
  */
 export class ChangeLog {
   readonly #timers: Timers;
   readonly #logger: Logger;
   readonly #hooks: ChangeLogHooks;
   readonly #intents: IntentLog | undefined;
-  readonly #records: PendingRecords | undefined;
-  #open = newBatch();
-  /** The batches that are not sent yet, in order. The last one is `#open`. */
-  #group = [this.#open];
-  #groupsInFlight = 0;
+  /** The batches that are not Open and not released, in order. */
+  readonly #sealed = new Set<PendingBatch>();
+  #open: PendingBatch;
+  /** The Open batches, in order. The last one is `#open`. */
+  #group: PendingBatch[];
+  #lastBatch = 0;
   #timer: TimerHandle | undefined;
-  /** Each resolves when its batch is applied or reintegrated, or has failed. */
-  readonly #inFlight = new Map<Promise<void>, ChangeBatch>();
-  /** The same batches, until the cluster has answered them or their session has ended. */
-  readonly #unanswered = new Set<Promise<unknown>>();
-  readonly #rejected: RejectedBatches;
+  /** Defined while batches are stranded. Never rejects. */
+  #reintegration: Promise<ReplayReport> | undefined;
   readonly replays: StrandedChanges;
   /** Number of pending changes for each inode. */
   readonly #pendingByIno = new Map<number, number>();
@@ -103,6 +102,40 @@ export class ChangeLog {
   /** How long the last batch has waited for its answer. */
   answerMs = 0;
 
+  readonly #effects: BatchEffects = {
+    queue: (batch) => {
+      batch.send = this.#hooks.commits.queueBatch(batch, () => this.#uploadAgain(batch));
+    },
+    send: (batch) => batch.send!(batch.storedBody!),
+    resend: (batch) => {
+      assert(batch.progress?.$case === 'numbered', 'a batch is recorded with its number');
+      this.#hooks.commits.resendBatch(
+        batch,
+        () => this.#uploadAgain(batch),
+        batch.body,
+        batch.progress.value,
+      );
+    },
+    upload: (batch) => {
+      if (batch.changes.some(({ kept }) => kept !== undefined)) batch.uploads.push(this.#uploadAgain(batch));
+    },
+    record: ({ records, progress }) => records?.setProgress(progress),
+    recordBases: ({ records, changes }) => {
+      for (const [index, change] of changes.entries()) {
+        if (change.bases.some(({ chunks }) => chunks.length > 0)) records?.update(index, change);
+      }
+    },
+    answer: ({ answered }) => answered.resolve(),
+    reintegrate: () => {
+      this.#reintegration ??= this.#reintegrateAll();
+    },
+    reportLosses: (batch) => {
+      for (const { changes, error } of batch.losses()) this.#lost(changes, error);
+    },
+    free: ({ records }) => records?.free(),
+    release: (batch) => this.#release(batch),
+  };
+
   constructor(
     components: {
       readonly timers: Timers;
@@ -115,23 +148,20 @@ export class ChangeLog {
     this.#logger = components.logger;
     this.#hooks = hooks;
     this.#intents = components.records?.log;
-    this.#records = this.#intents && new PendingRecords(this.#intents);
     this.replays = new StrandedChanges(hooks.replay, components.logger, components.records);
-    this.#rejected = new RejectedBatches(
-      {
-        replays: this.replays,
-        intents: this.#intents,
-        records: this.#records,
-        allAnswered: () => this.#allAnswered(),
-        lose: (changes, error) => this.#lost(changes, error),
-      },
-      hooks,
-    );
+    this.#open = this.#newBatch();
+    this.#group = [this.#open];
   }
 
-  /** Whether a reintegration runs. Write-behind and prefetch then wait until `flush` resolves. */
+  /** Whether a batch is stranded. Write-behind and prefetch then wait until `flush` resolves. */
   get replaying(): boolean {
-    return this.#rejected.reintegration !== undefined;
+    for (const { state } of this.#sealed) if (isStranded(state)) return true;
+    return false;
+  }
+
+  /** The first batch that is not Open. The cluster gets all others after it. */
+  get oldest(): PendingBatch | undefined {
+    return this.#sealed.values().next().value;
   }
 
   /** Number of changes that the cluster does not have yet. */
@@ -146,7 +176,9 @@ export class ChangeLog {
   /** Too many changes are pending. Wait for `progress` before the next change. */
   get full(): boolean {
     if (this.#pending > 0 && this.#intents?.hasRoom(0) === false) return true;
-    return this.#keptBytes >= KEPT_BLOCK_BYTES_MAX || this.#groupsInFlight >= BATCHES_IN_FLIGHT_MAX;
+    let groups = 0;
+    for (const { endsGroup } of this.#sealed) if (endsGroup) groups++;
+    return this.#keptBytes >= KEPT_BLOCK_BYTES_MAX || groups >= BATCHES_IN_FLIGHT_MAX;
   }
 
   /** Whether all pending changes remove names. */
@@ -155,13 +187,13 @@ export class ChangeLog {
     return this.#batches.every(({ changes }) => changes.every(({ ops }) => ops.every(removes)));
   }
 
-  /** The operations of the pending changes. */
-  get ops(): Op[] {
-    return this.#batches.flatMap(({ changes }) => changes.flatMap(({ ops }) => ops));
+  /** The pending changes, in order. */
+  get all(): PendingChange[] {
+    return this.#batches.flatMap(({ changes }) => changes);
   }
 
-  get #batches(): ChangeBatch[] {
-    return [...this.#inFlight.values(), ...this.#group];
+  get #batches(): PendingBatch[] {
+    return [...this.#sealed, ...this.#group];
   }
 
   /** The inodes of the pending changes. */
@@ -179,8 +211,8 @@ export class ChangeLog {
 
   /** Adds a change that was applied to the cache. `reliesOn` are the delegations that allow it. */
   append(change: PendingChange, reliesOn: readonly Delegation[], purpose?: CommitPurpose): void {
-    const { ops, footprint } = change;
-    if (footprint !== undefined) {
+    const { ops } = change;
+    if (isTreeChange(change)) {
       assert(reliesOn.length > 0, 'each change of the tree relies on a delegation');
       assert(!this.replaying, 'no change is acknowledged during a reintegration');
     }
@@ -188,11 +220,12 @@ export class ChangeLog {
     const bytes = bytesOf(ops);
     if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.#nextBatch();
     const batch = this.#open;
-    if (footprint !== undefined && footprint.bases.length > 0) {
-      footprint.bases = footprint.bases.filter(({ attr }) => !batch.based.has(attr.ino));
-      for (const { attr } of footprint.bases) batch.based.add(attr.ino);
+    assert(batch.state === 'Open', 'a sealed batch does not change');
+    if (isTreeChange(change) && change.bases.length > 0) {
+      change.bases = change.bases.filter(({ attr }) => !batch.based.has(attr.ino));
+      for (const { attr } of change.bases) batch.based.add(attr.ino);
     }
-    this.#records?.of(batch).append(change, reliesOn, purpose);
+    batch.records?.append(change, reliesOn, purpose);
     this.#add(batch, change);
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
     batch.bytes += bytes;
@@ -204,13 +237,13 @@ export class ChangeLog {
     else if (batch.bytes >= BATCH_BYTES_MAX) this.#nextBatch();
   }
 
-  #add(batch: ChangeBatch, change: PendingChange): void {
-    const { blocks, inos, directories } = change;
+  #add(batch: PendingBatch, change: PendingChange): void {
+    const { kept, inos, directories } = change;
     batch.changes.push(change);
-    change.unpin = blocks?.pin?.();
-    this.#keptBytes += blocks?.bytes ?? 0;
-    batch.keptBytes += blocks?.bytes ?? 0;
-    const unstored = blocks?.unstored;
+    change.unpin = kept?.pin?.();
+    this.#keptBytes += kept?.bytes ?? 0;
+    batch.keptBytes += kept?.bytes ?? 0;
+    const unstored = kept?.unstored;
     if (unstored !== undefined) {
       batch.uploads.push(
         this.#store(batch, change, () => unstored.store()).finally(() => unstored.release()),
@@ -225,24 +258,34 @@ export class ChangeLog {
   /**
    * Goes on with a batch of an earlier worker. These come in their order, before any own change.
    */
-  inherit(records: BatchRecords, changes: readonly PendingChange[], reliesOn: readonly Delegation[]): void {
-    const batch = newBatch();
-    this.#records?.inherit(batch, records);
+  inherit({ records, progress, reliesOn }: InheritedBatch, changes: readonly PendingChange[]): void {
+    assert(this.#open.isEmpty, 'inherited batches come first');
+    const batch = new PendingBatch(this.#effects, records, stateAt(progress));
+    batch.progress = progress;
     for (const change of changes) this.#add(batch, change);
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
-    this.#groupsInFlight++;
-    const { uploads } = batch;
-    void this.#send(
-      batch,
-      uploads.length === 0 ? bodyOf(batch) : Promise.all(uploads).then(() => bodyOf(batch)),
-      true,
+    this.#lastBatch = records.batch;
+    this.#beginGroup();
+    this.#enter(batch, 'resume');
+    if (batch.state === 'Storing') this.#whenStored([batch], undefined);
+  }
+
+  #newBatch(): PendingBatch {
+    return new PendingBatch(
+      this.#effects,
+      this.#intents && new BatchRecords(this.#intents, ++this.#lastBatch),
     );
+  }
+
+  #beginGroup(): void {
+    this.#open = this.#newBatch();
+    this.#group = [this.#open];
   }
 
   /** The open batch takes no more changes. */
   #nextBatch(): void {
     if (this.sharesPacks && hasRoomInPack(this.#group, this.packer?.bytesMax ?? 0)) {
-      this.#open = newBatch();
+      this.#open = this.#newBatch();
       this.#group.push(this.#open);
     } else {
       this.seal();
@@ -261,13 +304,21 @@ export class ChangeLog {
       this.#open.giveBack.push(...directories);
     }
     this.seal();
-    await Promise.all(this.#unanswered);
+    await this.#answered();
+  }
+
+  #answered(): Promise<unknown> {
+    return Promise.all(Array.from(this.#sealed, ({ answered }) => answered.promise));
+  }
+
+  #releases(): Promise<void>[] {
+    return Array.from(this.#sealed, ({ released }) => released.promise);
   }
 
   /** Resolves when no change made so far is pending. `check` reports the changes that were lost. */
   async flush(): Promise<void> {
     this.seal();
-    await Promise.all(this.#inFlight.keys());
+    await Promise.all(this.#releases());
   }
 
   /**
@@ -285,50 +336,64 @@ export class ChangeLog {
 
   /** Resolves when one more batch is answered or has failed. Some change must be pending. */
   async progress(): Promise<void> {
-    if (this.#inFlight.size === 0) this.seal();
-    assert(this.#inFlight.size > 0, 'a full log has a batch under way');
-    await Promise.race(this.#inFlight.keys());
+    if (this.#sealed.size === 0) this.seal();
+    assert(this.#sealed.size > 0, 'a full log has a batch under way');
+    await Promise.race(this.#releases());
   }
 
   /** Undefined if no change is pending, or if a reintegration has applied an unknown part. */
   unsent(): UnsentChanges | undefined {
-    const batches = this.#unsentBatches();
-    return batches.length === 0 ? undefined : toUnsent(batches, this.replays.places);
+    const batches = this.#unsentBatches().map((changes) => ({
+      changes: changes.map(({ kept, ...change }) => ({ ...change, blocks: [...(kept?.contents() ?? [])] })),
+    }));
+    return batches.length === 0 ? undefined : { batches, places: this.replays.names };
   }
 
   get hasUnsent(): boolean {
     return this.#unsentBatches().length > 0;
   }
 
-  #unsentBatches(): AnsweredChange[][] {
-    if (this.#rejected.hasBegunCommits) return [];
+  #unsentBatches(): PendingChange[][] {
+    if (this.#batches.some(({ state }) => reachOf(state) === 'any part')) return [];
     return this.#batches
-      .map(({ changes }) => changes.filter(isTreeChange).filter(({ ops }) => ops.length > 0))
+      .map(({ state, changes }) => changes.filter((change) => isUnsent(state, change)))
       .filter((changes) => changes.length > 0);
   }
 
-  /** The pending changes are kept elsewhere. Their batches may fail without a loss. */
+  /** The pending changes are kept elsewhere. Their blocks and locks may fail without a loss. */
   abandon(): void {
+    const batches = this.#batches;
     this.#isAbandoned = true;
-    this.#records?.free(this.#batches);
+    this.#beginGroup();
+    atomically(this.#intents, () => {
+      for (const batch of batches) batch.fire('save');
+    });
   }
 
-  /** Reintegrates the changes of an ended client, before any own change. Throws FsError. */
-  async adopt(unsent: UnsentChanges, adoption: Adoption): Promise<ReplayReport> {
-    assert(this.changes === 0, 'a client adopts changes before it makes any');
-    const { replays } = this;
-    for (const place of unsent.places) replays.places.set(place.ino, place);
-    if (adoption.isOldEpoch) replays.epochEnded();
-    const batches = strandedBatches(unsent, adoption);
-    const unstored = batches.flatMap(({ changes }) =>
-      changes.flatMap(({ blocks }) => blocks?.unstored ?? []),
+  /**
+   * Reintegrates the changes of an ended client, before any own change. That client may have sent
+   * each batch, and may not have stored its blocks. Throws FsError.
+   */
+  async adopt(unsent: UnsentChanges, { isOldEpoch, wasBegun, keep }: Adoption): Promise<ReplayReport> {
+    const batches = unsent.batches.map(({ changes }) =>
+      changes.map((change) => restored(change, change.blocks.length > 0 ? keep(change.blocks) : undefined)),
     );
-    await forEachLimited(unstored, UPLOADS_AGAIN_MAX, (blocks) => blocks.store());
-    this.#pending++;
-    const report = await replays.replay(batches);
-    this.#pending--;
-    replays.idle();
-    return report;
+    await forEachLimited(
+      batches.flat(),
+      UPLOADS_AGAIN_MAX,
+      async ({ kept }) => void (await kept?.uploadAgain()),
+    );
+    assert(this.changes === 0, 'a client adopts changes before it makes any');
+    for (const place of unsent.places) this.replays.places.set(place.ino, place);
+    if (isOldEpoch) this.replays.epochEnded();
+    for (const changes of batches) {
+      const batch = new PendingBatch(this.#effects, undefined, wasBegun ? 'Interrupted' : 'InDoubt');
+      for (const change of changes) this.#add(batch, change);
+      batch.answered.resolve();
+      this.#sealed.add(batch);
+    }
+    this.#reintegration ??= this.#reintegrateAll();
+    return await this.#reintegration;
   }
 
   /** Throws the error of the last loss if changes were lost since `losses` had this value. */
@@ -347,123 +412,139 @@ export class ChangeLog {
   seal(): void {
     this.#timer?.cancel();
     this.#timer = undefined;
-    const group = isEmpty(this.#open) ? this.#group.slice(0, -1) : this.#group;
+    const group = this.#open.isEmpty ? this.#group.slice(0, -1) : this.#group;
     if (group.length === 0) return;
-    this.#open = newBatch();
-    this.#group = [this.#open];
-    this.#groupsInFlight++;
-    const uploads = group.flatMap((batch) => batch.uploads);
-    const packed = (): BatchBody[] | Promise<BatchBody[]> => {
-      const plain = group.map(bodyOf);
-      return this.packer?.pack(plain) ?? plain;
-    };
-    const bodies = uploads.length === 0 ? packed() : Promise.all(uploads).then(packed);
-    group.forEach((batch, i) => {
-      const body = bodies instanceof Promise ? bodies.then((all) => all[i]!) : bodies[i]!;
-      void this.#send(batch, body, i === group.length - 1);
-    });
+    this.#beginGroup();
+    for (const batch of group) {
+      batch.endsGroup = batch === group.at(-1);
+      this.#enter(batch, 'seal');
+    }
+    this.#whenStored(group, this.packer);
   }
 
-  /** Never rejects. */
-  async #send(batch: ChangeBatch, body: BatchBody | Promise<BatchBody>, endsGroup: boolean): Promise<void> {
-    const done = deferred();
-    this.#inFlight.set(done.promise, batch);
-    const number = ++this.batches;
+  #enter(batch: PendingBatch, event: 'seal' | 'resume'): void {
     const startMs = this.#timers.nowMs();
-    // After missing blocks, the batch carries the content of its pack itself.
-    const uploadAgain = async (): Promise<BatchBody> => {
-      await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, (change) => this.#uploadAgain(batch, change));
-      return bodyOf(batch);
+    this.batches++;
+    this.#sealed.add(batch);
+    void batch.answered.promise.then(() => {
+      this.answerMs = this.#timers.nowMs() - startMs;
+      batch.fire('settle');
+    });
+    batch.fire(event);
+  }
+
+  /** Lets a group be sent when its blocks and its pack are stored. Without any, that is now. */
+  #whenStored(group: readonly PendingBatch[], packer: Packer | undefined): void {
+    const stored = (bodies: readonly BatchBody[]): void => {
+      for (const [at, batch] of group.entries()) {
+        batch.storedBody = bodies[at];
+        batch.fire('store');
+      }
     };
-    const answer = this.#hooks
-      .send(body, uploadAgain, this.#records?.of(batch))
-      .then((result) => this.#answered(batch, result))
-      .catch((error: unknown) => this.#failed(batch, error))
-      .then((rejected) => {
-        this.#unanswered.delete(answer);
-        if (rejected === undefined) return false;
-        this.#rejected.add({ number, batch, ...rejected });
-        return true;
-      });
-    this.#unanswered.add(answer);
-    const isRejected = await answer;
-    this.answerMs = this.#timers.nowMs() - startMs;
-    if (isRejected) await this.#rejected.reintegration;
-    this.#records?.free([batch]);
-    this.#inFlight.delete(done.promise);
-    if (endsGroup) this.#groupsInFlight--;
+    const pack = (): void => {
+      const plain = group.map(({ body }) => body);
+      const packing = packer?.pack(plain);
+      if (packing === undefined) stored(plain);
+      else void packing.then(stored);
+    };
+    const uploads = group.flatMap((batch) => batch.uploads);
+    if (uploads.length === 0) pack();
+    else void Promise.all(uploads).then(pack);
+  }
+
+  #release(batch: PendingBatch): void {
+    this.#sealed.delete(batch);
     this.#pending -= batch.changes.length;
     assert(this.#pending >= this.#open.changes.length, 'each change is pending until its batch is done');
-    for (const { inos, directories, blocks, unpin } of batch.changes) {
+    for (const { inos, directories, kept, unpin } of batch.changes) {
       for (const ino of inos) count(this.#pendingByIno, ino, -1);
       for (const ino of directories) count(this.#pendingEntries, ino, -1);
-      this.#keptBytes -= blocks?.bytes ?? 0;
+      this.#keptBytes -= kept?.bytes ?? 0;
       unpin?.();
     }
     if (this.#pending === 0) {
       const counted = this.#pendingByIno.size + this.#pendingEntries.size + this.#keptBytes;
       assert(counted === 0, 'only pending changes are counted');
-      this.replays.idle();
+      if (!this.#isAbandoned) this.replays.idle();
     }
-    if (isRejected) this.#hooks.onReplayed();
-    done.resolve();
+    batch.released.resolve();
   }
 
-  /**
-   * Later batches rely on the same delegations as a rejected one. Those in doubt are judged
-   * together.
-   */
-  async #allAnswered(): Promise<void> {
-    this.seal();
-    do await Promise.all(this.#unanswered);
-    while (this.#unanswered.size > 0);
-    assert(!this.#open.changes.some(isTreeChange), 'a reintegration leaves no change unsent');
+  /** Returns the last report. Never rejects. */
+  async #reintegrateAll(): Promise<ReplayReport> {
+    const waiting = (): PendingBatch[] => [...this.#sealed].filter(({ state }) => awaitsReintegration(state));
+    let report: ReplayReport;
+    do {
+      // Later batches rely on the same delegations. Those in doubt are judged together.
+      this.seal();
+      do await this.#answered();
+      while ([...this.#sealed].some(({ state }) => isUnanswered(state)));
+      assert(!this.#open.changes.some(isTreeChange), 'a reintegration leaves no change unsent');
+      const batches = waiting();
+      await Promise.all(batches.flatMap(({ uploads }) => uploads));
+      report = await this.#reintegrate(batches.filter(({ state }) => state !== 'Saved'));
+    } while (waiting().length > 0);
+    this.#reintegration = undefined;
+    for (const batch of this.#sealed) if (batch.state === 'Reintegrated') batch.fire('settle');
+    this.#hooks.commits.replayed();
+    return report;
   }
 
-  async #uploadAgain(batch: ChangeBatch, change: PendingChange): Promise<void> {
-    const { blocks } = change;
-    if (blocks === undefined || change.ops.length === 0) return;
-    await this.#store(batch, change, async () => {
-      change.uploadedAt = await blocks.uploadAgain();
+  async #reintegrate(batches: readonly PendingBatch[]): Promise<ReplayReport> {
+    const stranded = batches.map(({ state, changes }) => ({
+      reach: reachOf(state),
+      changes: changes.filter(isTreeChange),
+    }));
+    for (const batch of batches) batch.fire('begin');
+    const changes = stranded.flatMap((batch) => batch.changes);
+    let report = NOTHING_REPLAYED;
+    if (changes.length > 0) {
+      const inos = [...new Set(changes.flatMap((change) => change.inos))];
+      this.#hooks.onReplay(inos);
+      report = await this.replays.replay(stranded);
+      this.#hooks.onReplay(inos);
+    }
+    const { conflicts, losses } = report;
+    const [error] = losses.values();
+    if (error !== undefined) this.#lost([...losses.keys()], error);
+    if (conflicts.length > 0) {
+      const conflict = new FsError('EIO', `a change conflicts with another one: ${conflicts[0]?.path}`);
+      const conflicting = [...new Set(conflicts.flatMap((each) => each.inos))];
+      this.replays.refuseNext(conflicting, conflict);
+      this.#hooks.onLost(conflicting, conflict);
+    }
+    for (const batch of batches) for (const { onLost } of batch.changes) onLost?.();
+    atomically(this.#intents, () => {
+      for (const batch of batches) batch.fire('end');
+      this.replays.forgetTranscript();
     });
+    return report;
+  }
+
+  /** Returns the batch to send afterwards. It carries the content of its pack itself. */
+  async #uploadAgain(batch: PendingBatch): Promise<BatchBody> {
+    await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, async (change) => {
+      const { kept } = change;
+      if (kept === undefined || change.ops.length === 0) return;
+      await this.#store(batch, change, async () => {
+        change.uploadedAt = await kept.uploadAgain();
+      });
+    });
+    return batch.body;
   }
 
   /**
    * Waits for block nodes that are away or full. The change is lost if `put` fails for good, or if
    * the client is closed. The others of its batch are still applied. Never rejects.
    */
-  async #store(batch: ChangeBatch, change: PendingChange, put: () => Promise<void>): Promise<void> {
+  async #store(batch: PendingBatch, change: PendingChange, put: () => Promise<void>): Promise<void> {
     try {
       await storePatiently(this.#hooks.replay, put);
     } catch (error) {
       this.#lost([change], asFsError(error));
       change.ops = [];
-      this.#records?.of(batch).update(batch.changes.indexOf(change), change);
+      batch.records?.update(batch.changes.indexOf(change), change);
     }
-  }
-
-  /** Returns undefined unless the batch is rejected. So does `#failed`. */
-  #answered(batch: ChangeBatch, { body }: CommitResult): Pick<Rejected, 'maybeApplied'> | undefined {
-    if (body?.$case !== 'batch') {
-      throw new FsError('EIO', `a batch was answered with ${body?.$case ?? 'nothing'}`);
-    }
-    const { lost, failures } = body.value;
-    if (lost) return { maybeApplied: false };
-    for (const { change, errno, detail } of failures) {
-      const failed = batch.changes[change];
-      if (failed !== undefined) this.#lost([failed], new FsError(errnoName(errno), detail));
-    }
-    return undefined;
-  }
-
-  #failed(batch: ChangeBatch, cause: unknown): Pick<Rejected, 'maybeApplied'> | undefined {
-    if (cause instanceof SessionEnded) return { maybeApplied: cause.maybeApplied };
-    const isKnown = cause instanceof FsError;
-    this.#lost(
-      batch.changes,
-      isKnown ? cause : new FsError('EIO', 'sending a batch of changes failed', { cause }),
-    );
-    return undefined;
   }
 
   #lost(changes: readonly PendingChange[], error: FsError): void {
@@ -480,7 +561,7 @@ export class ChangeLog {
       },
       'changes were lost after they had been acknowledged',
     );
-    const read = changes.flatMap(({ footprint }) => footprint?.attrs ?? []);
+    const read = changes.flatMap(({ attrs }) => attrs);
     this.replays.refuseNext(
       read.flatMap((attr) => [attr.ino, coveringDirectory(attr)]),
       error,

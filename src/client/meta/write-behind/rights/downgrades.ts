@@ -45,10 +45,10 @@ type Bulk =
   | (Exceptions & { readonly state: 'Shared' });
 
 /** The changed inodes that are no directories and not new, as they were before. */
-function existingFilesOf({ changes, footprint }: LocalCommit): Attr[] {
+function existingFilesOf({ changes, pending }: LocalCommit): Attr[] {
   return changes.inodes
     .filter((inode) => !isCreated(inode) && !isDirectory(inode.attr))
-    .map(({ attr }) => footprint.attrs.find(({ ino }) => ino === attr.ino) ?? attr);
+    .map(({ attr }) => pending.attrs.find(({ ino }) => ino === attr.ino) ?? attr);
 }
 
 /**
@@ -90,7 +90,7 @@ export class ClientDowngrades {
   }
 
   /** The units of the changed inodes, before and after the change. */
-  #unitsOf({ changes, footprint }: LocalCommit): number[] {
+  #unitsOf({ changes, pending }: LocalCommit): number[] {
     const units: number[] = [];
     const add = (attr: Attr): void => {
       const unit = this.#c.delegations.unitOf(attr);
@@ -98,7 +98,7 @@ export class ClientDowngrades {
     };
     for (const { attr } of changes.inodes) {
       add(attr);
-      for (const before of footprint.attrs) if (before.ino === attr.ino) add(before);
+      for (const before of pending.attrs) if (before.ino === attr.ino) add(before);
     }
     return units;
   }
