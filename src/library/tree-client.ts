@@ -197,6 +197,7 @@ export class TreeClient {
         logger,
         ...blockAddresses(() => meta.blockNodes()),
         seenIndex: () => meta.seenIndex(),
+        onPutProgress: () => meta.blocksMoved(),
         refusal: meta.refusal,
         leafCache,
         cipher,

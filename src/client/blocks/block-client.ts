@@ -69,6 +69,8 @@ export interface BlockClientComponents {
    * cut off from the metadata cluster. Default: `nodes`.
    */
   readonly everyNode?: () => Promise<readonly string[]>;
+  /** Called whenever bytes of a put have moved. */
+  readonly onPutProgress?: () => void;
   /** Addresses of the nodes that are asked first for a block that its owners lack. Default: all. */
   readonly neighbours?: (blockId: Uint8Array) => readonly string[];
   /**
@@ -192,7 +194,7 @@ export class BlockClient implements BlockService {
       logger,
       deadline: () => this.#deadline('repairing a block'),
     });
-    this.#window = new PutWindow(timers);
+    this.#window = new PutWindow(timers, components.onPutProgress);
     const everyNode = components.everyNode ?? components.nodes;
     this.#get = new BlockGet(
       { ...parts, everyNode, neighbours: components.neighbours, local: this.#local, delays: peers.reads },

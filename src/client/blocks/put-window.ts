@@ -15,10 +15,12 @@ import { TransferSemaphore } from './transfer-semaphore.ts';
  */
 export class PutWindow {
   readonly #timers: Timers;
+  readonly #onProgress: (() => void) | undefined;
   readonly #semaphore = new TransferSemaphore(PUT_BYTES_IN_FLIGHT_START);
   #bytes = PUT_BYTES_IN_FLIGHT_START;
 
-  constructor(timers: Timers) {
+  constructor(timers: Timers, onProgress?: () => void) {
+    this.#onProgress = onProgress;
     this.#timers = timers;
   }
 
@@ -28,7 +30,10 @@ export class PutWindow {
    */
   run<T>(bytes: number, deadline: Deadline, store: () => Promise<T>): Promise<T> {
     return this.#semaphore.run({ units: bytes, bytes, deadline }, async () => {
-      deadline.onProgress = () => this.#semaphore.progress();
+      deadline.onProgress = () => {
+        this.#semaphore.progress();
+        this.#onProgress?.();
+      };
       const startMs = this.#timers.nowMs();
       try {
         return await store();

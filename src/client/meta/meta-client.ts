@@ -268,6 +268,11 @@ export class MetaClient extends MetaReads implements MetaService {
     if (log !== undefined) log.packer = new Packer({ ...this.#c, ...cluster, blocks });
   }
 
+  /** A block has moved towards its nodes. That is progress for all calls behind a batch that waits. */
+  blocksMoved(): void {
+    if (this.#state.writeBehind?.log.oldest?.state === 'Storing') this.#state.runningTime.progress();
+  }
+
   packs(attr: Attr): boolean {
     return this.#state.writeBehind?.log.packer?.ready === true && this.answersAhead(attr);
   }

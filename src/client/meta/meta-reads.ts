@@ -10,7 +10,7 @@ import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { layoutGroups, type SizedFile } from './cache/layout-groups.ts';
-import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
+import { type DirectoryPage, type Layout, type MetaCache, OUTDATED } from './cache/meta-cache.ts';
 import { ReceivedRows } from './cache/received-rows.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
@@ -19,6 +19,7 @@ import { attrFlight, Flights } from './flights.ts';
 import { FollowedFiles } from './read-ahead/followed-files.ts';
 import { NextPages, type PageRequest } from './read-ahead/next-pages.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
+import { askAhead } from './takeover/inherited-reads.ts';
 import type { Subject, WriteBehind } from './write-behind/write-behind.ts';
 
 export interface MetaReadsComponents {
@@ -350,6 +351,10 @@ export class MetaReads {
     const { cache, requests, writeBehind } = this.#c;
     if (writeBehind === undefined) return await requests.ask(question, value, deadline);
     const { log } = writeBehind;
+    if (log.oldest?.isInherited === true) {
+      const early = await askAhead({ log, requests, deadline }, ino, question, value);
+      if (early !== undefined) return { value: early, token: OUTDATED };
+    }
     const others = guessedBy(value);
     const isDropped = (other: number): boolean => log.touches(other) && !cache.has(other);
     // Each further round needs another drop, and the deadline ends its wait.

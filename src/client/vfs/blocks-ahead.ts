@@ -18,6 +18,8 @@ export class BlocksAhead implements BlockService {
   #bytes = 0;
   #promptBytes = AHEAD_BYTES_START;
   #released: Deferred<void> | undefined;
+  /** Number of stored blocks, with those of pending changes. */
+  puts = 0;
 
   constructor(ring: BlockService, clock: Pick<Clock, 'nowMs'>) {
     this.#clock = clock;
@@ -98,6 +100,7 @@ export class BlocksAhead implements BlockService {
   async put(...request: Parameters<BlockService['put']>): Promise<BlockId> {
     const startMs = this.#clock.nowMs();
     const id = await this.#ring.put(...request);
+    this.puts++;
     const isPrompt = this.#clock.nowMs() - startMs <= AHEAD_PROMPT_MS;
     const bytes = isPrompt ? this.#promptBytes + request[0].length : this.#promptBytes / 2;
     this.#promptBytes = Math.min(bytes, AHEAD_BYTES_MAX);

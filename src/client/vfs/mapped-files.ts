@@ -11,8 +11,8 @@ const PAGE_ROUNDS_MAX = 256;
 
 /** Pages of one file that the kernel has written back from a map, and that may be uncommitted. */
 interface WrittenPages {
-  /** The handle of the last pages. */
-  file: OpenFile;
+  /** The handle of the last pages. Undefined: an earlier worker has got them. */
+  file: OpenFile | undefined;
   /** Number of requests so far. */
   requests: number;
   /** Requests whose bytes are not copied yet. */
@@ -54,6 +54,11 @@ export class MappedFiles {
     this.#lingering.delete(file);
   }
 
+  /** Must be called for each dirty file after a takeover, before the first call. */
+  inherit(state: InodeState): void {
+    this.#written.set(state, { file: undefined, requests: 0, arriving: new Set() });
+  }
+
   /** `copying` takes pages that the kernel has written back through `file`. */
   async receive(file: OpenFile, copying: Promise<number>): Promise<number> {
     const pages = this.#written.get(file.state) ?? { file, requests: 0, arriving: new Set() };
@@ -86,7 +91,7 @@ export class MappedFiles {
     this.collect();
     const commits: Promise<void>[] = [];
     for (const [state, { file }] of this.#written) {
-      const isFinished = !file.saved.awaitsClose || file.saved.opener === thread;
+      const isFinished = file === undefined || !file.saved.awaitsClose || file.saved.opener === thread;
       if (!isFinished || state === except || state.unnamed || state.isRefused) continue;
       commits.push(
         this.#commit(state).catch((error: unknown) => {

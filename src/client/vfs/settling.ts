@@ -4,7 +4,6 @@ import type { Takeover } from '../../ports/meta-service.ts';
 import type { VfsContext } from './context.ts';
 import { isOutage } from './flusher.ts';
 import type { InodeState } from './inode-state.ts';
-import { VFS_FLUSHES_MAX } from './limits.ts';
 import { interruptible } from './wait.ts';
 
 /** Pause before attributes are read again, after the servers have not answered. */
@@ -46,14 +45,11 @@ export class Settling {
     const { core, writeBack } = this.#parts;
     await this.#meta?.settled;
     while (!(await this.#read())) await core.timers.sleep(RETRY_MS);
-    // Pages of maps must be committed before a later change can announce them.
-    const mappable = core.handles.mappableStates();
-    const due = core.inodes
-      .dirty()
-      .filter((state) => !state.unnamed && (state.handles === 0 || mappable.has(state)));
-    await forEachLimited(due, VFS_FLUSHES_MAX, (state) => writeBack.flushClosed(state));
     core.isTakingOver = false;
-    for (const state of core.inodes.dirty()) writeBack.wrote(state);
+    for (const state of core.inodes.dirty()) {
+      writeBack.mapped.inherit(state);
+      writeBack.wrote(state);
+    }
   }
 
   /** Also ends each doubt about a commit. Returns false if the servers have not answered. */

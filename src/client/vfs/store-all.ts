@@ -70,8 +70,8 @@ export async function storeOrDrop(parts: Parts, compactor: Compactor): Promise<v
 }
 
 /** Resolves once nothing was stored for the close timeout. Rejects when `signal` is aborted. */
-async function untilNoProgress({ core, writeBack }: Parts, signal: AbortSignal): Promise<void> {
-  const progress = (): number => core.budget.released + writeBack.counters.blocksPut;
+async function untilNoProgress({ core }: Parts, signal: AbortSignal): Promise<void> {
+  const progress = (): number => core.budget.released + core.blocks.puts;
   for (let before = -1; before !== progress(); ) {
     before = progress();
     await core.timers.sleep(core.options.closeTimeoutMs, signal);

@@ -2,7 +2,8 @@ import { toBinary } from '../../../base/bytes.ts';
 import { OPS_PER_COMMIT_MAX } from '../../../base/limits.ts';
 import { RENAME_EXCHANGE } from '../../../base/posix.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
-import { type BodyOf, contentChangedBy, hasSubject } from '../../../core/namespace/operations.ts';
+import { type BodyOf, contentChangedBy, entriesNamedBy, hasSubject } from '../../../core/namespace/operations.ts';
+import type { DirEntry } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TreeChange } from '../write-behind/log/pending-change.ts';
 
@@ -44,10 +45,23 @@ export const answeredAttr = ({ ok }: TreeChange, ino: number): Attr | undefined 
 
 const isNameOp = (op: OpBody): op is NameOp => hasSubject(op, 'names');
 
-/** Divides a change into the parts that a replay commits one by one. */
-export function stepsOf(change: TreeChange): (NameStep | InodeStep)[] {
-  const { entries, ok } = change;
-  const names = new Map(entries.map((entry) => [placeKey(entry), entry.ino]));
+const namesReadBy = ({ entries }: TreeChange): Map<string, number> =>
+  new Map(entries.map((entry) => [placeKey(entry), entry.ino]));
+
+/** The entries that a change has edited. `ino` is 0 for a removed one, and a new one has `since`. */
+export function entryEditsOf(change: TreeChange): (Place & Pick<DirEntry, 'ino' | 'since'>)[] {
+  const [before, after] = [namesReadBy(change), namesReadBy(change)];
+  const ops = stepsOf(change, after).flatMap((step) => (step.kind === 'name' ? { body: step.op } : []));
+  return ops.flatMap(entriesNamedBy).flatMap(({ parent, name }) => {
+    const [was = 0, ino = 0] = [before, after].map((names) => names.get(placeKey({ parent, name })));
+    const version = change.ok.touched.find(({ attr }) => attr?.ino === parent)?.previousVersion ?? 0;
+    return was === ino ? [] : { parent, name, ino, since: was === 0 ? version + 1 : undefined };
+  });
+}
+
+/** Divides a change into the parts that a replay commits one by one. `names` follow the change. */
+export function stepsOf(change: TreeChange, names = namesReadBy(change)): (NameStep | InodeStep)[] {
+  const { ok } = change;
   const steps: (NameStep | InodeStep)[] = [];
   for (const [at, { body }] of change.ops.entries()) {
     const op = withNumbers(body!, ok, at);

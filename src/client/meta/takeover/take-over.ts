@@ -87,10 +87,6 @@ function resume({ log, locks, delegations }: WriteBehind, batch: InheritedBatch,
 async function settle(state: ClientState, outcomes: readonly Promise<unknown>[]): Promise<void> {
   await state.connectedOnce;
   await Promise.all(outcomes);
-  const log = state.writeBehind?.log;
-  // A refused report of locks is followed by their release.
-  do await log?.flush();
-  while (log !== undefined && log.pending > 0);
   // The leader recalls no lease for a change of the same session.
   state.dropAll();
 }

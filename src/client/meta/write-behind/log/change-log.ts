@@ -215,6 +215,7 @@ export class ChangeLog {
     if (isTreeChange(change)) {
       assert(reliesOn.length > 0, 'each change of the tree relies on a delegation');
       assert(!this.replaying, 'no change is acknowledged during a reintegration');
+      assert(this.oldest?.isInherited !== true, 'inherited changes are done before a new one');
     }
     const costlyOps = ops.filter(isCostly).length;
     const bytes = bytesOf(ops);
@@ -262,6 +263,7 @@ export class ChangeLog {
     assert(this.#open.isEmpty, 'inherited batches come first');
     const batch = new PendingBatch(this.#effects, records, stateAt(progress));
     batch.progress = progress;
+    batch.isInherited = true;
     for (const change of changes) this.#add(batch, change);
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
     this.#lastBatch = records.batch;

@@ -54,6 +54,8 @@ export class PendingBatch implements CommitRecorder {
   costlyOps = 0;
   /** Of the batches that share a pack, only the last one counts as in flight. */
   endsGroup = true;
+  /** An earlier worker has acknowledged the changes. So the cache does not show them. */
+  isInherited = false;
   /** Set with the event `store`. It may refer to a pack. */
   storedBody: BatchBody | undefined;
   /** Fills the place of the batch in the commit queue. */
