@@ -5,6 +5,7 @@ import { staleUploads } from './blocks.ts';
 import { CommitContext, fail } from './context.ts';
 import { DelegatedElsewhere, delegateNewFiles } from './delegations.ts';
 import { recorderFor } from './journal/recorder.ts';
+import { LEVEL, OPERATION_LEVEL } from './level.ts';
 import { mirrorOf, readOnlyReason, takesWrites } from './mirror/row.ts';
 import { extentsSentBy, hasSubject, nodeMadeBy, operationOf } from './operations.ts';
 import { rejectedResult } from './outcome.ts';
@@ -87,6 +88,9 @@ export function executeOps(
     checkTime(ctx.time);
     for (const op of ops) {
       const body = op.body ?? fail('EINVAL', 'unknown op');
+      // A replica of an earlier release refuses the operation in the same way.
+      const level = OPERATION_LEVEL[body.$case];
+      if (level > LEVEL.base && level > ctx.level) fail('EINVAL', 'unknown op');
       ctx.sent = extentsSentBy(op);
       const result = operationOf(body).apply(ctx, body.value);
       results.push(result);

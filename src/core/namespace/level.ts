@@ -1,5 +1,5 @@
 import type { ReadableVersions } from '../../base/format-version.ts';
-import type { Command } from '../../gen/ringfs/v1/namespace.ts';
+import type { Command, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 
 /**
@@ -91,6 +91,24 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   changeMirror: LEVEL.mirror,
   moveSetting: LEVEL.safetyNets,
   noteRestored: LEVEL.safetyNets,
+};
+
+/** The same for the operations of a commit or a batch. */
+export const OPERATION_LEVEL: Readonly<Record<NonNullable<Op['body']>['$case'], number>> = {
+  makeNode: LEVEL.base,
+  link: LEVEL.base,
+  unlink: LEVEL.base,
+  removeDir: LEVEL.base,
+  rename: LEVEL.base,
+  setAttr: LEVEL.base,
+  writeExtents: LEVEL.base,
+  appendExtents: LEVEL.base,
+  fallocate: LEVEL.base,
+  copyRange: LEVEL.base,
+  setXattr: LEVEL.base,
+  removeXattr: LEVEL.base,
+  setLock: LEVEL.base,
+  cancelLock: LEVEL.base,
 };
 
 /**

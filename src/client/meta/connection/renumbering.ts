@@ -2,8 +2,8 @@ import type { IntentLog } from '../../state/intent-log.ts';
 import type { SwapIntent } from '../../state/kinds.ts';
 import type { IntentTable } from '../../state/table.ts';
 
-/** The fields of the messages of the metadata service that hold inode numbers. */
-const INO_FIELDS: ReadonlySet<string> = new Set([
+/** The fields of the metadata service that hold inode numbers. A test compares them with `proto/`. */
+export const INO_FIELDS: ReadonlySet<string> = new Set([
   'ino',
   'inos',
   'parent',
@@ -21,7 +21,7 @@ const INO_FIELDS: ReadonlySet<string> = new Set([
 ]);
 
 /** Messages about snapshots, which have the numbers of the cluster. */
-const OF_THE_PAST: ReadonlySet<unknown> = new Set([
+export const OF_THE_PAST: ReadonlySet<unknown> = new Set([
   'readAt',
   'getGuard',
   'listSnapshots',

@@ -31,9 +31,9 @@ export interface ReplayPort {
   ): Promise<Pick<MetaAnswer<Q>, 'value'>>;
   submit(body: CommitBody): Promise<CommitResult>;
   /** See Renumbering. */
-  swap(a: number, b: number): void;
+  readonly swap: (a: number, b: number) => void;
   /** After a swap, `ino` is the number of a conflict copy, and `original` that of its original. */
-  onDisplaced(ino: number, original: number): void;
+  readonly onDisplaced: (ino: number, original: number) => void;
   now(): Time;
   isClosed(): boolean;
   /** Called after each step. */

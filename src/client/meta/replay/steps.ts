@@ -2,9 +2,15 @@ import { toBinary } from '../../../base/bytes.ts';
 import { OPS_PER_COMMIT_MAX } from '../../../base/limits.ts';
 import { RENAME_EXCHANGE } from '../../../base/posix.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
-import { type BodyOf, contentChangedBy, entriesNamedBy, hasSubject } from '../../../core/namespace/operations.ts';
+import {
+  type BodyOf,
+  contentChangedBy,
+  entriesNamedBy,
+  hasSubject,
+} from '../../../core/namespace/operations.ts';
 import type { DirEntry } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import { INO_FIELDS } from '../connection/renumbering.ts';
 import type { TreeChange } from '../write-behind/log/pending-change.ts';
 
 /** A name in a directory. */
@@ -100,7 +106,7 @@ function follow(names: Map<string, number>, op: NameOp, ino: number): number {
 /** Resolves numbers that refer to earlier operations. A copy gets the length that it has copied. */
 function withNumbers({ $case, value }: OpBody, { results }: CommitOk, at: number): OpBody {
   const fields: Record<string, unknown> = { ...value };
-  for (const field of ['ino', 'parent', 'newParent', 'source']) {
+  for (const field of INO_FIELDS) {
     const made = RELATIVE_INO_MAX - Number(fields[field] ?? 0);
     if (made < OPS_PER_COMMIT_MAX) fields[field] = results[made]!.ino;
   }

@@ -29,8 +29,16 @@ export class CommitRecords {
   }
 
   /** For a step of a reintegration. `ended` runs in the transaction that frees the record. */
-  replayRecorder(ended: (ending: CommitEnding) => void, inherited?: IntentRecord): CommitRecorder {
-    return this.#recorder((sequence) => ({ ...intentOf({}, sequence), isReplayed: true }), ended, inherited);
+  replayRecorder(
+    step: string,
+    ended: (ending: CommitEnding) => void,
+    inherited?: IntentRecord,
+  ): CommitRecorder {
+    return this.#recorder(
+      (sequence) => ({ ...intentOf({ step }, sequence), isReplayed: true }),
+      ended,
+      inherited,
+    );
   }
 
   #recorder(

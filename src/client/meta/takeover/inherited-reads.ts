@@ -25,7 +25,10 @@ import type { ChangeLog } from '../write-behind/log/change-log.ts';
 import type { PendingBatch } from '../write-behind/log/pending-batch.ts';
 import { isTreeChange, netEffectOf, type TreeChange } from '../write-behind/log/pending-change.ts';
 
-type Ask = <Q extends MetaQuestion>(question: Q, value: ValuesOf<MetaRequest>[Q]) => Promise<ValuesOf<MetaReply>[Q]>;
+type Ask = <Q extends MetaQuestion>(
+  question: Q,
+  value: ValuesOf<MetaRequest>[Q],
+) => Promise<ValuesOf<MetaReply>[Q]>;
 
 /** Only the cluster can answer the read, after it has the pending changes. */
 class MustWait extends Error {}
@@ -83,7 +86,12 @@ class Overlay {
     const parentAttr = await this.#changedDirectory(ask, parent);
     const ino = this.#entries.get(parent)?.get(toBinary(name))?.ino ?? (this.#isNew(parent) ? 0 : undefined);
     if (ino !== undefined) {
-      return { found: ino !== 0, attr: ino === 0 ? undefined : await this.#attr(ask, ino), parentAttr, leased: false };
+      return {
+        found: ino !== 0,
+        attr: ino === 0 ? undefined : await this.#attr(ask, ino),
+        parentAttr,
+        leased: false,
+      };
     }
     const reply = await ask('lookup', { parent, name });
     return { ...reply, attr: this.#after(reply.attr), parentAttr: this.#after(reply.parentAttr) };

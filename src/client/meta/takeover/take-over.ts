@@ -60,7 +60,7 @@ function withdrawCommits(
       return outcome;
     };
     if (value.isReplayed) {
-      records.transcript.inheritStep(record, withdraw);
+      records.transcript.inheritStep(record, step, withdraw);
       return [];
     }
     const call = value.call === undefined ? undefined : records.log.calls.inherit(value.call);

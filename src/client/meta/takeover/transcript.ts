@@ -1,12 +1,14 @@
 import { ERRNO, errnoName, FsError } from '../../../base/errno.ts';
-import type { MetaReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { CommitResult, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import { crc32 } from '../../../content/checksum.ts';
+import { encode } from '../../../core/encode.ts';
+import { type MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
+import { Commit, type CommitResult, type Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { IntentRecord } from '../../../ports/intents.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
 import type { ReplayIntent, ReplayStart } from '../../state/kinds.ts';
 import type { IntentTable } from '../../state/table.ts';
-import type { CommitEnding, CommitRecorder } from '../commits/commit-entry.ts';
+import type { CommitBody, CommitEnding, CommitRecorder } from '../commits/commit-entry.ts';
 import { SessionEnded } from '../commits/commit-entry.ts';
 import type { MetaQuestion } from '../connection/meta-requests.ts';
 import type { ReplayPort } from '../replay/cluster-access.ts';
@@ -17,6 +19,21 @@ import type { CommitRecords } from './commit-records.ts';
 export class Diverged extends EpochEnded {}
 
 type Input = ReplayIntent['input'];
+/** Two requests are the same if their names and the digests of their arguments are. */
+type Request = Omit<ReplayIntent, 'input'>;
+
+const START: Request = { request: 'start', digest: '' };
+const NOW: Request = { request: 'now', digest: '' };
+const commit = (digest: string): Request => ({ request: 'commit', digest });
+const digestOf = (message: Uint8Array): string => crc32(message).toString(16);
+
+/** Leaves out `uploadedAt`, because each worker uploads the blocks at another time. */
+function digestOfStep({ ops, preconditions, replayedAt: time, uid }: CommitBody): string {
+  const unnumbered = { session: 0, sequence: 0, ackedBelow: 0, after: 0 };
+  return digestOf(
+    encode(Commit, { ...unnumbered, ops: [...ops], preconditions: [...preconditions], time, uid }),
+  );
+}
 
 /** A reintegration repeats its request after these, so they decide nothing. */
 const isOutage = (error: FsError): boolean =>
@@ -46,12 +63,16 @@ export class Transcript {
   }
 
   /** A step was in flight. If `withdraw` stops it, the reintegration sends it again. */
-  inheritStep(record: IntentRecord, withdraw: (recorder: CommitRecorder) => Promise<unknown>): void {
+  inheritStep(
+    record: IntentRecord,
+    digest: string,
+    withdraw: (recorder: CommitRecorder) => Promise<unknown>,
+  ): void {
     const ended = ({ result, maybeApplied }: CommitEnding): void => {
       if (result === undefined && maybeApplied !== true) return;
-      this.#addStep({ result, error: new SessionEnded(true) }, this.#ahead);
+      this.#addStep(digest, { result, error: new SessionEnded(true) }, this.#ahead);
     };
-    this.#complete = withdraw(this.#commits.replayRecorder(ended, record));
+    this.#complete = withdraw(this.#commits.replayRecorder(digest, ended, record));
   }
 
   /** Undefined: no earlier worker has begun this reintegration. */
@@ -64,7 +85,7 @@ export class Transcript {
   begin(start: ReplayStart): void {
     this.#log.atomically(() => {
       this.end();
-      this.#add('start', { $case: 'start', value: start });
+      this.#add(START, { $case: 'start', value: start });
     });
   }
 
@@ -77,29 +98,35 @@ export class Transcript {
   over(port: ReplayPort): ReplayPort {
     return {
       ...port,
-      ask: (question, value) => this.#ask(question, () => port.ask(question, value)),
+      ask: (question, value) => this.#ask({ $case: question, value }, () => port.ask(question, value)),
       submit: async (body) => {
-        const earlier = this.#next('commit');
+        const digest = digestOfStep(body);
+        const earlier = this.#next(commit(digest));
         if (earlier !== undefined) return replyOf(earlier) as CommitResult;
-        const recorder = this.#commits.replayRecorder((ending) => this.#addStep(ending));
+        const recorder = this.#commits.replayRecorder(digest, (ending) => this.#addStep(digest, ending));
         return await port.submit({ ...body, recorder });
       },
       now: () => {
-        const { input } = this.#next('now') ?? this.#add('now', { $case: 'now', value: port.now() });
+        const { input } = this.#next(NOW) ?? this.#add(NOW, { $case: 'now', value: port.now() });
         return input?.value as Time;
       },
-      swap: (a, b) => this.#log.atomically(() => this.#once('swap', () => port.swap(a, b))),
+      swap: (a, b) => this.#log.atomically(() => this.#once('swap', port.swap, a, b)),
       // It sends releases, so it is no transaction. A second call does no harm.
-      onDisplaced: (ino, original) => this.#once('displaced', () => port.onDisplaced(ino, original)),
+      onDisplaced: (ino, original) => this.#once('displaced', port.onDisplaced, ino, original),
     };
   }
 
-  async #ask<T>(question: MetaQuestion, ask: () => Promise<{ readonly value: T }>): Promise<{ value: T }> {
+  async #ask<T>(
+    asked: { $case: MetaQuestion; value: unknown },
+    ask: () => Promise<{ readonly value: T }>,
+  ): Promise<{ value: T }> {
+    const digest = digestOf(encode(MetaRequest, { id: 0, body: asked as MetaRequest['body'] }));
+    const question = { request: asked.$case, digest };
     const earlier = this.#next(question);
     if (earlier !== undefined) return { value: replyOf(earlier) as T };
     try {
       const { value } = await ask();
-      const body = { $case: question, value } as MetaReply['body'];
+      const body = { $case: asked.$case, value } as MetaReply['body'];
       this.#add(question, { $case: 'reply', value: { id: 0, body } });
       return { value };
     } catch (error) {
@@ -108,7 +135,7 @@ export class Transcript {
     }
   }
 
-  #addStep({ result, error }: CommitEnding, unused?: ReplayIntent[]): void {
+  #addStep(digest: string, { result, error }: CommitEnding, unused?: ReplayIntent[]): void {
     const reply: Input = result && {
       $case: 'reply',
       value: { id: 0, body: { $case: 'commit', value: result } },
@@ -116,25 +143,29 @@ export class Transcript {
     const input = reply ?? (error && inputOf(error));
     // After a restore of the cluster, the reintegration begins anew.
     if (input === undefined || this.#records.length === 0) return;
-    const added = this.#add('commit', input);
+    const added = this.#add(commit(digest), input);
     unused?.push(added);
   }
 
-  #once(request: string, effect: () => void): void {
+  #once(name: string, effect: (a: number, b: number) => void, a: number, b: number): void {
+    const request = { request: name, digest: `${a} ${b}` };
     if (this.#next(request) !== undefined) return;
-    effect();
+    effect(a, b);
     this.#add(request, undefined);
   }
 
-  #next(request: string): ReplayIntent | undefined {
+  /** RingFS 0.3.0 has recorded no digests. */
+  #next({ request, digest }: Request): ReplayIntent | undefined {
     const earlier = this.#ahead.shift();
-    if (earlier !== undefined && earlier.request !== request) throw new Diverged();
+    if (earlier === undefined) return undefined;
+    if (earlier.request !== request || (earlier.digest || digest) !== digest) throw new Diverged();
     return earlier;
   }
 
-  #add(request: string, input: Input): ReplayIntent {
-    this.#records.push(this.#table.add({ request, input }));
-    return { request, input };
+  #add(request: Request, input: Input): ReplayIntent {
+    const intent = { ...request, input };
+    this.#records.push(this.#table.add(intent));
+    return intent;
   }
 }
 

@@ -5,13 +5,27 @@ import type { CommitOk, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Call, CommitPurpose } from '../../../ports/intents.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 
+/** The operations with which at most one commit of a call ends, or that need no result. */
+type OncePerCall =
+  | ('makeNode' | 'link' | 'unlink' | 'removeDir' | 'rename')
+  | ('writeExtents' | 'appendExtents' | 'copyRange' | 'setXattr' | 'removeXattr')
+  | ('setLock' | 'cancelLock');
+
 const WITHOUT_ATTR: ReadonlySet<string | undefined> = new Set(['unlink', 'removeDir', 'rename']);
 
-/** Tells the commits of one call apart. Only a truncation and a hole have several of one kind. */
+/**
+ * Tells the commits of one call apart. A call that commits an operation several times needs those
+ * arguments in the name that differ. A new operation does not compile until it is here.
+ */
 function stepOf({ body }: Op): string {
-  if (body?.$case === 'setAttr') return `setAttr ${body.value.size ?? ''}`;
-  if (body?.$case === 'fallocate') return `fallocate ${body.value.offset} ${body.value.length}`;
-  return body?.$case ?? '';
+  switch (body?.$case) {
+    case 'setAttr':
+      return `setAttr ${body.value.size ?? ''}`;
+    case 'fallocate':
+      return `fallocate ${body.value.offset} ${body.value.length}`;
+    default:
+      return (body?.$case satisfies OncePerCall | undefined) ?? '';
+  }
 }
 
 export function purposeOf(call: Call | undefined, ops: readonly Op[]): CommitPurpose | undefined {

@@ -142,7 +142,10 @@ export interface SliceWrites {
 export interface CommitIntent {
   /** 0: its answer is lost for good */
   sequence: number;
-  call?: number | undefined;
+  call?:
+    | number
+    | undefined;
+  /** with `is_replayed`, the digest for its ReplayIntent */
   step: string;
   /** oldest first */
   slices: SliceWrites[];
@@ -199,6 +202,8 @@ export interface ReplayIntent {
     { $case: "sessionEnded"; value: boolean }
     | { $case: "now"; value: Time }
     | undefined;
+  /** of the arguments, which a successor compares too; empty: not recorded */
+  digest: string;
 }
 
 export interface ReplayStart {
@@ -1168,7 +1173,7 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
 };
 
 function createBaseReplayIntent(): ReplayIntent {
-  return { request: "", input: undefined };
+  return { request: "", input: undefined, digest: "" };
 }
 
 export const ReplayIntent: MessageFns<ReplayIntent> = {
@@ -1192,6 +1197,9 @@ export const ReplayIntent: MessageFns<ReplayIntent> = {
       case "now":
         Time.encode(message.input.value, writer.uint32(50).fork()).join();
         break;
+    }
+    if (message.digest !== "") {
+      writer.uint32(58).string(message.digest);
     }
     return writer;
   },
@@ -1255,6 +1263,14 @@ export const ReplayIntent: MessageFns<ReplayIntent> = {
             }
 
             message.input = { $case: "now", value: Time.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.digest = reader.string();
             continue;
           }
         }
