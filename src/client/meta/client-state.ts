@@ -133,7 +133,7 @@ export class ClientState {
             if (this.writeBehind !== undefined) this.writeBehind.log.sharesPacks = reply.sharedPacks === true;
             this.lease.extend(this.#confirmedMs + link.hello.leaseTtlMs);
           }
-          this.commits.confirmed();
+          this.commits.proceed();
         },
         onPush: (connection, body) => this.#pushed(connection, this.numbers.toLocal(body)),
         onSessionLost: (id) => this.#sessionLost(id),

@@ -48,6 +48,7 @@ import { QuotaClient } from './quota/quota-client.ts';
 import { readChanges } from './read-changes.ts';
 import { RegistryCopy } from './registry-copy.ts';
 import type { ReplayReport } from './replay/replay.ts';
+import { commitRecorder } from './takeover/commit-records.ts';
 import { takeOver } from './takeover/take-over.ts';
 import type { Adoption, UnsentChanges } from './write-behind/log/change-log.ts';
 import { Packer } from './write-behind/log/packer.ts';
@@ -190,7 +191,7 @@ export class MetaClient extends MetaReads implements MetaService {
       if (this.#state.recoveries !== recoveries) {
         return Promise.reject(new FsError('EIO', 'the cluster was recovered while the commit waited'));
       }
-      const recorder = this.#state.records?.commits.recorder(options.purpose);
+      const recorder = this.#c.intents && commitRecorder(this.#c.intents, options.purpose);
       return commits.submit(
         { ops, credited: options.credited, preconditions, uploadedAt, sameSession, guard, uid, recorder },
         deadline(),

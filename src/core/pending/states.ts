@@ -24,6 +24,7 @@ export type PendingEvent =
   | 'seal'
   | 'store' // Its blocks are stored, or their changes are lost.
   | 'number'
+  | 'miss' // The cluster has not found its blocks, and has applied nothing.
   | 'apply'
   | 'reject'
   | 'doubt'
@@ -35,10 +36,9 @@ export type PendingEvent =
   | 'resume'; // A successor has found it in the intent log.
 
 export type PendingEffect =
-  | 'queue'
+  | 'queue' // under its old number, if it has one
   | 'send'
-  | 'resend' // under the number that an earlier worker has given it
-  | 'upload' // the blocks that an earlier worker may not have stored
+  | 'upload' // its blocks again
   | 'record' // the new state in the intent log
   | 'recordBases' // A successor must begin its conflict copies with the same content.
   | 'answer' // `settle` follows in a later turn.
@@ -61,7 +61,8 @@ export const PENDING: Table<PendingState, PendingEvent, PendingEffect> = {
   Numbered: {
     apply: ['Applied', 'record', 'answer'],
     doubt: ['InDoubt', 'record', 'answer'],
-    resume: ['Numbered', 'resend'],
+    miss: ['Numbered', 'upload'],
+    resume: ['Numbered', 'queue'],
     reject,
     fail,
     save,

@@ -1,3 +1,5 @@
+import { assert } from '../../../base/assert.ts';
+import { deferred } from '../../../base/async.ts';
 import type { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Batch, CommitResult, Op, Precondition, Time } from '../../../gen/ringfs/v1/namespace.ts';
@@ -28,6 +30,14 @@ export interface CommitRecorder {
   ended(ending: CommitEnding): void;
 }
 
+/** Changes that this client has answered already. */
+export interface QueuedBatch extends CommitRecorder {
+  /** Undefined while its blocks are being stored. The entries behind it wait too. */
+  readonly storedBody: BatchBody | undefined;
+  /** Stores the blocks that the cluster has missed, and renews `storedBody`. Never rejects. */
+  uploadAgain(): Promise<void>;
+}
+
 export interface CommitBody {
   readonly ops: readonly Op[];
   readonly preconditions: readonly Precondition[];
@@ -39,13 +49,8 @@ export interface CommitBody {
   /** As in CommitOptions. */
   readonly credited?: boolean | undefined;
   readonly guard?: LockGuard | undefined;
-  /**
-   * Changes that this client has answered already, in place of `ops`. Batches are applied in the
-   * order in which they were submitted.
-   */
-  readonly batch?: BatchBody;
-  /** Uploads the missing blocks of `batch` again, and returns the batch to send in its place. */
-  readonly uploadAgain?: () => Promise<BatchBody>;
+  /** In place of `ops`. Batches are applied in the order in which they were submitted. */
+  readonly batch?: QueuedBatch;
   /** The commit is a step of a replay, and has the time of its change. It passes the cache by. */
   readonly replayedAt?: Time;
   readonly recorder?: CommitRecorder | undefined;
@@ -67,10 +72,11 @@ export class SessionEnded extends FsError {
 
 /** A commit or a batch in the queue. */
 export class Entry {
-  body: CommitBody;
+  readonly body: CommitBody;
   readonly backoff: Backoff;
-  readonly resolve: (result: CommitResult) => void;
-  readonly reject: (error: Error) => void;
+  /** Position among all entries that were ever queued. */
+  readonly position: number;
+  readonly #answer = deferred<CommitResult>();
   /** 0: no sequence number was assigned yet. */
   sequence = 0;
   session = 0;
@@ -91,8 +97,6 @@ export class Entry {
   retry: TimerHandle | undefined;
   /** The result of `onQueue`, and then that of `onSend`. */
   onRelease: (() => void) | undefined;
-  /** Position among all entries that were ever queued. */
-  position = 0;
   /** An empty commit or batch is sent under its number. The answer tells which one was applied. */
   withdrawn = false;
   abandoned = false;
@@ -100,20 +104,27 @@ export class Entry {
   /** An earlier worker may have sent it. The operations of such a commit are not known. */
   inherited = false;
 
-  constructor(body: CommitBody, backoff: Backoff, settle: Pick<Entry, 'resolve' | 'reject'>) {
+  constructor(body: CommitBody, backoff: Backoff, position: number) {
     this.body = body;
     this.backoff = backoff;
-    this.resolve = settle.resolve;
-    this.reject = settle.reject;
+    this.position = position;
+  }
+
+  /** A batch gets its outcome only as the recorder. */
+  get answer(): Promise<CommitResult> {
+    return this.#answer.promise;
+  }
+
+  /** Never rejects. */
+  get outcome(): Promise<CommitOutcome> {
+    return this.answer.then(
+      ({ body }) => (body?.$case === 'ok' ? 'applied' : 'unapplied'),
+      () => (this.maybeLogged > 0 ? 'unknown' : 'unapplied'),
+    );
   }
 
   get isBatch(): boolean {
-    return this.body.uploadAgain !== undefined;
-  }
-
-  /** False while the batch is not known yet. The entries behind it wait too. */
-  get isReady(): boolean {
-    return !this.isBatch || this.body.batch !== undefined;
+    return this.body.batch !== undefined;
   }
 
   /** A commit of a program. It must not overtake changes that were answered before it. */
@@ -138,10 +149,15 @@ export class Entry {
     this.withdrawn = false;
   }
 
-  /** The caller has given up. No send has taken effect, or ever will. */
-  dropped(): void {
-    this.maybeLogged = 0;
-    this.reject(new FsError('EINTR', 'the commit was dropped'));
+  /** Without a result or an error, the caller has given up, and no send will ever take effect. */
+  settle({ result, error }: CommitEnding): void {
+    assert(!this.settled, 'a commit has one outcome');
+    this.settled = true;
+    this.retry?.cancel();
+    this.release();
+    if (result === undefined && error === undefined) this.maybeLogged = 0;
+    if (result !== undefined) this.#answer.resolve(result);
+    else if (!this.isBatch) this.#answer.reject(error ?? new FsError('EINTR', 'the commit was dropped'));
   }
 
   release(): void {
@@ -149,10 +165,3 @@ export class Entry {
     this.onRelease = undefined;
   }
 }
-
-/** `answer` is the promise that `entry` settles. Never rejects. */
-export const outcomeOf = (entry: Entry, answer: Promise<CommitResult>): Promise<CommitOutcome> =>
-  answer.then(
-    ({ body }) => (body?.$case === 'ok' ? 'applied' : 'unapplied'),
-    () => (entry.maybeLogged > 0 ? 'unknown' : 'unapplied'),
-  );

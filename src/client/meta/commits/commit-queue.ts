@@ -1,4 +1,3 @@
-import { assert } from '../../../base/assert.ts';
 import { settlesWithin } from '../../../base/async.ts';
 import { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
@@ -14,7 +13,7 @@ import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
 import type { CommitEnding, CommitRecorder } from './commit-entry.ts';
-import { type BatchBody, type CommitBody, Entry, outcomeOf, SessionEnded } from './commit-entry.ts';
+import { type CommitBody, Entry, type QueuedBatch, SessionEnded } from './commit-entry.ts';
 import { CommitSender, type CommitSenderHooks } from './commit-sender.ts';
 import type { WindowPosition } from './commit-window.ts';
 import { CommitWindow } from './commit-window.ts';
@@ -33,9 +32,9 @@ export interface CommitQueueHooks extends CommitSenderHooks {
    * than the messages before it. `abandoned`: the caller has given up.
    */
   onAnswer(body: CommitBody, result: CommitResult, token: CacheToken | undefined, abandoned: boolean): void;
-  /** Whether the leader has confirmed the session lately. If not, `confirmed` must follow. */
+  /** Whether the leader has confirmed the session lately. If not, `proceed` must follow. */
   isConfirmed(): boolean;
-  /** Whether a batch is stranded. When that ends, `replayed` must follow. */
+  /** Whether a batch is stranded. When that ends, `proceed` must follow. */
   hasStranded(): boolean;
   /** The error of an ordinary commit that must not be sent. */
   refusal(body: CommitBody): FsError | undefined;
@@ -50,11 +49,6 @@ export interface CommitQueueComponents {
   readonly random: Random;
   readonly logger: Logger;
   readonly numbers: Renumbering;
-}
-
-interface Submitted {
-  readonly entry: Entry;
-  readonly answer: Promise<CommitResult>;
 }
 
 /**
@@ -98,7 +92,7 @@ export class CommitQueue {
       answered: (entry, result) => this.#answered(entry, result),
       failed: (entry, error) => this.#fail(entry, error),
       inDoubt: (entry) => this.#withdraw([entry]),
-      dropped: (entry) => this.#drop(entry),
+      dropped: (entry) => this.#settle(entry, {}),
       sessionUnknown: (entry, link) => {
         this.sessionLost(entry.session);
         hooks.onSessionUnknown(link);
@@ -142,14 +136,14 @@ export class CommitQueue {
     deadline.check();
     // Batches and replays have limits of their own. Their changes were answered, and must not fail.
     if (this.#waiting.length >= COMMITS_WAITING_MAX) throw new FsError('EAGAIN', 'too many commits wait');
-    const { entry, answer } = this.#enqueue(body);
+    const entry = this.#enqueue(body);
     entry.onRelease = this.#hooks.onQueue(body);
     this.#pump();
     try {
-      return await deadline.race(answer);
+      return await deadline.race(entry.answer);
     } catch (error) {
       if (!entry.settled) this.#abandon(entry);
-      if (entry.maybeLogged > 0) onDoubt?.(outcomeOf(entry, answer));
+      if (entry.maybeLogged > 0) onDoubt?.(entry.outcome);
       throw error;
     }
   }
@@ -161,42 +155,21 @@ export class CommitQueue {
     return await answer;
   }
 
-  /** The stranded batches are reintegrated. */
-  replayed(): void {
+  /** The session is confirmed, a batch is stored, or the stranded batches are reintegrated. */
+  proceed(): void {
     this.#pump();
     this.#notifyIdle();
   }
 
-  /** The leader has answered a ping. */
-  confirmed(): void {
-    this.#pump();
-  }
-
   /**
-   * Keeps a place for a batch, which the result fills. The batch is sent again until `recorder` gets
-   * its outcome. If blocks are missing, nothing of the batch was applied. Then `uploadAgain` is
-   * called, and the batch is sent again in its old place.
+   * Keeps a place for the batch, and sends it until it has its outcome. `numbers` are those that an
+   * earlier worker has given it.
    */
-  queueBatch(recorder: CommitRecorder, uploadAgain: () => Promise<BatchBody>): (batch: BatchBody) => void {
-    const entry = this.#batchEntry(recorder, uploadAgain);
-    if (this.#closed) this.#fail(entry, closedError());
+  submitBatch(batch: QueuedBatch, numbers?: NumberedBatch): void {
+    const entry = this.#newEntry({ ops: [], preconditions: [], sameSession: true, batch, recorder: batch });
+    if (numbers !== undefined) this.#window.inherit(entry, numbers);
+    else if (this.#closed) this.#fail(entry, closedError());
     else this.#waiting.push(entry);
-    return (batch) => {
-      entry.body = { ...entry.body, batch };
-      this.#pump();
-    };
-  }
-
-  /** Like `queueBatch`, for a batch that an earlier worker has numbered. */
-  resendBatch(
-    recorder: CommitRecorder,
-    uploadAgain: () => Promise<BatchBody>,
-    batch: BatchBody,
-    numbers: NumberedBatch,
-  ): void {
-    const entry = this.#batchEntry(recorder, uploadAgain);
-    entry.body = { ...entry.body, batch };
-    this.#window.inherit(entry, numbers);
   }
 
   /**
@@ -214,40 +187,22 @@ export class CommitQueue {
 
   /** Never rejects. No new commit is sent until the outcome is known. */
   withdrawInherited(sequence: number, recorder: CommitRecorder): Promise<CommitOutcome> {
-    const { entry, answer } = this.#newEntry({ ops: [], preconditions: [], recorder });
+    const entry = this.#newEntry({ ops: [], preconditions: [], recorder });
     entry.withdrawn = true;
     this.#window.inherit(entry, { sequence, after: 0 });
     this.#abandon(entry);
-    return outcomeOf(entry, answer);
+    return entry.outcome;
   }
 
-  #batchEntry(recorder: CommitRecorder, uploadAgain: () => Promise<BatchBody>): Entry {
-    const { entry, answer } = this.#newEntry({
-      ops: [],
-      preconditions: [],
-      sameSession: true,
-      uploadAgain,
-      recorder,
-    });
-    answer.catch(() => undefined);
+  #enqueue(body: CommitBody): Entry {
+    if (this.#closed) throw closedError();
+    const entry = this.#newEntry(body);
+    this.#waiting.push(entry);
     return entry;
   }
 
-  #enqueue(body: CommitBody): Submitted {
-    if (this.#closed) throw closedError();
-    const submitted = this.#newEntry(body);
-    this.#waiting.push(submitted.entry);
-    return submitted;
-  }
-
-  #newEntry(body: CommitBody): Submitted {
-    const backoff = new Backoff(CLIENT_BACKOFF, this.#c.random);
-    let entry!: Entry;
-    const answer = new Promise<CommitResult>((resolve, reject) => {
-      entry = new Entry(body, backoff, { resolve, reject });
-    });
-    entry.position = ++this.#queued;
-    return { entry, answer };
+  #newEntry(body: CommitBody): Entry {
+    return new Entry(body, new Backoff(CLIENT_BACKOFF, this.#c.random), ++this.#queued);
   }
 
   /**
@@ -283,11 +238,8 @@ export class CommitQueue {
   close(): void {
     this.#closed = true;
     this.#sender.disconnected();
-    const error = closedError();
-    for (const entry of [...this.#window.entries(), ...this.#waiting.splice(0)]) {
-      entry.retry?.cancel();
-      this.#fail(entry, error);
-    }
+    for (const entry of [...this.#window.entries(), ...this.#waiting.splice(0)])
+      this.#fail(entry, closedError());
   }
 
   /**
@@ -302,15 +254,12 @@ export class CommitQueue {
     const unsent = open.filter((e) => e.maybeLogged === 0);
     for (const entry of unsent) {
       entry.reset();
-      entry.settled = entry.abandoned;
-      if (!entry.abandoned) continue;
-      entry.release();
-      entry.dropped();
+      if (entry.abandoned) entry.settle({});
     }
     this.#waiting.unshift(...unsent.filter((e) => !e.abandoned));
     if (before !== 0) this.#rejectWaiting(isSessionBound);
     const inDoubt = open.filter((e) => e.maybeLogged > 0);
-    for (const entry of inDoubt) this.#endWithSession(entry, true);
+    for (const entry of inDoubt) this.#fail(entry, new SessionEnded(true));
     // A replay finds out what became of the others.
     const unknown = inDoubt.filter((e) => e.isOrdinary);
     if (unknown.length === 0) return;
@@ -321,18 +270,13 @@ export class CommitQueue {
     );
   }
 
-  #endWithSession(entry: Entry, maybeApplied: boolean): void {
-    entry.retry?.cancel();
-    this.#fail(entry, new SessionEnded(maybeApplied));
-  }
-
   /** Rejects the waiting commits that rely on a session or an epoch that has ended. */
   #rejectWaiting(isBound: (entry: Entry) => boolean): void {
     const bound = this.#waiting.filter(isBound);
     if (bound.length === 0) return;
     const left = this.#waiting.filter((entry) => !isBound(entry));
     this.#waiting.splice(0, this.#waiting.length, ...left);
-    for (const entry of bound) this.#endWithSession(entry, false);
+    for (const entry of bound) this.#fail(entry, new SessionEnded(false));
   }
 
   #pump(): void {
@@ -343,8 +287,11 @@ export class CommitQueue {
     while (this.#sender.isConnected && this.#waiting.length > 0 && this.#hooks.isConfirmed()) {
       const holdsBack = this.#hooks.hasStranded() || this.#sender.hasSuspects;
       const at = holdsBack ? this.#waiting.findIndex((entry) => !entry.isOrdinary) : 0;
-      if (this.#waiting[at]?.isReady !== true || this.#window.full) return;
-      const entry = at === 0 ? this.#waiting.shift()! : this.#waiting.splice(at, 1)[0]!;
+      const entry = this.#waiting[at];
+      const isStoring = entry?.isBatch === true && entry.body.batch?.storedBody === undefined;
+      if (entry === undefined || isStoring || this.#window.full) return;
+      if (at === 0) this.#waiting.shift();
+      else this.#waiting.splice(at, 1);
       const refusal = entry.isOrdinary ? this.#hooks.refusal(entry.body) : undefined;
       const error = refusal ?? this.#window.add(entry);
       if (error !== undefined) {
@@ -368,7 +315,7 @@ export class CommitQueue {
   /** The empty commit has used up the number of `entry`. */
   #queueAgain(entry: Entry): void {
     if (entry.abandoned) {
-      this.#drop(entry);
+      this.#settle(entry, {});
       return;
     }
     this.#window.remove(entry);
@@ -390,7 +337,7 @@ export class CommitQueue {
     }
     // The commits in flight must wait for the replay, unless they were applied already.
     if (body?.$case === 'batch' && body.value.lost) this.#withdraw(this.#window.entries());
-    this.#settle(entry, { result }, () => entry.resolve(result));
+    this.#settle(entry, { result });
   }
 
   /**
@@ -400,34 +347,25 @@ export class CommitQueue {
   #abandon(entry: Entry): void {
     entry.abandoned = true;
     if (entry.sequence !== 0) {
-      if (entry.maybeLogged === 0) this.#drop(entry);
+      if (entry.maybeLogged === 0) this.#settle(entry, {});
       else this.#abandoned.add(entry);
       return;
     }
     const at = this.#waiting.indexOf(entry);
     if (at >= 0) this.#waiting.splice(at, 1);
-    entry.settled = true;
-    entry.release();
+    entry.settle({});
     this.#notifyIdle();
   }
 
   #fail(entry: Entry, error: FsError): void {
-    this.#settle(entry, { error, maybeApplied: entry.maybeLogged > 0 }, () => entry.reject(error));
+    this.#settle(entry, { error, maybeApplied: entry.maybeLogged > 0 });
   }
 
-  #drop(entry: Entry): void {
-    entry.retry?.cancel();
-    this.#settle(entry, {}, () => entry.dropped());
-  }
-
-  #settle(entry: Entry, ending: CommitEnding, notify: () => void): void {
-    assert(!entry.settled, 'a commit has one outcome');
+  #settle(entry: Entry, ending: CommitEnding): void {
     entry.body.recorder?.ended(ending);
-    entry.settled = true;
-    entry.release();
+    entry.settle(ending);
     this.#abandoned.delete(entry);
     this.#window.remove(entry);
-    notify();
     this.#sender.removed(entry);
     if (!this.#closed) this.#pump();
     this.#notifyIdle();

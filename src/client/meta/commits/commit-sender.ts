@@ -10,7 +10,7 @@ import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 import type { MetaPush } from '../connection/leader-search.ts';
 import type { Renumbering } from '../connection/renumbering.ts';
-import type { BatchBody, CommitBody, Entry } from './commit-entry.ts';
+import type { CommitBody, Entry, QueuedBatch } from './commit-entry.ts';
 import type { CommitWindow } from './commit-window.ts';
 
 export interface CommitSenderHooks {
@@ -148,8 +148,8 @@ export class CommitSender {
         this.#hooks.sawIndex(reply.value.index);
         if (reply.value.body?.$case === 'sessionUnknown') this.#onSessionUnknown(entry, link);
         else if (reply.value.body?.$case === 'outOfOrder') this.#refused(entry, link);
-        else if (reply.value.body?.$case === 'missingBlocks' && entry.body.uploadAgain !== undefined) {
-          void this.#uploadAgain(entry, entry.body.uploadAgain);
+        else if (reply.value.body?.$case === 'missingBlocks' && entry.body.batch !== undefined) {
+          void this.#uploadAgain(entry, entry.body.batch);
         } else {
           this.#outcomes.answered(entry, this.#c.numbers.toLocal(reply.value));
         }
@@ -194,7 +194,7 @@ export class CommitSender {
   #giveUp(entry: Entry, link: LeaderLink, error: FsError): void {
     if (!entry.isBatch) {
       this.#outcomes.failed(entry, error);
-    } else if (entry.withdrawn || entry.body.batch?.giveBackAll === true || link !== this.#link) {
+    } else if (entry.withdrawn || entry.body.batch?.storedBody?.giveBackAll === true || link !== this.#link) {
       // A batch that gives all back has no changes, and each new connection brings another one.
       this.#retryLater(entry, link);
     } else {
@@ -221,13 +221,13 @@ export class CommitSender {
   }
 
   /** Later batches are refused until this one is applied, so the order of the changes stays. */
-  async #uploadAgain(entry: Entry, upload: () => Promise<BatchBody>): Promise<void> {
+  async #uploadAgain(entry: Entry, batch: QueuedBatch): Promise<void> {
     if (entry.command === undefined) return; // answer to an earlier send, and the upload is running
     entry.command = undefined;
     entry.retry?.cancel();
-    const batch = await upload();
+    await batch.uploadAgain();
     if (entry.settled) return;
-    entry.command = this.#c.window.encode(entry, batch);
+    entry.command = this.#c.window.encode(entry);
     this.send(entry);
   }
 

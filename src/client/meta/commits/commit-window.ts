@@ -83,7 +83,7 @@ export class CommitWindow {
     entry.session = this.#session;
     entry.sequence = this.#nextSequence;
     entry.after = this.#lastBatch;
-    const command = this.encode(entry, entry.body.batch);
+    const command = this.encode(entry);
     if (command.length > COMMAND_BYTES_MAX) {
       return new FsError('E2BIG', `a commit of ${command.length} bytes`);
     }
@@ -126,14 +126,14 @@ export class CommitWindow {
     this.#entries.clear();
     for (const entry of entries) {
       this.#entries.set(entry.sequence, entry);
-      entry.command = this.encode(entry, entry.body.batch);
+      entry.command = this.encode(entry);
     }
   }
 
   /** From now on, the command of the entry is an empty one. */
   withdraw(entry: Entry): void {
     entry.withdrawn = true;
-    entry.command = this.encode(entry, entry.body.batch);
+    entry.command = this.encode(entry);
   }
 
   remove(entry: Entry): void {
@@ -151,7 +151,8 @@ export class CommitWindow {
   }
 
   /** The command of an entry that has its number. */
-  encode(entry: Entry, batch: BatchBody | undefined): Uint8Array {
+  encode(entry: Entry): Uint8Array {
+    const batch = entry.body.batch?.storedBody;
     const { ops, preconditions, uploadedAt, replayedAt, uid } = entry.withdrawn ? NO_COMMIT : entry.body;
     const { session, sequence, after } = entry;
     const ackedBelow = this.#lowestUnanswered();

@@ -1,76 +1,55 @@
 import type { CommitOk } from '../../../gen/ringfs/v1/namespace.ts';
 import type { CommitPurpose, IntentRecord, SliceRecords } from '../../../ports/intents.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
-import type { CommitIntent, SliceWrites } from '../../state/kinds.ts';
-import type { Inherited, IntentTable } from '../../state/table.ts';
+import type { SliceWrites } from '../../state/kinds.ts';
 import type { CommitEnding, CommitRecorder } from '../commits/commit-entry.ts';
 
-/** The commits that the cluster decides, from their sequence number until their outcome. */
-export class CommitRecords {
-  readonly #log: IntentLog;
-  readonly #table: IntentTable<CommitIntent>;
-
-  constructor(log: IntentLog) {
-    this.#log = log;
-    this.#table = log.table('COMMIT');
-  }
-
-  inherited(): Inherited<CommitIntent>[] {
-    return this.#table.inherited();
-  }
-
-  /** The record lacks the operations. A successor withdraws the commit, and never repeats it. */
-  recorder(purpose: CommitPurpose = {}, inherited?: IntentRecord): CommitRecorder {
-    return this.#recorder(
-      (sequence) => intentOf(purpose, sequence),
-      (ending) => this.#ended(purpose, ending),
-      inherited,
-    );
-  }
-
-  /** For a step of a reintegration. `ended` runs in the transaction that frees the record. */
-  replayRecorder(
-    step: string,
-    ended: (ending: CommitEnding) => void,
-    inherited?: IntentRecord,
-  ): CommitRecorder {
-    return this.#recorder(
-      (sequence) => ({ ...intentOf({ step }, sequence), isReplayed: true }),
-      ended,
-      inherited,
-    );
-  }
-
-  #recorder(
-    intent: (sequence: number) => CommitIntent,
-    ended: (ending: CommitEnding) => void,
-    inherited: IntentRecord | undefined,
-  ): CommitRecorder {
-    let record = inherited;
-    return {
-      numbered: ({ sequence }) => {
-        record = this.#table.add(intent(sequence));
-      },
-      ended: (ending) =>
-        this.#log.atomically(() => {
-          this.#table.free(record);
-          ended(ending);
-        }),
-    };
-  }
-
-  #ended(purpose: CommitPurpose, { result, maybeApplied }: CommitEnding): void {
-    const { slices = [] } = purpose;
+/**
+ * Keeps a commit that the cluster decides in the log, from its sequence number until its outcome.
+ * The record lacks the operations, because a successor withdraws the commit and never repeats it.
+ * A step of a reintegration has `replayed`, which runs in the transaction that frees the record.
+ */
+export function commitRecorder(
+  log: IntentLog,
+  purpose: CommitPurpose = {},
+  {
+    inherited,
+    replayed,
+  }: { inherited?: IntentRecord | undefined; replayed?: (ending: CommitEnding) => void } = {},
+): CommitRecorder {
+  const { call, step = '', slices = [], sizeBefore = 0 } = purpose;
+  const table = log.table('COMMIT');
+  const add = (sequence: number): IntentRecord => {
+    const isReplayed = replayed !== undefined;
+    return table.add({
+      sequence,
+      call: call?.number,
+      step,
+      slices: slices.map(writesOf),
+      sizeBefore,
+      isReplayed,
+    });
+  };
+  const decided = ({ result, maybeApplied }: CommitEnding): void => {
     if (result?.body?.$case === 'ok') {
       recordResult(purpose, result.body.value);
-      for (const { records } of slices) this.#log.free(records.splice(0));
+      for (const { records } of slices) log.free(records.splice(0));
     } else if (maybeApplied === true) {
       recordResult(purpose, undefined);
-      if (slices.some(({ records }) => records.length > 0)) {
-        purpose.doubt = this.#table.add(intentOf(purpose, 0));
-      }
+      if (slices.some(({ records }) => records.length > 0)) purpose.doubt = add(0);
     }
-  }
+  };
+  let record = inherited;
+  return {
+    numbered: ({ sequence }) => {
+      record = add(sequence);
+    },
+    ended: (ending) =>
+      log.atomically(() => {
+        table.free(record);
+        (replayed ?? decided)(ending);
+      }),
+  };
 }
 
 /** Of the changed inodes, a reply has only that of the last operation. */
@@ -86,10 +65,3 @@ export const writesOf = ({ records, op }: SliceRecords): SliceWrites => ({
   records: records.map(({ id }) => id),
   op,
 });
-
-function intentOf(
-  { call, step = '', slices = [], sizeBefore = 0 }: CommitPurpose,
-  sequence: number,
-): CommitIntent {
-  return { sequence, call: call?.number, step, slices: slices.map(writesOf), sizeBefore, isReplayed: false };
-}

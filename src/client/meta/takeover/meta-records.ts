@@ -2,7 +2,6 @@ import { TakeoverError } from '../../../ports/shared-memory.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
 import type { ClientIntent, SessionIntent, StrandedIntent, WindowIntent } from '../../state/kinds.ts';
 import type { IntentSlot } from '../../state/table.ts';
-import { CommitRecords } from './commit-records.ts';
 import { Transcript } from './transcript.ts';
 
 /** The parts of the intent log that belong to the metadata client. */
@@ -13,7 +12,6 @@ export class MetaRecords {
   readonly session: IntentSlot<SessionIntent>;
   readonly window: IntentSlot<WindowIntent>;
   readonly stranded: IntentSlot<StrandedIntent>;
-  readonly commits: CommitRecords;
   readonly transcript: Transcript;
 
   constructor(log: IntentLog) {
@@ -22,8 +20,7 @@ export class MetaRecords {
     this.session = log.slot('SESSION');
     this.window = log.slot('WINDOW');
     this.stranded = log.slot('STRANDED');
-    this.commits = new CommitRecords(log);
-    this.transcript = new Transcript(log, this.commits);
+    this.transcript = new Transcript(log);
   }
 
   /** The session of the last worker, with the numbers that it has used. */

@@ -11,6 +11,7 @@ import { restored } from '../write-behind/log/pending-change.ts';
 import type { WriteBehind } from '../write-behind/write-behind.ts';
 import type { InheritedBatch } from './batch-records.ts';
 import { BatchRecords } from './batch-records.ts';
+import { commitRecorder } from './commit-records.ts';
 import { InheritedWrites } from './inherited-writes.ts';
 import type { MetaRecords } from './meta-records.ts';
 
@@ -52,25 +53,33 @@ function withdrawCommits(
   writes: InheritedWrites,
   outcomes: Promise<unknown>[],
 ): InheritedCommit[] {
-  return records.commits.inherited().flatMap(({ record, value }) => {
-    const { sequence, step, sizeBefore } = value;
-    const withdraw = (recorder: CommitRecorder): Promise<CommitOutcome> => {
-      const outcome = state.commits.withdrawInherited(sequence, recorder);
-      outcomes.push(outcome);
-      return outcome;
-    };
-    if (value.isReplayed) {
-      records.transcript.inheritStep(record, step, withdraw);
-      return [];
-    }
-    const call = value.call === undefined ? undefined : records.log.calls.inherit(value.call);
-    const purpose = { call, step, sizeBefore, slices: value.slices.map((slice) => writes.recordsOf(slice)) };
-    if (sequence === 0) {
-      return { purpose: { ...purpose, doubt: record }, outcome: () => Promise.resolve('unknown' as const) };
-    }
-    const outcome = withdraw(records.commits.recorder(purpose, record));
-    return { purpose, outcome: () => state.deadline('commit', undefined).race(outcome) };
-  });
+  return records.log
+    .table('COMMIT')
+    .inherited()
+    .flatMap(({ record, value }) => {
+      const { sequence, step, sizeBefore } = value;
+      const withdraw = (recorder: CommitRecorder): Promise<CommitOutcome> => {
+        const outcome = state.commits.withdrawInherited(sequence, recorder);
+        outcomes.push(outcome);
+        return outcome;
+      };
+      if (value.isReplayed) {
+        records.transcript.inheritStep(record, step, withdraw);
+        return [];
+      }
+      const call = value.call === undefined ? undefined : records.log.calls.inherit(value.call);
+      const purpose = {
+        call,
+        step,
+        sizeBefore,
+        slices: value.slices.map((slice) => writes.recordsOf(slice)),
+      };
+      if (sequence === 0) {
+        return { purpose: { ...purpose, doubt: record }, outcome: () => Promise.resolve('unknown' as const) };
+      }
+      const outcome = withdraw(commitRecorder(records.log, purpose, { inherited: record }));
+      return { purpose, outcome: () => state.deadline('commit', undefined).race(outcome) };
+    });
 }
 
 function resume({ log, locks, delegations }: WriteBehind, batch: InheritedBatch, target: BlockTarget): void {

@@ -13,7 +13,7 @@ import { SessionEnded } from '../commits/commit-entry.ts';
 import type { MetaQuestion } from '../connection/meta-requests.ts';
 import type { ReplayPort } from '../replay/cluster-access.ts';
 import { EpochEnded } from '../replay/cluster-access.ts';
-import type { CommitRecords } from './commit-records.ts';
+import { commitRecorder } from './commit-records.ts';
 
 /** This program takes another path through a reintegration than the one that has begun it. */
 export class Diverged extends EpochEnded {}
@@ -45,7 +45,6 @@ const isOutage = (error: FsError): boolean =>
  */
 export class Transcript {
   readonly #log: IntentLog;
-  readonly #commits: CommitRecords;
   readonly #table: IntentTable<ReplayIntent>;
   readonly #records: IntentRecord[];
   /** The inputs of earlier workers that were not used yet. */
@@ -53,9 +52,8 @@ export class Transcript {
   /** Resolves when `#ahead` has the outcome of their last step. */
   #complete: Promise<unknown> | undefined;
 
-  constructor(log: IntentLog, commits: CommitRecords) {
+  constructor(log: IntentLog) {
     this.#log = log;
-    this.#commits = commits;
     this.#table = log.table('REPLAY');
     const inherited = this.#table.inherited();
     this.#records = inherited.map(({ record }) => record);
@@ -72,7 +70,9 @@ export class Transcript {
       if (result === undefined && maybeApplied !== true) return;
       this.#addStep(digest, { result, error: new SessionEnded(true) }, this.#ahead);
     };
-    this.#complete = withdraw(this.#commits.replayRecorder(digest, ended, record));
+    this.#complete = withdraw(
+      commitRecorder(this.#log, { step: digest }, { inherited: record, replayed: ended }),
+    );
   }
 
   /** Undefined: no earlier worker has begun this reintegration. */
@@ -103,8 +103,11 @@ export class Transcript {
         const digest = digestOfStep(body);
         const earlier = this.#next(commit(digest));
         if (earlier !== undefined) return replyOf(earlier) as CommitResult;
-        const recorder = this.#commits.replayRecorder(digest, (ending) => this.#addStep(digest, ending));
-        return await port.submit({ ...body, recorder });
+        const replayed = (ending: CommitEnding): void => this.#addStep(digest, ending);
+        return await port.submit({
+          ...body,
+          recorder: commitRecorder(this.#log, { step: digest }, { replayed }),
+        });
       },
       now: () => {
         const { input } = this.#next(NOW) ?? this.#add(NOW, { $case: 'now', value: port.now() });

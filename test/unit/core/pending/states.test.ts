@@ -57,7 +57,7 @@ describe('the table of a pending change', () => {
   it('records the number and each outcome, and lets a successor go on from there', () => {
     for (const state of STATES.filter(isUnanswered)) {
       for (const event of Object.keys(PENDING[state]) as PendingEvent[]) {
-        if (event === 'save' || event === 'store' || event === 'resume') continue;
+        if (['save', 'store', 'miss', 'resume'].includes(event)) continue;
         const [next, first] = step(PENDING, state, event);
         assert.equal(first, 'record', `${event} in ${state}`);
         assert.equal(step(PENDING, next, 'resume')[0], next);

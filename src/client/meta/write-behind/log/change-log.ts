@@ -40,7 +40,7 @@ import {
 import { isTreeChange, type PendingChange, restored } from './pending-change.ts';
 
 export interface ChangeLogHooks {
-  readonly commits: Pick<CommitQueue, 'queueBatch' | 'resendBatch' | 'replayed'>;
+  readonly commits: Pick<CommitQueue, 'submitBatch' | 'proceed'>;
   readonly replay: ReplayPort;
   /** A reintegration in these inodes begins or ends. Their versions may differ afterwards. */
   onReplay(inos: readonly number[]): void;
@@ -104,18 +104,10 @@ export class ChangeLog {
 
   readonly #effects: BatchEffects = {
     queue: (batch) => {
-      batch.send = this.#hooks.commits.queueBatch(batch, () => this.#uploadAgain(batch));
+      const { progress } = batch;
+      this.#hooks.commits.submitBatch(batch, progress?.$case === 'numbered' ? progress.value : undefined);
     },
-    send: (batch) => batch.send!(batch.storedBody!),
-    resend: (batch) => {
-      assert(batch.progress?.$case === 'numbered', 'a batch is recorded with its number');
-      this.#hooks.commits.resendBatch(
-        batch,
-        () => this.#uploadAgain(batch),
-        batch.body,
-        batch.progress.value,
-      );
-    },
+    send: () => this.#hooks.commits.proceed(),
     upload: (batch) => {
       if (batch.changes.some(({ kept }) => kept !== undefined)) batch.uploads.push(this.#uploadAgain(batch));
     },
@@ -266,6 +258,7 @@ export class ChangeLog {
     batch.isInherited = true;
     for (const change of changes) this.#add(batch, change);
     for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
+    if (batch.state === 'Numbered') batch.storedBody = batch.body;
     this.#lastBatch = records.batch;
     this.#beginGroup();
     this.#enter(batch, 'resume');
@@ -488,7 +481,7 @@ export class ChangeLog {
     } while (waiting().length > 0);
     this.#reintegration = undefined;
     for (const batch of this.#sealed) if (batch.state === 'Reintegrated') batch.fire('settle');
-    this.#hooks.commits.replayed();
+    this.#hooks.commits.proceed();
     return report;
   }
 
@@ -523,8 +516,7 @@ export class ChangeLog {
     return report;
   }
 
-  /** Returns the batch to send afterwards. It carries the content of its pack itself. */
-  async #uploadAgain(batch: PendingBatch): Promise<BatchBody> {
+  async #uploadAgain(batch: PendingBatch): Promise<void> {
     await forEachLimited(batch.changes, UPLOADS_AGAIN_MAX, async (change) => {
       const { kept } = change;
       if (kept === undefined || change.ops.length === 0) return;
@@ -532,7 +524,6 @@ export class ChangeLog {
         change.uploadedAt = await kept.uploadAgain();
       });
     });
-    return batch.body;
   }
 
   /**

@@ -21,7 +21,7 @@ import type { BatchIntent, NumberedBatch } from '../../../state/kinds.ts';
 import {
   type BatchBody,
   type CommitEnding,
-  type CommitRecorder,
+  type QueuedBatch,
   SessionEnded,
 } from '../../commits/commit-entry.ts';
 import type { BatchRecords } from '../../takeover/batch-records.ts';
@@ -37,7 +37,7 @@ export type BatchEffects = Readonly<Record<PendingEffect, (batch: PendingBatch) 
 export type Progress = BatchIntent['state'];
 
 /** Changes that the cluster applies together. `core/pending/states.ts` has their states. */
-export class PendingBatch implements CommitRecorder {
+export class PendingBatch implements QueuedBatch {
   readonly changes: PendingChange[] = [];
   readonly reliesOn = new Map<number, Delegation>();
   readonly giveBack: number[] = [];
@@ -45,7 +45,7 @@ export class PendingBatch implements CommitRecorder {
   /** Files whose base one of the changes keeps. */
   readonly based = new Set<number>();
   /** The batch is held back until these uploads have ended. They never reject. */
-  readonly uploads: Promise<unknown>[] = [];
+  readonly uploads: Promise<void>[] = [];
   keptBytes = 0;
   bytes = 0;
   /** The part of `bytes` that a pack can take. */
@@ -58,8 +58,6 @@ export class PendingBatch implements CommitRecorder {
   isInherited = false;
   /** Set with the event `store`. It may refer to a pack. */
   storedBody: BatchBody | undefined;
-  /** Fills the place of the batch in the commit queue. */
-  send: ((body: BatchBody) => void) | undefined;
   progress: Progress;
   readonly answered = deferred();
   readonly released = deferred();
@@ -89,6 +87,13 @@ export class PendingBatch implements CommitRecorder {
   numbered({ sequence, after }: NumberedBatch): void {
     this.progress = { $case: 'numbered', value: { sequence, after } };
     this.fire('number');
+  }
+
+  async uploadAgain(): Promise<void> {
+    this.fire('miss');
+    await Promise.all(this.uploads);
+    // The missing block may be its pack.
+    this.storedBody = this.body;
   }
 
   ended({ result, error, maybeApplied = false }: CommitEnding): void {
