@@ -4,6 +4,7 @@ import fc from 'fast-check';
 import { OPS_PER_COMMIT_MAX } from '../../../../src/base/limits.ts';
 import { decodeCommand } from '../../../../src/core/namespace/apply.ts';
 import { FORMAT_VERSION } from '../../../../src/core/namespace/cluster.ts';
+import { LEVEL, LEVEL_MAX, OPERATION_LEVEL } from '../../../../src/core/namespace/level.ts';
 import {
   getattr,
   listBlockNodes,
@@ -185,4 +186,11 @@ test('one commit can create a tree without reading rows that cannot exist', () =
     unlink(made(0), 'a'),
   );
   assert.equal(fs.machine.blockingReads, blockingReads);
+});
+
+test("an operation above the cluster's level is refused like an unknown one", (t) => {
+  const fs = new NamespaceFixture();
+  t.after(() => Object.assign(OPERATION_LEVEL, { makeNode: LEVEL.base }));
+  Object.assign(OPERATION_LEVEL, { makeNode: LEVEL_MAX + 1 });
+  assert.deepEqual(fs.commit([mkdir(1, 'd')]).result.body, fs.commit([{ body: undefined }]).result.body);
 });
