@@ -7,7 +7,6 @@ import type { Call } from '../../ports/intents.ts';
 import { type Durable, durable } from '../state/durable.ts';
 import type { IntentLog } from '../state/intent-log.ts';
 import type { HandleIntent } from '../state/kinds.ts';
-import type { InodeState } from './inode-state.ts';
 import { VFS_HANDLES_MAX } from './limits.ts';
 import { type OpenDirectory, OpenFile } from './open-file.ts';
 
@@ -69,11 +68,6 @@ export class HandleTable {
     if (ino !== undefined && (state?.ino !== ino || state.stale)) return undefined;
     this.#openedBy.delete(call!);
     return handle;
-  }
-
-  /** The inodes whose pages a program may have changed in a map. */
-  mappableStates(): Set<InodeState> {
-    return new Set([...this.#files.values()].filter(({ mappable }) => mappable).map(({ state }) => state));
   }
 
   /** Throws ENFILE if the table is full. */

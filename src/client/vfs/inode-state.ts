@@ -40,6 +40,8 @@ export class InodeState {
   handles = 0;
   /** The user that has last changed the content here. The journal names it for the next commit. */
   writer: number | undefined;
+  /** The unflushed data may have pages of a map. Each write records it. */
+  hasPages = false;
   /** The file was open or dirty during a recovery of the cluster. Handles can only be closed. */
   stale = false;
   /**
@@ -320,6 +322,7 @@ export class InodeState {
       mtime,
       clearSuidSgid,
       uid: this.writer,
+      hasPages: this.hasPages,
       tenures,
     };
   }

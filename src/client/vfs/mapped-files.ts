@@ -56,13 +56,14 @@ export class MappedFiles {
 
   /** Must be called for each dirty file after a takeover, before the first call. */
   inherit(state: InodeState): void {
-    this.#written.set(state, { file: undefined, requests: 0, arriving: new Set() });
+    if (state.hasPages) this.#written.set(state, { file: undefined, requests: 0, arriving: new Set() });
   }
 
   /** `copying` takes pages that the kernel has written back through `file`. */
   async receive(file: OpenFile, copying: Promise<number>): Promise<number> {
     const pages = this.#written.get(file.state) ?? { file, requests: 0, arriving: new Set() };
     this.#written.set(file.state, pages);
+    file.state.hasPages = true;
     pages.file = file;
     pages.requests++;
     pages.arriving.add(copying);
@@ -76,8 +77,13 @@ export class MappedFiles {
   /** Forgets the files whose pages are all committed or dropped. */
   collect(): void {
     for (const [state, { arriving }] of this.#written) {
-      if (!state.dirty && arriving.size === 0) this.#written.delete(state);
+      if (!state.dirty && arriving.size === 0) this.#forget(state);
     }
+  }
+
+  #forget(state: InodeState): void {
+    this.#written.delete(state);
+    state.hasPages = false;
   }
 
   /**
@@ -124,7 +130,7 @@ export class MappedFiles {
     }
     const copied = pages.requests - pages.arriving.size;
     await this.#flush(state);
-    if (this.#written.get(state) === pages && pages.requests === copied) this.#written.delete(state);
+    if (this.#written.get(state) === pages && pages.requests === copied) this.#forget(state);
     this.#core.inodes.collect(state);
   }
 }

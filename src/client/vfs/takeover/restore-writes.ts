@@ -90,9 +90,10 @@ function withWrite(
   };
 }
 
-function stateFor({ core, inodes }: Parts, { ino, uid, tenures }: WriteIntent): InodeState {
+function stateFor({ core, inodes }: Parts, { ino, uid, tenures, hasPages }: WriteIntent): InodeState {
   const state = inodes.get(ino);
   state.writer = uid;
+  state.hasPages ||= hasPages ?? true;
   core.tenures.writing(
     state,
     tenures.map((tenure) => core.tenures.inherit(tenure, inodes.get(tenure.ino))),

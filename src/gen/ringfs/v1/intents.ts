@@ -296,6 +296,8 @@ export interface WriteIntent {
   clearSuidSgid: boolean;
   uid?: number | undefined;
   tenures: RecordedTenure[];
+  /** the unflushed data has pages of a map; absent: it may */
+  hasPages?: boolean | undefined;
 }
 
 export interface RecordedTenure {
@@ -1897,7 +1899,16 @@ export const HandleIntent: MessageFns<HandleIntent> = {
 };
 
 function createBaseWriteIntent(): WriteIntent {
-  return { ino: 0, order: 0, offset: undefined, mtime: undefined, clearSuidSgid: false, uid: undefined, tenures: [] };
+  return {
+    ino: 0,
+    order: 0,
+    offset: undefined,
+    mtime: undefined,
+    clearSuidSgid: false,
+    uid: undefined,
+    tenures: [],
+    hasPages: undefined,
+  };
 }
 
 export const WriteIntent: MessageFns<WriteIntent> = {
@@ -1922,6 +1933,9 @@ export const WriteIntent: MessageFns<WriteIntent> = {
     }
     for (const v of message.tenures) {
       RecordedTenure.encode(v!, writer.uint32(58).fork()).join();
+    }
+    if (message.hasPages !== undefined) {
+      writer.uint32(64).bool(message.hasPages);
     }
     return writer;
   },
@@ -1993,6 +2007,14 @@ export const WriteIntent: MessageFns<WriteIntent> = {
             }
 
             message.tenures.push(RecordedTenure.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 8: {
+            if (tag !== 64) {
+              break;
+            }
+
+            message.hasPages = reader.bool();
             continue;
           }
         }
