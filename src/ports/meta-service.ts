@@ -323,7 +323,7 @@ export interface Takeover {
    */
   readonly keptWrites: ReadonlySet<number>;
   readonly commits: readonly InheritedCommit[];
-  /** Resolves when reads show all that the earlier worker has done. */
+  /** Resolves when reads show all that the earlier worker has done. It waits for no blocks. */
   readonly settled: Promise<void>;
   /** Waits for `work`, but no longer than an operation waits for the servers. Throws FsError. */
   within(work: Promise<void>, signal?: AbortSignal): Promise<void>;

@@ -50,6 +50,7 @@ export class Loner {
     this.#steps++;
     if (random.below(10) === 0) await this.#mount.pause(random.below(random.below(5) === 0 ? 8_000 : 700));
     if (random.below(40) === 0) await this.#meetError();
+    else if (random.below(6) === 0) await this.#list();
     else if (this.#open.length === 0 || random.below(3) === 0) {
       await this.#changeName(pick(random, NAMES), pick(random, NAMES));
     } else await this.#useFile(pick(random, this.#open));
@@ -59,6 +60,17 @@ export class Loner {
         await this.#close(open.handle).catch(unless('ESTALE'));
       }
     }
+  }
+
+  async #list(): Promise<void> {
+    const { vfs } = this.#mount;
+    const handle = await vfs.opendir(ROOT, this.#directory);
+    const entries = await vfs
+      .readdir(ROOT, this.#directory, handle, 0, 100, true)
+      .finally(() => vfs.releasedir(this.#directory, handle));
+    const found = entries.flatMap(({ name, ino, attr }) => (attr ? `${text(name)} ${ino} ${attr.size}` : []));
+    const expected = [...this.#names].map(([name, { ino, content }]) => `${name} ${ino} ${content.length}`);
+    expect('the listing', found.join(), expected.sort().join());
   }
 
   async #changeName(name: string, otherName: string): Promise<void> {

@@ -41,6 +41,8 @@ class TakeoverRun extends ProgramsRun {
   readonly #options: typeof DEFAULTS;
   readonly #survivors: SurvivingMount[] = [];
   readonly #loners = new Map<string, Loner>();
+  /** After some kills, the blocks of a mount wait while its successor serves. */
+  readonly #slowPuts = new Map<string, Promise<void>>();
   readonly #hasOutages: boolean;
 
   constructor(world: World, options: typeof DEFAULTS) {
@@ -63,6 +65,7 @@ class TakeoverRun extends ProgramsRun {
     const { beforePut } = hooks;
     hooks.beforePut = async (data) => {
       await beforePut?.(data);
+      await this.#slowPuts.get(name);
       if (text(data) === POISON) throw new FsError('EPERM');
     };
     return this.#hasOutages ? options : { ...options, timeoutMs: 120_000 };
@@ -80,6 +83,7 @@ class TakeoverRun extends ProgramsRun {
       const pauseMs = isLong ? pick(random, [15_000, 45_000]) : 1 + random.below(pick(random, [5, 600]));
       this.trace(`${name} is killed after a ${point}, for ${pauseMs} ms`);
       mount.kill(pauseMs, random.below(10));
+      if (random.below(2) === 0) this.#slowPuts.set(name, mount.pause(pauseMs + random.below(700)));
     };
     this.#survivors.push(mount);
     return mount;
