@@ -68,7 +68,11 @@ export class Loner {
     const entries = await vfs
       .readdir(ROOT, this.#directory, handle, 0, 100, true)
       .finally(() => vfs.releasedir(this.#directory, handle));
-    const found = entries.flatMap(({ name, ino, attr }) => (attr ? `${text(name)} ${ino} ${attr.size}` : []));
+    const found: string[] = [];
+    // The leader leaves out the attributes of an inode that is being changed.
+    for (const { name, ino, attr } of entries.slice(2)) {
+      found.push(`${text(name)} ${ino} ${(attr ?? (await vfs.getattr(ROOT, ino))).size}`);
+    }
     const expected = [...this.#names].map(([name, { ino, content }]) => `${name} ${ino} ${content.length}`);
     expect('the listing', found.join(), expected.sort().join());
   }
