@@ -152,22 +152,11 @@ function send(socket: Socket, report: object): void {
 }
 
 /** Errors are ignored, because `close` follows each. */
-export function onLines(socket: Socket, listener: (line: string) => void): void {
+function onLines(socket: Socket, listener: (line: string) => void): void {
   socket.on('error', () => {});
   createInterface({ input: socket })
     .on('line', listener)
     .on('error', () => {});
-}
-
-/** Undefined if no process listens, or if this user may not ask it. */
-export async function connectToMount(place: Place, folder?: string): Promise<Socket | undefined> {
-  try {
-    const socket = connect(socketPath(place, folder));
-    await once(socket, 'connect');
-    return socket;
-  } catch {
-    return undefined;
-  }
 }
 
 /** A connection to the process of a mount. It outlasts the unmount. One request at a time. */
@@ -176,7 +165,7 @@ export class ControlClient {
   readonly #timers: Pick<Timers, 'after'>;
   #last: StoreReport | undefined;
   /** Gets undefined for a sign of life. */
-  #onLine: (report: StoreReport | undefined) => void = () => {};
+  #onLine: (answer: object | 'ended' | undefined) => void = () => {};
 
   private constructor(socket: Socket, timers: Pick<Timers, 'after'>) {
     this.#socket = socket;
@@ -185,11 +174,11 @@ export class ControlClient {
       if (line === '') return this.#onLine(undefined);
       const { last, ...report } = JSON.parse(line) as StoreReport & { readonly last?: true };
       if (last) this.#last = report;
-      this.#onLine(report);
+      this.#onLine(last ? 'ended' : report);
     });
     socket.on('close', () => {
       this.#last ??= NO_ANSWER;
-      this.#onLine(this.#last);
+      this.#onLine('ended');
     });
   }
 
@@ -199,29 +188,44 @@ export class ControlClient {
     timers: Pick<Timers, 'after'>,
     folder?: string,
   ): Promise<ControlClient | undefined> {
-    const socket = await connectToMount(place, folder);
-    return socket && new ControlClient(socket, timers);
+    try {
+      const socket = connect(socketPath(place, folder));
+      await once(socket, 'connect');
+      return new ControlClient(socket, timers);
+    } catch {
+      return undefined;
+    }
   }
 
   /** Never rejects. */
   async ask(request: ControlRequest): Promise<StoreReport> {
-    if (this.#last !== undefined) return this.#last;
-    return await new Promise((resolve) => {
-      const silent = (): void =>
-        resolve({
-          state: request === 'give-up' ? 'lost' : 'pending',
-          reason: 'the process of the mount does not answer',
-        });
-      let timer = this.#timers.after(SILENCE_MS[request], silent);
-      this.#onLine = (report) => {
+    const answer = await this.exchange<StoreReport>(request, SILENCE_MS[request]);
+    if (answer === 'ended') return this.#last ?? NO_ANSWER;
+    if (answer !== 'silent') return answer;
+    return {
+      state: request === 'give-up' ? 'lost' : 'pending',
+      reason: 'the process of the mount does not answer',
+    };
+  }
+
+  /** The answer to any line. A process that is `silent` is stopped, or hangs. */
+  exchange<T extends object>(
+    line: string,
+    silenceMs = SILENCE_MS['give-up'],
+  ): Promise<T | 'ended' | 'silent'> {
+    if (this.#last !== undefined) return Promise.resolve('ended');
+    return new Promise((resolve) => {
+      const silent = (): void => resolve('silent');
+      let timer = this.#timers.after(silenceMs, silent);
+      this.#onLine = (answer) => {
         timer.cancel();
-        if (report === undefined) timer = this.#timers.after(SILENCE_MS[request], silent);
+        if (answer === undefined) timer = this.#timers.after(silenceMs, silent);
         else {
           this.#onLine = () => {};
-          resolve(report);
+          resolve(answer as T | 'ended');
         }
       };
-      this.#socket.write(`${request}\n`);
+      this.#socket.write(`${line}\n`);
     });
   }
 

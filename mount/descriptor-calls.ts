@@ -15,7 +15,7 @@ const MSG_NOSIGNAL = 0x4000;
 const MSG_CMSG_CLOEXEC = 0x4000_0000;
 const POLLIN = 1;
 const F_DUPFD_CLOEXEC = 1030;
-const LOCK_EX = 2;
+const LOCKS = { shared: 1, exclusive: 2 } as const;
 const LOCK_NB = 4;
 
 /** A pair of Unix sockets over which another program hands over an open file (unix(7)). */
@@ -44,8 +44,8 @@ export interface DescriptorCalls {
   /** Whether poll(2) reports an error, as /dev/fuse does after the end of its connection. */
   readonly hasFailed: (fd: number) => boolean;
   readonly duplicate: (fd: number) => number;
-  /** Takes an exclusive flock(2), unless another open file has one. */
-  readonly tryLock: (fd: number) => boolean;
+  /** Takes a flock(2), unless that of another open file is in its way. */
+  readonly tryLock: (fd: number, kind: keyof typeof LOCKS) => boolean;
 }
 
 type Bind = (
@@ -96,7 +96,7 @@ function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
     isReadable: (fd) => poll(Int32Array.of(fd, POLLIN), 1, 0) === 1,
     hasFailed: (fd) => poll(Int32Array.of(fd, 0), 1, 0) === 1,
     duplicate: (fd) => fcntl(fd, F_DUPFD_CLOEXEC, 0),
-    tryLock: (fd) => flock(fd, LOCK_EX | LOCK_NB) === 0,
+    tryLock: (fd, kind) => flock(fd, LOCKS[kind] | LOCK_NB) === 0,
   };
 }
 

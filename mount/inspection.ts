@@ -1,6 +1,5 @@
-import type { Socket } from 'node:net';
 import type { Timers } from '../src/ports/clock.ts';
-import { type Conversation, connectToMount, onLines, type Place } from './control-socket.ts';
+import { ControlClient, type Conversation, type Place } from './control-socket.ts';
 import type { Profiler, Watch } from './profile/profiler.ts';
 import type { ProfileFilter, ProfileWindow } from './profile/tally.ts';
 
@@ -34,16 +33,16 @@ export interface MountDescription {
   readonly restarts?: number | undefined;
   /** Why the mount would not survive the death of its process. */
   readonly takeoverLimit?: string | undefined;
+  /** Failed reads and writes of its cache on disk. Absent in earlier releases. */
+  readonly cacheFailures?: number | undefined;
   /** Counters, for people. Their form may change with each release. */
   readonly counters: object;
 }
 
 const PROFILE = /^profile (\d+|-) (\d+|-)$/;
-/** The process sends a sign of life each second. */
-const SILENCE_MS = 5_000;
 
 /** The side of the mount, for one connection. */
-export function inspection(profiler: Profiler, describe: () => MountDescription): Conversation {
+export function inspection(profiler: Profiler, describe: () => Promise<MountDescription>): Conversation {
   let watch: Watch | undefined;
   return {
     answer(line) {
@@ -61,24 +60,17 @@ export function inspection(profiler: Profiler, describe: () => MountDescription)
 /** The process has ended or hung up, or is `silent`: it is stopped or hangs. */
 export class InspectionEnded extends Error {
   override readonly name = 'InspectionEnded';
-  readonly silent: boolean;
-
   constructor(silent: boolean) {
     super(`the process of the mount ${silent ? 'does not answer' : 'has ended'}`);
-    this.silent = silent;
   }
 }
 
 /** The side of a command. One question at a time; each may throw InspectionEnded. */
 export class MountInspector {
-  readonly #socket: Socket;
-  readonly #timers: Pick<Timers, 'after'>;
-  #onLine: (line: string) => void = () => {};
+  readonly #client: ControlClient;
 
-  private constructor(socket: Socket, timers: Pick<Timers, 'after'>) {
-    this.#socket = socket;
-    this.#timers = timers;
-    onLines(socket, (line) => this.#onLine(line));
+  private constructor(client: ControlClient) {
+    this.#client = client;
   }
 
   /** Undefined if no process listens, or if this user may not ask it. */
@@ -87,47 +79,26 @@ export class MountInspector {
     timers: Pick<Timers, 'after'>,
     folder?: string,
   ): Promise<MountInspector | undefined> {
-    const socket = await connectToMount(place, folder);
-    return socket && new MountInspector(socket, timers);
+    const client = await ControlClient.connect(place, timers, folder);
+    return client && new MountInspector(client);
   }
 
   describe(): Promise<MountDescription> {
-    return this.ask('describe');
+    return this.#ask('describe');
   }
 
   /** The first call begins to watch, and its filter stays. */
   profile({ pid, uid }: ProfileFilter): Promise<ProfileWindow> {
-    return this.ask(`profile ${pid ?? '-'} ${uid ?? '-'}`);
+    return this.#ask(`profile ${pid ?? '-'} ${uid ?? '-'}`);
   }
 
   close(): void {
-    this.#socket.destroy();
+    this.#client.close();
   }
 
-  async ask<T>(question: string): Promise<T> {
-    const socket = this.#socket;
-    const line = await new Promise<string | InspectionEnded>((resolve) => {
-      const silent = (): void => settle(new InspectionEnded(true));
-      const ended = (): void => settle(new InspectionEnded(false));
-      let timer = this.#timers.after(SILENCE_MS, silent);
-      const settle = (answer: string | InspectionEnded): void => {
-        timer.cancel();
-        socket.off('close', ended);
-        this.#onLine = () => {};
-        resolve(answer);
-      };
-      this.#onLine = (text) => {
-        timer.cancel();
-        if (text === '') timer = this.#timers.after(SILENCE_MS, silent);
-        else settle(text);
-      };
-      socket.once('close', ended);
-      if (socket.writable) socket.write(`${question}\n`);
-      else ended();
-    });
-    if (line instanceof InspectionEnded) throw line;
-    const answer = JSON.parse(line) as T & { readonly last?: true };
-    if (answer.last) throw new InspectionEnded(false);
+  async #ask<T extends object>(question: string): Promise<T> {
+    const answer = await this.#client.exchange<T>(question);
+    if (typeof answer === 'string') throw new InspectionEnded(answer === 'silent');
     return answer;
   }
 }

@@ -1,11 +1,11 @@
 /** A new keeper takes a live mount from another keeper, or from the holders that one has left. */
 import { ownPidSpace } from '../../src/io/os/process-state.ts';
-import { problemOfTakeover } from './candidate.ts';
 import { ifUnlocked } from './folder-lock.ts';
 import { type Holder, holdConnection } from './holder.ts';
 import { connectToKeeper, type KeeperClient } from './keeper-socket.ts';
 import { isAlive, type KeptMount, type KeptSettings, processId, readKept, writeKept } from './kept-mount.ts';
 import { ownProgram } from './kept-program.ts';
+import { problemOfTakeover } from './silence.ts';
 import { retire } from './worker-death.ts';
 import type { WorkerProcess } from './worker-process.ts';
 

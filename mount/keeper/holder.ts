@@ -111,11 +111,11 @@ export async function isConnected(folder: string): Promise<boolean> {
   return !hasEnded;
 }
 
-/** Whether any holder exists, also in another container. */
-export async function hasHolder(folder: string): Promise<boolean> {
+/** Also counts those of other containers. */
+export async function countHolders(folder: string): Promise<number> {
   const sockets = connectAll(folder, await loadDescriptorCalls(), 'stream');
   for (const socket of sockets) closeSync(socket);
-  return sockets.length > 0;
+  return sockets.length;
 }
 
 /** Deletes the sockets of dead processes. */

@@ -2,8 +2,7 @@
 import { type Deferred, deferred } from '../../src/base/async.ts';
 import { ifReadable } from '../../src/io/os/if-readable.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
-import type { Conversation, Place } from '../control-socket.ts';
-import { InspectionEnded, MountInspector } from '../inspection.ts';
+import { ControlClient, type Conversation, type Place } from '../control-socket.ts';
 import { ownUid } from '../user-folder.ts';
 import type { KeptMount, KeptSettings, Program } from './kept-mount.ts';
 import type { KeeperAnswer, KeeperRequest } from './messages.ts';
@@ -49,16 +48,13 @@ export interface KeeperClient {
 
 /** Undefined if no keeper listens. */
 export async function connectToKeeper(kept: KeptMount): Promise<KeeperClient | undefined> {
-  const line = await MountInspector.connect(placeOf(kept), new SystemTimers(), kept.folder);
+  const line = await ControlClient.connect(placeOf(kept), new SystemTimers(), kept.folder);
   if (line === undefined) return undefined;
   return {
     async request(request) {
-      try {
-        return (await line.ask<KeeperAnswer>(JSON.stringify(request))).problem;
-      } catch (error) {
-        if (!(error instanceof InspectionEnded)) throw error;
-        return `its keeper ${error.silent ? 'does not answer' : 'has ended'}`;
-      }
+      const answer = await line.exchange<KeeperAnswer>(JSON.stringify(request));
+      if (typeof answer === 'object') return answer.problem;
+      return `its keeper ${answer === 'silent' ? 'does not answer' : 'has ended'}`;
     },
     close: () => line.close(),
   };

@@ -1,10 +1,14 @@
 import { constants, getPriority, setPriority } from 'node:os';
+import { assert, defined } from '../../src/base/assert.ts';
+import { deferred } from '../../src/base/async.ts';
+import { step } from '../../src/core/coherence/table.ts';
 import { ifReadable } from '../../src/io/os/if-readable.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
+import type { TimerHandle } from '../../src/ports/clock.ts';
 import { type ControlRequest, ControlServer, type StoreReport } from '../control-socket.ts';
 import { abandon } from './abandon.ts';
-import { problemOfCheck, problemOfTakeover } from './candidate.ts';
 import { DeathCount } from './death-count.ts';
+import { ifUnlocked } from './folder-lock.ts';
 import type { Holder } from './holder.ts';
 import { type KeeperCommands, keeperConversation, placeOf } from './keeper-socket.ts';
 import {
@@ -17,6 +21,15 @@ import {
   writeKept,
 } from './kept-mount.ts';
 import { KeptProgram } from './kept-program.ts';
+import { killIfIdle, problemOfCheck, problemOfTakeover } from './silence.ts';
+import {
+  isOver,
+  isServing,
+  KEEPER,
+  type KeeperEffect,
+  type KeeperEvent,
+  type KeeperState,
+} from './states.ts';
 import { retire } from './worker-death.ts';
 import { type Exit, WorkerProcess } from './worker-process.ts';
 
@@ -25,8 +38,6 @@ const TAKEOVER_WAIT_MS = 30_000;
 /** The same for `umount --force`. */
 const GIVE_UP_WAIT_MS = 5_000;
 const POLL_MS = 20;
-/** Pause after a worker that could not take over. Its cause may pass, such as a running dpkg. */
-const RETRY_MS = 1_000;
 
 const timers = new SystemTimers();
 
@@ -35,10 +46,15 @@ interface Outcome {
   readonly report: StoreReport;
 }
 
-/**
- * Holds the connection of a mount, and sees to it that exactly one worker serves it. Only `run`
- * lets a worker take over, and only after the previous one has ended.
- */
+/** What an event brings for its effects. */
+interface Occasion {
+  readonly candidate?: WorkerProcess;
+  /** Why the keeper gives up. */
+  readonly reason?: string;
+  readonly outcome?: Outcome;
+}
+
+/** Holds the connection of a mount, and runs the table of states.ts. */
 export class Keeper implements KeeperCommands {
   readonly #holder: Holder;
   readonly #control = new ControlServer(
@@ -46,25 +62,24 @@ export class Keeper implements KeeperCommands {
     (request) => this.#ask(request),
     () => keeperConversation(this),
   );
+  readonly #outcome = deferred<Outcome>();
+  #state: KeeperState = 'Starting';
   #deaths = new DeathCount();
   #kept: KeptMount;
   #program: KeptProgram;
+  /** The last worker that was allowed to take over. */
   #worker: WorkerProcess;
-  /** From its start until its takeover has succeeded or failed. */
-  #candidate: WorkerProcess | undefined;
-  /** The candidate, once it may follow the worker. */
-  #next: WorkerProcess | undefined;
-  /** Set while another keeper adopts the mount. Resolves with its success. */
-  #adoption: Promise<boolean> | undefined;
-  #stopSignal: NodeJS.Signals | undefined;
-  #reasonToGiveUp: string | undefined;
-  #outcome: Outcome | undefined;
+  #retry: TimerHandle | undefined;
+  #signals = 0;
 
-  constructor(kept: KeptMount, holder: Holder, worker: WorkerProcess) {
-    this.#kept = kept;
+  constructor({ folder, state }: KeptMount, holder: Holder, worker: WorkerProcess) {
+    const { environment = {} } = state.settings;
+    Object.assign(process.env, environment);
+    if (environment['PWD'] !== undefined) process.chdir(environment['PWD']);
+    this.#kept = { folder, state: { ...state, keepsPackages: true } };
     this.#holder = holder;
     this.#worker = worker;
-    this.#program = new KeptProgram(kept.state.program);
+    this.#program = new KeptProgram(state.program);
   }
 
   /** Rejects with the errors of node:fs. */
@@ -75,134 +90,112 @@ export class Keeper implements KeeperCommands {
 
   /** Resolves when the mount has ended, or has another keeper. */
   async run(): Promise<Exit> {
-    while (this.#outcome === undefined) this.#outcome = await this.#follow(await this.#worker.ended);
-    this.#candidate?.signal('SIGKILL');
+    this.#watch(this.#worker);
+    const { exit, report } = await this.#outcome.promise;
     this.#holder.release();
     this.#program.close();
-    await this.#control.close(this.#outcome.report);
-    return this.#outcome.exit;
+    await this.#control.close(report);
+    return exit;
   }
 
-  /** Passes a signal on. A successor gets it again. */
-  stop(signal: NodeJS.Signals): void {
-    this.#stopSignal = signal;
-    if (this.#isServing) this.#worker.signal(signal);
-    else void this.#giveUpUnlessServing(TAKEOVER_WAIT_MS, signal);
-  }
-
-  async replace(installed: Program, settings: KeptSettings): Promise<string | undefined> {
-    if (this.#obstacle !== undefined) return this.#obstacle;
-    let unused = new KeptProgram(installed);
-    try {
-      const candidate = new WorkerProcess(installed, {
-        role: 'candidate',
-        folder: this.#kept.folder,
-        settings,
-      });
-      this.#candidate = candidate;
-      const problem = (await problemOfCheck(candidate)) ?? (await this.#handOver(candidate));
-      if (problem !== undefined) return problem;
-      [this.#program, unused] = [unused, this.#program];
-      this.#deaths = new DeathCount();
-      this.#save({ program: installed, settings, upgrades: this.#kept.state.upgrades + 1 });
-      return undefined;
-    } finally {
-      this.#candidate = undefined;
-      unused.close();
+  /** Passes a signal on. Each successor gets it again, until a later signal replaces it. */
+  async stop(signal: NodeJS.Signals): Promise<void> {
+    const number = ++this.#signals;
+    while ((await this.#servesOrGivesUp(TAKEOVER_WAIT_MS, signal)) && number === this.#signals) {
+      const { released, ended } = this.#worker;
+      this.#fire('stop');
+      this.#worker.signal(signal);
+      // The directory may become a mount point of this file system again.
+      if ((await Promise.race([released, ended])) === undefined) return void this.#fire('released');
     }
   }
 
-  pause(isDismissed: Promise<boolean>): string | undefined {
-    if (this.#obstacle !== undefined) return this.#obstacle;
-    this.#adoption = isDismissed.then(async (hasSucceeded) => {
-      if (hasSucceeded) return true;
-      const other = readKept(this.#kept.folder)?.state.worker;
-      if (other !== undefined && other.pid !== this.#worker.id.pid) await retire(other);
-      this.#adoption = undefined;
-      this.#save({});
-      return false;
+  async replace(installed: Program, settings: KeptSettings): Promise<string | undefined> {
+    const { folder } = this.#kept;
+    const result = await ifUnlocked(folder, async () => {
+      let unused = new KeptProgram(installed);
+      try {
+        const candidate = new WorkerProcess(installed, { role: 'candidate', folder, settings });
+        const problem = (await problemOfCheck(candidate)) ?? (await this.#handOver(candidate));
+        if (problem !== undefined) return { problem };
+        [this.#program, unused] = [unused, this.#program];
+        this.#deaths = new DeathCount();
+        this.#save({ program: installed, settings, upgrades: this.#kept.state.upgrades + 1 });
+        return {};
+      } finally {
+        unused.close();
+      }
     });
+    return result === undefined ? this.#refusal : result.problem;
+  }
+
+  pause(isDismissed: Promise<boolean>): string | undefined {
+    if (this.#holder.hasEnded() || !this.#fire('pause')) return this.#refusal;
+    const outcome: Outcome = { exit: 0, report: { state: 'pending', reason: 'its keeper was replaced' } };
+    void isDismissed.then((hasSucceeded) => this.#fire(hasSucceeded ? 'dismiss' : 'resume', { outcome }));
     return undefined;
   }
 
   /** Whether a worker serves within the time limit. */
   async untilServing(limitMs = TAKEOVER_WAIT_MS): Promise<boolean> {
     const endMs = timers.nowMs() + limitMs;
-    while (!this.#isServing && this.#outcome === undefined && timers.nowMs() < endMs) {
+    while (!isServing(this.#state) && !isOver(this.#state) && timers.nowMs() < endMs) {
       await timers.sleep(POLL_MS);
     }
-    return this.#isServing;
+    return isServing(this.#state);
   }
 
-  get #isServing(): boolean {
-    return this.#worker.servesSinceMs !== undefined && this.#worker.exit === undefined;
+  get #refusal(): string {
+    const isEnding = this.#state === 'Stopping' || isOver(this.#state) || this.#holder.hasEnded();
+    return isEnding ? 'the mount is ending' : 'another replacement is under way';
   }
 
-  get #isEnding(): boolean {
-    const signal = this.#worker.isReleased ? undefined : this.#stopSignal;
-    return (signal ?? this.#reasonToGiveUp ?? this.#outcome) !== undefined || this.#holder.hasEnded();
+  /** The only writer of the state. Returns whether that has changed. */
+  #fire(event: KeeperEvent, occasion: Occasion = {}): boolean {
+    const [next, ...effects] = step(KEEPER, this.#state, event);
+    const hasChanged = next !== this.#state;
+    if (hasChanged) this.#retry?.cancel();
+    this.#state = next;
+    for (const effect of effects) this.#effects[effect](occasion);
+    return hasChanged;
   }
 
-  get #obstacle(): string | undefined {
-    if (this.#isEnding) return 'the mount is ending';
-    return (this.#candidate ?? this.#adoption) === undefined ? undefined : 'another replacement is under way';
-  }
+  readonly #effects: Readonly<Record<KeeperEffect, (occasion: Occasion) => void>> = {
+    start: () => {
+      const { folder, state } = this.#kept;
+      const assignment = { role: 'successor', folder, settings: state.settings } as const;
+      const successor = new WorkerProcess(this.#program.runnable(folder), assignment);
+      killIfIdle(successor);
+      this.#letTakeOver(successor, false);
+    },
+    promote: ({ candidate }) => this.#letTakeOver(defined(candidate, 'a candidate'), true),
+    noteServing: () => this.#save({ isServing: true, trouble: undefined }),
+    judge: () => {
+      const { exit, servesSinceMs, fate } = this.#worker;
+      const verdict = this.#deaths.add(defined(exit, 'the exit of a worker'), servesSinceMs, timers.nowMs());
+      this.#save({ trouble: `its last worker ${fate}` });
+      if (typeof verdict === 'number') this.#retry = timers.after(verdict, () => this.#fire('retry'));
+      else this.#fire('giveUp', { reason: `${verdict}; the last one ${fate}` });
+    },
+    retire: (occasion) => {
+      // After a failed adoption, keeper.json may name a worker of the other keeper.
+      const recorded = (readKept(this.#kept.folder) ?? this.#kept).state.worker;
+      const ends = [retire(recorded), retire(this.#worker.id), this.#worker.ended];
+      void Promise.all(ends).then(() => this.#fire('retired', occasion));
+    },
+    abandon: ({ reason }) => {
+      const parts = { holder: this.#holder, program: this.#program.runnable(this.#kept.folder) };
+      void abandon(this.#kept, parts, defined(reason, 'the reason to give up')).then((report) =>
+        this.#fire('left', { outcome: { exit: 1, report } }),
+      );
+    },
+    removeFolder: () => removeKept(this.#kept.folder),
+    finish: ({ outcome }) => this.#outcome.resolve(defined(outcome, 'the outcome of a mount')),
+  };
 
-  async #handOver(candidate: WorkerProcess): Promise<string | undefined> {
-    if (this.#isEnding) {
-      candidate.signal('SIGKILL');
-      return this.#obstacle;
-    }
-    this.#next = candidate;
-    void retire(this.#worker.id);
-    const problem = await problemOfTakeover(candidate);
-    // The command returns when the old program is back.
-    if (problem !== undefined) await this.untilServing();
-    return problem;
-  }
-
-  /** Starts the next worker, or ends the mount. */
-  async #follow(exit: Exit): Promise<Outcome | undefined> {
-    const dead = this.#worker;
-    const { folder } = this.#kept;
-    if (dead.lastReport !== undefined) {
-      removeKept(folder);
-      return { exit, report: dead.lastReport };
-    }
-    // The directory may be a mount point of this file system again.
-    if (dead.isReleased) this.#stopSignal = undefined;
-    if (dead !== this.#candidate && this.#next === undefined) await this.#count(dead, exit);
-    while (this.#adoption !== undefined) {
-      if (await this.#adoption) {
-        return { exit: 0, report: { state: 'pending', reason: 'its keeper was replaced' } };
-      }
-    }
-    if (this.#reasonToGiveUp !== undefined) {
-      const parts = { holder: this.#holder, program: this.#program.runnable(folder) };
-      return { exit: 1, report: await abandon(this.#kept, parts, this.#reasonToGiveUp) };
-    }
-    this.#succeed(dead);
-    return undefined;
-  }
-
-  async #count({ servesSinceMs, fate }: WorkerProcess, exit: Exit): Promise<void> {
-    const verdict = this.#deaths.add(exit, servesSinceMs && timers.nowMs() - servesSinceMs);
-    if (verdict !== undefined) this.#reasonToGiveUp ??= `${verdict}; the last one ${fate}`;
-    const hasFailedAtOnce = typeof exit === 'number' && servesSinceMs === undefined;
-    if (hasFailedAtOnce && this.#reasonToGiveUp === undefined) await timers.sleep(RETRY_MS);
-  }
-
-  #succeed(dead: WorkerProcess): void {
-    const { folder, state } = this.#kept;
-    const isUpgrade = this.#next !== undefined;
-    const worker =
-      this.#next ??
-      new WorkerProcess(this.#program.runnable(folder), {
-        role: 'successor',
-        folder,
-        settings: state.settings,
-      });
-    this.#next = undefined;
+  #letTakeOver(worker: WorkerProcess, isUpgrade: boolean): void {
+    const [dead, { state }] = [this.#worker, this.#kept];
+    assert(dead.exit !== undefined, 'a worker takes over only after the end of the last one');
     this.#worker = worker;
     // Programs wait for the start of this process. See mount-priority.ts.
     if (getPriority() === 0) ifReadable(() => setPriority(worker.id.pid, constants.priority.PRIORITY_HIGH));
@@ -211,38 +204,51 @@ export class Keeper implements KeeperCommands {
     this.#save({ worker: worker.id, isServing: false, restarts });
     const reason = isUpgrade ? 'the program is replaced' : `worker ${dead.id.pid} ${dead.fate}`;
     worker.send({ type: 'go', restarts, upgrades: state.upgrades + Number(isUpgrade), reason });
-    if (this.#stopSignal !== undefined) this.stop(this.#stopSignal);
-    void worker.serving.then((message) => {
-      if (message === undefined) return;
-      this.#save({ isServing: true });
-      if (this.#stopSignal !== undefined) worker.signal(this.#stopSignal);
+    this.#watch(worker);
+  }
+
+  #watch(worker: WorkerProcess): void {
+    void worker.serving.then((message) => message && this.#fire('serves'));
+    void worker.ended.then((exit) => {
+      assert(worker === this.#worker, 'the death of a worker is noted before it gets a successor');
+      const report = worker.lastReport;
+      this.#fire(report === undefined ? 'died' : 'unmounted', report && { outcome: { exit, report } });
     });
+  }
+
+  async #handOver(candidate: WorkerProcess): Promise<string | undefined> {
+    if (this.#holder.hasEnded() || !this.#fire('replace', { candidate })) {
+      candidate.signal('SIGKILL');
+      return this.#refusal;
+    }
+    const problem = await problemOfTakeover(candidate);
+    if (problem === undefined) return this.#fire('proven') ? undefined : this.#refusal;
+    // The command returns when the old program is back.
+    return (await this.untilServing()) ? problem : `${problem}; the old program has not returned`;
   }
 
   /** If the folder is gone, the successor fails and says so. */
   #save(changes: Partial<KeptState>): void {
+    assert(this.#state !== 'Paused', 'keeper.json has one writer');
     this.#kept = { ...this.#kept, state: { ...this.#kept.state, ...changes } };
-    if (this.#adoption === undefined) ifReadable(() => writeKept(this.#kept));
+    ifReadable(() => writeKept(this.#kept));
   }
 
-  async #giveUpUnlessServing(limitMs: number, cause: string): Promise<void> {
-    if (await this.untilServing(limitMs)) return;
-    this.#reasonToGiveUp ??= `no worker had taken over ${limitMs / 1000} s after ${cause}`;
-    this.#worker.signal('SIGKILL');
+  async #servesOrGivesUp(limitMs: number, cause: string): Promise<boolean> {
+    while (!(await this.untilServing(limitMs)) && !isOver(this.#state)) {
+      this.#fire('giveUp', { reason: `no worker had taken over ${limitMs / 1000} s after ${cause}` });
+    }
+    return isServing(this.#state);
   }
 
   /** Answers a command that has found no worker, or has lost it. */
   async #ask(request: ControlRequest): Promise<StoreReport> {
-    while (this.#outcome === undefined) {
-      if (request === 'give-up') await this.#giveUpUnlessServing(GIVE_UP_WAIT_MS, 'a forced unmount');
-      if (await this.untilServing()) {
-        const report = await this.#worker.ask(request);
-        if (report !== undefined) return report;
-      } else if ((this.#outcome ?? this.#reasonToGiveUp) === undefined) {
-        const reason = 'its worker has died, and the next one has not taken over yet';
-        return { state: 'pending', reason, pid: process.pid };
-      }
-    }
-    return this.#outcome.report;
+    const serves = await (request === 'give-up'
+      ? this.#servesOrGivesUp(GIVE_UP_WAIT_MS, 'a forced unmount')
+      : this.untilServing());
+    if (serves) return (await this.#worker.ask(request)) ?? (await this.#ask(request));
+    if (isOver(this.#state)) return (await this.#outcome.promise).report;
+    const reason = 'its worker has died, and the next one has not taken over yet';
+    return { state: 'pending', reason, pid: process.pid };
   }
 }

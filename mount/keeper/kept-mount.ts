@@ -27,6 +27,8 @@ export interface Program {
 export interface KeptSettings {
   readonly source: string;
   readonly mountPoint: string;
+  /** Variables that replace those of the keeper. PWD also replaces its working directory. */
+  readonly environment?: Readonly<Record<string, string>> | undefined;
 }
 
 /** A KernelConnection without its descriptor. */
@@ -50,6 +52,10 @@ export interface KeptState {
   readonly settings: KeptSettings;
   /** Absent until the directory is mounted. */
   readonly attachment?: Attachment;
+  /** Why no worker serves. */
+  readonly trouble?: string | undefined;
+  /** Absent with a keeper of 0.3.0, whose workers need the installed native packages. */
+  readonly keepsPackages?: true;
 }
 
 export interface KeptMount {

@@ -31,7 +31,7 @@ async function keep(): Promise<Exit> {
   let early: NodeJS.Signals | undefined;
   for (const signal of ['SIGINT', 'SIGTERM', 'SIGHUP'] as const) {
     process.on(signal, () => {
-      if (keeper !== undefined) return keeper.stop(signal);
+      if (keeper !== undefined) return void keeper.stop(signal);
       early = signal;
       first.signal(signal);
     });
@@ -44,7 +44,7 @@ async function keep(): Promise<Exit> {
     keeper = await keepAdopted(first, message);
     if (keeper === undefined) return 1;
   }
-  if (early !== undefined) keeper?.stop(early);
+  if (early !== undefined) void keeper?.stop(early);
   // A shared mount has no connection to keep, and a mount without an intent log has no successor.
   const exit = await (keeper?.run() ?? first.ended);
   if (first.failure !== undefined) await tellParent(first.failure);

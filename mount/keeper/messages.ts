@@ -11,6 +11,9 @@ export const WORKER_VARIABLE = 'RINGFS_WORKER';
 /** A worker kills itself upon this signal, between two requests. */
 export const RETIRE_SIGNAL = 'SIGUSR2';
 
+/** The exit status of a worker that has found the state of its mount damaged: EX_DATAERR. */
+export const DAMAGED_STATUS = 65;
+
 export type Assignment =
   /** Runs the command line of the user. `prints`: no parent of the keeper prints the ready line. */
   | { readonly role: 'first'; readonly prints: boolean }
@@ -46,6 +49,9 @@ export type WorkerMessage =
   | { readonly type: 'answer'; readonly id: number; readonly report: StoreReport }
   /** The mount is over, and no successor may follow. */
   | { readonly type: 'ending'; readonly report: StoreReport };
+
+/** Renews the time limit of a candidate. A keeper of 0.3.0 ignores it. */
+export const PROGRESS = { type: 'progress' } as const;
 
 /** A line of JSON on the control socket of a keeper. */
 export type KeeperRequest =

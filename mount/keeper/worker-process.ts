@@ -4,7 +4,13 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { deferred } from '../../src/base/async.ts';
 import type { ControlRequest, StoreReport } from '../control-socket.ts';
 import { type ProcessId, type Program, processId } from './kept-mount.ts';
-import { type Assignment, type KeeperMessage, WORKER_VARIABLE, type WorkerMessage } from './messages.ts';
+import {
+  type Assignment,
+  type KeeperMessage,
+  type PROGRESS,
+  WORKER_VARIABLE,
+  type WorkerMessage,
+} from './messages.ts';
 import { untilHarmless } from './worker-death.ts';
 
 /** An exit status, or the signal that has killed the process. */
@@ -36,43 +42,49 @@ export class WorkerProcess {
   readonly id: ProcessId;
   /** Resolves once a successor may start. Never rejects. */
   readonly ended: Promise<Exit>;
-  readonly #child: ChildProcess;
+  /** Undefined if no process could be made. */
+  readonly #child: ChildProcess | undefined;
   readonly #checked = deferred<Message<'checked'> | undefined>();
   readonly #serving = deferred<Message<'serving'> | undefined>();
+  readonly #released = deferred();
   readonly #questions = new Map<number, (report: StoreReport | undefined) => void>();
   #nextQuestion = 0;
 
   /** These two resolve with undefined if the worker ends before. */
   readonly checked = this.#checked.promise;
   readonly serving = this.#serving.promise;
+  /** A signal has ended the worker's own mount point, and it stays for others. */
+  readonly released = this.#released.promise;
+  /** The number of its reports of progress. */
+  progress = 0;
   exit: Exit | undefined;
   failure: ParentMessage | undefined;
   /** By performance.now(). */
   servesSinceMs: number | undefined;
-  /** A signal has ended the worker's own mount point, and it stays for others. */
-  isReleased = false;
   /** The fate of the data, if the worker has ended the mount. */
   lastReport: StoreReport | undefined;
 
   constructor({ node, flags, entry }: Program, assignment: Assignment) {
+    const settings = assignment.role === 'first' ? undefined : assignment.settings;
     // The arguments of a later worker only name it, for ps(1) and `ringfs down`.
-    const args =
-      assignment.role === 'first'
-        ? process.argv.slice(2)
-        : ['mount', assignment.settings.source, assignment.settings.mountPoint, '--foreground'];
-    const child = spawn(node, [...flags, entry, ...args], {
-      argv0: node.startsWith('/proc/') ? 'node' : node,
-      stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
-      env: { ...process.env, [WORKER_VARIABLE]: JSON.stringify(assignment) },
-      ...(readlinkSync('/proc/self/cwd').endsWith(' (deleted)') && { cwd: '/' }),
-    });
-    this.#child = child;
-    this.id = processId(child.pid ?? Number.NaN);
-    child.on('message', (message: WorkerMessage | ParentMessage) => this.#receive(message));
-    child.on('error', (error) => {
-      this.failure ??= { error: error.message };
-    });
-    const closed = new Promise<void>((resolve) => child.once('close', () => resolve()));
+    const args = settings
+      ? ['mount', settings.source, settings.mountPoint, '--foreground']
+      : process.argv.slice(2);
+    try {
+      this.#child = spawn(node, [...flags, entry, ...args], {
+        argv0: node.startsWith('/proc/') ? 'node' : node,
+        stdio: ['inherit', 'inherit', 'inherit', 'ipc'],
+        env: { ...process.env, ...settings?.environment, [WORKER_VARIABLE]: JSON.stringify(assignment) },
+        ...(readlinkSync('/proc/self/cwd').endsWith(' (deleted)') && { cwd: '/' }),
+      });
+    } catch (error) {
+      // Node.js throws some errors of fork(2), such as ENOMEM, and emits the others.
+      this.kill((error as Error).message);
+    }
+    this.id = processId(this.#child?.pid ?? Number.NaN);
+    this.#child?.on('message', (message: WorkerMessage) => this.#receive(message));
+    this.#child?.on('error', (error) => (this.failure ??= { error: error.message }));
+    const closed = new Promise<void>((resolve) => this.#child?.once('close', () => resolve()));
     const harmless = untilHarmless(this.id).then(() =>
       sleep(this.lastReport === undefined ? LAST_WORDS_MS : EXIT_STATUS_MS),
     );
@@ -87,11 +99,16 @@ export class WorkerProcess {
 
   send(message: KeeperMessage): void {
     // `ended` follows an error.
-    if (this.#child.connected) this.#child.send(message, () => {});
+    if (this.#child?.connected) this.#child.send(message, () => {});
   }
 
   signal(signal: NodeJS.Signals): void {
-    if (this.#child.pid !== undefined) this.#child.kill(signal);
+    if (this.#child?.pid !== undefined) this.#child.kill(signal);
+  }
+
+  kill(error: string): void {
+    this.failure ??= { error };
+    this.signal('SIGKILL');
   }
 
   /** Undefined if the worker dies without an answer. */
@@ -104,14 +121,15 @@ export class WorkerProcess {
     return report;
   }
 
-  #receive(message: WorkerMessage | ParentMessage): void {
+  #receive(message: WorkerMessage | ParentMessage | typeof PROGRESS): void {
     if (message.type === undefined) {
-      this.isReleased ||= message.released === true;
+      if (message.released === true) this.#released.resolve();
       // The parent learns of an error only if the keeper ends with it.
       if (message.error === undefined) void tellParent(message);
       else this.failure = message;
     } else if (message.type === 'checked') this.#checked.resolve(message);
     else if (message.type === 'answer') this.#questions.get(message.id)?.(message.report);
+    else if (message.type === 'progress') this.progress++;
     else if (message.type === 'ending') this.lastReport = message.report;
     else if (message.type === 'serving') {
       this.servesSinceMs = performance.now();
@@ -120,7 +138,7 @@ export class WorkerProcess {
   }
 
   #end(): Exit {
-    this.exit = this.#child.exitCode ?? this.#child.signalCode ?? 'SIGKILL';
+    this.exit = this.#child?.exitCode ?? this.#child?.signalCode ?? 'SIGKILL';
     this.#checked.resolve(undefined);
     this.#serving.resolve(undefined);
     for (const answer of this.#questions.values()) answer(this.lastReport);

@@ -1,12 +1,24 @@
+import type { ChildProcess } from 'node:child_process';
 import { spawnRingfs, untilReady } from '../daemon/local-cluster/ringfs-child.ts';
+import { CliError } from '../text/cli-error.ts';
 
 /** Starts a ringfs command in the background. Resolves with its ready message. Throws CliError. */
 export async function detach(args: readonly string[], logFile: string): Promise<Record<string, unknown>> {
-  const child = spawnRingfs(args, logFile);
+  const child = start(args, logFile);
   try {
     return await untilReady(child, { logFile });
   } finally {
     if (child.connected) child.disconnect();
     child.unref();
+  }
+}
+
+function start(args: readonly string[], logFile: string): ChildProcess {
+  try {
+    return spawnRingfs(args, logFile);
+  } catch (error) {
+    const { message, syscall } = error as NodeJS.ErrnoException;
+    if (syscall === 'spawn') throw new CliError(`cannot start a process: ${message}`);
+    throw new CliError(`cannot open the log ${logFile}: ${message}`, 'check its owner and its folder');
   }
 }

@@ -4,6 +4,7 @@
  */
 import { mkdirSync } from 'node:fs';
 import module from 'node:module';
+import type { KeptSettings } from '../../mount/keeper/kept-mount.ts';
 import type * as KeeperMain from '../../mount/keeper/main.ts';
 import { WORKER_VARIABLE } from '../../mount/keeper/messages.ts';
 import { wantsKeeper } from '../../mount/keeper/wants-keeper.ts';
@@ -31,5 +32,8 @@ const isWorker = process.env[WORKER_VARIABLE] !== undefined;
 if (process.platform === 'linux' && !isWorker && wantsKeeper(process.argv.slice(2))) {
   await (load('./keeper.cjs') as typeof KeeperMain).runKeeper();
 }
+// A keeper of 0.3.0 does not set the variables that a replacement has brought.
+const assignment = JSON.parse(process.env[WORKER_VARIABLE] ?? '{}') as { settings?: KeptSettings };
+Object.assign(process.env, assignment.settings?.environment);
 useCompileCache();
 load('./program.cjs');

@@ -13,6 +13,10 @@ export const mountInfo = (): string => ifReadable(() => readFileSync('/proc/self
 
 export const ringfsMounts = (): readonly MountEntry[] => parseMountInfo(mountInfo()).filter(isRingfs);
 
+/** The first mount point of each file system. */
+export const fileSystemMounts = (): MountEntry[] =>
+  ringfsMounts().filter((each, at, all) => all.findIndex(({ device }) => device === each.device) === at);
+
 /** The RingFS mount that contains this absolute path. */
 export function ringfsMountOf(directory: string, mounts: string = mountInfo()): MountEntry | undefined {
   const mount = mountOf(parseMountInfo(mounts), directory);

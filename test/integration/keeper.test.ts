@@ -1,44 +1,22 @@
 import assert from 'node:assert/strict';
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import fs from 'node:fs';
-import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { after, before, describe, it, type TestContext } from 'node:test';
+import { after, before, describe, it } from 'node:test';
 import { holdConnection } from '../../mount/keeper/holder.ts';
 import { memoryFolder } from '../../mount/keeper/kept-mount.ts';
-import { ownProgram } from '../../mount/keeper/kept-program.ts';
 import { findMount } from '../../mount/mount-point.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
 import { readProc } from '../../src/io/os/if-readable.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
+import { exitOf, install, keptMounts } from '../support/processes/kept-mounts.ts';
 import { killWorker } from '../support/processes/kill-worker.ts';
 import { keptAt, killMount, servingWorker } from '../support/processes/mount-processes.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
 import { RINGFS_SCRIPT, sh, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
-const CLONE = path.dirname(RINGFS_SCRIPT);
 /** Lets a program pass its checks, and end when it is told to take over. */
 const FAILS_LATE = `{ const emit = process.emit;
   process.emit = (...all) => (all[1]?.type === 'go' ? process.exit(7) : emit.apply(process, all)); }`;
-
-/** A copy of the program, as a package would install it. */
-function install(): { readonly ringfs: string; readonly overwrite: (prefix: string) => void } {
-  const root = fs.mkdtempSync(path.join(tmpdir(), 'package-'));
-  for (const name of [...ownProgram().files, 'dist/cli/keeper.cjs', 'ringfs']) {
-    fs.cpSync(path.join(CLONE, name), path.join(root, name));
-  }
-  fs.symlinkSync(path.join(CLONE, 'node_modules'), path.join(root, 'node_modules'));
-  const file = path.join(root, 'dist/cli/program.cjs');
-  const text = fs.readFileSync(file, 'utf8');
-  return {
-    ringfs: path.join(root, 'ringfs'),
-    overwrite: (prefix) => fs.writeFileSync(file, `"use strict";${prefix};${text}`),
-  };
-}
-
-const exitOf = async (child: ChildProcess): Promise<unknown> =>
-  child.exitCode ?? (await once(child, 'exit'))[0];
 
 describe('the keeper of a mount', () => {
   let cluster: TestCluster;
@@ -47,38 +25,7 @@ describe('the keeper of a mount', () => {
   });
   after(() => cluster.remove());
 
-  async function foreground(ringfs: string, at: string, ...more: string[]): Promise<ChildProcess> {
-    const args = ['mount', cluster.addresses.join(), at, '-f', '-o', `nosharecache,log=${at}.log`, ...more];
-    const child = spawn(ringfs, args, { stdio: ['ignore', 'pipe', 'ignore'] });
-    assert.match(String(await Promise.race([once(child.stdout, 'data'), once(child, 'exit')])), /^ready/);
-    return child;
-  }
-
-  async function mount(
-    t: TestContext,
-    options = 'rw',
-    ringfs = RINGFS_SCRIPT,
-  ): Promise<[string, ChildProcess]> {
-    const at = fs.mkdtempSync(path.join(tmpdir(), 'm'));
-    t.after(() => sh(`umount -icfl ${at} || true`));
-    return [at, await foreground(ringfs, at, '-o', options)];
-  }
-
-  /** A file is open and locked during `work`, and takes a write before and after it. */
-  async function underWriter(at: string, work: () => Promise<unknown>): Promise<void> {
-    const name = path.basename(fs.mkdtempSync(`${at}/`));
-    const script = 'exec 3>>log; flock 3; echo before >&3; echo; read line; echo after >&3';
-    const writer = spawn('sh', ['-ec', script], { cwd: path.join(at, name) });
-    await once(writer.stdout, 'data');
-    try {
-      await work();
-      await shAsync(`! flock -n ${cluster.path(name, 'log')} true`);
-    } finally {
-      writer.stdin.end('\n');
-    }
-    assert.equal(await exitOf(writer), 0);
-    assert.equal(fs.readFileSync(cluster.path(name, 'log'), 'utf8'), 'before\nafter\n');
-  }
+  const { foreground, mount, underWriter } = keptMounts(() => cluster);
 
   it('counts restarts and upgrades, changes options, and refuses fixed ones by name', async (t) => {
     const address = `127.0.0.1:${await freePorts(1)}`;
@@ -93,7 +40,14 @@ describe('the keeper of a mount', () => {
         '-o',
         'locks=local,noallow_other',
       );
-      await fails(/was not replaced: .*no usable key/, 'mount', '--replace', at, '-o', 'key=missing');
+      await fails(
+        /was not replaced: its key file .* is missing/,
+        'mount',
+        '--replace',
+        at,
+        '-o',
+        'key=missing',
+      );
       assert.match(await succeeds('mount', '--replace', at, '-o', `log=${at}.new`), /^replaced: /);
     });
     assert.match(fs.readFileSync(`${at}.new`, 'utf8'), /the program is replaced/);
@@ -126,7 +80,7 @@ describe('the keeper of a mount', () => {
       await assert.rejects(shAsync(`${ringfs} mount --replace ${at}`), /ended with status 7/);
       await assert.rejects(shAsync(`${ringfs} mount --replace -f ${at}`), /ended with status 7/);
       overwrite('');
-      assert.match(await shAsync(`${ringfs} mount --replace --all`), new RegExp(`^replaced: ${at} .*\n$`));
+      assert.match(await shAsync(`${ringfs} mount --replace --all`), new RegExp(`^replaced: ${at} `, 'm'));
     });
   });
 

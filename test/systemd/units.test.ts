@@ -116,6 +116,7 @@ describe('ringfs-mount@', () => {
     await keepsFileOpen(MAIN, `sed -i s/locks=local/cache=100M/ ${conf}; ${reload}`);
     await keepsFileOpen(MAIN, `kill -KILL $(ps -o ppid= $worker); ${reload}`);
     assert.equal(await run('systemctl show -P NRestarts ringfs-mount@main'), '0');
+    assert.equal(await run('systemctl show -P OOMPolicy ringfs-mount@main'), 'continue');
   });
 
   for (const signal of ['KILL', 'TERM']) {

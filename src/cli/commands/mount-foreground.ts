@@ -1,7 +1,7 @@
 /** The process that serves a mount: a worker of a keeper, or the command itself. */
-import { openSync } from 'node:fs';
+import { accessSync, constants, mkdirSync, openSync } from 'node:fs';
 import { readKept } from '../../../mount/keeper/kept-mount.ts';
-import type { Assignment } from '../../../mount/keeper/messages.ts';
+import { type Assignment, DAMAGED_STATUS } from '../../../mount/keeper/messages.ts';
 import { findDeadMount } from '../../../mount/mount-point.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { administratorName, useKeys } from '../../daemon/keys.ts';
@@ -11,6 +11,12 @@ import { leaveAbandoned, leaveDeadMounts } from '../../daemon/mount/dead-mounts.
 import type { KeeperLink } from '../../daemon/mount/keeper-link.ts';
 import { notStored } from '../../daemon/mount/mount-link.ts';
 import { startMount } from '../../daemon/mount/mount-process.ts';
+import {
+  directoriesOf,
+  futureDirectories,
+  leaveOwnMount,
+  problemOfPaths,
+} from '../../daemon/mount/own-mount.ts';
 import type { RunningMount } from '../../daemon/mount/serve-mount.ts';
 import { checkTakeover, takeOver } from '../../daemon/mount/take-over.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
@@ -18,8 +24,9 @@ import { ifReadable } from '../../io/os/if-readable.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { NoServersError } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { TakeoverError } from '../../ports/shared-memory.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { type MountSettings, optionsOf, printReady } from './mount-settings.ts';
+import { type MountSettings, optionsOf, printReady, withEnvironment } from './mount-settings.ts';
 
 /** Reason of the end of a process whose mount point is served by another one. */
 const SHARED = 'shared';
@@ -31,8 +38,9 @@ export interface Foreground {
 }
 
 /** Mounts, and serves until the end. Throws CliError. */
-export async function runForeground(settings: MountSettings, foreground: Foreground): Promise<void> {
+export async function runForeground(wanted: MountSettings, foreground: Foreground): Promise<void> {
   const { link } = foreground;
+  const settings = withEnvironment(wanted, leaveOwnMount(futureDirectories(wanted.mountPoint)));
   const options = optionsOf(settings);
   const stopped = foreground.stopSignal();
   const logger = loggerOf(settings);
@@ -71,25 +79,39 @@ export async function runAssigned(
 ): Promise<void> {
   const { folder } = assignment;
   const settings = assignment.settings as MountSettings;
-  // A deleted folder of the log is no reason to give a mount up.
+  const kept = readKept(folder);
+  const directories = await directoriesOf(kept);
+  // A log that cannot be opened is no reason to give a mount up.
+  const log = problemOfPaths([settings.log], directories) === undefined ? settings.log : undefined;
   const logger =
     assignment.role === 'candidate'
       ? loggerOf(settings)
-      : (ifReadable(() => loggerOf(settings)) ?? loggerOf({ ...settings, log: undefined }));
+      : (ifReadable(() => loggerOf({ ...settings, log })) ?? loggerOf({ ...settings, log: undefined }));
   if (assignment.role === 'leaver') {
     return await link.send({ type: 'ending', report: leaveAbandoned(folder, assignment.reason, logger) });
   }
   const options = optionsOf(settings);
-  useKeys(options.key, 'admin', administratorName())?.watch(new SystemTimers(), logger);
   const explain = (error: unknown): never => {
     logger.error({ err: error }, 'this worker cannot take the mount over');
-    throw error instanceof CliError ? error : new CliError((error as Error).message);
+    if (error instanceof CliError) throw error;
+    throw new CliError(
+      (error as Error).message,
+      undefined,
+      error instanceof TakeoverError ? DAMAGED_STATUS : 1,
+    );
   };
+  try {
+    refuseOwnPaths([options.key], directories);
+    useKeys(options.key, 'admin', administratorName())?.watch(new SystemTimers(), logger);
+  } catch (error) {
+    explain(error);
+  }
   if (assignment.role === 'candidate') {
-    const old = readKept(folder)?.state.settings as MountSettings | undefined;
+    const old = kept?.state.settings as MountSettings | undefined;
     if (old?.metricsListen !== settings.metricsListen) {
       (await listenForMetrics(settings.metricsListen, logger))?.close();
     }
+    if (old?.cacheDirectory !== settings.cacheDirectory) checkCacheDirectory(settings);
     await checkTakeover(folder, options, logger).catch(explain);
     await link.send({ type: 'checked', folder, settings });
   }
@@ -100,6 +122,23 @@ export async function runAssigned(
   if (settings.metricsListen !== undefined) void listenOnceFree(settings.metricsListen, mounted, logger);
   announce(mounted, settings, { link, json, stopSignal });
   await untilEnd(mounted, settings, stopped, logger);
+}
+
+/** Throws CliError. */
+export function refuseOwnPaths(files: readonly (string | undefined)[], directories: readonly string[]): void {
+  const problem = problemOfPaths(files, directories);
+  if (problem !== undefined) throw new CliError(problem, 'use a local disk');
+}
+
+/** A broken cache fails no call, so it would replace a working one in silence. Throws CliError. */
+function checkCacheDirectory({ cacheDirectory }: MountSettings): void {
+  if (cacheDirectory === undefined) return;
+  try {
+    mkdirSync(cacheDirectory, { recursive: true, mode: 0o700 });
+    accessSync(cacheDirectory, constants.W_OK | constants.X_OK);
+  } catch (error) {
+    throw new CliError(`cache-dir cannot be used: ${(error as Error).message}`);
+  }
 }
 
 function announce(

@@ -2,29 +2,33 @@
 import path from 'node:path';
 import { isConnected } from '../../../mount/keeper/holder.ts';
 import { connectToKeeper } from '../../../mount/keeper/keeper-socket.ts';
-import type { KeptMount } from '../../../mount/keeper/kept-mount.ts';
+import type { KeptMount, Program } from '../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import { isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
 import { isServed, keptMount, servedMounts } from '../../../mount/serving-process.ts';
 import { VERSION } from '../../base/version.ts';
 import { recordService } from '../../daemon/mount/mount-units.ts';
+import { directoriesOf, leaveOwnMount } from '../../daemon/mount/own-mount.ts';
 import { ownService } from '../../daemon/mount/systemd.ts';
+import { problemOfSuccession } from '../../daemon/mount/takeover-checks.ts';
 import { readProc } from '../../io/os/if-readable.ts';
+import { parseSwitches } from '../../io/unstable/switches.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
 import { numbered } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
 import { detach } from '../detach.ts';
-import { describeMount, isOwnMount, ringfsMountOf, ringfsMounts } from '../local-mounts.ts';
+import { describeMount, fileSystemMounts, isOwnMount } from '../local-mounts.ts';
 import { defaultMountLog } from '../mount-log.ts';
 import { changedFixedOptions } from './fixed-options.ts';
-import { type Foreground, runAssigned } from './mount-foreground.ts';
+import { type Foreground, refuseOwnPaths, runAssigned } from './mount-foreground.ts';
 import {
   foregroundArguments,
   type MountFlags,
   type MountSettings,
   optionsOf,
   requestedSettings,
+  withEnvironment,
   withFlags,
 } from './mount-settings.ts';
 import { hasFlags } from './mounted-already.ts';
@@ -38,19 +42,16 @@ export async function replaceMount(words: Words, flags: MountFlags): Promise<voi
   const { mounted, kept, settings } = await plan(words, flags);
   const { mountPoint } = mounted;
   const keeper = await connectToKeeper(kept);
-  if (keeper === undefined) {
-    const { options, key, metricsListen } = flags;
-    const given = Object.entries({ '-o': options, '--key': key, '--metrics-listen': metricsListen });
-    const args = [...words, '--foreground', '--replace', ...given.filter(([, value]) => value).flat()];
-    await detach(
-      ['mount', ...args.filter((arg) => arg !== undefined)],
-      settings.log ?? defaultMountLog(settings.mountPoint),
-    );
-  } else {
-    const problem = await keeper.request({ type: 'replace', program: ownProgram(), settings });
+  if (keeper === undefined) await startKeeper(words, flags, kept, settings);
+  else {
+    const problem = await keeper.request({ type: 'replace', program: programFor(kept, settings), settings });
     keeper.close();
     if (problem !== undefined) {
-      throw new CliError(`${mountPoint} was not replaced: ${problem}`, 'see its log, and: ringfs doctor');
+      const end = (await isConnected(kept.folder)) ? '' : ', and is no longer served';
+      throw new CliError(
+        `${mountPoint} was not replaced${end}: ${problem}`,
+        'see its log, and: ringfs doctor',
+      );
     }
   }
   const unit = ownService();
@@ -64,38 +65,67 @@ export async function replaceMount(words: Words, flags: MountFlags): Promise<voi
   process.stdout.write(`${line}\n`);
 }
 
+/** The `ringfs` script has chosen the options of V8 without the RINGFS_DISABLE of the mount. */
+function programFor({ state }: KeptMount, { environment }: MountSettings): Program {
+  const isInherited = process.env['RINGFS_DISABLE'] === undefined;
+  const isPlain = parseSwitches(environment?.['RINGFS_DISABLE'] ?? '').includes('v8-flags');
+  return { ...ownProgram(), ...(isInherited && isPlain && { flags: state.program.flags }) };
+}
+
+/** Throws CliError. */
+async function startKeeper(
+  words: Words,
+  { options, key, metricsListen }: MountFlags,
+  kept: KeptMount,
+  settings: MountSettings,
+): Promise<void> {
+  const given = Object.entries({ '-o': options, '--key': key, '--metrics-listen': metricsListen });
+  const args = [...words, '--foreground', '--replace', ...given.filter(([, value]) => value).flat()];
+  const log = settings.log ?? defaultMountLog(settings.mountPoint);
+  refuseOwnPaths([log], await directoriesOf(kept));
+  await detach(['mount', ...args.filter((arg) => arg !== undefined)], log);
+}
+
 /** With --foreground: the keeper of this process replaces the old keeper too. Throws CliError. */
 export async function adoptMount(
   words: Words,
   flags: MountFlags,
   { link, json, stopSignal }: Foreground,
 ): Promise<void> {
-  const { kept, settings } = await plan(words, flags);
+  const { kept, settings: planned } = await plan(words, flags);
   if (link === undefined) throw new CliError('--replace needs the npm package koffi');
+  const directories = await directoriesOf(kept);
+  refuseOwnPaths(['/proc/self/fd/1', '/proc/self/fd/2'], directories);
+  // A new keeper has the environment of its own command.
+  const settings = withEnvironment({ ...planned, environment: {} }, leaveOwnMount(directories));
   await runAssigned(link, { role: 'candidate', folder: kept.folder, settings }, stopSignal, json);
 }
 
-/** Replaces each file system once. Throws CliError after it has tried all. */
+/** Replaces each file system once, or names it as skipped. Throws CliError after trying all. */
 export async function replaceAll({ json = false }: MountFlags): Promise<void> {
-  const { entry } = ownProgram();
-  const mounts = new Map(
-    ringfsMounts()
-      .filter(isOwnMount)
-      .reverse()
-      .map((each) => [each.device, each]),
-  );
   let failures = 0;
-  for (const mounted of mounts.values()) {
-    const kept = await keptMount(mounted);
-    const pid = (await servedMounts()).find(({ device }) => device === mounted.device)?.pid;
-    const words = kept === undefined ? readProc(`${pid}/cmdline`).split('\0') : [kept.state.program.entry];
-    if (pid === undefined || !words.includes(entry)) continue;
-    await replaceMount([mounted.mountPoint, undefined], { json }).catch((error: unknown) => {
-      failures++;
-      warn((error as Error).message);
-    });
+  for (const mounted of fileSystemMounts()) {
+    const { mountPoint } = mounted;
+    const reason = await reasonToSkip(mounted);
+    if (reason !== undefined) warn(`${mountPoint} is skipped: ${reason}`);
+    else {
+      await replaceMount([mountPoint, undefined], { json }).catch((error: unknown) => {
+        failures++;
+        warn((error as Error).message);
+      });
+    }
   }
   if (failures > 0) throw new CliError(`${numbered(failures, 'mount')} could not be replaced`);
+}
+
+async function reasonToSkip(mounted: MountEntry): Promise<string | undefined> {
+  if (!isOwnMount(mounted)) return `it was mounted by user ${mounted.ownerUid ?? 0}`;
+  const pid = (await servedMounts()).find(({ device }) => device === mounted.device)?.pid;
+  if (pid === undefined) return 'no process of this machine or container serves it';
+  const entry = (await keptMount(mounted))?.state.program.entry;
+  const words = entry === undefined ? readProc(`${pid}/cmdline`).split('\0') : [entry];
+  if (words.includes(ownProgram().entry)) return undefined;
+  return `it runs another installation; for this one, run: ringfs mount --replace ${mounted.mountPoint}`;
 }
 
 /** With a source, the options are complete. Without one, they are added to those of the mount. */
@@ -125,17 +155,13 @@ async function plan(
     const advice = `${REMOUNT}; root can change ro, suid, dev and exec with -o remount`;
     throw usageError(`${changed.join(', ')} cannot change in a replacement of ${directory}`, advice);
   }
-  const settings = isShared ? old : { ...wanted, mountPoint: old.mountPoint, key: wanted.key ?? old.key };
-  for (const file of [
-    process.execPath,
-    ownProgram().entry,
-    settings.key,
-    settings.log,
-    settings.cacheDirectory,
-  ]) {
-    if (file === undefined || ringfsMountOf(file)?.device !== mounted.device) continue;
-    throw new CliError(`${file} lies in the mount, which would wait for itself`, 'use a local disk');
-  }
+  const chosen = isShared ? old : { ...wanted, mountPoint: old.mountPoint, key: wanted.key ?? old.key };
+  // A complete command line also drops an earlier RINGFS_DISABLE.
+  const reset = words[1] === undefined || isShared ? {} : { RINGFS_DISABLE: '' };
+  const settings = withEnvironment({ ...chosen, environment: old.environment }, reset);
+  refuseOwnPaths([settings.log, settings.cacheDirectory], await directoriesOf(kept));
+  const problem = await problemOfSuccession(kept.folder, { program: ownProgram(), key: settings.key });
+  if (problem !== undefined) throw new CliError(`${directory} was not replaced: ${problem}`);
   return { mounted, kept, settings };
 }
 
@@ -153,6 +179,9 @@ async function replaceable(mounted: MountEntry): Promise<KeptMount> {
       'if it is dead, mount it again without --replace',
     );
   }
-  const why = told?.takeoverLimit ?? 'an earlier release has mounted it';
+  const why =
+    told === undefined
+      ? 'its process does not answer'
+      : (told.takeoverLimit ?? 'an earlier release has mounted it');
   throw new CliError(`${mountPoint} has no keeper, so it cannot be replaced: ${why}`, REMOUNT);
 }

@@ -47,6 +47,13 @@ export function withFlags(old: MountSettings, flags: MountFlags): MountSettings 
   };
 }
 
+/** Adds variables for the workers, and the RINGFS_DISABLE of this process if it has one. */
+export function withEnvironment(settings: MountSettings, variables?: Record<string, string>): MountSettings {
+  const disabled = process.env['RINGFS_DISABLE'];
+  const own = disabled === undefined ? {} : { RINGFS_DISABLE: disabled };
+  return { ...settings, environment: { ...settings.environment, ...variables, ...own } };
+}
+
 /** `words` are the servers and the mount point, or only the mount point. Throws CliError. */
 export async function requestedSettings(
   words: readonly [string, string | undefined],

@@ -3,7 +3,7 @@
 import { existsSync } from 'node:fs';
 import type { StoreReport } from '../../../mount/control-socket.ts';
 import { ifUnlocked } from '../../../mount/keeper/folder-lock.ts';
-import { hasHolder, isConnected } from '../../../mount/keeper/holder.ts';
+import { countHolders, isConnected } from '../../../mount/keeper/holder.ts';
 import {
   bootId,
   isAlive,
@@ -89,7 +89,7 @@ function hasLostLog(folder: string): boolean {
 async function isAbandoned({ folder, state }: KeptMount): Promise<boolean> {
   // The processes of another container show only by their sockets, which a starting mount lacks.
   if (state.worker.pidSpace !== ownPidSpace()) {
-    return state.attachment !== undefined && !(await hasHolder(folder));
+    return state.attachment !== undefined && (await countHolders(folder)) === 0;
   }
   return !isAlive(state.keeper) && !isAlive(state.worker) && !(await isConnected(folder));
 }

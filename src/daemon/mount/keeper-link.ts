@@ -1,6 +1,7 @@
 import {
   type Assignment,
   type KeeperMessage,
+  type PROGRESS,
   RETIRE_SIGNAL,
   type Succession,
   WORKER_VARIABLE,
@@ -54,7 +55,7 @@ export class KeeperLink {
   }
 
   /** Never rejects: a worker goes on without its keeper. */
-  send(message: WorkerMessage): Promise<void> {
+  send(message: WorkerMessage | typeof PROGRESS): Promise<void> {
     return new Promise((resolve) => process.send?.(message, undefined, undefined, () => resolve()));
   }
 

@@ -30,10 +30,10 @@ export function describer(
     readonly log?: string | undefined;
   },
   survival: Pick<Survival, 'counts' | 'limit'>,
-): () => MountDescription {
+): () => Promise<MountDescription> {
   const { meta, blocks, files: vfs } = client;
   const files = { keyFile: key && path.resolve(key), logFile: log && path.resolve(log) };
-  return () => ({
+  return async () => ({
     version: VERSION,
     pid: process.pid,
     driver,
@@ -44,7 +44,8 @@ export function describer(
     ...files,
     problem: problemOf(client),
     restarts: survival.counts.restarts,
-    takeoverLimit: survival.limit,
+    takeoverLimit: await survival.limit(),
+    cacheFailures: blocks.stats().disk.failures,
     counters: { vfs: vfs.stats(), meta: meta.stats(), blocks: blocks.stats(), memory: process.memoryUsage() },
   });
 }

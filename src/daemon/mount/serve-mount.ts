@@ -104,8 +104,8 @@ export async function serveMount(
     logger,
     timers,
   });
-  await survival.begin(client, ask, frontEnd);
-  const takeoverLimit = options.intentLog ? survival.limit : undefined;
+  await survival.begin(client, ask, frontEnd, { options, logger });
+  const takeoverLimit = options.intentLog ? await survival.limit() : undefined;
   const limits = limitsOfMount(options, { ...outcome, takeoverLimit, allowOther: frontEnd.allowOther });
   if (limits.length > 0) logger.warn({ limits }, 'the mount has limits');
   return {
@@ -123,7 +123,7 @@ export async function serveMount(
         mountPoint,
         driver,
         ...survival.counts,
-        survives: survival.limit === undefined,
+        survives: (await survival.limit()) === undefined,
         vfs: vfs.stats(),
         meta: meta.stats(),
         blocks: blocks.stats(),

@@ -1,7 +1,6 @@
-import { existsSync } from 'node:fs';
 import type { StoreReport } from '../../../mount/control-socket.ts';
 import type { KernelConnection } from '../../../mount/devfuse/front-end.ts';
-import { fetchConnection, type Holder, offerConnection } from '../../../mount/keeper/holder.ts';
+import { countHolders, fetchConnection, type Holder, offerConnection } from '../../../mount/keeper/holder.ts';
 import {
   type Attachment,
   bootId,
@@ -13,15 +12,28 @@ import {
   removeKept,
 } from '../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
-import type { Succession } from '../../../mount/keeper/messages.ts';
+import { PROGRESS, type Succession } from '../../../mount/keeper/messages.ts';
 import { defined } from '../../base/assert.ts';
+import { processState } from '../../io/os/process-state.ts';
+import { KeyRing } from '../../io/tls/key-ring.ts';
+import { processKeys } from '../../io/tls/process-keys.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { TakeoverError } from '../../ports/shared-memory.ts';
 import { keyFileInUse } from '../keys.ts';
+import { guardAgainstCleaners } from './cleaner-guard.ts';
 import { keepNoting } from './cluster-note.ts';
 import type { KeeperLink } from './keeper-link.ts';
+import { KeyProof } from './key-proof.ts';
+import type { MountOptions } from './mount-client.ts';
 import type { Driver } from './mount-driver.ts';
 import type { MountLink } from './mount-link.ts';
-import { checkMountMemory, createMountMemory, type MountMemory, openMountMemory } from './mount-memory.ts';
+import { createMountMemory, type MountMemory, openMountMemory } from './mount-memory.ts';
+import { checkCluster, problemOfSuccession } from './takeover-checks.ts';
+
+/** The interval at which a worker looks for a new limit, for its log. */
+const CHECK_MS = 30_000;
+const PROGRESS_MS = 1_000;
 
 interface Kept {
   readonly link: KeeperLink;
@@ -33,6 +45,7 @@ interface Kept {
 export class Survival {
   readonly #kept: Kept | undefined;
   #limit: string | undefined;
+  #keyProof: KeyProof | undefined;
   #holder: Holder | undefined;
   #attachment: Attachment | undefined;
   counts: Pick<Succession, 'restarts' | 'upgrades'> = { restarts: 0, upgrades: 0 };
@@ -71,15 +84,18 @@ export class Survival {
     }
   }
 
-  /** No earlier worker may run. Rejects if the takeover cannot be ensured. */
+  /** No earlier worker may run. Rejects with TakeoverError if no later one can take over either. */
   static async ofSuccessor(
     link: KeeperLink,
     folder: string,
     { restarts, upgrades }: Succession,
   ): Promise<Survival> {
     const attachment = readKept(folder)?.state.attachment;
-    if (attachment === undefined) throw new Error(`the files in ${folder} were deleted`);
+    if (attachment === undefined) throw new TakeoverError(`the files in ${folder} were deleted`);
     const fd = await fetchConnection(folder);
+    if (fd === undefined && (await countHolders(folder)) === 0) {
+      throw new TakeoverError(`the sockets in ${folder} were deleted`);
+    }
     if (fd === undefined) throw new Error('no process hands over the connection to the kernel');
     const holder = await offerConnection(folder, fd);
     const survival = new Survival({ link, folder, memory: openMountMemory(memoryFolder(folder)) });
@@ -94,20 +110,14 @@ export class Survival {
     return this.#kept?.folder;
   }
 
-  /** Why the mount would end with this process. */
-  get limit(): string | undefined {
+  /** Why the mount would end with this process. Never rejects. */
+  async limit(): Promise<string | undefined> {
     if (this.#limit !== undefined || this.#kept === undefined) return this.#limit;
     const { link, folder } = this.#kept;
     if (!link.isAlive) return 'its keeper has ended, and ringfs mount --replace starts a new one';
-    if (readKept(folder) === undefined) return `the files in ${folder} were deleted`;
-    const key = keyFileInUse();
-    if (key !== undefined && !existsSync(key)) return `its key file ${key} is missing`;
-    try {
-      checkMountMemory(memoryFolder(folder));
-      return undefined;
-    } catch (error) {
-      return (error as Error).message;
-    }
+    if (processState(link.pid)?.state === 'T') return `its keeper, process ${link.pid}, is stopped`;
+    const problem = await problemOfSuccession(folder, { program: ownProgram(), key: keyFileInUse() });
+    return problem ?? (await this.#keyProof?.problem());
   }
 
   /** For the front end. */
@@ -141,6 +151,7 @@ export class Survival {
     client: TreeClient,
     ask: MountLink['ask'],
     frontEnd: { readonly directory: string; readonly takeoverLimit?: string | undefined },
+    { options, logger }: { readonly options: MountOptions; readonly logger: Logger },
   ): Promise<void> {
     client.restarts = this.counts.restarts;
     if (this.#kept === undefined) return;
@@ -148,16 +159,32 @@ export class Survival {
     this.#limit ??= frontEnd.takeoverLimit;
     if (this.#limit === undefined) {
       keepNoting(folder, client);
+      await guardAgainstCleaners(folder);
       link.ask = ask;
       if (this.inherited !== undefined && link.assignment.role !== 'successor') {
-        // A new program must show that it can resume the session. The keeper limits the time.
-        await client.files.takeover;
+        // A new program must show that it can resume the session. The keeper limits its silence.
+        await reportingProgress(client, link, client.files.takeover);
       }
       const attachment = defined(this.#attachment, 'the mounted device');
       await link.send({ type: 'serving', folder, attachment });
       if (link.assignment.role === 'first') this.#limit = await link.kept;
     }
-    if (this.#limit !== undefined) this.#holder?.release();
+    if (this.#limit !== undefined) return this.#holder?.release();
+    const keys = processKeys();
+    const connect = (): Promise<void> =>
+      checkCluster(folder, { ...options, addresses: client.meta.servers.addresses }, logger);
+    if (keys instanceof KeyRing) this.#keyProof = new KeyProof(keys, connect, logger);
+    this.#logLimits(logger, await this.limit());
+  }
+
+  #logLimits(logger: Logger, last: string | undefined): void {
+    const look = async (): Promise<void> => {
+      const limit = await this.limit();
+      if (limit !== last && limit !== undefined) logger.error({ limit }, 'the mount survives no crash');
+      if (limit !== last && limit === undefined) logger.info({}, 'the mount survives a crash again');
+      this.#logLimits(logger, limit);
+    };
+    setTimeout(() => void look(), CHECK_MS).unref();
   }
 
   /** The data is stored, on the local disk, or given up. So no successor is needed. */
@@ -170,4 +197,17 @@ export class Survival {
     this.#holder?.release();
     if (this.#kept !== undefined) removeKept(this.#kept.folder);
   }
+}
+
+/** Waits for `work`, and tells the keeper whenever the client has got further with the leader. */
+async function reportingProgress(client: TreeClient, link: KeeperLink, work: Promise<void>): Promise<void> {
+  let last = 0;
+  const timer = setInterval(() => {
+    const { leader, requests, retries, commits } = client.meta.stats();
+    const steps = 1 + requests - retries + commits + client.blocks.stats().puts;
+    if (leader === undefined || steps <= last) return;
+    last = steps;
+    void link.send(PROGRESS);
+  }, PROGRESS_MS);
+  await work.finally(() => clearInterval(timer));
 }

@@ -2,50 +2,44 @@
 import { ControlClient } from '../../../mount/control-socket.ts';
 import { NAMES_EXPIRY_MS } from '../../../mount/devfuse/limits.ts';
 import { placeOf } from '../../../mount/keeper/keeper-socket.ts';
-import { hasWorker, memoryFolder, readKept } from '../../../mount/keeper/kept-mount.ts';
+import { hasWorker, type KeptMount, readKept } from '../../../mount/keeper/kept-mount.ts';
+import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import type { Succession } from '../../../mount/keeper/messages.ts';
-import { splitSource } from '../../../mount/source.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { VERSION } from '../../base/version.ts';
-import { isOfSameCluster } from '../../client/meta/connection/session.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { noteOf, readNote } from './cluster-note.ts';
+import { readNote } from './cluster-note.ts';
 import { recordingSessions } from './dead-sessions.ts';
 import type { KeeperLink } from './keeper-link.ts';
 import { cacheOf, clientNameOf, connect, type MountOptions, servedFileSystem } from './mount-client.ts';
-import { checkMountMemory } from './mount-memory.ts';
 import { type RunningMount, serveMount } from './serve-mount.ts';
 import { Survival } from './survival.ts';
+import { checkCluster, problemOfSuccession } from './takeover-checks.ts';
+
+/** The time in which the old worker stores its data, so that less depends on the takeover. */
+const STORE_MS_MAX = 5_000;
 
 const knownAddresses = (folder: string, { addresses }: MountOptions): string[] => [
   ...new Set([...(readNote(folder)?.addresses ?? []), ...addresses]),
 ];
 
-/**
- * Rejects unless this program can continue the mount with these options. The old worker serves
- * meanwhile, and stores its data.
- */
+/** Rejects unless this program can continue the mount with these options. The old worker serves. */
 export async function checkTakeover(folder: string, options: MountOptions, logger: Logger): Promise<void> {
+  const isSameSource = options.source === readKept(folder)?.state.settings.source;
+  const addresses = isSameSource ? knownAddresses(folder, options) : options.addresses;
+  await checkCluster(folder, { ...options, addresses }, logger);
+  const kept = readKept(folder);
+  if (kept !== undefined && hasWorker(kept)) await letStore(kept);
+  const problem = await problemOfSuccession(folder, { program: ownProgram(), key: options.key });
+  if (problem !== undefined) throw new Error(problem);
+}
+
+/** Rejects if the cluster refuses the data. What is only late passes through the intent log. */
+async function letStore(kept: KeptMount): Promise<void> {
   const timers = new SystemTimers();
-  const [before, note] = [readKept(folder), readNote(folder)];
-  if (before === undefined || note === undefined) throw new Error(`files are missing in ${folder}`);
-  checkMountMemory(memoryFolder(folder));
-  const addresses =
-    options.source === before.state.settings.source ? knownAddresses(folder, options) : options.addresses;
-  // The intent log has the root and the snapshot, whose names may have changed.
-  const whole = { ...options, addresses, source: splitSource(options.source).servers, at: undefined };
-  const client = await connect(whole, clientNameOf('replace'), { timers, logger }, undefined);
-  const found = noteOf(client);
-  const { ticket } = client.meta;
-  await client.close();
-  if (!isOfSameCluster(ticket, { ...ticket, ...note })) {
-    throw new Error('the servers are those of another cluster');
-  }
-  if (note.client !== found.client) throw new Error('key cannot change to that of another client');
-  const kept = readKept(folder) ?? before;
-  const old = hasWorker(kept) ? await ControlClient.connect(placeOf(kept), timers) : undefined;
-  const report = await old?.ask('store');
+  const old = await ControlClient.connect(placeOf(kept), timers);
+  const report = await Promise.race([old?.ask('store'), timers.sleep(STORE_MS_MAX).then(() => undefined)]);
   old?.close();
   if (report?.state === 'pending') throw new Error(`the old worker cannot store its data: ${report.reason}`);
 }

@@ -74,13 +74,14 @@ export class MappedFolder implements SharedMemory {
     }
   }
 
-  /** Throws TakeoverError. */
+  /** Throws TakeoverError if the file is damaged. Other errors may pass. */
   open(name: string): Uint8Array | undefined {
     const known = this.#mappings.get(name);
     const file = this.#pathOf(name);
     if (known !== undefined || !fs.existsSync(file)) return known?.bytes;
     const mapping = withFile(file, 'r+', (fd) => this.#system.map(fd, fs.fstatSync(fd).size));
-    if (mapping === undefined) throw new TakeoverError(`${file} is empty, or cannot be mapped`);
+    if (mapping === undefined && fs.statSync(file).size === 0) throw new TakeoverError(`${file} is empty`);
+    if (mapping === undefined) throw new Error(`there is no memory to map ${file}`);
     this.#mappings.set(name, mapping);
     return mapping.bytes;
   }

@@ -9,6 +9,8 @@ export interface ProcessState {
   readonly state: string;
   /** Start time in clock ticks since boot (field 22). With the pid, it identifies a process. */
   readonly startTicks: number;
+  /** CPU time of all threads, in clock ticks (fields 14 and 15). */
+  readonly cpuTicks: number;
 }
 
 /** Undefined if there is no such process, or no /proc. */
@@ -16,7 +18,8 @@ export function processState(pid: number): ProcessState | undefined {
   try {
     // Only with UTF-8, Node.js reads without a buffer. A keeper calls this all the time.
     const fields = fieldsOf(readFileSync(`/proc/${pid}/stat`, 'utf8'));
-    return { state: fields[0] ?? '', startTicks: Number(fields[19]) };
+    const cpuTicks = Number(fields[11]) + Number(fields[12]);
+    return { state: fields[0] ?? '', startTicks: Number(fields[19]), cpuTicks };
   } catch {
     return undefined;
   }

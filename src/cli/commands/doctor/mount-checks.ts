@@ -1,39 +1,54 @@
 import type { MountDescription } from '../../../../mount/inspection.ts';
+import { hasWorker, isAlive, type KeptMount } from '../../../../mount/keeper/kept-mount.ts';
+import { keptMount } from '../../../../mount/serving-process.ts';
 import { type Finding, ok, warning } from '../../../admin/health/finding.ts';
+import { problemOfSuccession } from '../../../daemon/mount/takeover-checks.ts';
 import { numbered } from '../../../text/output.ts';
-import { describeMount, ringfsMounts } from '../../local-mounts.ts';
+import { describeMount, fileSystemMounts } from '../../local-mounts.ts';
+
+const MANUAL = 'see docs/start/mounting.md';
 
 /** `installed` is the version of this program. */
-export function mountFinding(
-  mountPoint: string,
-  {
-    version,
-    restarts,
-    takeoverLimit,
-    logFile,
-  }: Pick<MountDescription, 'version' | 'restarts' | 'takeoverLimit' | 'logFile'>,
-  installed: string,
-): Finding {
+function mountFinding(mountPoint: string, told: MountDescription, installed: string): Finding {
+  const { version, restarts, takeoverLimit, problem, cacheFailures = 0, logFile = 'its log' } = told;
   const runs = `the mount on ${mountPoint} runs RingFS ${version}`;
   if (restarts === undefined) return warning(`${runs}, without a keeper`, 'unmount it and mount it again');
   const what = `${runs}, with ${numbered(restarts, 'restart')}`;
-  if (takeoverLimit !== undefined) {
-    return warning(`${what}, and survives no crash: ${takeoverLimit}`, 'see docs/start/mounting.md');
-  }
+  if (takeoverLimit !== undefined) return warning(`${what}, and survives no crash: ${takeoverLimit}`, MANUAL);
+  if (problem !== undefined) return warning(`${what}, but ${problem}`, `see ${logFile}`);
   if (version !== installed) {
     return warning(what, `for ${installed}, run: ringfs mount --replace ${mountPoint}`);
   }
-  return restarts === 0 ? ok(what) : warning(what, `${logFile ?? 'its log'} says why`);
+  if (cacheFailures > 0) return warning(`${what}, and its cache on disk has failed`, `${logFile} says why`);
+  return restarts === 0 ? ok(what) : warning(what, `${logFile} says why`);
 }
 
-/** One for each mount of this machine that answers this user. */
+/** For a mount that does not answer. Undefined if its processes are not visible here. */
+function silentFinding(mountPoint: string, kept: KeptMount): Finding | undefined {
+  const { keeper, worker, trouble = 'a takeover is under way' } = kept.state;
+  const mount = `the mount on ${mountPoint}`;
+  if (hasWorker(kept)) {
+    return warning(
+      `${mount} has a worker that does not answer`,
+      `if that lasts, run: ringfs mount --replace ${mountPoint}, or: kill -KILL ${worker.pid}`,
+    );
+  }
+  return isAlive(keeper) ? warning(`${mount} has no worker, so calls wait: ${trouble}`, MANUAL) : undefined;
+}
+
+/** One for each mount of this machine that this user may ask. */
 export async function mountFindings(installed: string): Promise<Finding[]> {
-  const mounts = ringfsMounts().filter(
-    (each, at, all) => all.findIndex(({ device }) => device === each.device) === at,
-  );
-  const findings = mounts.map(async (mount) => {
+  const findings = fileSystemMounts().map(async (mount) => {
     const told = await describeMount(mount);
-    return told === undefined ? [] : [mountFinding(mount.mountPoint, told, installed)];
+    const kept = await keptMount(mount);
+    if (told === undefined) return (kept && silentFinding(mount.mountPoint, kept)) ?? [];
+    // A worker of 0.3.0 runs fewer checks itself.
+    const takeoverLimit =
+      told.takeoverLimit ??
+      (kept && isAlive(kept.state.worker)
+        ? await problemOfSuccession(kept.folder, { program: kept.state.program, key: told.keyFile })
+        : undefined);
+    return mountFinding(mount.mountPoint, { ...told, takeoverLimit }, installed);
   });
   return (await Promise.all(findings)).flat();
 }

@@ -176,7 +176,12 @@ describe('a supervised child', () => {
     const released = new Events();
     let state = 'S';
     const child = new SupervisedChild(
-      { logger, timers, entry: path.join(dir, 'child.mjs'), stateOf: () => ({ state, startTicks: 1 }) },
+      {
+        logger,
+        timers,
+        entry: path.join(dir, 'child.mjs'),
+        stateOf: () => ({ state, startTicks: 1, cpuTicks: 0 }),
+      },
       {
         ...{
           name: 'mount',
