@@ -15,8 +15,9 @@ const ROOMS = [
   'src/backup',
   'src/mirror',
   'src/client/files',
+  'src/client/tree',
   'src/client/vfs',
-  'src/client/(?!files|vfs)[^/]+',
+  'src/client/(?!files|tree|vfs)[^/]+',
   'src/server',
   'src/io',
   'src/content',
@@ -83,8 +84,8 @@ module.exports = {
     forbid(
       'files-know-no-wire',
       'The VFS, and all above it, reach the cluster through ports.',
-      { path: '^src/(protocols|sync|client/(files|vfs))/' },
-      { path: '^src/(client/(?!files|vfs|state)|content/ring)' },
+      { path: '^src/(protocols|sync|client/(files|tree|vfs))/' },
+      { path: '^src/(client/(?!files|tree|vfs|state)|content/ring)' },
     ),
     forbid(
       'state-owns-the-records',

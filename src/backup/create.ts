@@ -3,6 +3,7 @@ import { EMPTY_BYTES, fromHex } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
 import { instantOfMs, msOfInstant } from '../base/instant.ts';
+import { S_IFDIR } from '../base/posix.ts';
 import { momentName } from '../core/namespace/history/moments.ts';
 import { BackupManifest, type BackupSums } from '../gen/ringfs/v1/backup.ts';
 import type { Milestone } from '../gen/ringfs/v1/descent.ts';
@@ -184,7 +185,7 @@ async function saveTree(
   const lostBefore = sender.lost.size;
   const saver = new TreeSaver(c);
   const root = await saver.save(
-    { name: EMPTY_BYTES, attr: await tree.getattr(directory.ino, signal) },
+    { name: EMPTY_BYTES, ino: directory.ino, type: S_IFDIR, attr: await tree.getattr(directory.ino, signal) },
     Buffer.from(directory.path.replace(/\/$/, '')),
     before,
   );

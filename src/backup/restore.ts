@@ -5,11 +5,11 @@ import { isDirectory, RENAME_NOREPLACE } from '../base/posix.ts';
 import type { Names } from '../client/files/history/past.ts';
 import { resolve } from '../client/files/resolve.ts';
 import { clientRoot } from '../client/files/tree.ts';
+import { PRIVATE_DIRECTORY } from '../client/tree/builder.ts';
+import { entriesOf } from '../client/tree/entries.ts';
+import { OpQueue } from '../client/tree/op-queue.ts';
+import { Staging } from '../client/tree/staging.ts';
 import * as op from '../client/vfs/op.ts';
-import { entriesOf } from '../client/vfs/restore/entries.ts';
-import { OpQueue } from '../client/vfs/restore/op-queue.ts';
-import { Staging } from '../client/vfs/restore/staging.ts';
-import { PRIVATE_DIRECTORY } from '../client/vfs/restore/tree-builder.ts';
 import { hashBlock } from '../content/block-hash.ts';
 import { STAGING_PREFIX } from '../core/namespace/versions/staging-name.ts';
 import { BackupEntry, type BackupSums, type BackupXattr } from '../gen/ringfs/v1/backup.ts';
@@ -153,7 +153,7 @@ class Restore {
     await queue.add(() => op.removeDir(staging, built));
     await queue.add(() => op.removeDir(target.ino, this.#stagingName));
     await queue.add(() => op.setAttr({ ino: target.ino, uid, gid, clearSuidSgid: false }));
-    await this.#restorer.finish(entry, xattrs, { ino: target.ino });
+    await this.#restorer.builder.finish({ attr: entry.attr, inode: target, end: 0 }, xattrs);
     await queue.flush();
   }
 

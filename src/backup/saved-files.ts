@@ -1,6 +1,6 @@
 import { compareBytes } from '../base/bytes.ts';
 import { isDirectory } from '../base/posix.ts';
-import type { TreeEntry } from '../client/vfs/restore/entries.ts';
+import type { TreeEntry } from '../client/tree/entries.ts';
 import type { Entry } from './repository.ts';
 
 /** The files of one directory in the last backup. Those that have not changed need not be read. */

@@ -1,11 +1,10 @@
 import { toBinary } from '../base/bytes.ts';
 import { pathBelow } from '../base/path-bytes.ts';
-import { fileType, isDirectory, isRegular, isSymlink } from '../base/posix.ts';
+import { fileType, isDirectory } from '../base/posix.ts';
+import { type Copy, inParts, TreeBuilder } from '../client/tree/builder.ts';
+import { entriesOf } from '../client/tree/entries.ts';
+import type { NewInode, OpQueue } from '../client/tree/op-queue.ts';
 import * as op from '../client/vfs/op.ts';
-import { entriesOf } from '../client/vfs/restore/entries.ts';
-import type { NewInode, OpQueue } from '../client/vfs/restore/op-queue.ts';
-import { copyXattr, inParts, PRIVATE_DIRECTORY, withTimes } from '../client/vfs/restore/tree-builder.ts';
-import { endOf } from '../core/namespace/extents.ts';
 import type { BackupSums, BackupXattr } from '../gen/ringfs/v1/backup.ts';
 import type { Attr, Extent, Owner } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
@@ -42,6 +41,7 @@ const isFinished = (found: Attr, attr: Attr): boolean =>
  */
 export class TreeRestorer {
   readonly sums: BackupSums = { files: 0, directories: 0, bytes: 0 };
+  readonly builder: TreeBuilder;
   readonly #c: TreeRestorerComponents;
   /** The copies of files with several names, by their old numbers. */
   readonly #linked = new Map<number, NewInode>();
@@ -49,6 +49,7 @@ export class TreeRestorer {
 
   constructor(components: TreeRestorerComponents) {
     this.#c = components;
+    this.builder = new TreeBuilder(components.queue, components.squash);
   }
 
   /** Must come before `restore`. */
@@ -62,7 +63,8 @@ export class TreeRestorer {
     const { attr } = entry;
     signal?.throwIfAborted();
     if (isDirectory(attr)) {
-      await this.#fill(entry, path, found ?? (await this.#make(entry, parent)), found !== undefined);
+      const copy = found ? { attr, inode: found, end: 0 } : await this.builder.make(attr, parent, entry.name);
+      await this.#fill(entry, path, copy, found !== undefined);
       this.sums.directories++;
     } else {
       const made = await this.#file(entry, path, parent, found);
@@ -87,34 +89,18 @@ export class TreeRestorer {
     if (found !== undefined) await queue.add(() => op.unlink(parent.ino, name));
     const known = this.#linked.get(attr.ino);
     if (known !== undefined) {
-      await queue.add(() => op.link(known.ino, parent.ino, name));
+      await this.builder.link(known, parent, name);
       return known;
     }
     if (onDamage !== undefined && !(await repository.hasAllOf(entry))) return undefined;
-    const made = await this.#make(entry, parent);
-    await this.#fill(entry, path, made, false);
-    return made;
+    const copy = await this.builder.make(attr, parent, name);
+    await this.#fill(entry, path, copy, false);
+    return copy.inode;
   }
 
-  /** Gives an inode the extended attributes, the mode and the times of an entry. */
-  async finish({ attr }: Entry, xattrs: readonly BackupXattr[], made: NewInode): Promise<void> {
-    const { queue } = this.#c;
-    for (const xattr of xattrs) {
-      await copyXattr(queue, attr, xattr, made);
-    }
-    await queue.add(() => withTimes(made.ino, attr, isSymlink(attr) ? undefined : attr.mode & 0o7777));
-  }
-
-  #make({ name, attr }: Entry, parent: NewInode): Promise<NewInode> {
-    const { uid, gid } = this.#c.squash ?? attr;
-    // A directory gets its mode and its access lists last, because new entries would inherit them.
-    const mode = isDirectory(attr) ? PRIVATE_DIRECTORY : attr.mode;
-    const node = { name, mode, uid, gid, rdev: attr.rdev, symlinkTarget: attr.symlinkTarget, umask: 0 };
-    return this.#c.queue.make(() => op.makeNode({ ...node, parent: parent.ino }));
-  }
-
-  async #fill(entry: Entry, path: Uint8Array, made: NewInode, hasExisted: boolean): Promise<void> {
-    const { repository, present, queue, signal, onDamage } = this.#c;
+  async #fill(entry: Entry, path: Uint8Array, copy: Copy, hasExisted: boolean): Promise<void> {
+    const { repository, present, signal, onDamage } = this.#c;
+    const made = copy.inode;
     const found = new Map<string, Attr | undefined>();
     if (hasExisted) {
       for await (const { name, attr } of entriesOf({ tree: present, ino: made.ino }, signal)) {
@@ -122,36 +108,24 @@ export class TreeRestorer {
       }
     }
     const xattrs: BackupXattr[] = [];
-    let end = 0;
     // A file without one of its pages would have wrong bytes.
     const onLostPage = isDirectory(entry.attr) ? onDamage?.bind(undefined, path) : undefined;
     for await (const page of repository.pagesOf(entry, onLostPage)) {
       for (const child of page.entries as Entry[]) {
         await this.restore(child, pathBelow(path, child.name), made, found.get(toBinary(child.name)));
       }
-      for (const extents of inParts(page.extents, EXTENTS_PER_OP)) {
-        end = await this.#write(extents, path, made);
-      }
+      for (const extents of inParts(page.extents, EXTENTS_PER_OP)) await this.#write(extents, path, copy);
       xattrs.push(...page.xattrs);
     }
-    const { size } = entry.attr;
-    if (isRegular(entry.attr) && end < size) {
-      await queue.add(() => op.setAttr({ ino: made.ino, size, clearSuidSgid: false }));
-    }
-    await this.finish(entry, xattrs, made);
+    await this.builder.finish(copy, xattrs);
   }
 
-  /** Returns the end of the last extent. */
-  async #write(extents: Extent[], path: Uint8Array, made: NewInode): Promise<number> {
+  async #write(extents: Extent[], path: Uint8Array, copy: Copy): Promise<void> {
     const { queue, blocks, signal, onProgress } = this.#c;
     signal?.throwIfAborted();
     if (blocks.uncommittedBytes >= UNCOMMITTED_BYTES_MAX) await queue.flush();
     for (const extent of extents) await blocks.prepare(extent, path);
-    await queue.add(() =>
-      op.writeExtents({ ino: made.ino, extents, clearSuidSgid: false, keepSize: false, keepTimes: false }),
-    );
-    const end = endOf(extents.at(-1)!);
-    onProgress({ ...this.sums, bytes: this.sums.bytes + end });
-    return end;
+    await this.builder.write(copy, extents);
+    onProgress({ ...this.sums, bytes: this.sums.bytes + copy.end });
   }
 }

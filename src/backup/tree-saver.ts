@@ -1,10 +1,10 @@
-import { EMPTY_BYTES } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
-import type { BlockId, Ino } from '../base/ids.ts';
+import type { BlockId } from '../base/ids.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular, S_IFDIR } from '../base/posix.ts';
-import { entriesOf, pageOf } from '../client/vfs/restore/entries.ts';
-import { extentsOf, PAGE_ENTRIES, type SourceEntry, SourceTree } from '../client/vfs/restore/source-tree.ts';
+import { entriesOf, pagesOf } from '../client/tree/entries.ts';
+import { chunksOf, xattrsOf } from '../client/tree/inode-rows.ts';
+import { type SourceEntry, type SourceTree, sourceTree, withContent } from '../client/tree/source-tree.ts';
 import type { BackupEntry, BackupSums } from '../gen/ringfs/v1/backup.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
@@ -34,8 +34,6 @@ export interface TreeSaverComponents {
   readonly onProgress: (sums: BackupSums) => void;
 }
 
-type Source = Pick<SourceEntry, 'name' | 'firstChunk'> & { readonly attr: Attr };
-
 /** A purge has taken the file out of the snapshot since it was listed. */
 const isGap = (error: unknown): boolean =>
   error instanceof FsError && ['ESTALE', 'ENODATA'].includes(error.code);
@@ -63,20 +61,16 @@ export class TreeSaver {
 
   constructor(components: TreeSaverComponents) {
     this.#c = components;
-    this.#source = new SourceTree(components.tree, { withContent: true, signal: components.signal });
+    this.#source = sourceTree(components.tree, 'copy', components);
   }
 
   /** `before`: a directory in the last backup, if the base has it too. Undefined: omitted. */
-  async save(
-    source: Omit<SourceEntry, 'ino' | 'type'>,
-    path: Uint8Array,
-    before?: Entry,
-  ): Promise<BackupEntry | undefined> {
+  async save(source: SourceEntry, path: Uint8Array, before?: Entry): Promise<BackupEntry | undefined> {
     const { attr } = source;
     this.#c.signal?.throwIfAborted();
     const entry =
       attr &&
-      (await this.#save({ ...source, attr }, path, before).catch((error: unknown) => {
+      (await this.#save(source, attr, path, before).catch((error: unknown) => {
         if (isDirectory(attr) || !isGap(error)) throw error;
         return undefined;
       }));
@@ -85,24 +79,27 @@ export class TreeSaver {
     return entry;
   }
 
-  async #save(source: Source, path: Uint8Array, before: Entry | undefined): Promise<BackupEntry | undefined> {
+  async #save(
+    source: SourceEntry,
+    attr: Attr,
+    path: Uint8Array,
+    before: Entry | undefined,
+  ): Promise<BackupEntry | undefined> {
     const { tree, base, signal, sender } = this.#c;
-    const { name, attr } = source;
+    const { name } = source;
     const pages = new PageWriter((page) => sender.page(page));
     const sums = isDirectory(attr) ? { files: 0, directories: 1, bytes: 0 } : undefined;
     if (before?.attr.version === attr.version && base?.changed.has(attr.ino) === false) {
       return this.#counted({ ...before, name });
     }
     if (sums !== undefined) {
-      for await (const entry of this.#entries(attr, path, before)) {
+      for await (const entry of this.#entries(source, path, before)) {
         if (entry === undefined) continue;
         add(sums, sumsOf(entry));
         await pages.addEntry(entry);
       }
-    } else if (isRegular(attr) && !(await this.#saveContent(source, pages))) return undefined;
-    for (const xattr of attr.hasXattrs ? await tree.listxattr(attr.ino as Ino, signal) : []) {
-      await pages.addXattr({ name: xattr, value: await tree.getxattr(attr.ino as Ino, xattr, signal) });
-    }
+    } else if (isRegular(attr) && !(await this.#saveContent(source, attr, pages))) return undefined;
+    for (const xattr of await xattrsOf(tree, attr, signal)) await pages.addXattr(xattr);
     const entry = { name, attr, sums, ...(await pages.finish()) };
     return sums === undefined ? this.#counted(entry) : entry;
   }
@@ -114,13 +111,13 @@ export class TreeSaver {
   }
 
   async *#entries(
-    { ino }: Attr,
+    directory: SourceEntry,
     path: Uint8Array,
     before: Entry | undefined,
   ): AsyncGenerator<BackupEntry | undefined, void> {
     const { tree, repository, signal } = this.#c;
     if (before === undefined) {
-      for await (const entry of this.#source.entries(ino)) {
+      for await (const entry of this.#source.entries(directory)) {
         yield await this.save(entry, pathBelow(path, entry.name));
       }
       return;
@@ -128,18 +125,19 @@ export class TreeSaver {
     const known = await this.#knownDirectories(before);
     const saved = new SavedFiles(repository.entriesOf(before));
     // The source would read ahead in directories that are left out.
-    for (let after = EMPTY_BYTES, end = false; !end; ) {
-      const page = await pageOf({ tree, ino }, after, PAGE_ENTRIES, signal);
-      const same = await saved.unchangedAmong(page.entries);
-      const others = await this.#source.withContent(page.entries.filter((entry) => !same.has(entry)));
-      for (const entry of page.entries) {
+    for await (const page of pagesOf({ tree, ino: directory.ino }, signal)) {
+      const same = await saved.unchangedAmong(page);
+      const others = await withContent(
+        tree,
+        page.filter((entry) => !same.has(entry)),
+        signal,
+      );
+      for (const entry of page) {
         const old = same.get(entry);
         yield old === undefined
           ? await this.save(others.shift()!, pathBelow(path, entry.name), known.get(entry.ino))
           : this.#counted(old);
       }
-      after = page.entries.at(-1)?.name ?? after;
-      end = page.end;
     }
   }
 
@@ -157,16 +155,16 @@ export class TreeSaver {
       }
     } catch (error) {
       // History may drop the moment at any time.
-      if (!(error instanceof FsError && error.code === 'ESTALE')) throw error;
+      if (!isGap(error)) throw error;
     }
     return known;
   }
 
   /** False if a block is lost. All blocks are tried, so that one walk finds all lost ones. */
-  async #saveContent({ attr, firstChunk }: Source, pages: PageWriter): Promise<boolean> {
+  async #saveContent({ firstChunk }: SourceEntry, attr: Attr, pages: PageWriter): Promise<boolean> {
     const { tree, signal, sender, fetch, onProgress } = this.#c;
     let isWhole = true;
-    for await (const extents of extentsOf(tree, attr, signal, firstChunk)) {
+    for await (const { extents } of chunksOf(tree, attr, signal, firstChunk)) {
       for (const extent of extents) {
         signal?.throwIfAborted();
         const id = idOf(extent.blockId);

@@ -53,7 +53,7 @@ export type { OpenFile } from '../client/files/open-file.ts';
 export type { UsageInfo, UsageOptions } from '../client/files/usage.ts';
 export type { WalkOptions } from '../client/files/walk-tree.ts';
 export type { Xattrs } from '../client/files/xattrs.ts';
-export { type Gaps, GapsError } from '../client/vfs/restore/survey.ts';
+export { type Gaps, GapsError } from '../client/tree/restore/survey.ts';
 export { KeyError } from '../io/tls/key-error.ts';
 export type { Instant } from '../ports/clock.ts';
 export type { SetAttrRequest } from '../ports/file-system.ts';

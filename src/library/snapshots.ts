@@ -9,7 +9,7 @@ import {
   Restoring,
 } from '../client/files/history/restoring.ts';
 import { type FilePath, treePath } from '../client/files/tree-path.ts';
-import type { RestoreSums } from '../client/vfs/restore/tree-builder.ts';
+import type { RestoreSums } from '../client/tree/restore/past-copy.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import { historyComponents } from './history.ts';
 import type { TreeClient } from './tree-client.ts';

@@ -1,4 +1,4 @@
-import { OpQueue } from '../client/vfs/restore/op-queue.ts';
+import { OpQueue } from '../client/tree/op-queue.ts';
 import type { Op } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 

@@ -1,7 +1,8 @@
 import { EMPTY_BYTES, equalBytes } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
-import { inParts } from '../client/vfs/restore/tree-builder.ts';
+import { inParts } from '../client/tree/builder.ts';
+import { chunksOf } from '../client/tree/inode-rows.ts';
 import { MIRROR_NAME_LENGTH_MAX } from '../core/rules/mirror.ts';
 import type { DamagedFile } from '../gen/ringfs/v1/mirror.ts';
 import type { Attr, Extent } from '../gen/ringfs/v1/namespace.ts';
@@ -9,7 +10,6 @@ import type { MetaService } from '../ports/meta-service.ts';
 import type { MirrorService } from '../ports/mirror.ts';
 import { unlessGone } from './baseline.ts';
 import type { BlockCopier } from './block-copier.ts';
-import { chunksOf } from './differences.ts';
 import { EXTENTS_PER_OP } from './limits.ts';
 
 export interface DamageComponents {
@@ -54,7 +54,7 @@ export class Damage {
    * Reads the blocks of a file on the standby, or only one of them, and sends those that it lacks.
    */
   async check(file: Attr, only?: Uint8Array): Promise<void> {
-    for await (const { extents } of chunksOf({ tree: this.#c.source, attr: file }, this.#c.signal)) {
+    for await (const { extents } of chunksOf(this.#c.source, file, this.#c.signal)) {
       const chosen = extents.filter(
         ({ blockId }) => blockId.length > 0 && equalBytes(blockId, only ?? blockId),
       );

@@ -6,6 +6,7 @@ import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular } from '../base/posix.ts';
 import type { Random } from '../base/random.ts';
 import type { RateLimiter } from '../base/rate-limiter.ts';
+import { loadLayouts } from '../client/tree/inode-rows.ts';
 import * as op from '../client/vfs/op.ts';
 import type { DamagedFile } from '../gen/ringfs/v1/mirror.ts';
 import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
@@ -17,7 +18,7 @@ import { Damage } from './damage.ts';
 import { DirectoryMover, type Place } from './directory-mover.ts';
 import { type InodeWriterComponents, setAttributes, writeInode } from './inode-writer.ts';
 import { BLOCKS_IN_FLIGHT_MAX, DIRECTORIES_IN_FLIGHT_MAX, FILES_IN_FLIGHT_MAX } from './limits.ts';
-import { loadLayouts, type Pair, pairedPages } from './paired-pages.ts';
+import { type Pair, pairedPages } from './paired-pages.ts';
 import type { Site } from './site.ts';
 
 export interface DeltaComponents {

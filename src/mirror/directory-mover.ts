@@ -1,9 +1,8 @@
 import { FsError } from '../base/errno.ts';
 import { type Ino, ROOT_INO } from '../base/ids.ts';
 import { RENAME_NOREPLACE, S_IFDIR } from '../base/posix.ts';
+import { entriesOf, PAGE_ENTRIES } from '../client/tree/entries.ts';
 import * as op from '../client/vfs/op.ts';
-import { entriesOf } from '../client/vfs/restore/entries.ts';
-import { PAGE_ENTRIES } from '../client/vfs/restore/source-tree.ts';
 import { LINK_COUNT_MAX } from '../core/namespace/limits.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';

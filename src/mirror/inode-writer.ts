@@ -1,8 +1,8 @@
 import type { Ino } from '../base/ids.ts';
 import { isRegular, isSymlink } from '../base/posix.ts';
-import type { Version } from '../client/files/history/compare-files.ts';
+import { inParts } from '../client/tree/builder.ts';
+import { layoutDifferences, type Version, xattrDifferences } from '../client/tree/differences.ts';
 import * as op from '../client/vfs/op.ts';
-import { inParts } from '../client/vfs/restore/tree-builder.ts';
 import { endOf } from '../core/namespace/extents.ts';
 import { isContentRecord, recordOfCopy } from '../core/namespace/paths/content-record.ts';
 import type { Attr, Op } from '../gen/ringfs/v1/namespace.ts';
@@ -10,7 +10,6 @@ import type { MetaService } from '../ports/meta-service.ts';
 import type { BlockCopier } from './block-copier.ts';
 import type { Committer } from './committer.ts';
 import type { Damage } from './damage.ts';
-import { COMPARED, layoutDifferences, xattrDifferences } from './differences.ts';
 import { EXTENTS_PER_OP } from './limits.ts';
 
 export interface InodeWriterComponents {
@@ -22,6 +21,9 @@ export interface InodeWriterComponents {
   readonly damage: Damage;
   readonly signal: AbortSignal;
 }
+
+/** The fields that both sides must agree on. Linking changes ctime, so that is not among them. */
+export const COMPARED = ['mode', 'uid', 'gid', 'size', 'mtimeSec', 'mtimeNsec'] as const;
 
 const KEEPS_MODE = { clearSuidSgid: false } as const;
 

@@ -1,8 +1,6 @@
 import { EMPTY_BYTES } from '../base/bytes.ts';
 import { FsError } from '../base/errno.ts';
-import { isRegular } from '../base/posix.ts';
-import { pairedEntries, type TreeEntry } from '../client/vfs/restore/entries.ts';
-import { PAGE_ENTRIES } from '../client/vfs/restore/source-tree.ts';
+import { PAGE_ENTRIES, pairedEntries, type TreeEntry } from '../client/tree/entries.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 
@@ -17,12 +15,6 @@ export interface Trees {
   readonly source: MetaService;
   readonly target: MetaService;
   readonly signal: AbortSignal | undefined;
-}
-
-/** Brings the first chunks of up to PAGE_ENTRIES files into the cache, with few requests. */
-export async function loadLayouts(tree: MetaService, attrs: readonly Attr[]): Promise<void> {
-  const files = attrs.filter((attr) => isRegular(attr) && attr.allocatedBytes > 0);
-  await tree.firstChunks(files.map(({ ino, size }) => ({ ino, bytes: size })));
 }
 
 function attrOf(entry: TreeEntry | undefined): Attr | undefined {

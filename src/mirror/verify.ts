@@ -4,19 +4,20 @@ import { type BlockId, ROOT_INO } from '../base/ids.ts';
 import { LruMap } from '../base/lru-map.ts';
 import { pathBelow } from '../base/path-bytes.ts';
 import { isDirectory, isRegular } from '../base/posix.ts';
-import { areSameBytes } from '../client/files/history/compare-files.ts';
+import { areSameBytes, layoutDifferences, xattrDifferences } from '../client/tree/differences.ts';
+import { chunksOf, loadLayouts } from '../client/tree/inode-rows.ts';
 import { blockOf } from '../content/extents.ts';
 import { isSameKind } from '../core/namespace/mirror/import-inode.ts';
 import type { Attr, Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import { ALL_CHANGED, type Baseline, MomentBaseline, NOTHING_CHANGED } from './baseline.ts';
-import { COMPARED, chunksOf, layoutDifferences, xattrDifferences } from './differences.ts';
+import { COMPARED } from './inode-writer.ts';
 import {
   BLOCKS_IN_FLIGHT_MAX,
   DIRECTORIES_IN_FLIGHT_MAX,
   FILES_IN_FLIGHT_MAX,
   STORED_BLOCKS_MAX,
 } from './limits.ts';
-import { loadLayouts, type Pair, pairedPages, type Trees } from './paired-pages.ts';
+import { type Pair, pairedPages, type Trees } from './paired-pages.ts';
 import { needsRejoin, relationOf, sidesOf } from './pairing.ts';
 import { MirrorError, type Site, unlessLost } from './site.ts';
 
@@ -140,7 +141,7 @@ class Comparison {
   /** Of a file of the standby. */
   async #isReadable(attr: Attr): Promise<boolean> {
     const { target: tree, signal } = this.#trees;
-    for await (const { extents } of chunksOf({ tree, attr }, signal)) {
+    for await (const { extents } of chunksOf(tree, attr, signal)) {
       const ids = extents.flatMap((extent) => blockOf(extent) ?? []);
       if ((await Promise.all(ids.map((id) => this.#hasBlock(id)))).includes(false)) return false;
     }

@@ -12,7 +12,7 @@ import { EMPTY_BYTES } from '../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
 import { History } from '../../src/client/files/history/history.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
-import { OpQueue } from '../../src/client/vfs/restore/op-queue.ts';
+import { OpQueue } from '../../src/client/tree/op-queue.ts';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import { MemoryBlockService } from '../support/blocks/memory-block-service.ts';
 import * as op from '../support/namespace/namespace-ops.ts';

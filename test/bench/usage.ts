@@ -13,7 +13,7 @@ import { KIB, MIB } from '../../src/base/limits.ts';
 import { O_RDWR } from '../../src/base/posix.ts';
 import { Files } from '../../src/client/files/files.ts';
 import type { MetaClient } from '../../src/client/meta/meta-client.ts';
-import { OpQueue } from '../../src/client/vfs/restore/op-queue.ts';
+import { OpQueue } from '../../src/client/tree/op-queue.ts';
 import { Vfs } from '../../src/client/vfs/vfs.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import { Quotas } from '../../src/library/quotas.ts';

@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { instantOfMs, utcText } from '../../base/instant.ts';
-import { GapsError } from '../../client/vfs/restore/survey.ts';
+import { GapsError } from '../../client/tree/restore/survey.ts';
 import { nameProblem } from '../../core/namespace/history/snapshots.ts';
 import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
 import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';

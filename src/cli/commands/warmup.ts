@@ -5,7 +5,7 @@ import { contactAdvice } from '../../admin/no-servers.ts';
 import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
-import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../../base/limits.ts';
+import { chunksOf } from '../../client/tree/inode-rows.ts';
 import { administratorName, useKeys } from '../../daemon/keys.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
@@ -155,10 +155,7 @@ async function warm(
 /** A file that has been deleted has no extents. */
 async function* extentsOf(meta: TreeClient['meta'], { ino, size }: FoundFile): AsyncGenerator<Extent> {
   try {
-    for (let first = 0; first * CHUNK_SIZE_BYTES < size; first += CHUNKS_PER_REQUEST) {
-      const { chunks } = await meta.getChunks(ino, first, CHUNKS_PER_REQUEST);
-      for (const { extents } of chunks) yield* extents;
-    }
+    for await (const { extents } of chunksOf(meta, { ino, size, allocatedBytes: size })) yield* extents;
   } catch (error) {
     if (!(error instanceof FsError) || error.code !== 'ESTALE') throw error;
   }

@@ -1,10 +1,9 @@
-import { EMPTY_BYTES } from '../../base/bytes.ts';
 import type { Ino } from '../../base/ids.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
 import { S_IFDIR } from '../../base/posix.ts';
 import { apparentBytes } from '../../core/namespace/usage/charge.ts';
 import type { Usage } from '../../gen/ringfs/v1/usage.ts';
-import { type ListingPosition, listEntries } from '../vfs/listing.ts';
+import { listParts } from '../vfs/listing.ts';
 import type { CallOptions } from './call-options.ts';
 import { type FileInfo, textOf } from './file-info.ts';
 import { LIST_ENTRIES } from './limits.ts';
@@ -107,11 +106,11 @@ async function* subdirectories(
   parent: Counted,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Counted, undefined> {
-  let from: ListingPosition | undefined = { after: EMPTY_BYTES, startVersion: undefined };
-  while (from !== undefined) {
-    const part = await listEntries(source.meta, parent.ino as Ino, from, LIST_ENTRIES, false, signal);
-    from = part.end ? undefined : part.next;
-    const found = part.entries.filter(({ type }) => type === S_IFDIR);
+  for await (const part of listParts(source.meta, parent.ino as Ino, false, {
+    limit: LIST_ENTRIES,
+    signal,
+  })) {
+    const found = part.filter(({ type }) => type === S_IFDIR);
     if (found.length === 0) continue;
     const inos = found.map(({ ino }) => ino as Ino);
     const sums = (await source.meta.usage?.(inos, false, signal))?.usages ?? [];

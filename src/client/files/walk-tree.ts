@@ -1,5 +1,6 @@
 import { asFsError } from '../../base/errno.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
+import { TreeWalker } from '../tree/walker.ts';
 import { type FileInfo, textOf } from './file-info.ts';
 
 /** An entry of a directory. */
@@ -19,74 +20,6 @@ export interface WalkedFile extends NamedFile {
 /** The entries of a directory, in parts. */
 export type Listing = AsyncGenerator<readonly NamedFile[], void>;
 export type Lister = (ino: number, path: Uint8Array) => Listing;
-type Part = IteratorResult<readonly NamedFile[], void>;
-
-/** One directory of the way from the root to the current entry. */
-class Level {
-  readonly #path: Uint8Array;
-  readonly #listing: Listing;
-  readonly #list: Lister;
-  /** Levels below the entries that come next. Their first part is on its way. */
-  readonly #ahead = new Map<number, Level>();
-  #next: Promise<Part>;
-  #part: readonly NamedFile[] = [];
-  #at = 0;
-
-  constructor(path: Uint8Array, listing: Listing, list: Lister) {
-    this.#path = path;
-    this.#listing = listing;
-    this.#list = list;
-    this.#next = listing.next();
-    // The failure is thrown when this level is entered.
-    this.#next.catch(() => undefined);
-  }
-
-  /** Undefined at the end. */
-  async next(directoriesAhead: number): Promise<WalkedFile | undefined> {
-    while (this.#at === this.#part.length) {
-      const { done, value } = await this.#next;
-      if (done === true) return undefined;
-      this.#part = value;
-      this.#at = 0;
-      this.#next = this.#listing.next();
-      this.#next.catch(() => undefined);
-    }
-    for (let i = this.#at; i < this.#part.length && this.#ahead.size < directoriesAhead; i++) {
-      const file = this.#part[i]!;
-      if (file.type === 'directory' && !this.#ahead.has(file.ino)) {
-        this.#ahead.set(file.ino, this.#below(file));
-      }
-    }
-    const file = this.#part[this.#at++]!;
-    const path = this.#pathOf(file);
-    return { path, pathText: textOf(path), ...file };
-  }
-
-  enter(directory: NamedFile): Level {
-    const level = this.#ahead.get(directory.ino) ?? this.#below(directory);
-    this.#ahead.delete(directory.ino);
-    return level;
-  }
-
-  #below(directory: NamedFile): Level {
-    const path = this.#pathOf(directory);
-    return new Level(path, existing(this.#list(directory.ino, path)), this.#list);
-  }
-
-  #pathOf(file: NamedFile): Uint8Array {
-    return pathBelow(this.#path, file.rawName);
-  }
-}
-
-/** The same entries. There are none if another client has removed the directory. */
-async function* existing(listing: Listing): Listing {
-  try {
-    yield* listing;
-  } catch (thrown) {
-    const { code } = asFsError(thrown);
-    if (code !== 'ENOENT' && code !== 'ENOTDIR' && code !== 'ESTALE') throw thrown;
-  }
-}
 
 export interface PastListOptions {
   /**
@@ -116,15 +49,30 @@ export async function* walkTree(
   list: Lister,
   { directoriesAhead = 0, depthMax = Number.POSITIVE_INFINITY }: WalkOptions,
 ): AsyncGenerator<WalkedFile, void> {
-  const levels = [new Level(path, listing, list)];
-  for (let top = levels.at(-1); top !== undefined; top = levels.at(-1)) {
-    const enters = levels.length < depthMax;
-    const file = await top.next(enters ? directoriesAhead : 0);
-    if (file === undefined) {
-      levels.pop();
-      continue;
+  const top = { ino: 0, path };
+  async function* pagesOf(directory: typeof top): AsyncGenerator<WalkedFile[], void> {
+    try {
+      for await (const part of directory === top ? listing : list(directory.ino, directory.path)) {
+        yield part.map((file) => {
+          const path = pathBelow(directory.path, file.rawName);
+          return { path, pathText: textOf(path), ...file };
+        });
+      }
+    } catch (thrown) {
+      // A directory that another client has removed has no entries.
+      const isGone = ['ENOENT', 'ENOTDIR', 'ESTALE'].includes(asFsError(thrown).code);
+      if (directory === top || !isGone) throw thrown;
     }
-    yield file;
-    if (enters && file.type === 'directory') levels.push(top.enter(file));
+  }
+  const enters = ({ type }: WalkedFile): boolean => type === 'directory' && levels.length < depthMax;
+  const walker = new TreeWalker({ list: pagesOf, enters, siblingsAheadMax: directoriesAhead });
+  const levels: AsyncGenerator<WalkedFile, void>[] = [walker.entries(top)];
+  while (levels.length > 0) {
+    const { done, value: file } = await levels.at(-1)!.next();
+    if (done === true) levels.pop();
+    else {
+      yield file;
+      if (enters(file)) levels.push(walker.entries(file));
+    }
   }
 }

@@ -101,24 +101,39 @@ export async function withAttributes(
   });
 }
 
-/** All entries after a name, with their attributes, in parts of at most `limit`. */
+export interface ListingOptions {
+  /** Entries of one part. */
+  readonly limit: number;
+  /** Default: all entries. */
+  readonly after?: Uint8Array;
+  /** Also lists the names that are created after the start. */
+  readonly withNewNames?: boolean;
+  readonly signal?: AbortSignal | undefined;
+}
+
+/** `listEntries` up to the end of the directory. */
+export async function* listParts(
+  meta: Pick<MetaService, 'readdir' | 'isPast'>,
+  ino: Ino,
+  withAttrs: boolean,
+  { limit, after = EMPTY_BYTES, withNewNames = false, signal }: ListingOptions,
+): AsyncGenerator<readonly DirEntry[], void> {
+  let from: ListingPosition = { after, startVersion: withNewNames ? Number.POSITIVE_INFINITY : undefined };
+  for (let end = false; !end; ) {
+    const part = await listEntries(meta, ino, from, limit, withAttrs, signal);
+    yield part.entries;
+    from = part.next;
+    end = part.end;
+  }
+}
+
+/** `listParts` and `withAttributes`. */
 export async function* listAll(
   meta: Pick<MetaService, 'getattr' | 'lookup' | 'readdir' | 'isPast'>,
   ino: Ino,
-  options: {
-    readonly limit: number;
-    /** Default: all entries. */
-    readonly after?: Uint8Array;
-    readonly signal?: AbortSignal | undefined;
-    readonly onGap?: ((name: Uint8Array) => void) | undefined;
-  },
+  options: ListingOptions & { readonly onGap?: ((name: Uint8Array) => void) | undefined },
 ): AsyncGenerator<readonly ListedEntry[], void> {
-  const { limit, after = EMPTY_BYTES, signal } = options;
-  let from: ListingPosition = { after, startVersion: undefined };
-  for (let end = false; !end; ) {
-    const part = await listEntries(meta, ino, from, limit, true, signal);
-    yield await withAttributes(meta, ino, part.entries, signal, options.onGap);
-    from = part.next;
-    end = part.end;
+  for await (const entries of listParts(meta, ino, true, options)) {
+    yield await withAttributes(meta, ino, entries, options.signal, options.onGap);
   }
 }

@@ -3,7 +3,7 @@ import { FsError } from '../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { restore } from '../../../src/client/vfs/restore/restore.ts';
+import { restore } from '../../../src/client/tree/restore/restore.ts';
 import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import type { Snapshot } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../src/ports/block-service.ts';

@@ -3,13 +3,13 @@ import { it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { CHUNK_SIZE_BYTES, INLINE_BYTES_MAX } from '../../../src/base/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
+import { layoutDifferences } from '../../../src/client/tree/differences.ts';
 import { loadLayout } from '../../../src/client/vfs/fetch.ts';
 import type { InodeState } from '../../../src/client/vfs/inode-state.ts';
 import { INLINE_BYTES_PER_CHUNK_MAX } from '../../../src/core/namespace/limits.ts';
 import { MetaReply } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { MESSAGE_BYTES_MAX } from '../../../src/io/limits.ts';
-import { layoutDifferences } from '../../../src/mirror/differences.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
 

@@ -1,6 +1,6 @@
 import type { CopyingOptions, Restored } from '../../../client/files/history/restoring.ts';
-import type { OmissionReason } from '../../../client/vfs/restore/omissions.ts';
-import type { RestoreSums } from '../../../client/vfs/restore/tree-builder.ts';
+import type { OmissionReason } from '../../../client/tree/restore/omissions.ts';
+import type { RestoreSums } from '../../../client/tree/restore/past-copy.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';

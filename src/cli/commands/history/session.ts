@@ -1,7 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import type { History } from '../../../client/files/history/history.ts';
 import { NoDirectory } from '../../../client/files/history/restoring.ts';
-import { GapsError } from '../../../client/vfs/restore/survey.ts';
+import { GapsError } from '../../../client/tree/restore/survey.ts';
 import { WHEN_EXAMPLES } from '../../../core/namespace/history/when.ts';
 import { historyOf } from '../../../library/history.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';

@@ -4,7 +4,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { utcText } from '../../../base/instant.ts';
 import { NAME_BYTES_MAX } from '../../../base/limits.ts';
 import type { Entry } from '../../../ports/file-system.ts';
-import type { RestoreTarget } from '../../vfs/restore/restore.ts';
+import type { RestoreTarget } from '../../tree/restore/restore.ts';
 import type { HistoryComponents } from './components.ts';
 import { attrIn, type Names, presentOf } from './past.ts';
 

@@ -3,9 +3,10 @@ import { FsError } from '../../../base/errno.ts';
 import { pathBelow } from '../../../base/path-bytes.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
-import { entriesOf, pairedEntries, type TreeEntry } from '../../vfs/restore/entries.ts';
+import type { Comparing } from '../../tree/differences.ts';
+import { entriesOf, pairedEntries, type TreeEntry } from '../../tree/entries.ts';
 import { type FileInfo, type FileType, fileTypeOf, infoOf, textOf } from '../file-info.ts';
-import { type Aspect, type Comparing, differingAspects } from './compare-files.ts';
+import { type Aspect, differingAspects } from './compare-files.ts';
 
 /** Entries that a comparison keeps in memory. Each takes about 1 KiB. */
 const DIFFERENCES_MAX = 1_000_000;

@@ -4,8 +4,8 @@ import { SETTING_NAMES, type SettingName } from '../../../core/namespace/paths/s
 import { RESTORED_TREES_MAX } from '../../../core/rules/versions.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HandOver } from '../../../gen/ringfs/v1/paths.ts';
-import type { NewInode } from '../../vfs/restore/op-queue.ts';
-import type { BeforePlacing } from '../../vfs/restore/restore.ts';
+import type { NewInode } from '../../tree/op-queue.ts';
+import type { BeforePlacing } from '../../tree/restore/restore.ts';
 import { textOf } from '../file-info.ts';
 import type { HistoryComponents } from './components.ts';
 import type { Names, Past } from './past.ts';

@@ -8,19 +8,19 @@ import { momentName } from '../../../core/namespace/history/moments.ts';
 import { STAGING_PREFIX } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Removal } from '../../../gen/ringfs/v1/versions.ts';
-import { fillIn } from '../../vfs/restore/fill-in.ts';
-import { Omissions } from '../../vfs/restore/omissions.ts';
-import { type Omitted, Plan } from '../../vfs/restore/plan.ts';
+import { fillIn } from '../../tree/restore/fill-in.ts';
+import { Omissions } from '../../tree/restore/omissions.ts';
+import type { Ancestor, RestoreSums } from '../../tree/restore/past-copy.ts';
+import { type Omitted, Plan } from '../../tree/restore/plan.ts';
 import {
   type BeforePlacing,
   type RestoreComponents,
   type RestoreOutcome,
   type RestoreTarget,
   restore,
-} from '../../vfs/restore/restore.ts';
-import type { StagingName } from '../../vfs/restore/staging.ts';
-import { GapsError } from '../../vfs/restore/survey.ts';
-import type { Ancestor, RestoreSums } from '../../vfs/restore/tree-builder.ts';
+} from '../../tree/restore/restore.ts';
+import { GapsError } from '../../tree/restore/survey.ts';
+import type { StagingName } from '../../tree/staging.ts';
 import type { CallOptions } from '../call-options.ts';
 import { failedAt } from '../failed-at.ts';
 import { find, resolve } from '../resolve.ts';

@@ -1,10 +1,9 @@
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
-import { completeEntries, type ListingPosition, listEntries } from '../../../client/vfs/listing.ts';
+import { completeEntries, listParts } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
@@ -90,11 +89,8 @@ export async function sortedPage(
 }
 
 async function* partsOf(meta: TreeMeta, ino: Ino, signal: AbortSignal): AsyncIterable<readonly Listed[]> {
-  let from: ListingPosition | undefined = { after: EMPTY_BYTES, startVersion: undefined };
-  while (from !== undefined) {
-    const { entries, next, end } = await listEntries(meta, ino, from, READDIR_ENTRIES_MAX, true, signal);
+  for await (const entries of listParts(meta, ino, true, { limit: READDIR_ENTRIES_MAX, signal })) {
     yield await completeEntries(meta, ino, entries, signal);
-    from = end ? undefined : next;
   }
 }
 

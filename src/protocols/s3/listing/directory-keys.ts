@@ -1,9 +1,9 @@
-import { compareBytes, concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
+import { compareBytes, concatBytes } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { NAME_BYTES_MAX, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
 import type { TreeMeta } from '../../../client/files/tree.ts';
-import { withAttributes } from '../../../client/vfs/listing.ts';
+import { listAll } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 
 export const SLASH = 0x2f;
@@ -55,19 +55,17 @@ async function* entriesFrom(
   pageEntries: number,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<KeyPart, void> {
-  let after = firstName(from);
+  const after = firstName(from);
   for (const name of namesBefore(after)) {
     const part = partOf(name, await meta.lookup(ino, name, signal));
     if (part !== undefined && reaches(part.key, from)) yield part;
   }
-  for (let end = false; !end; ) {
-    const page = await meta.readdir(ino, after, Math.min(pageEntries, READDIR_ENTRIES_MAX), true, signal);
-    for (const { name, attr } of await withAttributes(meta, ino, page.entries, signal)) {
+  const limit = Math.min(pageEntries, READDIR_ENTRIES_MAX);
+  for await (const entries of listAll(meta, ino, { limit, after, withNewNames: true, signal })) {
+    for (const { name, attr } of entries) {
       const part = partOf(name, attr);
       if (part !== undefined && reaches(part.key, from)) yield part;
     }
-    after = page.entries.at(-1)?.name ?? EMPTY_BYTES;
-    end = page.end;
   }
 }
 

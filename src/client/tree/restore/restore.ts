@@ -6,11 +6,11 @@ import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HandOver } from '../../../gen/ringfs/v1/paths.ts';
 import type { Entry } from '../../../ports/file-system.ts';
-import * as op from '../op.ts';
+import * as op from '../../vfs/op.ts';
+import { makePrivateDirectory, Staging, type StagingName } from '../staging.ts';
+import { type Ancestor, type BuilderComponents, PastCopy, type RestoreSums } from './past-copy.ts';
 import { Refill } from './refill.ts';
-import { makePrivateDirectory, Staging, type StagingName } from './staging.ts';
 import { type Gaps, GapsError, Survey, type SurveyComponents } from './survey.ts';
-import { type Ancestor, type BuilderComponents, type RestoreSums, TreeBuilder } from './tree-builder.ts';
 
 /** Called before the first commit that changes which directories the restored paths lead to. */
 export type BeforePlacing = (placement: Pick<HandOver, 'top' | 'aside' | 'staging'>) => Promise<void>;
@@ -74,9 +74,9 @@ export async function restore(
   if (components.dryRun === true) return nothingCopied(survey);
   const staging = new Staging(present, await present.getattr(outside ?? parent, signal), stagingName, signal);
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries + ancestors.length);
-  const builder = new TreeBuilder({ ...components, onCopied }, staging.queue);
+  const copier = new PastCopy({ ...components, onCopied }, staging.queue);
   await staging.during(async () => {
-    await builder.copy(source, await staging.directory(), ancestors);
+    await copier.copy(source, await staging.directory(), ancestors);
     await staging.queue.flush();
     if (aside !== undefined) await replace(components, staging, { ...target, aside }, stagingName);
     else {
@@ -88,7 +88,7 @@ export async function restore(
     }
   });
   await present.durable();
-  return { ...builder.sums, skipped: survey.gaps };
+  return { ...copier.sums, skipped: survey.gaps };
 }
 
 /** Waits until the leader has the whole copy. */

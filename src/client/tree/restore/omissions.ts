@@ -1,6 +1,6 @@
 import { toBinary } from '../../../base/bytes.ts';
 import { S_IFDIR, S_IFREG } from '../../../base/posix.ts';
-import type { TreeEntry } from './entries.ts';
+import type { TreeEntry } from '../entries.ts';
 
 /**
  * Why an undelete leaves an entry out.

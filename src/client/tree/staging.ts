@@ -1,14 +1,14 @@
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { FsError } from '../../../base/errno.ts';
-import type { Ino } from '../../../base/ids.ts';
-import { RENAME_NOREPLACE, S_IFDIR } from '../../../base/posix.ts';
-import { ACL_DEFAULT_NAME } from '../../../core/namespace/posix-acl.ts';
-import type { Attr, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
-import { BlocksMissing, type MetaService } from '../../../ports/meta-service.ts';
-import * as op from '../op.ts';
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { RENAME_NOREPLACE, S_IFDIR } from '../../base/posix.ts';
+import { ACL_DEFAULT_NAME } from '../../core/namespace/posix-acl.ts';
+import type { Attr, Op, Owner } from '../../gen/ringfs/v1/namespace.ts';
+import { BlocksMissing, type MetaService } from '../../ports/meta-service.ts';
+import * as op from '../vfs/op.ts';
+import { PRIVATE_DIRECTORY } from './builder.ts';
 import { entriesOf } from './entries.ts';
 import { type NewInode, OpQueue } from './op-queue.ts';
-import { PRIVATE_DIRECTORY } from './tree-builder.ts';
 
 /** The name and the owner of a staging directory. */
 export interface StagingName {

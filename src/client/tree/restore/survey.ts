@@ -3,10 +3,10 @@ import { pathBelow } from '../../../base/path-bytes.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
-import type { TreeEntry } from './entries.ts';
+import type { TreeEntry } from '../entries.ts';
+import { type SourceTree, sourceTree } from '../source-tree.ts';
 import type { Omissions } from './omissions.ts';
 import type { Plan } from './plan.ts';
-import { SourceTree } from './source-tree.ts';
 
 /** Gaps that are named. All are counted. */
 const GAPS_LISTED_MAX = 1_000;
@@ -52,16 +52,18 @@ export class Survey {
 
   constructor(components: SurveyComponents) {
     this.#c = components;
-    this.#source = new SourceTree(components.past, { ...components, withContent: false });
+    this.#source = sourceTree(components.past, 'survey', components);
   }
 
-  async add({ ino, type, attr }: Omit<TreeEntry, 'name'>, path: Uint8Array): Promise<void> {
+  async add(source: Omit<TreeEntry, 'name'>, path: Uint8Array): Promise<void> {
+    const { ino, type, attr } = source;
     const { omissions, plan } = this.#c;
     const reason = omissions?.reasonFor(ino);
     if (reason !== undefined) return plan?.omit(path, reason);
     if (plan?.has(path) !== true) this.#count(attr, path);
     if (type !== S_IFDIR) return;
-    for await (const entry of this.#source.entries(ino)) await this.add(entry, pathBelow(path, entry.name));
+    for await (const entry of this.#source.entries(source))
+      await this.add(entry, pathBelow(path, entry.name));
   }
 
   #count(attr: Attr | undefined, path: Uint8Array): void {

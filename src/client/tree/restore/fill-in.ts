@@ -6,14 +6,15 @@ import { pathBelow } from '../../../base/path-bytes.ts';
 import { isDirectory, isRegular, S_IFDIR, S_ISGID } from '../../../base/posix.ts';
 import { isStagingName } from '../../../core/namespace/versions/staging-name.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import { pairedEntries, type TreeEntry } from './entries.ts';
+import { withTimes } from '../builder.ts';
+import { PAGE_ENTRIES, pairedEntries, type TreeEntry } from '../entries.ts';
+import { SMALL_FILE_EXTENTS_MAX } from '../op-queue.ts';
+import { type SourceEntry, withContent } from '../source-tree.ts';
+import { Staging, type StagingName } from '../staging.ts';
 import { databaseOf } from './omissions.ts';
-import { SMALL_FILE_EXTENTS_MAX } from './op-queue.ts';
+import { PastCopy, type RestoreSums } from './past-copy.ts';
 import { nothingCopied, type RestoreComponents, type RestoreOutcome, refuseGaps } from './restore.ts';
-import { PAGE_ENTRIES, type SourceEntry } from './source-tree.ts';
-import { Staging, type StagingName } from './staging.ts';
 import { Survey } from './survey.ts';
-import { type RestoreSums, TreeBuilder, withTimes } from './tree-builder.ts';
 
 /** A directory as it was, and the one that has its path now. */
 interface Pair {
@@ -55,12 +56,12 @@ export async function fillIn(
   const staging = new Staging(present, now, stagingName, signal);
   const { queue } = staging;
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries);
-  const builder = new TreeBuilder({ ...components, onCopied }, queue);
+  const copier = new PastCopy({ ...components, onCopied }, queue);
   let topAsBefore = false;
   const visitor: Visitor = {
     async lacks(pair, entries) {
-      for (const entry of await builder.source.withContent(entries)) {
-        if (omissions?.reasonFor(entry.ino) === undefined) await place(builder, staging, entry, pair.now);
+      for (const entry of await withContent(components.past, entries, signal)) {
+        if (omissions?.reasonFor(entry.ino) === undefined) await place(copier, staging, entry, pair.now);
       }
     },
     async hasNoOthers(pair, hasLacked) {
@@ -76,7 +77,7 @@ export async function fillIn(
     await queue.flush();
   });
   await present.durable();
-  return { ...builder.sums, skipped: survey.gaps };
+  return { ...copier.sums, skipped: survey.gaps };
 }
 
 async function findOmissions(c: RestoreComponents, pair: Pair, lacking: readonly TreeEntry[]): Promise<void> {
@@ -122,18 +123,13 @@ async function compare(c: RestoreComponents, pair: Pair, visitor: Visitor): Prom
 }
 
 /** A commit has room for few moves between directories. So a small file is made in its place. */
-async function place(
-  builder: TreeBuilder,
-  staging: Staging,
-  entry: SourceEntry,
-  directory: Attr,
-): Promise<void> {
+async function place(copier: PastCopy, staging: Staging, entry: SourceEntry, directory: Attr): Promise<void> {
   const handsDown = directory.hasDefaultAcl || (directory.mode & S_ISGID) !== 0;
   if (entry.attr === undefined || (!handsDown && isSmall(entry.attr, entry))) {
     await staging.queue.makeRoomForSmallFile();
-    await builder.copy(entry, directory);
+    await copier.copy(entry, directory);
   } else {
-    await builder.copy(entry, await staging.directory());
+    await copier.copy(entry, await staging.directory());
     await staging.queue.add(() => staging.moveOut(entry.name, directory.ino));
   }
 }

@@ -1,11 +1,11 @@
-import { defined } from '../../../base/assert.ts';
-import { COMMAND_BYTES_MAX, INLINE_BYTES_MAX } from '../../../base/limits.ts';
-import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
-import { extentsSentBy } from '../../../core/namespace/operations.ts';
-import { isCostly } from '../../../core/rules/commit.ts';
-import { COSTLY_OPS_PER_COMMIT_MAX, EXTENTS_PER_COMMIT_MAX } from '../../../core/rules/limits.ts';
-import { type Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
+import { defined } from '../../base/assert.ts';
+import { COMMAND_BYTES_MAX, INLINE_BYTES_MAX } from '../../base/limits.ts';
+import { RELATIVE_INO_MAX } from '../../core/namespace/limits.ts';
+import { extentsSentBy } from '../../core/namespace/operations.ts';
+import { isCostly } from '../../core/rules/commit.ts';
+import { COSTLY_OPS_PER_COMMIT_MAX, EXTENTS_PER_COMMIT_MAX } from '../../core/rules/limits.ts';
+import { type Attr, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { MetaService } from '../../ports/meta-service.ts';
 
 /** Nothing else is applied during a commit, so this is well below what a commit may have. */
 const OPS_MAX = 384;

@@ -6,11 +6,11 @@ import { RENAME_NOREPLACE, S_IFDIR } from '../../../base/posix.ts';
 import type { Attr, Op, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { KeptDirectories } from '../../../ports/path-settings.ts';
-import * as op from '../op.ts';
-import { pairedEntries } from './entries.ts';
-import type { NewInode } from './op-queue.ts';
-import { makePrivateDirectory } from './staging.ts';
-import { withTimes } from './tree-builder.ts';
+import * as op from '../../vfs/op.ts';
+import { withTimes } from '../builder.ts';
+import { pairedEntries } from '../entries.ts';
+import type { NewInode } from '../op-queue.ts';
+import { makePrivateDirectory } from '../staging.ts';
 
 /** Each name takes a commit, because a commit has room for few moves between directories. */
 const COMMITS_AT_ONCE = 16;
