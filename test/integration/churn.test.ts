@@ -13,7 +13,6 @@ useDefaultRing();
 const SERVERS = 6;
 const STEPS: readonly Disturbance[] = ['kill', 'add', 'drain', 'restart'];
 
-/** A short version of dist/test/bench/churn.js, which runs for ten minutes. */
 describe('a ring under load whose processes are killed, restarted, added and drained', () => {
   let servers: ServerProcesses;
   let load: VerifiedLoad | undefined;
