@@ -9,9 +9,9 @@ import { atomically, type IntentLog } from '../state/intent-log.ts';
 import { BlocksAhead } from './blocks-ahead.ts';
 import type { VfsComponents } from './components.ts';
 import { PositionTable } from './directory-positions.ts';
-import { DirectoryReadAhead } from './directory-read-ahead.ts';
 import { DirtyBudget } from './dirty-budget.ts';
 import { settleDoubt } from './doubtful-commit.ts';
+import { FileReadAhead } from './file-read-ahead.ts';
 import { HandleTable, staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import { InodeTable } from './inode-table.ts';
@@ -52,7 +52,7 @@ export class VfsCore {
   readonly tenures: Tenures;
   readonly kernel: KernelCache;
   readonly budget: DirtyBudget;
-  readonly directoryReadAhead: DirectoryReadAhead;
+  readonly fileReadAhead: FileReadAhead;
   readonly windowShare: WindowShare;
   /** Calls that find or make an inode, and may then open it. */
   readonly #opening = new Set<Promise<unknown>>();
@@ -82,7 +82,7 @@ export class VfsCore {
     this.tenures = new Tenures({ ...components, handles: this.handles, inodes: this.inodes });
     this.kernel = new KernelCache(() => this.timers.nowMs(), this.root, intents?.isInherited);
     this.budget = new DirtyBudget(options.dirtyBytesMax, this.inodes.memory, intents);
-    this.directoryReadAhead = new DirectoryReadAhead({ ...components, blocks: this.blocks });
+    this.fileReadAhead = new FileReadAhead({ ...components, blocks: this.blocks });
     // The other half is for the blocks that the streams are reading, and have just read.
     this.windowShare = new WindowShare(components.timers, this.blocks.prefetchBytesMax / 2);
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));

@@ -25,7 +25,7 @@ export function firstPages(core: VfsCore, { state, writable }: OpenFile): Uint8A
     bytesInBlocks += piece.length - extent.inline.length;
   }
   if (end !== size) return undefined;
-  core.directoryReadAhead.observe(state.attr, 0, bytesInBlocks);
+  core.fileReadAhead.observe(state.attr, 0, bytesInBlocks);
   return pieces;
 }
 

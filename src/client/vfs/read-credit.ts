@@ -56,12 +56,7 @@ export class ReadCredit {
     return isEnough;
   }
 
-  /** Brings the layouts of the files into the cache, and their blocks while the credit lasts. */
-  async fetch(files: readonly ListedFile[]): Promise<void> {
-    await this.fetchBlocks(await this.pay(files));
-  }
-
-  /** The first step of `fetch`. Returns the blocks that the credit has paid for. */
+  /** Brings the layouts into the cache. Returns the blocks that the credit has paid for. */
   async pay(files: readonly ListedFile[]): Promise<BlockId[]> {
     const { meta, blocks } = this.#c;
     const ids = new Set<BlockId>();
@@ -80,7 +75,7 @@ export class ReadCredit {
     return [...ids];
   }
 
-  /** The second step of `fetch`. Never rejects. */
+  /** Never rejects. */
   fetchBlocks(ids: readonly BlockId[]): Promise<void> {
     return forEachLimited(ids, FETCHES_MAX, (id) => this.#c.blocks.prefetch(id));
   }

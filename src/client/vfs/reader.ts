@@ -78,7 +78,7 @@ async function readPlaced(
     const plan = await planRead(ctx, file, offset, length, ahead);
     if (file.state.stale) throw staleError();
     if (plan.from >= plan.to) return NOTHING;
-    if (attempt === 1) core.directoryReadAhead.observe(file.state.attr, offset, bytesInBlocks(plan.extents));
+    if (attempt === 1) core.fileReadAhead.observe(file.state.attr, offset, bytesInBlocks(plan.extents));
     try {
       const pieces = await fetchExtents(core, plan.extents, signal, pins);
       // A recovery drops the pages while the kernel copies them. read(2) would return only a part.

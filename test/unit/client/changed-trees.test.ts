@@ -4,7 +4,7 @@ import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import { DIRECTORIES_PER_MISS, RUN_PAUSE_MS } from '../../../src/client/meta/read-ahead/changed-trees.ts';
-import { RUN_DIRECTORIES_MIN } from '../../../src/client/meta/read-ahead/runs.ts';
+import { RUN_DIRECTORIES_MIN } from '../../../src/client/meta/read-ahead/traversal.ts';
 import { REMOVED_DELEGATIONS_MAX } from '../../../src/client/meta/write-behind/rights/held-delegations.ts';
 import type { ListedEntry } from '../../../src/client/vfs/listing.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';

@@ -66,6 +66,22 @@ describe('a tree that a client has not seen', () => {
     assert.ok(tree.reads() > 10, `${tree.reads()} listings`);
   });
 
+  it('is not fetched for a program that polls a few of its directories', async () => {
+    const tree = await ColdTree.of([10, 4], 2);
+    const polled = (await subdirectories(tree)).slice(0, 3);
+    await tree.cluster.timers.advance(20_000);
+    for (const directory of [...polled, ...polled]) await tree.run(tree.list(directory));
+    await tree.cluster.timers.advance(100);
+    assert.equal(tree.reads(), 1 + polled.length);
+  });
+
+  it('is listed in a few round trips by two programs side by side', async () => {
+    const tree = await ColdTree.of([2, 6, 6, 3], 2);
+    const walks = (await subdirectories(tree)).map((ino) => tree.walk(ino, nothing));
+    const listings = await tree.roundTrips(Promise.all(walks));
+    assert.ok(listings <= 28, `${listings} round trips for 303 directories`);
+  });
+
   it('brings the layouts of a directory that is read in random order, and few for a few reads', async () => {
     const tree = await ColdTree.of([], 400);
     await tree.run(tree.list(tree.top));

@@ -1,7 +1,7 @@
 import { LruMap } from '../../../base/lru-map.ts';
 
 /** Directories that are remembered. It exceeds the delegations of a session. */
-export const MEMORY_MAX = 4096;
+const MEMORY_MAX = 4096;
 /** A client that has recalled a guess counts as a rival for this long. */
 const RIVAL_MS = 1_000;
 /** If the run pauses for longer, that client works after it, and not beside it. */

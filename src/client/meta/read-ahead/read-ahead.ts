@@ -8,14 +8,12 @@ import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { layoutGroups } from '../cache/layout-groups.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Place } from '../replay/steps.ts';
-import { ChangedSiblings } from './changed-siblings.ts';
 import { ChangedTrees, type Delegations } from './changed-trees.ts';
 import { DirectoryOrders } from './directory-orders.ts';
 import { EntryWalks } from './entry-walks.ts';
 import { FileChoice } from './file-choice.ts';
-import { Runs } from './runs.ts';
+import { Traversal } from './traversal.ts';
 import { TreeOrder } from './tree-order.ts';
-import { Walks } from './walks.ts';
 
 /** So many entries cost about as much as one request. Each miss of a walk may fetch them. */
 const ENTRIES_PER_MISS = 64;
@@ -31,8 +29,12 @@ const LISTINGS_IN_FLIGHT_MAX = 16;
 /** Listings that are sent together are answered together, and the program waits for the first. */
 const LISTINGS_TOGETHER_MAX = 4;
 
+/** A walk ends if no directory is listed for this long. */
+const WALK_PAUSE_MS = 10_000;
 /** Misses that are further apart come from different programs. */
 const MISS_PAUSE_MS = 100;
+/** After quick listings have left their path, lookups count as a walk for this long. */
+const BRANCHING_MS = 1_000;
 /** Moved files that are remembered: one for each worker of a queue. */
 const MOVED_FILES_MAX = 64;
 
@@ -59,12 +61,11 @@ export class ReadAhead {
   readonly #entries: DirectoryOrders;
   readonly #order: TreeOrder;
   readonly #directories: TreeOrder;
-  readonly #walks: Walks;
+  readonly #listings: Traversal;
   readonly #entryWalks: EntryWalks;
   /** Of the directories whose files were not in the cache. */
-  readonly #fileMisses: Runs;
+  readonly #fileMisses: Traversal;
   readonly #changed: ChangedTrees | undefined;
-  readonly #siblings: ChangedSiblings | undefined;
   readonly layouts: FileChoice;
   readonly xattrs: FileChoice;
   /** The listings under way. They never reject. */
@@ -75,6 +76,7 @@ export class ReadAhead {
   #earned = 0;
   /** Directories that walks may still visit without a miss, before the tree counts as cached. */
   #coldVisits = 0;
+  #branchedMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: ReadAheadComponents) {
     const { cache, nowMs, delegations } = components;
@@ -83,8 +85,8 @@ export class ReadAhead {
     this.#entryWalks = new EntryWalks(this.#entries);
     this.#order = new TreeOrder(cache, this.#entries);
     this.#directories = new TreeOrder(cache, new DirectoryOrders(cache, 'directories'));
-    this.#walks = new Walks(nowMs);
-    this.#fileMisses = new Runs(components, MISS_PAUSE_MS);
+    this.#listings = new Traversal(components, WALK_PAUSE_MS);
+    this.#fileMisses = new Traversal(components, MISS_PAUSE_MS);
     this.#changed =
       delegations &&
       new ChangedTrees({
@@ -97,8 +99,6 @@ export class ReadAhead {
           if (isMiss || this.#coldVisits-- > 0) this.#lead(from, top);
         },
       });
-    this.#siblings =
-      delegations && new ChangedSiblings({ cache, nowMs, delegations, directories: this.#directories });
     this.layouts = new FileChoice((attr) => isRegular(attr) && attr.size > 0 && !cache.chunksOf(attr, 0, 1));
     this.xattrs = new FileChoice(({ ino }) => cache.xattrs(ino) === undefined);
   }
@@ -110,8 +110,7 @@ export class ReadAhead {
   listing(ino: number, cause: 'listing' | 'lookup'): Promise<unknown> | undefined {
     const directory = this.#c.cache.attr(ino);
     if (directory === undefined || !isDirectory(directory)) return undefined;
-    const isWalk = this.#walks.visit(directory) && (cause === 'listing' || this.#walks.isBranching);
-    const top = isWalk ? this.#walks.topOf(ino) : undefined;
+    const top = this.#listed(directory, cause) ? this.#listings.topOf(ino) : undefined;
     if (top !== undefined) {
       const share = this.#changed?.shareOf(ino, top) ?? top;
       const isMiss = !this.#c.cache.isListed(ino) && !this.#flights.has(ino);
@@ -122,6 +121,16 @@ export class ReadAhead {
       else if (this.#coldVisits-- > 0) this.#lead(directory, share);
     }
     return this.#flights.get(ino);
+  }
+
+  /** Returns whether the listing may be a step of a walk. A poll or a single path is none. */
+  #listed({ ino, parent }: Attr, cause: 'listing' | 'lookup'): boolean {
+    const isNew = !this.#listings.isRecent(ino);
+    const { previous } = this.#listings.use(ino);
+    const isQuick = previous !== undefined && previous.directory !== ino && previous.agoMs < MISS_PAUSE_MS;
+    const nowMs = this.#c.nowMs();
+    if (isNew && isQuick && previous.directory !== parent) this.#branchedMs = nowMs;
+    return (isNew || isQuick) && (cause === 'listing' || nowMs - this.#branchedMs < BRANCHING_MS);
   }
 
   #earn({ size }: Attr, isMiss: boolean): void {
@@ -182,7 +191,7 @@ export class ReadAhead {
   /** See `MetaService.filesAfter`. */
   filesAfter(file: Attr, count: number): Attr[] {
     const isLarge = (this.#c.cache.newestAttr(file.parent)?.size ?? 0) > READ_AHEAD_ENTRIES_MAX;
-    const top = this.#walks.topOf(file.parent) ?? (isLarge ? file.parent : undefined);
+    const top = this.#listings.topOf(file.parent) ?? (isLarge ? file.parent : undefined);
     const files: Attr[] = [];
     for (const attr of top === undefined ? [] : this.#order.follow(file, top)) {
       if (isRegular(attr) && attr.size > 0 && files.push(attr) === count) break;
@@ -203,7 +212,6 @@ export class ReadAhead {
    */
   committing(op: Op): void {
     this.#changed?.changing(op);
-    this.#siblings?.changing(op);
     const move = moveBy(op);
     if (move === undefined || move.from.parent === move.to.parent) return;
     const { parent, name } = move.from;
@@ -225,7 +233,7 @@ export class ReadAhead {
     const parent = attr && (attr.parent || coveringDirectory(attr));
     if (!parent) return [];
     const runTop = this.#fileMisses.use(parent).top;
-    const top = this.#walks.topOf(parent) ?? runTop;
+    const top = this.#listings.topOf(parent) ?? runTop;
     return choice.choose(top ?? parent, this.#order.follow({ ...attr, parent }, top));
   }
 }

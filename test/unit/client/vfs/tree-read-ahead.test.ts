@@ -2,13 +2,13 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { KIB, MIB } from '../../../../src/base/limits.ts';
-import { TreeReadAhead } from '../../../../src/client/vfs/tree-read-ahead.ts';
+import { FileReadAhead } from '../../../../src/client/vfs/file-read-ahead.ts';
 import type { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 const FILE_BYTES = 16 * KIB;
 const IN_ORDER = Array.from({ length: 2000 }, (_, ino) => ino);
-const attrOf = (ino: number) => ({ ino, size: FILE_BYTES }) as Attr;
+const attrOf = (ino: number) => ({ ino, parent: 1, size: FILE_BYTES }) as Attr;
 
 /** A tree whose files have their numbers in the order of a walk. */
 function reader({ packBytes = MIB, packOf = (ino: number) => ino >> 6, fails = false } = {}) {
@@ -18,10 +18,12 @@ function reader({ packBytes = MIB, packOf = (ino: number) => ino >> 6, fails = f
     const blockId = Uint8Array.of(packOf(ino) >> 8, packOf(ino));
     return { extents: [{ offset: 0, inline: new Uint8Array(), blockId, blockLength: packBytes }] };
   };
-  const tree = new TreeReadAhead({
+  const tree = new FileReadAhead({
     timers: { nowMs: () => 0 },
     logger: new RecordingLogger(),
     meta: {
+      // The directory is too large to be listed.
+      getattr: async () => ({ size: Number.POSITIVE_INFINITY }),
       filesAfter: ({ ino }: Attr, count: number) => IN_ORDER.slice(ino + 1, ino + 1 + count).map(attrOf),
       firstChunks: async (files: Attr[]) => (fails ? Promise.reject(new Error('gone')) : files.map(chunkOf)),
     },
@@ -56,6 +58,11 @@ describe('read-ahead in a tree', () => {
     const { read } = reader();
     await read(IN_ORDER.slice(0, 300));
     assert.ok((await read(IN_ORDER.slice(1000))) <= 40);
+  });
+
+  it('leads workers that share the list and overtake each other', async () => {
+    const misses = await reader().read(IN_ORDER.map((n) => n ^ 1));
+    assert.ok(misses <= 40, `${misses} files were not fetched ahead`);
   });
 
   for (const [kind, inos, bytes] of [

@@ -7,8 +7,14 @@ import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsComponents } from './components.ts';
 import { FileOrder, type ListedFile } from './file-order.ts';
 import { FILE_BYTES_MAX, ReadCredit, WINDOW_FILES_MAX, within } from './read-credit.ts';
-import { TreeReadAhead } from './tree-read-ahead.ts';
 
+/** The key of the visit that follows a walk of a tree, across its directories. */
+const TREE = 0;
+/** After such a pause, another program is probably reading the tree. */
+const TREE_PAUSE_MS = 1_000;
+/** A walk is foreseen anew once the program has begun so many files, or a quarter of the last guess. */
+const TREE_STEP_FILES_MIN = 4;
+const TREE_GUESS_FILES_MIN = 16;
 /** Directories that are followed at the same time. */
 const VISITS_MAX = 16;
 /** After such a pause, a reader of a directory begins anew. Its listing may be outdated. */
@@ -20,15 +26,16 @@ const UNORDERED_FILES_MIN = 8;
 /** Each file that was read pays for so many entries of the listing. */
 const ENTRIES_PER_FILE = 64;
 
-/** What a reader has done in one directory. */
+/** What a reader has done in one directory, or in a tree. */
 class Visit {
   /** Files that it has begun, in that order. */
   readonly begun = new Set<number>();
   /** Files that were fetched ahead, and not begun since. */
   readonly ahead = new Set<number>();
-  /** By inode number, which is the order of creation, and by name. Undefined: not listed. */
-  orders: readonly [FileOrder, FileOrder] | undefined;
-  listedBytes = 0;
+  /** Of a directory: by inode number, which is the order of creation, and by name. */
+  orders: readonly FileOrder[] = [];
+  /** Of all files of a listed directory. */
+  listedBytes = Number.POSITIVE_INFINITY;
   readonly credit: ReadCredit;
   /** Next rank to consider for a reader without an order. */
   sweep = 0;
@@ -43,48 +50,68 @@ class Visit {
 }
 
 /**
- * Fetches the blocks of the files that a program will probably read next. It follows the order of
- * creation and the order of names. For a reader without an order, it fetches the whole directory if
- * the cache can hold it.
+ * Fetches the blocks of the files that a program will probably read next. In a directory, it follows
+ * the order of creation and the order of names. For a reader without an order, it fetches the whole
+ * directory if the cache can hold it. Most directories of a tree are too small for that, and some are
+ * too large. So it also follows the order of a walk, as `tar`, `cp -r` and `grep -r` need.
  *
  * It only fills caches, so a wrong guess costs traffic and changes no result.
  */
-export class DirectoryReadAhead {
+export class FileReadAhead {
   readonly #c: VfsComponents;
-  readonly #visits = new LruMap<number, Visit>(VISITS_MAX);
-  readonly #tree: TreeReadAhead;
+  readonly #visits = new LruMap<number, Visit>(VISITS_MAX + 1);
+  /** Files that were begun since the walk was foreseen. */
+  #treeSteps = 0;
 
   constructor(components: VfsComponents) {
     this.#c = components;
-    this.#tree = new TreeReadAhead(components);
   }
 
   /** A program reads `bytes` of this file from blocks. */
   observe(file: Attr, offset: number, bytes: number): void {
-    const { ino, parent, size } = file;
-    if (bytes === 0 || !parent || offset >= FILE_BYTES_MAX) return;
-    if (this.#tree.observe(file, offset, bytes)) return;
-    const visit = this.#visit(parent);
+    if (bytes === 0 || !file.parent || offset >= FILE_BYTES_MAX) return;
+    const isLed = this.#visit(TREE).ahead.has(file.ino);
+    this.#read(TREE, file, offset, bytes);
+    if (!isLed) this.#read(file.parent, file, offset, bytes);
+  }
+
+  #read(place: number, file: Attr, offset: number, bytes: number): void {
+    const { ino, size } = file;
+    const visit = this.#visit(place);
     visit.credit.read(bytes);
     if (offset > 0 || visit.state === 'given-up') return;
     const isPaid = visit.credit.begin(size);
     if (visit.begun.size < READ_AHEAD_ENTRIES_MAX) visit.begun.add(ino);
     visit.ahead.delete(ino);
-    for (const order of visit.orders ?? []) order.step(ino);
+    for (const order of visit.orders) order.step(ino);
+    if (place === TREE) this.#foreseeWalk(visit, file);
     if (!isPaid || visit.state === 'busy' || visit.begun.size < FILES_MIN) return;
     visit.state = 'busy';
-    this.#lead(parent as Ino, visit).catch((error: unknown) => {
+    this.#lead(place as Ino, visit).catch((error: unknown) => {
       visit.state = 'given-up';
-      this.#c.logger.debug({ err: error, ino: parent }, 'reading ahead in a directory failed');
+      this.#c.logger.debug({ err: error, ino }, 'reading ahead of a file failed');
     });
   }
 
-  #visit(directory: number): Visit {
+  /** The metadata client knows the cached tree. A short guess is cheap while none is right. */
+  #foreseeWalk(visit: Visit, from: Attr): void {
+    const [order = new FileOrder([])] = visit.orders;
+    visit.orders = [order];
+    const isFollowed = order.confidence > 0;
+    if (++this.#treeSteps < Math.max(TREE_STEP_FILES_MIN, isFollowed ? order.files.length / 4 : 0)) return;
+    this.#treeSteps = 0;
+    const count = isFollowed ? WINDOW_FILES_MAX : TREE_GUESS_FILES_MIN;
+    order.goOn((this.#c.meta.filesAfter?.(from, count) ?? []).map(listedFile));
+    for (const ino of visit.ahead) if (!order.knows(ino)) visit.ahead.delete(ino);
+  }
+
+  #visit(place: number): Visit {
+    const pauseMs = place === TREE ? TREE_PAUSE_MS : VISIT_PAUSE_MS;
     const nowMs = this.#c.timers.nowMs();
-    let visit = this.#visits.get(directory);
-    if (visit === undefined || nowMs - visit.lastMs > VISIT_PAUSE_MS) {
+    let visit = this.#visits.get(place);
+    if (visit === undefined || nowMs - visit.lastMs > pauseMs) {
       visit = new Visit(new ReadCredit(this.#c));
-      this.#visits.set(directory, visit);
+      this.#visits.set(place, visit);
     }
     visit.lastMs = nowMs;
     return visit;
@@ -92,7 +119,7 @@ export class DirectoryReadAhead {
 
   /** Fetches until read-ahead leads far enough, or has no credit. */
   async #lead(directory: Ino, visit: Visit): Promise<void> {
-    if (visit.orders === undefined) await this.#list(directory, visit);
+    if (visit.orders.length === 0) await this.#list(directory, visit);
     const roomBytes = this.#c.blocks.prefetchBytesMax;
     for (let files = choose(visit, roomBytes); files.length > 0; files = choose(visit, roomBytes)) {
       for (const { ino } of files) visit.ahead.add(ino);
@@ -115,8 +142,7 @@ export class DirectoryReadAhead {
     for (let end = false, listed = 0; !end && listed <= size; listed += READDIR_ENTRIES_MAX) {
       const page = await meta.readdir(directory, after, READDIR_ENTRIES_MAX, true);
       for (const { attr } of page.entries) {
-        if (attr === undefined || !isRegular(attr) || attr.size === 0) continue;
-        files.push({ ino: attr.ino, bytes: Math.min(attr.size, FILE_BYTES_MAX) });
+        if (attr !== undefined && isRegular(attr) && attr.size > 0) files.push(listedFile(attr));
       }
       after = page.entries.at(-1)?.name ?? after;
       end = page.end;
@@ -127,16 +153,18 @@ export class DirectoryReadAhead {
   }
 }
 
+const listedFile = ({ ino, size }: Attr): ListedFile => ({ ino, bytes: Math.min(size, FILE_BYTES_MAX) });
+
 /** The files to fetch now. They come in groups, because a group shares its requests. */
 function choose(visit: Visit, roomBytes: number): ListedFile[] {
-  if (visit.orders === undefined) return [];
-  const [byCreation, byName] = visit.orders;
-  const order = byName.confidence > byCreation.confidence ? byName : byCreation;
+  const [first, second] = visit.orders;
+  if (first === undefined) return [];
+  const order = second !== undefined && second.confidence > first.confidence ? second : first;
   const { windowBytes } = visit.credit;
   if (visit.credit.bytes < windowBytes / 4) return [];
   if (order.confidence > 0) return nextInOrder(visit, order, windowBytes);
   const isWorthwhile = visit.begun.size >= UNORDERED_FILES_MIN && visit.listedBytes <= roomBytes;
-  return isWorthwhile ? nextUnread(visit, byCreation, windowBytes) : [];
+  return isWorthwhile ? nextUnread(visit, first, windowBytes) : [];
 }
 
 /** The rest of the window, once the reader has used up a quarter of it. */

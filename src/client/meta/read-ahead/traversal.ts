@@ -1,9 +1,12 @@
+import { LruMap } from '../../../base/lru-map.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 
 /** A save, a lock or the lookups of one program's paths use fewer directories. */
 export const RUN_DIRECTORIES_MIN = 3;
 /** Directories above a used one that are looked at. */
 const DEPTH_MAX = 64;
+/** Directories of which the last use is remembered. */
+const USES_MAX = 4096;
 
 /** Uses of one directory soon after another. */
 interface Run {
@@ -13,6 +16,7 @@ interface Run {
   readonly kinds: Set<string | undefined>;
   directories: number;
   last: number;
+  readonly startMs: number;
   lastMs: number;
 }
 
@@ -21,19 +25,21 @@ const isNewKind = ({ directories, kinds }: Run, kind: string | undefined): boole
   directories >= RUN_DIRECTORIES_MIN && !kinds.has(kind);
 
 export interface Use {
-  readonly beginsRun: boolean;
+  /** The use before this one. Undefined: this one begins a run. */
+  readonly previous: { readonly directory: number; readonly agoMs: number } | undefined;
   /** Nothing outside of this directory should be guessed. Undefined: nothing at all. */
   readonly top: number | undefined;
 }
 
 /**
- * Recognises programs that go through a tree by a list of paths. Unlike a walk, such a run need not
- * list the directories that it passes, nor keep an order.
+ * Recognises a program that goes through a tree, from one sort of its uses of directories: listings,
+ * reads of files, or changes. It need not use the directories that it passes, nor keep an order.
  */
-export class Runs {
+export class Traversal {
   readonly #cache: MetaCache;
   readonly #nowMs: () => number;
   readonly #pauseMs: number;
+  readonly #usedMs = new LruMap<number, number>(USES_MAX);
   #run: Run | undefined;
 
   /** A run ends after `pauseMs` without a use. */
@@ -47,13 +53,23 @@ export class Runs {
   use(directory: number, kind?: string): Use {
     const lastMs = this.#nowMs();
     const run = this.#run;
+    this.#usedMs.set(directory, lastMs);
     const fork = run && lastMs - run.lastMs < this.#pauseMs ? this.#above(run.top, directory) : undefined;
     const isBeside = fork !== run?.top && fork !== directory;
     if (run === undefined || fork === undefined || (isBeside && isNewKind(run, kind))) {
       const kinds = new Set([kind]);
-      this.#run = { top: directory, hasBranched: false, kinds, directories: 1, last: directory, lastMs };
-      return { beginsRun: true, top: undefined };
+      this.#run = {
+        top: directory,
+        hasBranched: false,
+        kinds,
+        directories: 1,
+        last: directory,
+        startMs: lastMs,
+        lastMs,
+      };
+      return { previous: undefined, top: undefined };
     }
+    const previous = { directory: run.last, agoMs: lastMs - run.lastMs };
     if (directory !== run.last) run.directories++;
     run.kinds.add(kind);
     run.last = directory;
@@ -64,7 +80,30 @@ export class Runs {
       run.top = fork;
       run.hasBranched = true;
     } else if (!isAbove && !run.hasBranched) run.top = directory;
-    return { beginsRun: false, top: isAbove || run.directories < RUN_DIRECTORIES_MIN ? undefined : run.top };
+    return { previous, top: isAbove || run.directories < RUN_DIRECTORIES_MIN ? undefined : run.top };
+  }
+
+  wasUsed(directory: number): boolean {
+    return this.#usedMs.has(directory);
+  }
+
+  /** Whether the last use of the directory is less than a pause ago. */
+  isRecent(directory: number): boolean {
+    return this.#nowMs() - (this.#usedMs.peek(directory) ?? Number.NEGATIVE_INFINITY) < this.#pauseMs;
+  }
+
+  /**
+   * The highest used directory from `directory` up to the top of a run that has left its first path.
+   * A walk lists a directory before those in it, so a few listed siblings are no walk of their parent.
+   */
+  topOf(directory: number): number | undefined {
+    const run = this.#run;
+    if (run?.hasBranched !== true || this.#nowMs() - run.lastMs >= this.#pauseMs) return undefined;
+    const isUsed = (ino: number): boolean =>
+      (this.#usedMs.get(ino) ?? Number.NEGATIVE_INFINITY) >= run.startMs;
+    const path = isUsed(directory) ? this.pathOf(directory) : [];
+    const top = path.slice(0, path.indexOf(run.top) + 1).findLast(isUsed);
+    return top === directory && top !== run.top ? undefined : top;
   }
 
   /** The directory and those above it. A recall may have taken the attributes of the last one. */
