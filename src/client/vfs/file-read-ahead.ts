@@ -12,8 +12,9 @@ import { FILE_BYTES_MAX, ReadCredit, WINDOW_FILES_MAX, within } from './read-cre
 const TREE = 0;
 /** After such a pause, another program is probably reading the tree. */
 const TREE_PAUSE_MS = 1_000;
-/** A walk is foreseen anew once the program has begun so many files, or a quarter of the last guess. */
+/** A walk is guessed anew after so many files, or after a quarter of a guess that is followed. */
 const TREE_STEP_FILES_MIN = 4;
+/** The length of a guess while the program follows none. */
 const TREE_GUESS_FILES_MIN = 16;
 /** Directories that are followed at the same time. */
 const VISITS_MAX = 16;
@@ -50,17 +51,17 @@ class Visit {
 }
 
 /**
- * Fetches the blocks of the files that a program will probably read next. In a directory, it follows
- * the order of creation and the order of names. For a reader without an order, it fetches the whole
- * directory if the cache can hold it. Most directories of a tree are too small for that, and some are
- * too large. So it also follows the order of a walk, as `tar`, `cp -r` and `grep -r` need.
+ * Fetches the blocks of the files that a program will probably read next. In a directory, it
+ * follows the order of creation and the order of names. For a reader without an order, it fetches
+ * the whole directory if the cache can hold it. Most directories of a tree are too small for that,
+ * and some are too large. So it also follows the order of a walk, as `tar` and `grep -r` need.
  *
  * It only fills caches, so a wrong guess costs traffic and changes no result.
  */
 export class FileReadAhead {
   readonly #c: VfsComponents;
   readonly #visits = new LruMap<number, Visit>(VISITS_MAX + 1);
-  /** Files that were begun since the walk was foreseen. */
+  /** Files that were begun since the walk was guessed. */
   #treeSteps = 0;
 
   constructor(components: VfsComponents) {
@@ -84,7 +85,7 @@ export class FileReadAhead {
     if (visit.begun.size < READ_AHEAD_ENTRIES_MAX) visit.begun.add(ino);
     visit.ahead.delete(ino);
     for (const order of visit.orders) order.step(ino);
-    if (place === TREE) this.#foreseeWalk(visit, file);
+    if (place === TREE) this.#guessWalk(visit, file);
     if (!isPaid || visit.state === 'busy' || visit.begun.size < FILES_MIN) return;
     visit.state = 'busy';
     this.#lead(place as Ino, visit).catch((error: unknown) => {
@@ -94,7 +95,7 @@ export class FileReadAhead {
   }
 
   /** The metadata client knows the cached tree. A short guess is cheap while none is right. */
-  #foreseeWalk(visit: Visit, from: Attr): void {
+  #guessWalk(visit: Visit, from: Attr): void {
     const [order = new FileOrder([])] = visit.orders;
     visit.orders = [order];
     const isFollowed = order.confidence > 0;

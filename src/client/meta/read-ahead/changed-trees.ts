@@ -11,9 +11,9 @@ import { Traversal } from './traversal.ts';
 import type { TreeOrder } from './tree-order.ts';
 
 /**
- * A run ends if no further directory is changed for this long. A directory counts once in this time,
- * and a guess is not repeated. After it, a second program may have come to a directory that was
- * given back.
+ * A run ends if no further directory is changed for this long. A directory counts once in this
+ * time, and a guess is not repeated. After it, a second program may have come to a directory that
+ * was given back.
  */
 export const RUN_PAUSE_MS = 1_000;
 /** A right guess pays for so many others. Many directories of a tree have no files. */
@@ -137,7 +137,7 @@ export class ChangedTrees {
     return attr === undefined ? 0 : coveringDirectory(attr);
   }
 
-  /** The directory that `op` renames or removes. That needs its delegation too. 0: there is none. */
+  /** The directory that `op` renames or removes, whose delegation it needs too. 0: none. */
   #subdirectoryOf(op: Op): number {
     if (op.body?.$case !== 'rename' && op.body?.$case !== 'removeDir') return 0;
     const { parent, name } = entriesNamedBy(op)[0]!;

@@ -85,7 +85,7 @@ export class ReadAhead {
     this.#entryWalks = new EntryWalks(this.#entries);
     this.#order = new TreeOrder(cache, this.#entries);
     this.#directories = new TreeOrder(cache, new DirectoryOrders(cache, 'directories'));
-    this.#listings = new Traversal(components, WALK_PAUSE_MS);
+    this.#listings = new Traversal(components, WALK_PAUSE_MS, { isTopDown: true });
     this.#fileMisses = new Traversal(components, MISS_PAUSE_MS);
     this.#changed =
       delegations &&

@@ -32,21 +32,30 @@ export interface Use {
 }
 
 /**
- * Recognises a program that goes through a tree, from one sort of its uses of directories: listings,
+ * Recognises a program that goes through a tree, from one sort of use of directories: listings,
  * reads of files, or changes. It need not use the directories that it passes, nor keep an order.
  */
 export class Traversal {
   readonly #cache: MetaCache;
   readonly #nowMs: () => number;
   readonly #pauseMs: number;
+  readonly #isTopDown: boolean;
   readonly #usedMs = new LruMap<number, number>(USES_MAX);
   #run: Run | undefined;
 
-  /** A run ends after `pauseMs` without a use. */
-  constructor(components: { readonly cache: MetaCache; readonly nowMs: () => number }, pauseMs: number) {
+  /**
+   * A run ends after `pauseMs` without a use. With `isTopDown`, a directory is used before those in
+   * it, so a use above the only path of a run begins the path anew.
+   */
+  constructor(
+    components: { readonly cache: MetaCache; readonly nowMs: () => number },
+    pauseMs: number,
+    { isTopDown = false } = {},
+  ) {
     this.#cache = components.cache;
     this.#nowMs = components.nowMs;
     this.#pauseMs = pauseMs;
+    this.#isTopDown = isTopDown;
   }
 
   /** A new `kind` of use outside the top of a run is another program, and begins a new run. */
@@ -79,7 +88,7 @@ export class Traversal {
     if (isBeside) {
       run.top = fork;
       run.hasBranched = true;
-    } else if (!isAbove && !run.hasBranched) run.top = directory;
+    } else if (!run.hasBranched && (!isAbove || this.#isTopDown)) run.top = directory;
     return { previous, top: isAbove || run.directories < RUN_DIRECTORIES_MIN ? undefined : run.top };
   }
 
@@ -93,8 +102,8 @@ export class Traversal {
   }
 
   /**
-   * The highest used directory from `directory` up to the top of a run that has left its first path.
-   * A walk lists a directory before those in it, so a few listed siblings are no walk of their parent.
+   * The highest used directory from `directory` up to the top, once the run has branched. A few
+   * listed siblings are no walk of their parent.
    */
   topOf(directory: number): number | undefined {
     const run = this.#run;

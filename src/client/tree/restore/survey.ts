@@ -62,8 +62,9 @@ export class Survey {
     if (reason !== undefined) return plan?.omit(path, reason);
     if (plan?.has(path) !== true) this.#count(attr, path);
     if (type !== S_IFDIR) return;
-    for await (const entry of this.#source.entries(source))
+    for await (const entry of this.#source.entries(source)) {
       await this.add(entry, pathBelow(path, entry.name));
+    }
   }
 
   #count(attr: Attr | undefined, path: Uint8Array): void {
