@@ -17,11 +17,12 @@ export async function guardAgainstCleaners(keptFolder: string): Promise<void> {
   const calls = await loadDescriptorCalls();
   const trees = new Set([join(keptFolder, '../..'), join(recordFolder(), '..')]);
   const locks = [...trees].flatMap((tree) => ifReadable(() => openSync(tree, 'r')) ?? []);
+  const sessions = join(recordFolder(), '../sessions');
   const renew = (): void => {
     // A cleaner has its own lock while it runs, so the first attempt may fail.
     for (const fd of locks) calls.tryLock(fd, 'shared');
     const now = new Date();
-    for (const folder of [...trees, recordFolder(), keptFolder, memoryFolder(keptFolder)]) {
+    for (const folder of [...trees, recordFolder(), sessions, keptFolder, memoryFolder(keptFolder)]) {
       for (const name of ['.', ...(ifReadable(() => readdirSync(folder)) ?? [])]) {
         ifReadable(() => lutimesSync(join(folder, name), now, now));
       }

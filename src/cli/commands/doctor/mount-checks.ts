@@ -4,7 +4,7 @@ import { keptMount } from '../../../../mount/serving-process.ts';
 import { type Finding, ok, warning } from '../../../admin/health/finding.ts';
 import { problemOfSuccession } from '../../../daemon/mount/takeover-checks.ts';
 import { numbered } from '../../../text/output.ts';
-import { describeMount, fileSystemMounts } from '../../local-mounts.ts';
+import { describeMount, fileSystemMounts, isOwnMount } from '../../local-mounts.ts';
 
 const MANUAL = 'see docs/start/mounting.md';
 
@@ -40,7 +40,8 @@ function silentFinding(mountPoint: string, kept: KeptMount): Finding | undefined
 export async function mountFindings(installed: string): Promise<Finding[]> {
   const findings = fileSystemMounts().map(async (mount) => {
     const told = await describeMount(mount);
-    const kept = await keptMount(mount);
+    // Root must not follow the paths in the record of another user.
+    const kept = isOwnMount(mount) ? await keptMount(mount) : undefined;
     if (told === undefined) return (kept && silentFinding(mount.mountPoint, kept)) ?? [];
     // A worker of 0.3.0 runs fewer checks itself.
     const takeoverLimit =
