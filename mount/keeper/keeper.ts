@@ -248,7 +248,7 @@ export class Keeper implements KeeperCommands {
       : this.untilServing());
     if (serves) return (await this.#worker.ask(request)) ?? (await this.#ask(request));
     if (isOver(this.#state)) return (await this.#outcome.promise).report;
-    const reason = 'its worker has died, and the next one has not taken over yet';
+    const reason = `${this.#kept.state.trouble ?? 'its worker has died'}, and the next one has not taken over yet`;
     return { state: 'pending', reason, pid: process.pid };
   }
 }

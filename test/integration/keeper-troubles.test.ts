@@ -8,6 +8,7 @@ import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { memoryFolder } from '../../mount/keeper/kept-mount.ts';
 import { WORKER_PACKAGES } from '../../mount/keeper/kept-program.ts';
+import { PROGRESS, WORKER_VARIABLE } from '../../mount/keeper/messages.ts';
 import { readProc } from '../../src/io/os/if-readable.ts';
 import { packageFiles } from '../../src/io/os/installed-packages.ts';
 import { ownKeyFile } from '../../src/io/os/own-clusters.ts';
@@ -256,6 +257,23 @@ describe('--replace and doctor', () => {
 });
 
 describe('--replace', () => {
+  it('tells the keeper of progress, but not of a wait', async (t) => {
+    const script = `import { KeeperLink } from '${new URL('../../src/daemon/mount/keeper-link.js', import.meta.url).href}';
+      const steps = [undefined, 0, 0, 1];
+      await new Promise((done) => KeeperLink.open().reportProgress(new Promise(() => {}), () => steps.length > 0 ? steps.shift() : done()));
+      process.send({ type: 'ending' }, () => process.exit());`;
+    const env = { ...process.env, [WORKER_VARIABLE]: '{}' };
+    const worker = spawn(process.execPath, ['--input-type=module', '-e', script], {
+      env,
+      stdio: ['ignore', 'ignore', 'inherit', 'ipc'],
+    });
+    t.after(() => worker.kill('SIGKILL'));
+    const messages: unknown[] = [];
+    worker.on('message', (message) => messages.push(message));
+    await once(worker, 'close');
+    assert.deepEqual(messages, [PROGRESS, PROGRESS, { type: 'ending' }]);
+  });
+
   it('applies RINGFS_DISABLE, until a later one changes it', async (t) => {
     const [at] = await mount(t);
     const warnings = (): number =>

@@ -1,7 +1,7 @@
 import {
   type Assignment,
   type KeeperMessage,
-  type PROGRESS,
+  PROGRESS,
   RETIRE_SIGNAL,
   type Succession,
   WORKER_VARIABLE,
@@ -9,6 +9,8 @@ import {
 } from '../../../mount/keeper/messages.ts';
 import { deferred } from '../../base/async.ts';
 import type { MountLink } from './mount-link.ts';
+
+const PROGRESS_MS = 1_000;
 
 /** The channel from a worker to its keeper. */
 export class KeeperLink {
@@ -57,6 +59,17 @@ export class KeeperLink {
   /** Never rejects: a worker goes on without its keeper. */
   send(message: WorkerMessage | typeof PROGRESS): Promise<void> {
     return new Promise((resolve) => process.send?.(message, undefined, undefined, () => resolve()));
+  }
+
+  /** Waits for `work`. Each new height of `steps` renews the keeper's time limit. */
+  async reportProgress(work: Promise<void>, steps: () => number | undefined): Promise<void> {
+    let highest = Number.NEGATIVE_INFINITY;
+    const timer = setInterval(() => {
+      const now = steps() ?? highest;
+      if (now > highest) void this.send(PROGRESS);
+      highest = Math.max(highest, now);
+    }, PROGRESS_MS);
+    await work.finally(() => clearInterval(timer));
   }
 
   #receive(message: KeeperMessage): void {

@@ -12,7 +12,7 @@ import {
   removeKept,
 } from '../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
-import { PROGRESS, type Succession } from '../../../mount/keeper/messages.ts';
+import type { Succession } from '../../../mount/keeper/messages.ts';
 import { defined } from '../../base/assert.ts';
 import { processState } from '../../io/os/process-state.ts';
 import { KeyRing } from '../../io/tls/key-ring.ts';
@@ -33,7 +33,6 @@ import { checkCluster, problemOfSuccession } from './takeover-checks.ts';
 
 /** The interval at which a worker looks for a new limit, for its log. */
 const CHECK_MS = 30_000;
-const PROGRESS_MS = 1_000;
 
 interface Kept {
   readonly link: KeeperLink;
@@ -163,7 +162,7 @@ export class Survival {
       link.ask = ask;
       if (this.inherited !== undefined && link.assignment.role !== 'successor') {
         // A new program must show that it can resume the session. The keeper limits its silence.
-        await reportingProgress(client, link, client.files.takeover);
+        await link.reportProgress(client.files.takeover, () => stepsOf(client));
       }
       const attachment = defined(this.#attachment, 'the mounted device');
       await link.send({ type: 'serving', folder, attachment });
@@ -199,15 +198,8 @@ export class Survival {
   }
 }
 
-/** Waits for `work`, and tells the keeper whenever the client has got further with the leader. */
-async function reportingProgress(client: TreeClient, link: KeeperLink, work: Promise<void>): Promise<void> {
-  let last = 0;
-  const timer = setInterval(() => {
-    const { leader, requests, retries, commits } = client.meta.stats();
-    const steps = 1 + requests - retries + commits + client.blocks.stats().puts;
-    if (leader === undefined || steps <= last) return;
-    last = steps;
-    void link.send(PROGRESS);
-  }, PROGRESS_MS);
-  await work.finally(() => clearInterval(timer));
+/** Grows as the client gets further with the leader. Undefined while it has none. */
+function stepsOf({ meta, blocks }: TreeClient): number | undefined {
+  const { leader, requests, retries, commits } = meta.stats();
+  return leader === undefined ? undefined : requests - retries + commits + blocks.stats().puts;
 }
