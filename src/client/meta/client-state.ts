@@ -200,7 +200,13 @@ export class ClientState {
     const lastIno = this.writeBehind?.delegations.lastIno ?? 0;
     atomically(records?.log, () => {
       entry.body.recorder?.numbered(entry);
-      records?.window.set({ session, nextSequence, lastBatch, lastIno, seenIndex: this.session.seenIndex });
+      records?.window.update({
+        session,
+        nextSequence,
+        lastBatch,
+        lastIno,
+        seenIndex: this.session.seenIndex,
+      });
     });
     records?.log.assertCommitted();
   }
@@ -209,7 +215,7 @@ export class ClientState {
     const { clusterId, id: session, nonce } = this.session.ticket;
     if (session === 0) return;
     const servers = [...this.leader.servers.members];
-    this.records?.session.set({ clusterId, session, nonce, cluster: this.session.known, servers });
+    this.records?.session.update({ clusterId, session, nonce, cluster: this.session.known, servers });
   }
 
   #makeCredit(): Credit {

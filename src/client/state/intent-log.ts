@@ -7,7 +7,7 @@ import { Calls } from './calls.ts';
 import { carrying, codecOf, type Intent, type Kind, OPTIONAL_KIND_MIN } from './kinds.ts';
 import { RecordStore, type StoreComponents } from './record-store.ts';
 import type { StoredRecord } from './segment.ts';
-import { bodyOf, IntentSlot, IntentTable } from './table.ts';
+import { bodyOf, IntentTable } from './table.ts';
 
 const KINDS: ReadonlySet<number> = new Set(Object.values(IntentKind));
 
@@ -72,10 +72,6 @@ export class IntentLog {
         : new IntentTable(this.#store, IntentKind.RESULT, carrying(number, codec), inherited);
     this.#tables.set(kind, table);
     return table;
-  }
-
-  slot<K extends Kind>(kind: K): IntentSlot<Intent<K>> {
-    return new IntentSlot(this.table(kind));
   }
 
   /** A successor sees all changes of `work` or none. So `work` must neither reply nor send. */

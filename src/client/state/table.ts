@@ -60,26 +60,3 @@ export class IntentTable<T> {
     if (record !== undefined) this.#store.free(record as StoredRecord);
   }
 }
-
-/** The only record of its kind. */
-export class IntentSlot<T> {
-  /** What the last worker has left. */
-  readonly inherited: T | undefined;
-  readonly #table: IntentTable<T>;
-  #record: IntentRecord | undefined;
-
-  constructor(table: IntentTable<T>) {
-    const [last] = table.inherited();
-    this.#table = table;
-    this.#record = last?.record;
-    this.inherited = last?.value;
-  }
-
-  set(value: T): void {
-    this.#record = this.#table.replace(this.#record, value);
-  }
-
-  clear(): void {
-    this.#table.free(this.#record);
-  }
-}

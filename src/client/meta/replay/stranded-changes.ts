@@ -38,7 +38,7 @@ export class StrandedChanges {
     this.#port = records?.transcript.over(port) ?? port;
     this.#logger = logger;
     this.#records = records;
-    const { isOldEpoch = false, places = [], refusing = [] } = records?.stranded.inherited ?? {};
+    const { isOldEpoch = false, places = [], refusing = [] } = records?.stranded ?? {};
     this.#isOldEpoch = isOldEpoch;
     for (const place of places) this.places.set(place.ino, place);
     for (const ino of refusing) this.#refusing.set(ino, inheritedError(ERRNO.EIO));
@@ -51,7 +51,7 @@ export class StrandedChanges {
 
   /** Brings the intent log up to date, as after a change of `places`. */
   save(): void {
-    this.#records?.stranded.set({
+    this.#records?.stranded.update({
       isOldEpoch: this.#isOldEpoch,
       places: this.names,
       refusing: [...this.#refusing.keys()],

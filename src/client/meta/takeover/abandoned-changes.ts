@@ -21,7 +21,7 @@ export function abandonedChanges(log: IntentLog): { unsent: Unsent; wasBegun: bo
   if (batches.length === 0) return undefined;
   const records = new MetaRecords(log);
   const { clusterId, cluster, seenIndex } = records.inheritedSession();
-  const { places = [], isOldEpoch = false } = records.stranded.inherited ?? {};
+  const { places = [], isOldEpoch = false } = records.stranded.recorded ?? {};
   const { rights, client = '' } = records.client ?? {};
   const changes = new Renumbering(log).toCluster({ batches, places });
   // Without a stamp, the next mount trusts no inode number.

@@ -56,6 +56,7 @@ export class Tenures {
 
   #noteLost(): void {
     this.#lost = this.#all().filter(isLost);
+    if (this.#lost.length === 0 && this.#saved.tenures.length === 0) return;
     this.#saved.tenures = this.#lost.map(({ file, directory, pid, owner }) => ({
       ino: file.ino,
       directory,

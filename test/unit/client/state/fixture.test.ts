@@ -70,7 +70,7 @@ describe('an intent log', () => {
       [owner!.value.handles, owner!.value.held.map(({ type }) => type)],
       [[handle!.value.handle], [F_WRLCK]],
     );
-    assert.deepEqual(log.slot('DELEGATED_LOCKS').inherited?.held, owner!.value.held);
+    assert.deepEqual(log.table('DELEGATED_LOCKS').inherited()[0]?.value.held, owner!.value.held);
     const { nonce, nextSequence } = new MetaRecords(log).inheritedSession();
     assert.ok(nonce.length === 16 && nextSequence > 1);
   });

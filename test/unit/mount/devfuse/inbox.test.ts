@@ -9,6 +9,7 @@ import { INBOX_PAUSE_MS_MAX, Inbox } from '../../../../mount/devfuse/takeover/in
 import { INBOX_BUFFERS_MIN } from '../../../../mount/devfuse/takeover/inbox-buffers.ts';
 import { InodeFilter } from '../../../../mount/devfuse/takeover/inode-filter.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
+import { durableCell } from '../../../../src/client/state/durable.ts';
 import { fuseRequest } from '../../../support/mount/fuse-requests.ts';
 import { HeapMemory } from '../../../support/mount/heap-memory.ts';
 import { HandTimers } from '../../../support/mount/vfs-fixture.ts';
@@ -151,7 +152,7 @@ describe('the inbox', () => {
     refuses(/another size/, ({ memory }) => memory.shared.create('inbox-1', 8));
     refuses(/has 3 bytes/, (scene) => scene.copy(SMALL)[0].writeUInt32LE(3));
     refuses(/version 2/, ({ memory }) =>
-      memory.intents.slot('INBOX').set({ version: 2, bufferBytes: 8, buffers: [] }),
+      durableCell(memory.intents, 'INBOX').update({ version: 2, bufferBytes: 8, buffers: [] }),
     );
   });
 
