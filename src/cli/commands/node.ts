@@ -163,7 +163,23 @@ export async function runNodeDrain(id: string, flags: NodeFlags): Promise<void> 
     return;
   }
   const drained = await drainWithProgress(client, id, flags);
+  if (!force) checkOwnersAnswer(id, drained);
   print(flags, drained, `${id} has handed over all blocks: stop it, then: ringfs node remove ${id}`);
+}
+
+/**
+ * A drain fills only the nodes that answer. If one has failed since the drain began, `id` may still
+ * have a needed copy. Throws CliError then.
+ */
+export function checkOwnersAnswer(id: string, nodes: BlockNodes): void {
+  const active = reportsOf(nodes).filter(({ mode }) => mode === 'active');
+  const absent = active.filter(({ alive }) => !alive).map((node) => node.id);
+  const left = active.length - absent.length;
+  if (absent.length === 0 || left >= nodes.replicas) return;
+  throw new CliError(
+    `without ${absent.join(', ')}, only ${numbered(left, 'node has', 'nodes have')} the blocks of ${id}, and each block needs ${nodes.replicas} copies`,
+    `keep ${id} running, and repeat this command when ringfs node list shows enough nodes that answer`,
+  );
 }
 
 /** Waits until the draining node `id` has handed over its blocks. Throws CliError. */

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
-import { NodeClient, type NodeReport, reportsOf } from '../../../src/cli/commands/node.ts';
+import { checkOwnersAnswer, NodeClient, type NodeReport, reportsOf } from '../../../src/cli/commands/node.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -114,6 +114,19 @@ describe('a client of the registry of block nodes', () => {
       client(1_000, answer(state('s4'))).client.drained('s4', ignore),
       failure(/is no longer draining/),
     );
+  });
+
+  it('does not call a node free to stop if a failure has left too few others', () => {
+    const check = (...others: BlockNodeState[]): void =>
+      checkOwnersAnswer('s4', { nodes: [draining(0, true), ...others], replicas: 3, cost: undefined });
+    const failed = state('s3', { alive: false });
+    assert.throws(
+      () => check(state('s1'), state('s2'), failed),
+      failure(/without s3, only 2.*keep s4 running/),
+    );
+    check(state('s1'), state('s2'), state('s5'), failed);
+    // A cluster that was made smaller by force.
+    check(state('s1'), state('s2'));
   });
 
   it('lists nodes with their states, sorted by name', () => {
