@@ -25,7 +25,7 @@ const ACTIONS: ReadonlyMap<string, string> = new Map([
   ['handed-over', 'it has handed over the lead'],
   ['kept-lead', 'it still leads, because too few followers are sound'],
   ['left-ring', 'it has left the ring, and returns when the disk works'],
-  ['kept-in-ring', 'it stays in the ring, which cannot spare it'],
+  ['kept-in-ring', 'it stays in the ring, which cannot spare it, and writes that need it fail'],
   ['avoided', 'reads and writes go around it'],
   ['stopped', 'it takes no part in the metadata cluster meanwhile'],
   ['repairing', 'it is fetching the metadata from the leader'],

@@ -28,7 +28,7 @@ export const HEALTH_POLICY: HealthPolicy = {
   lagRatio: 10,
   leaderHungMs: 2_000,
   followerHungMs: 5_000,
-  slowDiskMs: 250,
+  slowDiskMs: 100,
   slowTransferMs: 100,
   slowProcessMs: 400,
   witnessesMin: 2,
