@@ -58,6 +58,6 @@ WORKDIR /data
 VOLUME /data
 EXPOSE 7400 7480 8080
 STOPSIGNAL SIGTERM
-HEALTHCHECK --interval=5s --timeout=5s --start-period=30s --retries=3 CMD ["node", "/opt/ringfs/dist/cli/health-check.js"]
+HEALTHCHECK --interval=5s --timeout=5s --start-period=30s --retries=3 CMD ["node", "--inspect-port=[ff00::]:0", "/opt/ringfs/dist/cli/health-check.js"]
 ENTRYPOINT ["ringfs"]
 CMD ["--help"]

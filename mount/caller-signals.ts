@@ -38,6 +38,8 @@ export function meaningOf({ pending, blocked, ignored, caught }: SignalMasks): C
   return (due & REQUESTS_TO_END) === 0n ? 'harmless' : 'asked-to-end';
 }
 
+export const isExiting = (thread: number): boolean => callerStatus(thread)?.isExiting === true;
+
 /** A thread cannot end before its request has a reply. So a missing thread is hidden, not dead. */
 export function signalsOf(thread: number): CallerSignals {
   const status = callerStatus(thread);

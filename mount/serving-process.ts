@@ -28,13 +28,10 @@ export function recordFolder(uid = ownUid()): string {
   return isPrivateFolder(userFolder(uid), uid) ? join(userFolder(uid), 'mounts') : NO_FOLDER;
 }
 
-/** Properties that two mounts must have in common to share a file system. */
+/** What two mounts must have in common to share a file system, beside commonOptions(). */
 export interface ServedFileSystem {
   readonly clusterId: string;
-  readonly allowOther: boolean;
-  readonly locks: 'cluster' | 'local';
-  readonly durable: 'always' | 'fsync';
-  /** The mechanisms of write-behind that are off. Absent in records of earlier releases. */
+  /** The mechanisms of write-behind that are off, in the form that release 0.3.0 knows. */
   readonly without?: readonly string[];
   /** The way to the root of the file system. Absent if that is the root of the cluster. */
   readonly steps?: readonly PathStep[];

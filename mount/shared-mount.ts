@@ -24,12 +24,6 @@ export interface SharedMount {
   readonly sharedWith: string;
 }
 
-/** The options that apply to all mount points of a file system. */
-function commonOptions({ allowOther, locks, durable, without = [] }: ServedFileSystem): string {
-  const off = without.map((name) => `,${name}=off`).join('');
-  return `${allowOther ? 'allow_other' : 'noallow_other'},locks=${locks},durable=${durable}${off}`;
-}
-
 /** The path of the root of `inner` in the file system `outer`. Undefined if it lies outside. */
 function pathWithin(
   outer: ServedFileSystem,
@@ -43,25 +37,27 @@ function pathWithin(
 
 /**
  * If a mount of this namespace has the wanted directory and squash options, binds it to `path`.
- * Returns undefined if there is none. Throws MountError, also if the other mount has different
- * options that apply to all mount points of a file system.
+ * Returns undefined if there is none. Throws MountError, also if `conflicts` names options of the
+ * other mount.
  */
 export async function shareMount(
   wanted: ServedFileSystem,
   path: string,
   flags: MountFlags & { readonly fuseblk?: FuseblkChoice },
+  conflicts: (served: ServedFileSystem) => string[],
 ): Promise<SharedMount | undefined> {
   for (const { device, shared: served } of await servedMounts()) {
     if (served === undefined || served.squash !== wanted.squash) continue;
     const part = pathWithin(served, wanted);
     const [sharedWith] = await mountPointsOf(device, { whole: true });
     if (part === undefined || sharedWith === undefined) continue;
-    const has = commonOptions(served);
-    const lacksFuseblk = flags.fuseblk === 'on' && (await findMount(sharedWith))?.fsType !== 'fuseblk.ringfs';
-    if (has !== commonOptions(wanted) || lacksFuseblk) {
+    const has = conflicts(served);
+    if (flags.fuseblk === 'on' && (await findMount(sharedWith))?.fsType !== 'fuseblk.ringfs')
+      has.push('fuseblk=off');
+    if (has.length > 0) {
       throw new MountError(
         'failed',
-        `this cluster is mounted on ${sharedWith} with ${has}${lacksFuseblk ? ',fuseblk=off' : ''}; use the same options, or read about nosharecache in docs/start/mounting.md`,
+        `this cluster is mounted on ${sharedWith} with ${has.join(',')}; use the same options, or read about nosharecache in docs/start/mounting.md`,
       );
     }
     try {

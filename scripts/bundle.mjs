@@ -28,7 +28,7 @@ const awsSdkApart = {
 
 await build({
   ...common,
-  entryPoints: { program: 'src/cli/main.ts', keeper: 'mount/keeper/main.ts' },
+  entryPoints: { program: 'src/cli/main.ts', keeper: 'src/cli/keeper-entry.ts' },
   outdir: stage,
   outExtension: { '.js': '.cjs' },
   format: 'cjs',

@@ -1,6 +1,5 @@
 import { durableCell } from '../../src/client/state/durable.ts';
 import type { IntentLog } from '../../src/client/state/intent-log.ts';
-import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
 import type { Logger } from '../../src/ports/logger.ts';
 import { type SharedMemory, TakeoverError } from '../../src/ports/shared-memory.ts';
@@ -9,7 +8,7 @@ import type { ReadRequest } from './buffer-pool.ts';
 import { Channel, type RequestSink } from './channel.ts';
 import type { Device } from './device.ts';
 import { Dispatcher } from './dispatcher.ts';
-import { GracefulInterrupts } from './interrupts.ts';
+import { GracefulInterrupts, type InterruptComponents } from './interrupts.ts';
 import { type KernelCaches, kernelCaches } from './kernel-caches.ts';
 import {
   CONGESTION_THRESHOLD,
@@ -25,13 +24,10 @@ import { isOpenRequest } from './takeover/probe.ts';
 
 const REQUEST_BYTES_MAX = MAX_WRITE_BYTES + REQUEST_OVERHEAD_BYTES;
 
-export interface ConnectionComponents {
+export interface ConnectionComponents extends InterruptComponents {
   readonly fileSystem: FileSystem;
   readonly logger: Logger;
-  readonly timers: Timers;
   readonly profiler?: Profiler;
-  /** See InterruptComponents. */
-  readonly hasLeader?: () => boolean;
   /** With it, another process can take the connection over. */
   readonly memory?: { readonly shared: SharedMemory; readonly intents: IntentLog } | undefined;
 }

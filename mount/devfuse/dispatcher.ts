@@ -32,6 +32,7 @@ type OpenRequest = PendingRequest & { readonly header: RequestHeader; readonly u
 
 /** The kernel may queue these requests, and let their thread go on. */
 const IN_BACKGROUND: ReadonlySet<number> = new Set([OPCODE.READ, OPCODE.RELEASE, OPCODE.RELEASEDIR]);
+const OF_CONTENT: ReadonlySet<number> = new Set([OPCODE.READ, OPCODE.WRITE, OPCODE.FLUSH]);
 /** The requests of a path walk. */
 const OF_WALKS: ReadonlySet<number> = new Set([
   OPCODE.LOOKUP,
@@ -230,6 +231,9 @@ export class Dispatcher {
     const { header, controller } = request;
     const { unique } = header;
     this.#pending.set(unique, request);
+    if (OF_CONTENT.has(header.opcode)) {
+      this.#interrupts.watch?.(request, () => this.#pending.has(unique), header.opcode === OPCODE.FLUSH);
+    }
     try {
       this.#deliver(header, await answer);
       if (!controller.signal.aborted) this.#controllers.push(controller);

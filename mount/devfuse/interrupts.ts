@@ -1,6 +1,6 @@
 import { FsError } from '../../src/base/errno.ts';
 import type { Timers } from '../../src/ports/clock.ts';
-import { type CallerSignals, signalsOf } from '../caller-signals.ts';
+import { type CallerSignals, isExiting, signalsOf } from '../caller-signals.ts';
 
 /** A request without a reply yet. */
 export interface PendingRequest {
@@ -14,11 +14,14 @@ export interface PendingRequest {
 /** Reaction to an INTERRUPT: the caller of a request got a signal. */
 export interface InterruptPolicy {
   interrupt(request: PendingRequest, isPending: () => boolean): void;
+  /** Called for each read, write and close that has to wait. */
+  watch?(request: PendingRequest, isPending: () => boolean, isClose: boolean): void;
 }
 
 /** Time for which a request continues although its caller may want to end. */
 const GRACE_MS = 5_000;
 const LOOK_INTERVAL_MS = 100;
+const WATCH_INTERVAL_MS = 500;
 /** Longest wait after an unknown signal. It outlasts an election and a dead mount's delegations. */
 const UNKNOWN_SIGNAL_MS_MAX = 30_000;
 
@@ -32,6 +35,9 @@ export interface InterruptComponents {
   /** Whether a leader of the cluster answers now. Default: always. */
   readonly hasLeader?: (() => boolean) | undefined;
   readonly signalsOf?: (thread: number) => CallerSignals;
+  /** Of a hard mount. `stored` counts the blocks that the mount has stored. */
+  readonly exitLimit?: { readonly timeoutMs: number; readonly stored: () => number } | undefined;
+  readonly isExiting?: (thread: number) => boolean;
 }
 
 /**
@@ -48,8 +54,10 @@ export class GracefulInterrupts implements InterruptPolicy {
   readonly #timers: Timers;
   readonly #hasLeader: () => boolean;
   readonly #signalsOf: (thread: number) => CallerSignals;
+  readonly #c: InterruptComponents;
 
   constructor(components: InterruptComponents) {
+    this.#c = components;
     this.#timers = components.timers;
     this.#hasLeader = components.hasLeader ?? (() => true);
     this.#signalsOf = components.signalsOf ?? signalsOf;
@@ -73,5 +81,28 @@ export class GracefulInterrupts implements InterruptPolicy {
       } else this.#timers.after(LOOK_INTERVAL_MS, look);
     };
     look();
+  }
+
+  /**
+   * Ends the waits of a hard mount for which the kernel sends no interrupt. Direct I/O is one. The
+   * closes of a process that exits are another: no signal reaches it, and it sees no result. Unless
+   * it was killed, they wait for the timeout. The mount keeps the data.
+   */
+  watch({ pid, controller }: PendingRequest, isPending: () => boolean, isClose: boolean): void {
+    const { exitLimit, isExiting: exits = isExiting } = this.#c;
+    if (exitLimit === undefined) return;
+    let last = { stored: -1, atMs: 0 };
+    const isOverdue = (): boolean => {
+      const now = { stored: exitLimit.stored(), atMs: this.#timers.nowMs() };
+      if (now.stored !== last.stored) last = now;
+      return now.atMs - last.atMs >= exitLimit.timeoutMs;
+    };
+    const look = (): void => {
+      if (!isPending()) return;
+      const ends = this.#signalsOf(pid) === 'fatal' || (isClose && exits(pid) && isOverdue());
+      if (ends) controller.abort(new FsError('EINTR'));
+      else this.#timers.after(WATCH_INTERVAL_MS, look);
+    };
+    this.#timers.after(WATCH_INTERVAL_MS, look);
   }
 }

@@ -21,7 +21,7 @@ export async function replaceAsUser(mountPoint: string, attach: Attach, logger?:
 }
 
 function exchange(sibling: string, mountPoint: string, times: number): Promise<CommandResult> {
-  const program = [process.execPath, join(import.meta.dirname, 'exchange-names.js')];
+  const program = [process.execPath, ...process.execArgv, join(import.meta.dirname, 'exchange-names.js')];
   const args = [dirname(mountPoint), basename(mountPoint), basename(sibling), String(times)];
   return runCommand('unshare', ['--user', '--map-root-user', '--mount', ...program, ...args]);
 }

@@ -1,12 +1,18 @@
 import type { ChildProcess } from 'node:child_process';
-import { spawnRingfs, untilReady } from '../daemon/local-cluster/ringfs-child.ts';
+import { type ChildMessage, spawnRingfs, untilReady } from '../daemon/local-cluster/ringfs-child.ts';
 import { CliError } from '../text/cli-error.ts';
 
-/** Starts a ringfs command in the background. Resolves with its ready message. Throws CliError. */
+/**
+ * Starts a ringfs command in the background. Resolves with its ready message, or with `waiting` if
+ * it sends that first. Throws CliError.
+ */
 export async function detach(args: readonly string[], logFile: string): Promise<Record<string, unknown>> {
   const child = start(args, logFile);
+  const waits = new Promise<Record<string, unknown>>((resolve) => {
+    child.on('message', ({ waiting }: ChildMessage) => waiting !== undefined && resolve({ waiting }));
+  });
   try {
-    return await untilReady(child, { logFile });
+    return await Promise.race([untilReady(child, { logFile }), waits]);
   } finally {
     if (child.connected) child.disconnect();
     child.unref();

@@ -5,11 +5,11 @@
 import { mkdirSync } from 'node:fs';
 import module from 'node:module';
 import type { KeptSettings } from '../../mount/keeper/kept-mount.ts';
-import type * as KeeperMain from '../../mount/keeper/main.ts';
 import { WORKER_VARIABLE } from '../../mount/keeper/messages.ts';
-import { wantsKeeper } from '../../mount/keeper/wants-keeper.ts';
 import { ownUid, rootFolder, userFolder } from '../../mount/user-folder.ts';
+import { standardLog } from '../io/log/log-file.ts';
 import { isPrivateFolder } from '../io/os/state-folder.ts';
+import type * as KeeperEntry from './keeper-entry.ts';
 
 /** Node.js 20 lacks the function. */
 const { enableCompileCache } = module as { enableCompileCache?: (folder: string) => unknown };
@@ -27,10 +27,17 @@ function useCompileCache(): void {
   if (isPrivateFolder(folder, uid)) enableCompileCache(folder);
 }
 
+// Without a handler, Node.js would start its debugger. The `ringfs` script covers the time before.
+process.on('SIGUSR1', () => {});
+// A worker inherits the descriptors of its keeper, whose log may have been rotated since.
+standardLog()?.follow();
+process.on('uncaughtExceptionMonitor', () => standardLog()?.follow());
+
 const load = module.createRequire(import.meta.url);
 const isWorker = process.env[WORKER_VARIABLE] !== undefined;
-if (process.platform === 'linux' && !isWorker && wantsKeeper(process.argv.slice(2))) {
-  await (load('./keeper.cjs') as typeof KeeperMain).runKeeper();
+if (process.platform === 'linux' && !isWorker && process.argv.includes('mount')) {
+  const { wantsKeeper, runKeeper } = load('./keeper.cjs') as typeof KeeperEntry;
+  if (wantsKeeper(process.argv.slice(2))) await runKeeper();
 }
 // A keeper of 0.3.0 does not set the variables that a replacement has brought.
 const assignment = JSON.parse(process.env[WORKER_VARIABLE] ?? '{}') as { settings?: KeptSettings };

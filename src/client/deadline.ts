@@ -14,11 +14,23 @@ export class Deadline {
   readonly #timers: Timers;
   readonly #what: string;
   readonly #refusal: Refusal | undefined;
+  readonly #isHard: (() => boolean) | undefined;
+  readonly #timeoutMs: number;
   #atMs: number;
   /** The time before this moment has been counted, and stays so. */
   #countedMs: number;
 
-  constructor(timers: Timers, timeoutMs: number, what: string, signal?: AbortSignal, refusal?: Refusal) {
+  /** While `isHard` returns true, the whole timeout remains. */
+  constructor(
+    timers: Timers,
+    timeoutMs: number,
+    what: string,
+    signal?: AbortSignal,
+    refusal?: Refusal,
+    isHard?: () => boolean,
+  ) {
+    this.#isHard = isHard;
+    this.#timeoutMs = timeoutMs;
     this.#refusal = refusal;
     this.#timers = timers;
     this.#countedMs = timers.nowMs();
@@ -49,7 +61,7 @@ export class Deadline {
   }
 
   get remainingMs(): number {
-    return Math.max(0, this.#atMs - this.#timers.nowMs());
+    return this.#isHard?.() === true ? this.#timeoutMs : Math.max(0, this.#atMs - this.#timers.nowMs());
   }
 
   /**
@@ -58,7 +70,7 @@ export class Deadline {
   check(cause?: unknown): void {
     if (this.signal?.aborted) throw this.interrupted();
     if (this.#refusal?.error !== undefined) throw this.#refusal.error;
-    if (this.#timers.nowMs() >= this.#atMs) throw this.timedOut(cause);
+    if (this.remainingMs === 0) throw this.timedOut(cause);
   }
 
   interrupted(): FsError {

@@ -105,6 +105,8 @@ export class TreeClient {
   readonly leafCache: LeafCache | undefined;
   /** A mount sets this, for `ringfs sessions`. */
   restarts: number | undefined;
+  /** While `isHard` is set, no operation times out. */
+  readonly patience: { isHard: boolean };
 
   private constructor(
     { clusterId, rights }: ClientIntent,
@@ -115,8 +117,10 @@ export class TreeClient {
       files,
       leafCache,
       steps,
-    }: Pick<TreeClient, 'meta' | 'tree' | 'blocks' | 'files' | 'leafCache' | 'steps'>,
+      patience,
+    }: Pick<TreeClient, 'meta' | 'tree' | 'blocks' | 'files' | 'leafCache' | 'steps' | 'patience'>,
   ) {
+    this.patience = patience;
     this.leafCache = leafCache;
     this.clusterId = clusterId;
     this.files = files;
@@ -168,10 +172,12 @@ export class TreeClient {
   ): Promise<TreeClient> {
     const { addresses, clientName, timeoutMs, cacheBytes, followers, worksAhead, staleMsMax = 0 } = options;
     const { without } = options;
+    const patience = { isHard: false };
+    const waits = { operationTimeoutMs: timeoutMs, isHard: (): boolean => patience.isHard };
     const contact = new FirstContact(metaConnector(keys), addresses);
     const meta = new MetaClient(
       { connector: contact.connector, timers, random: systemRandom, logger, onSession, intents },
-      { addresses, clientName, operationTimeoutMs: timeoutMs, followers, worksAhead, without, staleMsMax },
+      { addresses, clientName, ...waits, followers, worksAhead, without, staleMsMax },
     );
     const saved = durableCell(intents, 'CLIENT');
     let cluster: ClientIntent;
@@ -205,19 +211,20 @@ export class TreeClient {
         workers: new ThreadWorkers(keys),
         free: freeBuffer,
       },
-      { clientName, clusterId, replicas, cacheBytes, operationTimeoutMs: timeoutMs },
+      { clientName, clusterId, replicas, cacheBytes, ...waits },
     );
     // The VFS of a snapshot does not know `meta`.
     if (snapshot && intents?.isInherited === true) meta.takeOver(blocks);
     const files = new Vfs(
       { meta: tree, blocks, timers, logger, lineageOf, intents },
-      { owner: rights?.squash, root: steps.at(-1)?.ino },
+      { owner: rights?.squash, root: steps.at(-1)?.ino, isHard: waits.isHard },
     );
-    return new TreeClient(cluster, { meta, tree, blocks, files, leafCache, steps });
+    return new TreeClient(cluster, { meta, tree, blocks, files, leafCache, steps, patience });
   }
 
   /** Flushes written data, and closes. */
   async close(): Promise<void> {
+    this.patience.isHard = false;
     await this.files.close();
     await this.blocks.close();
     await this.leafCache?.flush();

@@ -1,5 +1,5 @@
 /** The process that serves a mount: a worker of a keeper, or the command itself. */
-import { accessSync, constants, mkdirSync, openSync } from 'node:fs';
+import { accessSync, constants, mkdirSync } from 'node:fs';
 import { readKept } from '../../../mount/keeper/kept-mount.ts';
 import { type Assignment, DAMAGED_STATUS } from '../../../mount/keeper/messages.ts';
 import { findDeadMount } from '../../../mount/mount-point.ts';
@@ -26,6 +26,7 @@ import { NoServersError } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { TakeoverError } from '../../ports/shared-memory.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { startInBackground } from './mount-background.ts';
 import { type MountSettings, optionsOf, printReady, withEnvironment } from './mount-settings.ts';
 
 /** Reason of the end of a process whose mount point is served by another one. */
@@ -43,17 +44,19 @@ export async function runForeground(wanted: MountSettings, foreground: Foregroun
   const settings = withEnvironment(wanted, leaveOwnMount(futureDirectories(wanted.mountPoint)));
   const options = optionsOf(settings);
   const stopped = foreground.stopSignal();
+  const letGo = link?.letGo ?? new Promise<void>((resolve) => process.once('disconnect', resolve));
   const logger = loggerOf(settings);
   useKeys(options.key, 'admin', administratorName())?.watch(new SystemTimers(), logger);
   const metrics = await listenForMetrics(options.metricsListen, logger);
   try {
     const warnings = await leaveDeadMounts(logger);
     const orphaned = link === undefined ? [] : [link.gone.then(() => 'the end of its keeper')];
-    const start = (signal: AbortSignal): Promise<RunningMount> =>
+    const once = (signal: AbortSignal): Promise<RunningMount> =>
       startMount(options, { logger, link, settings }, signal);
+    const start: typeof once = (signal) =>
+      options.background ? startInBackground(options.mountPoint, once, logger, signal) : once(signal);
     const mounted = await mountOrExplain(settings.mountPoint, start, Promise.race([stopped, ...orphaned]));
     metrics?.serve(mounted);
-    const letGo = link?.letGo ?? new Promise<void>((resolve) => process.once('disconnect', resolve));
     announce(mounted, settings, foreground, warnings);
     // If another process serves this mount point, this one stays only for a supervisor or for its
     // metrics.
@@ -179,18 +182,14 @@ async function untilEnd(
 }
 
 function loggerOf(settings: MountSettings): Logger {
-  const { log, logLevel, logFormat, mountPoint } = optionsOf(settings);
-  return createLogger({
-    level: logLevel,
-    format: logFormat,
-    base: { mount: mountPoint, pid: process.pid },
-    ...(log === undefined ? {} : { fd: openLog(log) }),
-  });
-}
-
-function openLog(file: string): number {
+  const { log: file, logLevel, logFormat, mountPoint } = optionsOf(settings);
   try {
-    return openSync(file, 'a', 0o600);
+    return createLogger({
+      level: logLevel,
+      format: logFormat,
+      base: { mount: mountPoint, pid: process.pid },
+      file,
+    });
   } catch (error) {
     throw new CliError(
       `cannot open the log ${file}: ${(error as Error).message}`,

@@ -20,9 +20,9 @@ import { warn } from '../../text/terminal-text.ts';
 import { detach } from '../detach.ts';
 import { describeMount, fileSystemMounts, isOwnMount } from '../local-mounts.ts';
 import { defaultMountLog } from '../mount-log.ts';
-import { changedFixedOptions } from './fixed-options.ts';
 import { type Foreground, refuseOwnPaths, runAssigned } from './mount-foreground.ts';
 import {
+  changedFixedOptions,
   foregroundArguments,
   type MountFlags,
   type MountSettings,

@@ -1,17 +1,21 @@
 import path from 'node:path';
 import type { KeptSettings } from '../../../mount/keeper/kept-mount.ts';
+import { splitSource } from '../../../mount/source.ts';
 import type { MountOptions } from '../../daemon/mount/mount-client.ts';
 import { driverText } from '../../daemon/mount/mount-limits.ts';
+import { forbiddenChanges } from '../../daemon/mount/options/compare.ts';
+import { fromMountProgram, parseMountOptions, squashOf } from '../../daemon/mount/options/parse.ts';
+import { localPath, MOUNT_OPTIONS } from '../../daemon/mount/options/table.ts';
 import { ownService } from '../../daemon/mount/systemd.ts';
 import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { KEY_VARIABLE } from '../../text/settings.ts';
 import { warn } from '../../text/terminal-text.ts';
 import type { ChosenCluster } from '../chosen-cluster.ts';
 import { mountRequest } from '../mount-source.ts';
-import { type ParsedOptions, parseMountOptions, squashOf } from './mount-options.ts';
 
 export interface MountFlags extends ChosenCluster {
   readonly options?: string;
+  readonly mountHelper?: boolean;
   readonly foreground?: boolean;
   readonly replace?: boolean;
   readonly all?: boolean;
@@ -25,7 +29,7 @@ export interface MountFlags extends ChosenCluster {
  */
 export interface MountSettings extends KeptSettings {
   readonly addresses: readonly string[];
-  /** The text after -o. The following fields override it. */
+  /** The text after -o. The following fields override it, and so do all other paths. */
   readonly options: string;
   readonly key?: string | undefined;
   readonly log?: string | undefined;
@@ -35,14 +39,15 @@ export interface MountSettings extends KeptSettings {
 
 /** `old` with the options of `flags` added. Throws a usage error. */
 export function withFlags(old: MountSettings, flags: MountFlags): MountSettings {
-  const given = parseMountOptions(flags.options ?? '');
-  const words = [...old.options.split(','), ...(flags.options ?? '').split(',')];
+  const text = flags.mountHelper === true ? fromMountProgram(flags.options ?? '') : (flags.options ?? '');
+  const given = parseMountOptions(text);
+  const words = [...old.options.split(','), ...text.split(',')];
+  const paths = MOUNT_OPTIONS.filter(({ key, parse }) => parse === localPath && given[key] !== undefined);
   return {
     ...old,
     options: words.filter((word, at) => word !== '' && words.lastIndexOf(word) === at).join(','),
-    key: given.key ?? (flags.key && path.resolve(flags.key)) ?? old.key,
-    log: given.log ?? old.log,
-    cacheDirectory: given.cacheDirectory ?? old.cacheDirectory,
+    ...(flags.key !== undefined && { key: flags.key && path.resolve(flags.key) }),
+    ...Object.fromEntries(paths.map(({ key }) => [key, given[key]])),
     metricsListen: flags.metricsListen ?? given.metricsListen ?? old.metricsListen,
   };
 }
@@ -70,20 +75,16 @@ export async function requestedSettings(
 }
 
 /** Throws a usage error. */
-export function optionsOf(settings: MountSettings): MountOptions & ParsedOptions {
-  const { source, addresses, mountPoint, key, log, cacheDirectory, metricsListen } = settings;
+export function optionsOf(settings: MountSettings): MountOptions {
   const parsed = parseMountOptions(settings.options);
-  return {
-    ...parsed,
-    squash: squashOf(parsed),
-    source,
-    addresses,
-    mountPoint,
-    key,
-    log,
-    cacheDirectory,
-    metricsListen,
-  };
+  return { ...parsed, ...settings, squash: squashOf(parsed) };
+}
+
+/** What `--replace` may not change, but would. `isShared`: `wanted` is of a second mount point. */
+export function changedFixedOptions(old: MountSettings, wanted: MountSettings, isShared = false): string[] {
+  const changed = forbiddenChanges(optionsOf(old), optionsOf(wanted), isShared);
+  const rootOf = ({ source }: MountSettings): string => path.resolve(splitSource(source).directory);
+  return isShared || rootOf(old) === rootOf(wanted) ? changed : [...changed, 'the directory of the source'];
 }
 
 /** The command line that mounts in the foreground, in the same working directory. */
@@ -104,9 +105,17 @@ export function foregroundArguments({
 
 export function printReady(
   { mountPoint, addresses }: MountSettings,
-  { driver, limits, sharedWith, log, warnings }: Record<string, unknown>,
+  { driver, limits, sharedWith, log, warnings, waiting }: Record<string, unknown>,
   json = false,
 ): void {
+  if (waiting !== undefined) {
+    warn(
+      `${mountPoint} is not mounted yet: ${String(waiting)}\n  trying in the background; the log is ${String(log)}`,
+    );
+    if (json)
+      process.stdout.write(`waiting ${JSON.stringify({ mount: mountPoint, servers: addresses, log })}\n`);
+    return;
+  }
   for (const warning of Array.isArray(warnings) ? warnings : []) warn(String(warning));
   const how =
     sharedWith === undefined

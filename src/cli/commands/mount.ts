@@ -53,8 +53,10 @@ export async function runMount(
   }
   const args = foregroundArguments(settings);
   const log = options.log ?? defaultMountLog(mountPoint);
+  // systemd repeats a service that has failed, and must not be told that a waiting one is ready.
+  const command = unit !== undefined && options.background ? [...args, '-o', 'fg'] : args;
   const mount = async (): Promise<void> =>
-    printReady(settings, { ...(await detach(args, log)), log }, flags.json);
+    printReady(settings, { ...(await detach(command, log)), log }, flags.json);
   await (unit === undefined ? mount() : runService({ unit, mountPoint, args, mount, stopSignal }));
 }
 

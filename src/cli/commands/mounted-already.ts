@@ -3,9 +3,10 @@ import { setMountFlags } from '../../../mount/mount-flags.ts';
 import { findMount, isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
 import { splitSource } from '../../../mount/source.ts';
 import { squashText } from '../../client/vfs/squash/identity.ts';
+import { squashOf } from '../../daemon/mount/options/parse.ts';
+import type { ParsedOptions } from '../../daemon/mount/options/table.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { describeMount, directoryOf } from '../local-mounts.ts';
-import { type ParsedOptions, squashOf } from './mount-options.ts';
 
 /** What `ringfs mount` does with a directory that is mounted. */
 

@@ -1,67 +1,19 @@
-import { type Command, Option } from 'commander';
+import { type Command, Help, Option } from 'commander';
 import { METRICS_VARIABLE } from '../../daemon/local-cluster/ringfs-child.ts';
+import { MOUNT_OPTIONS } from '../../daemon/mount/options/table.ts';
 import { parseAddress } from '../../text/values.ts';
 import type { MountFlags } from '../commands/mount-settings.ts';
 import { commands, json, lazily, mountOptions, ofCluster, servers, stopSignal } from './common.ts';
 
-const MOUNT_OPTIONS_HELP = `
-Mount options:
-  driver=NAME          auto, devfuse or fuse-native; auto is devfuse on Linux, where an
-                       ordinary user needs fusermount3 for it (default: auto)
-  cache=SIZE           memory for cached blocks (default: 256M)
-  cache-dir=DIR        keep what was read on a local disk too; mounts can share the folder,
-                       and ringfs warmup fills it
-  cache-size=SIZE      limit of that folder (default: 20G)
-  block-threads=N      most threads that send, receive and hash large blocks; 0: none
-                       (default: one for each core, up to 8)
-  timeout=SECONDS      time until an operation fails when no server answers (default: 30)
-  locks=SCOPE          cluster: flock and fcntl locks exclude processes of all mounts;
-                       local: only processes of this mount (default: cluster)
-  durable=fsync|always fsync (default): answer changes at once where no other mount sees the
-                       difference, and bring them to disk by fsync; always: each call waits
-                       for the disks of a majority
-  file_delegations=on|off, time_slices=on|off, downgrades=on|off, shared_files=on|off
-                       mechanisms that keep this mount fast where other mounts work too; off
-                       changes only the speed; see docs/start/mounting.md (default: on)
-  fuseblk=on|off|auto  mount with the type fuseblk.ringfs, on a loop device. umount(8) then
-                       always waits for the data, and so do sync and syncfs from Linux 6.18
-                       on; auto (default): for root on such a kernel, outside of containers,
-                       unless the source has :/. Elsewhere this type can hang
-  followers=on|off     reach the leader through other servers while there is no direct
-                       connection (default: on)
-  handoff=on|off       is accepted, and has no effect
-  allow_other, noallow_other
-                       whether other users have access; by default only to a mount of root.
-                       Ordinary users need user_allow_other in /etc/fuse.conf
-  nosharecache         make a separate file system even if this machine has the cluster
-                       mounted already. cp and mv from one to the other do not notice
-                       when source and target are one file, and can destroy it; see
-                       docs/start/mounting.md
-  root_squash, all_squash
-                       root, or every user, has the rights of the anonymous user, who also
-                       owns the new files, as in NFS (default: no_root_squash,no_all_squash)
-  anonuid=N, anongid=N the anonymous user and group (default: 65534)
-  hold                 after SIGTERM or SIGHUP, calls in the directory fail until the next
-                       mount or unmount; for a mount that a supervisor restarts
-  nointentlog          keep no intent log in memory; a crash then ends the mount, and
-                       --replace is refused
-  at=WHEN              mount a snapshot, or a time such as -2h or 2026-01-31T17:00 (UTC),
-                       read-only; other users get in only with allow_other, and then by
-                       the old rights
-  snapdir=NAME, nosnapdir
-                       the hidden directory that has the past of each directory, or
-                       none (default: .snapshots)
-  key=FILE             key of this client, or of the cluster (default: RINGFS_KEY_FILE)
-  log=FILE             default: standard error with --foreground; in the background
-                       /var/log/ringfs-mount-DIR.log, or under ~/.local/state/ringfs
-  log_level=LEVEL      trace, debug, info, warn, error, fatal or silent (default: info)
-  log_format=FORMAT    auto, json or pretty (default: auto)
-  metrics_listen=ADDRESS
-                       as --metrics-listen, for fstab(5)
-  ro, suid, dev, noexec, remount
-                       as for any file system; the default is rw,nosuid,nodev,exec
-  allow_suid, allow_dev
-                       suid and dev for mount(8) and fstab(5), which pass on neither of them
+function optionHelp({ forms, help, shown }: (typeof MOUNT_OPTIONS)[number]): string {
+  const [term, nextLine] = [`  ${forms.join(', ')} `, '\n'.padEnd(25)];
+  const text = new Help().boxWrap(`${help} (default: ${shown})`, 72).replaceAll('\n', nextLine);
+  return term.length > 24 ? term.trimEnd() + nextLine + text : term.padEnd(24) + text;
+}
+
+const moreHelp = (): string => `
+Mount options, which docs/start/mounting.md explains:
+${MOUNT_OPTIONS.map(optionHelp).join('\n')}
   Other options of fstab(5), such as noatime, are accepted and have no effect.
 
 Examples:
@@ -80,6 +32,7 @@ export function addMount(root: Command): void {
     .argument('[dir]', 'mount point; must exist and be empty')
     .addOption(mountOptions('comma-separated mount options, see below'))
     .addOption(new Option('-n', 'accepted because mount(8) passes it on').hideHelp())
+    .addOption(new Option('--mount-helper', 'the options come from mount(8)').hideHelp())
     .option('-f, --foreground', 'stay until unmounted or interrupted')
     .option(
       '--replace',
@@ -103,7 +56,7 @@ export function addMount(root: Command): void {
         .argParser(parseAddress),
     )
     .option('--json', 'print the ready line as: ready {json}')
-    .addHelpText('after', MOUNT_OPTIONS_HELP)
+    .addHelpText('after', moreHelp)
     .action(
       async (first: string | undefined, second: string | undefined, flags: MountFlags, mount: Command) => {
         if (flags.all === true) {

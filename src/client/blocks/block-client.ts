@@ -103,6 +103,8 @@ export interface BlockClientOptions {
   readonly cacheBytes?: number;
   /** Default 30,000 ms. */
   readonly operationTimeoutMs?: number;
+  /** While it returns true, no operation times out. */
+  readonly isHard?: (() => boolean) | undefined;
   /** See GETS_IN_FLIGHT_MAX, which is the default. */
   readonly concurrency?: number;
   /** Default 200 ms. */
@@ -136,6 +138,7 @@ export class BlockClient implements BlockService {
   readonly #c: BlockClientComponents;
   readonly #workers: BlockWorkers;
   readonly #timeoutMs: number;
+  readonly #isHard: BlockClientOptions['isHard'];
   readonly #runningTime: RunningTime;
   readonly #pool: BlockNodePool;
   readonly #ring: RingCache;
@@ -164,6 +167,7 @@ export class BlockClient implements BlockService {
     this.#workers = components.workers ?? NO_WORKERS;
     this.#runningTime = new RunningTime(components.timers);
     this.#timeoutMs = options.operationTimeoutMs ?? CLIENT_OPERATION_TIMEOUT_MS_DEFAULT;
+    this.#isHard = options.isHard;
     this.#pool = new BlockNodePool(components, {
       name: options.clientName,
       clusterId: options.clusterId ?? '',
@@ -361,7 +365,7 @@ export class BlockClient implements BlockService {
 
   #deadline(what: string, signal?: AbortSignal): Deadline {
     if (this.#closed) throw new FsError('EIO', 'the client is closed');
-    return new Deadline(this.#runningTime, this.#timeoutMs, what, signal, this.#c.refusal);
+    return new Deadline(this.#runningTime, this.#timeoutMs, what, signal, this.#c.refusal, this.#isHard);
   }
 
   /**

@@ -70,6 +70,7 @@ export class ClientState {
   recoveries = 0;
   readonly #c: MetaClientComponents;
   readonly #timeoutMs: number;
+  readonly #isHard: MetaClientOptions['isHard'];
   readonly #clock: SleepClock;
   /** When the last request was sent whose answer has confirmed the session, by `#clock`. */
   #confirmedMs = 0;
@@ -85,6 +86,7 @@ export class ClientState {
     const { addresses, followers = true } = options;
     this.#c = components;
     this.#timeoutMs = options.operationTimeoutMs ?? CLIENT_OPERATION_TIMEOUT_MS_DEFAULT;
+    this.#isHard = options.isHard;
     this.records = components.intents && new MetaRecords(components.intents);
     this.numbers = new Renumbering(components.intents);
     this.#learnRights(this.records?.client?.rights);
@@ -297,7 +299,7 @@ export class ClientState {
   /** Throws EIO if the client is closed. */
   deadline(what: string, signal: AbortSignal | undefined): Deadline {
     if (this.closing) throw new FsError('EIO', 'the client is closed');
-    return new Deadline(this.runningTime, this.#timeoutMs, what, signal, this.leader.refusal);
+    return new Deadline(this.runningTime, this.#timeoutMs, what, signal, this.leader.refusal, this.#isHard);
   }
 
   /** The members of the metadata cluster, and the block nodes. Throws FsError. */

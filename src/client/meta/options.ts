@@ -58,4 +58,6 @@ export interface MetaClientOptions {
   readonly cache?: MetaCacheOptions;
   /** An operation without progress for this long throws ETIMEDOUT. Default 30,000 ms. */
   readonly operationTimeoutMs?: number;
+  /** While it returns true, no operation times out. */
+  readonly isHard?: (() => boolean) | undefined;
 }

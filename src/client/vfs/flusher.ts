@@ -192,7 +192,8 @@ export class Flusher {
   }
 
   /**
-   * Commits `group`. Returns undefined if it has only made room in a row, or needs a new guard.
+   * Commits `group`. Returns undefined if it has only made room in a row, needs a new guard, or
+   * is in doubt.
    * Then the caller must look at the remaining slices again.
    */
   async #commit(
@@ -206,6 +207,10 @@ export class Flusher {
       const error = asFsError(thrown);
       if (error instanceof LocksInDoubt) return undefined;
       if (error instanceof BlocksMissing) throw error;
+      // The session has ended in an outage. A hard mount settles the doubt without telling programs.
+      const isInDoubt = error.code === 'EIO' && state.doubt !== undefined;
+      if (isInDoubt && this.#core.options.isHard?.() === true && state.ioErrorAttempts++ === 0)
+        return undefined;
       if (error.code !== 'E2BIG' || state.fullChunkAttempts >= VFS_FULL_CHUNK_ATTEMPTS_MAX) {
         throw this.#failed(state, error);
       }

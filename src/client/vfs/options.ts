@@ -18,6 +18,8 @@ export interface VfsOptions {
   readonly root?: Ino | undefined;
   /** Owner of all new files. This only saves programs an error: the leader refuses others. */
   readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
+  /** As in MetaClientOptions. */
+  readonly isHard?: (() => boolean) | undefined;
   /** Largest block. Also the width of the windows that compaction rewrites. */
   readonly blockSizeBytes: number;
   readonly inlineBytesMax: number;

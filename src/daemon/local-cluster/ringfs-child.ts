@@ -1,6 +1,7 @@
 import { type ChildProcess, spawn } from 'node:child_process';
 import { closeSync, fchmodSync, fstatSync, mkdirSync, openSync, readSync } from 'node:fs';
 import path from 'node:path';
+import { LOG_MODE, LOG_VARIABLE } from '../../io/log/log-file.ts';
 import { NO_SHRINK_FLAG } from '../../io/unstable/heap-growth.ts';
 import { CliError } from '../../text/cli-error.ts';
 
@@ -16,6 +17,8 @@ export const METRICS_VARIABLE = 'RINGFS_METRICS_LISTEN';
 
 export interface ChildMessage {
   readonly ready?: Record<string, unknown>;
+  /** Why a mount with `bg` is not ready. It keeps trying. */
+  readonly waiting?: string;
   readonly error?: string;
   readonly hint?: string;
   /** The child stays for other mounts, and its parent need not wait for its end. */
@@ -28,9 +31,6 @@ export interface ChildMessage {
 export function ringfsMain(): string {
   return path.join(import.meta.dirname, 'main.js');
 }
-
-/** Logs contain file names. */
-const LOG_MODE = 0o600;
 
 /** `ringfs up` has the V8 flags of both its servers and its mount. See the `ringfs` script. */
 function nodeFlagsFor([command]: readonly string[]): string[] {
@@ -56,6 +56,7 @@ export function spawnRingfs(args: readonly string[], logFile: string, entry = ri
         UV_THREADPOOL_SIZE: THREADS_DEFAULT,
         ...process.env,
         [METRICS_VARIABLE]: undefined,
+        [LOG_VARIABLE]: path.resolve(logFile),
         ...withheld,
       },
     });
@@ -79,7 +80,7 @@ export function untilReady(
       reject(new CliError(`${prefix}${message}`, hint));
     };
     child.on('message', (message: ChildMessage) => {
-      if (settled) return;
+      if (settled || message.waiting !== undefined) return;
       if (message.ready === undefined) fail(message.error ?? 'failed', message.hint);
       else resolve(message.ready);
       settled = true;

@@ -22,6 +22,7 @@ import type { KeeperLink } from './keeper-link.ts';
 import { cacheOf, clientNameOf, connect, type MountOptions, servedFileSystem } from './mount-client.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
+import { conflictsWith } from './options/compare.ts';
 import { holdOwn, type RunningMount, serveMount } from './serve-mount.ts';
 import { Survival } from './survival.ts';
 import { deliverUnsent } from './unsent-changes.ts';
@@ -72,7 +73,7 @@ export async function startMount(
     if (driver === 'fuse-native' || served === undefined) return await own();
     if (!isRoot) return await own(served, await overlappingMountPoint(served));
     return await oneAtATime(async () => {
-      const shared = await shareMount(served, mountPoint, options);
+      const shared = await shareMount(served, mountPoint, options, (first) => conflictsWith(first, options));
       if (shared === undefined) return await own(served, await overlappingMountPoint(served));
       const { directory, sharedWith } = shared;
       logger.info({ directory, sharedWith }, 'mounted; the file system is shared with another mount');
@@ -113,10 +114,12 @@ async function settleEarlierMounts(
 }
 
 /** Throws MountError if the driver cannot keep the promise of an option. */
-function checkDriver(driver: Driver, { fuseblk, squash }: MountOptions): void {
+function checkDriver(driver: Driver, { fuseblk, squash, hard }: MountOptions): void {
   if ((driver === 'fuse-native' || ownUid() !== 0) && fuseblk === 'on') {
     throw new MountError('failed', 'fuseblk=on needs root and the driver devfuse');
   }
+  // That driver does not pass on signals, so nothing would end a wait.
+  if (driver === 'fuse-native' && hard) throw new MountError('failed', 'hard needs the driver devfuse');
   if (driver === 'fuse-native' && squash !== undefined) {
     throw new MountError('failed', `${squash.users}_squash needs the driver devfuse`);
   }

@@ -83,6 +83,9 @@ export async function serveMount(
     timers,
     profiler,
     hasLeader,
+    exitLimit: options.hard
+      ? { timeoutMs: options.timeoutMs, stored: () => vfs.stats().writeBack.blocksPut }
+      : undefined,
     pollDevice: openEventLoopReader,
     ...survival.components,
   };
@@ -96,6 +99,9 @@ export async function serveMount(
   } else if (await survival.unlessEnded(() => frontEnd.start())) {
     mounted = { device: inherited.deviceNumber, ownerUid: ownUid() };
   } else frontEnd = endedFrontEnd(inherited);
+  // Only programs wait without a limit. The start and the end of the mount keep theirs.
+  client.patience.isHard = options.hard;
+  void frontEnd.unmounted.then(() => Object.assign(client.patience, { isHard: false }));
   if (mounted !== undefined) void directories?.follow(mounted.device, frontEnd.unmounted, components);
   raisePriority(logger);
   const { mountPoint } = options;
@@ -205,8 +211,8 @@ function makeFrontEnd(
   components: DevfuseComponents,
   options: MountOptions & { readonly served: ServedRecord; readonly inherited: KernelConnection | undefined },
 ): FrontEnd {
-  const { mountPoint: directory, allowOther, readOnly = false, served, fuseblk, source: fsName } = options;
-  const { noSuid = false, noDev = false, noExec = false } = options;
+  const { mountPoint: directory, allowOther, readOnly, served, fuseblk, source: fsName } = options;
+  const { noSuid, noDev, noExec } = options;
   const flags: MountFlags = { readOnly, noSuid, noDev, noExec };
   if (driver === 'devfuse') {
     return new DevfuseFrontEnd(components, {

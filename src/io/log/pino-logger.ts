@@ -1,8 +1,9 @@
 import { isatty } from 'node:tty';
 import { pino } from 'pino';
-import { PinoPretty } from 'pino-pretty';
+import { prettyFactory } from 'pino-pretty';
 import { escapeUnsafeInJson, maskUnsafe } from '../../base/unsafe-characters.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { LogFile, standardLog } from './log-file.ts';
 
 export type LogFormat = 'auto' | 'json' | 'pretty';
 export type LogLevel = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'fatal' | 'silent';
@@ -15,7 +16,7 @@ export interface LogOptions {
   readonly base?: object;
   /** Default 2, because commands write their results to standard output. */
   readonly fd?: number;
-  /** Instead of `fd`: a file that only this user can read. Lines are appended. */
+  /** Instead of `fd`: a file that only this user can read. Lines are appended. See LogFile. */
   readonly file?: string | undefined;
 }
 
@@ -40,8 +41,10 @@ function maskedLine(line: string): string {
  * error of the system if `file` cannot be opened.
  */
 export function createLogger(options: LogOptions): Logger {
-  const dest = options.file ?? options.fd ?? 2;
-  const isTerminal = typeof dest === 'number' && isatty(dest);
+  const own = options.file === undefined ? undefined : new LogFile(options.file);
+  const file = own ?? (options.fd === undefined ? standardLog() : undefined);
+  const currentFd = (): number => file?.follow() ?? options.fd ?? 2;
+  const isTerminal = isatty(currentFd());
   const pretty = options.format === 'pretty' || (options.format === 'auto' && isTerminal);
   const settings: pino.LoggerOptions = {
     level: options.level,
@@ -53,19 +56,25 @@ export function createLogger(options: LogOptions): Logger {
       cause: pino.stdSerializers.err,
     },
     formatters: { level: (label) => ({ level: label }) },
-    hooks: { streamWrite: pretty ? maskedLine : escapeUnsafeInJson },
   };
-  const destination = pino.destination({ dest, mode: 0o600, sync: true, maxLength: UNWRITTEN_BYTES_MAX });
-  // A full disk or a closed pipe must not end the process. Only log lines are lost.
-  destination.on('error', () => {});
-  if (!pretty) return pino(settings, destination);
-  const stream = PinoPretty({
-    destination,
-    sync: true,
+  const prettify = prettyFactory({
     colorize: isTerminal,
     ignore: 'hostname',
     translateTime: 'SYS:HH:MM:ss.l',
     singleLine: true,
   });
-  return pino(settings, stream);
+  let open = destinationOf(currentFd());
+  const write = (line: string): void => {
+    const fd = currentFd();
+    if (fd !== open.fd) open = destinationOf(fd);
+    open.stream.write(pretty ? prettify(maskedLine(line)) : escapeUnsafeInJson(line));
+  };
+  return pino(settings, { write });
+}
+
+function destinationOf(fd: number): { readonly fd: number; readonly stream: pino.DestinationStream } {
+  const stream = pino.destination({ dest: fd, sync: true, maxLength: UNWRITTEN_BYTES_MAX });
+  // A full disk or a closed pipe must not end the process. Only log lines are lost.
+  stream.on('error', () => {});
+  return { fd, stream };
 }

@@ -41,6 +41,8 @@ export interface SignalMasks {
 /** What a request of the kernel does not tell about its thread. */
 export interface CallerStatus {
   readonly signals: SignalMasks;
+  /** The process has released its memory, and is closing its files. */
+  readonly isExiting: boolean;
   /** The supplementary groups. */
   readonly groups: readonly number[];
 }
@@ -58,6 +60,7 @@ export function callerStatus(thread: number): CallerStatus | undefined {
       ignored: mask('SigIgn'),
       caught: mask('SigCgt'),
     },
+    isExiting: field('VmSize') === '0',
     groups: field('Groups').match(/\d+/g)?.map(Number) ?? [],
   };
 }

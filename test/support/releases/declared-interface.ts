@@ -70,8 +70,8 @@ export async function declaredInterface(root: string, mountOptions: readonly str
 
 /** Each quoted word of the code for `ringfs mount`, alone and with each kind of value. */
 export function mountOptionCandidates(root: string): string[] {
-  const source = ['mount', 'mount-options']
-    .map((name) => path.join(root, `src/cli/commands/${name}.ts`))
+  const source = ['cli/commands/mount', 'cli/commands/mount-options', 'daemon/mount/options/table']
+    .map((name) => path.join(root, `src/${name}.ts`))
     .flatMap((file) => (existsSync(file) ? readFileSync(file, 'utf8') : []))
     .join('\n');
   const words = matches(source, /'([a-z_][-\w]*)'/g);
@@ -86,7 +86,12 @@ export function mountOptionCandidates(root: string): string[] {
 }
 
 async function accepted(root: string, options: readonly string[]): Promise<string[]> {
-  const module = await load(root, 'cli/commands/mount-options', 'cli/commands/mount');
+  const module = await load(
+    root,
+    'daemon/mount/options/parse',
+    'cli/commands/mount-options',
+    'cli/commands/mount',
+  );
   const parse = module['parseMountOptions'] as (text: string) => unknown;
   return options.filter((option) => {
     try {

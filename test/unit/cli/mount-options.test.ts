@@ -3,9 +3,17 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { splitSource } from '../../../mount/source.ts';
-import { parseMountOptions, squashOf } from '../../../src/cli/commands/mount-options.ts';
+import {
+  changedFixedOptions,
+  type MountSettings,
+  optionsOf,
+  withFlags,
+} from '../../../src/cli/commands/mount-settings.ts';
+import { wantsKeeper } from '../../../src/cli/keeper-entry.ts';
 import { mountRequest } from '../../../src/cli/mount-source.ts';
 import { switchedOff } from '../../../src/client/meta/mechanisms.ts';
+import { commonOptions, conflictsWith } from '../../../src/daemon/mount/options/compare.ts';
+import { fromMountProgram, parseMountOptions, squashOf } from '../../../src/daemon/mount/options/parse.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 
 const DEFAULTS = {
@@ -36,6 +44,16 @@ const DEFAULTS = {
   logLevel: 'info',
   logFormat: 'auto',
   metricsListen: undefined,
+  hard: false,
+  background: false,
+  rootSquash: undefined,
+  allSquash: undefined,
+  anonUid: undefined,
+  anonGid: undefined,
+  file_delegations: 'on',
+  time_slices: 'on',
+  downgrades: 'on',
+  shared_files: 'on',
 };
 
 describe('mount options', () => {
@@ -51,8 +69,11 @@ describe('mount options', () => {
 
   it('are all read', () => {
     const text =
-      'driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,block-threads=0,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,handoff=off,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'hard,bg,driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,block-threads=0,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,handoff=off,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
+      ...DEFAULTS,
+      hard: true,
+      background: true,
       driver: 'devfuse',
       cacheBytes: 1 << 30,
       cacheDirectory: path.resolve('cache/dir'),
@@ -106,6 +127,7 @@ describe('mount options', () => {
 
   it('take the last of several values', () => {
     assert.equal(parseMountOptions('timeout=5,timeout=6').timeoutMs, 6000);
+    assert.deepEqual(parseMountOptions('hard,bg,soft,fg'), DEFAULTS);
     assert.equal(parseMountOptions('noallow_other,allow_other').allowOther, true);
   });
 
@@ -126,6 +148,9 @@ describe('mount options', () => {
     ['readonly', /unknown mount option 'readonly'[\s\S]*cache/],
     ['cache-szie=1G', /did you mean cache-size\?$/],
     ['ro=1', /ro takes no value/],
+    ['user=me', /user takes no value/],
+    ['nosnapdir=x', /nosnapdir takes no value/],
+    ['snapdir', /snapdir needs a value/],
     ['constructor', /unknown mount option 'constructor'/],
     ['__proto__=1', /unknown mount option '__proto__'/],
     ['driver=floppy', /driver.*'floppy'.*devfuse/],
@@ -141,6 +166,102 @@ describe('mount options', () => {
   ] as const) {
     it(`refuse ${text}`, () => assert.throws(() => parseMountOptions(text), cliError(pattern, 2)));
   }
+});
+
+describe('the options that mount(8) passes on', () => {
+  const flags = (text: string): boolean[] => {
+    const { noSuid, noDev } = parseMountOptions(fromMountProgram(text));
+    return [noSuid, noDev];
+  };
+
+  it('let nosuid and nodev win in any order and spelling', () => {
+    assert.deepEqual(flags(',rw,allow_suid,allow_dev'), [false, false]);
+    assert.deepEqual(flags(',rw,nosuid,allow_suid,allow_dev'), [true, false]);
+    assert.deepEqual(flags(',rw,nodev,allow-suid,ALLOW_DEV'), [false, true]);
+  });
+
+  it('keep the flags in force in a remount from the mount table', () => {
+    assert.deepEqual(flags(',ro,nodev,remount,user_id=0'), [false, true]);
+    assert.deepEqual(flags(',ro,remount'), [true, true]);
+  });
+});
+
+describe('options of a running mount', () => {
+  const bare = { source: 'h:1', addresses: ['h:1'], mountPoint: '/m', options: '' };
+  const settings = (options: string): MountSettings => withFlags(bare, { options });
+
+  it('keep their paths in another working directory', () => {
+    const stored = JSON.parse(JSON.stringify(settings('key=k,log=l,cache-dir=c'))) as MountSettings;
+    const { key, log, cacheDirectory } = optionsOf({
+      ...withFlags(stored, { options: 'cache=1G' }),
+      options: '',
+    });
+    assert.deepEqual(
+      [key, log, cacheDirectory],
+      ['k', 'l', 'c'].map((name) => path.resolve(name)),
+    );
+  });
+
+  for (const [old, wanted, ofFirst, ofSecond] of [
+    ['', 'cache=1G,timeout=5,log=l,bg,hold,driver=devfuse,no_root_squash', '', ''],
+    ['root_squash,all_squash', 'all_squash', '', ''],
+    ['', 'hard', '', 'hard'],
+    ['', 'ro,fuseblk=off,nosnapdir', 'fuseblk,ro,snapdir', ''],
+    ['time_slices=off', 'durable=always', 'durable,time_slices', 'durable,time_slices'],
+    ['all_squash', 'all_squash,anonuid=7,driver=fuse-native', 'driver,anonuid', 'driver,anonuid'],
+  ] as const) {
+    it(`are compared in a replacement of '${old}' by '${wanted}'`, () => {
+      const changed = (isShared: boolean): string =>
+        changedFixedOptions(settings(old), settings(wanted), isShared).join(',');
+      assert.deepEqual([changed(false), changed(true)], [ofFirst, ofSecond]);
+    });
+  }
+
+  it('are compared with those of a second mount point, also if release 0.3.0 has recorded them', () => {
+    const old = {
+      clusterId: 'c',
+      allowOther: true,
+      locks: 'local',
+      durable: 'fsync',
+      without: ['downgrades'],
+    };
+    assert.deepEqual(conflictsWith(old, parseMountOptions('locks=local,downgrades=off,ro,cache=1G')), []);
+    assert.deepEqual(conflictsWith(old, parseMountOptions('hard')), [
+      'soft',
+      'locks=local',
+      'downgrades=off',
+    ]);
+    const { allowOther, locks, durable, ...added } = commonOptions(parseMountOptions('hard'));
+    assert.deepEqual([allowOther, locks, durable], [true, 'cluster', 'fsync'], 'release 0.3.0 reads these');
+    assert.deepEqual(conflictsWith({ clusterId: 'c', ...added }, parseMountOptions('')), ['hard']);
+  });
+});
+
+it('a keeper starts for a mount in the foreground that can have an intent log', () => {
+  const wanted = [
+    'mount h:1 d -f',
+    '--key k mount --foreground d',
+    'mount -fo ro d',
+    'mount -f d -o nointentlog,intentlog',
+    'mount -f d -o nointentlog,intent_log',
+    'mount -f d -o driver=fuse-native -o Driver=AUTO',
+    'mount -f nointentlog',
+    'mount -f d --replace -o nointentlog',
+  ];
+  const others = [
+    'mount h:1 d',
+    'umount -f d',
+    'mount d -o -f',
+    'mount -f d -o ro,nointentlog',
+    'mount -fono-intent-log d',
+    'mount -f d --options driver=fuse-native',
+    'mount -f d --options=driver=Fuse-Native',
+    'mount -f d -o driver=floppy',
+  ];
+  assert.deepEqual(
+    [...wanted, ...others].filter((line) => wantsKeeper(line.split(' '))),
+    wanted,
+  );
 });
 
 describe('squash options', () => {

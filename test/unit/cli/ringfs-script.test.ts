@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
-import { spawnSync } from 'node:child_process';
+import { spawn, spawnSync } from 'node:child_process';
+import { once } from 'node:events';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { RINGFS_SCRIPT } from '../../support/processes/test-cluster.ts';
@@ -24,6 +25,17 @@ function help(command: string): string {
 describe('the ringfs script', () => {
   it('starts long-running commands with V8 options that this version of node knows', () => {
     for (const command of ['up', 'server', 'mount']) assert.match(help(command), /^Usage: ringfs/);
+  });
+
+  it('lets no SIGUSR1 open the debugger before the program has a handler', async () => {
+    // This module runs before the launcher, and holds it up until its input ends.
+    const early = `process.kill(process.pid, 'SIGUSR1'); for await (const _ of process.stdin);`;
+    const NODE_OPTIONS = `--inspect-port=0 --import=data:text/javascript,${encodeURIComponent(early)}`;
+    const child = spawn(RINGFS_SCRIPT, ['--version'], { env: { ...process.env, NODE_OPTIONS } });
+    const [said] = await once(child.stderr, 'data');
+    child.stdin.end();
+    assert.deepEqual(await once(child, 'exit'), [0, null]);
+    assert.match(String(said), /^Starting inspector on \S+ failed/);
   });
 
   it('consists of files that this version of node can read', () => {

@@ -2,7 +2,6 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { DeathCount, PROGRESS_MS, TROUBLE_MS_MAX } from '../../../mount/keeper/death-count.ts';
 import { DAMAGED_STATUS } from '../../../mount/keeper/messages.ts';
-import { wantsKeeper } from '../../../mount/keeper/wants-keeper.ts';
 
 describe('the count of dead workers', () => {
   for (const exit of [1, -11, 'SIGABRT', 'SIGKILL'] as const) {
@@ -34,24 +33,4 @@ describe('the count of dead workers', () => {
     const verdicts = [1, 2, 3].map((nowMs) => typeof deaths.add(DAMAGED_STATUS, undefined, nowMs));
     assert.deepEqual(verdicts, ['number', 'number', 'string']);
   });
-});
-
-it('a keeper starts for a mount in the foreground that can have an intent log', () => {
-  const wanted = [
-    'mount h:1 d -f',
-    '--key k mount --foreground d',
-    'mount -fo ro d',
-    'mount -f d -o nointentlog,intentlog',
-    'mount -f nointentlog',
-  ];
-  const others = [
-    'mount h:1 d',
-    'umount -f d',
-    'mount -f d -o ro,nointentlog',
-    'mount -f d --options driver=fuse-native',
-  ];
-  assert.deepEqual(
-    [...wanted, ...others].filter((line) => wantsKeeper(line.split(' '))),
-    wanted,
-  );
 });

@@ -1,5 +1,15 @@
 import assert from 'node:assert/strict';
-import { closeSync, existsSync, mkdtempSync, openSync, readFileSync, rmSync, statSync } from 'node:fs';
+import {
+  closeSync,
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  openSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  statSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
@@ -49,6 +59,21 @@ describe('the log', () => {
     write('pretty');
     assert.doesNotMatch(text(), /[^\n -~]|^\s*fake/m);
     assert.match(text(), /\n +at /);
+  });
+
+  it('follows a rename and a removal of its file, and keeps the old one while it cannot', () => {
+    const log = logger({ file: file() });
+    const messages = (name: string): unknown => readFileSync(name, 'utf8').match(/(?<="msg":")\w+/g);
+    log.info({}, 'first');
+    renameSync(file(), `${file()}.1`);
+    mkdirSync(file());
+    log.info({}, 'second');
+    rmSync(file(), { recursive: true });
+    log.child({}).info({}, 'third');
+    assert.deepEqual([messages(`${file()}.1`), messages(file())], [['first', 'second'], ['third']]);
+    rmSync(file());
+    log.info({}, 'fourth');
+    assert.deepEqual([messages(file()), statSync(file()).mode & 0o777], [['fourth'], 0o600]);
   });
 
   it('leaves out lines below its level', () => {

@@ -1,0 +1,61 @@
+/** The option `bg` of nfs(5): a mount that finds no server keeps trying. */
+import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
+import { resolveMount } from '../../../mount/mount-point.ts';
+import { FsError } from '../../base/errno.ts';
+import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
+import { SystemTimers } from '../../io/os/system-timers.ts';
+import { NoServersError } from '../../library/tree-client.ts';
+import type { Logger } from '../../ports/logger.ts';
+import { CliError } from '../../text/cli-error.ts';
+
+/** Between two attempts, and between two looks at the mount table. */
+const PAUSE_MS = 500;
+
+const isOutage = (error: unknown): error is Error =>
+  (error instanceof NoServersError && !error.refused) ||
+  (error instanceof FsError && error.code === 'ETIMEDOUT');
+
+/**
+ * Repeats `start` while no server answers. Meanwhile a placeholder keeps programs from the bare
+ * directory, and its unmount ends the attempts. Rejects as `start` does, and with CliError.
+ */
+export async function startInBackground<T>(
+  mountPoint: string,
+  start: (signal: AbortSignal) => Promise<T>,
+  logger: Logger,
+  stop: AbortSignal,
+): Promise<T> {
+  try {
+    return await start(stop);
+  } catch (error) {
+    if (!isOutage(error) || stop.aborted) throw error;
+    await holdMountPoint(mountPoint, logger);
+    logger.warn({ reason: error.message }, 'not mounted yet; trying until a server answers');
+    reportToParent({ waiting: error.message });
+  }
+  const timers = new SystemTimers();
+  const over = new AbortController();
+  const signal = AbortSignal.any([stop, over.signal]);
+  const placeholder = (await resolveMount(mountPoint))?.device;
+  const watch = async (): Promise<void> => {
+    while ((await resolveMount(mountPoint))?.device === placeholder) await timers.sleep(PAUSE_MS, signal);
+  };
+  void watch().then(
+    () => over.abort(),
+    () => {},
+  );
+  try {
+    for (;;) {
+      try {
+        await timers.sleep(PAUSE_MS, signal);
+        return await start(signal);
+      } catch (error) {
+        if (over.signal.aborted)
+          throw new CliError(`stopped trying: ${mountPoint} was unmounted, or has another mount`);
+        if (!isOutage(error)) throw error;
+      }
+    }
+  } finally {
+    over.abort();
+  }
+}

@@ -1,0 +1,37 @@
+/** Which options may differ after `--replace`, and between the mount points of one process. */
+import type { ServedFileSystem } from '../../../../mount/serving-process.ts';
+import { DEFAULT_OPTIONS } from './parse.ts';
+import { MOUNT_OPTIONS, type ParsedOptions } from './table.ts';
+
+const COMMON = MOUNT_OPTIONS.filter(({ second }) => second === 'refused');
+const FIXED = MOUNT_OPTIONS.filter(({ changes }) => !changes);
+const SHARED = [...COMMON, ...MOUNT_OPTIONS.filter(({ second }) => second === 'separate')];
+
+/** Options of the same effect get the same value. A mount with a keeper has the driver devfuse. */
+const effectOf = (options: ParsedOptions): ParsedOptions => ({
+  ...options,
+  driver: options.driver === 'auto' ? 'devfuse' : options.driver,
+  rootSquash: options.rootSquash === true && options.allSquash !== true,
+  allSquash: options.allSquash === true,
+});
+
+/** The names of options that a replacement may not change. `isShared`: of a second mount point. */
+export function forbiddenChanges(old: ParsedOptions, wanted: ParsedOptions, isShared: boolean): string[] {
+  const [before, after] = [effectOf(old), effectOf(wanted)];
+  return (isShared ? SHARED : FIXED).flatMap(({ key, names }) =>
+    before[key] === after[key] ? [] : names[0]!,
+  );
+}
+
+/** The options that all mount points must have, for the record of a file system. */
+export const commonOptions = (options: ParsedOptions): Partial<ParsedOptions> =>
+  Object.fromEntries(COMMON.map(({ key }) => [key, options[key]]));
+
+/** The words of a served file system that `wanted` contradicts. An older record lacks options. */
+export function conflictsWith(served: ServedFileSystem, wanted: ParsedOptions): string[] {
+  const off = Object.fromEntries(served.without?.map((name) => [name, 'off']) ?? []);
+  const has: ParsedOptions = { ...DEFAULT_OPTIONS, ...served, ...off };
+  return COMMON.filter(({ key }) => has[key] !== wanted[key]).map(
+    ({ key, names, words }) => names.find((name) => words[name] === has[key]) ?? `${names[0]}=${has[key]}`,
+  );
+}
