@@ -10,8 +10,6 @@ case "$*" in
 esac
 . scripts/stages.sh
 unset EXCEPT ISOLATE JOBS PART RINGFS_IMAGE
-long_only=$(sed -n 's|^\([^#].*\)\.ts$|/\1|p' test/long.txt | paste -sd '|')
-[ -n "${RINGFS_LONG:-}" ] || export EXCEPT="$long_only"
 # The factor for the time that a rig holds a fault.
 if [ -n "${RINGFS_LONG:-}" ]; then holds=1; else holds=0.3; fi
 
@@ -46,12 +44,12 @@ matrix() {
   sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
   # These files often wait for timeouts.
   with_clusters 3
-  [ -z "${RINGFS_LONG:-}" ] || check 'rig: a mount is killed' node dist/test/rig/main.js kill-mount
+  check 'rig: a mount is killed' node dist/test/rig/main.js --scale "$holds" kill-mount
   check 'rig: all servers lose their power' node dist/test/rig/main.js --scale "$holds" power-cut
   stage 'images of the containers'
   wait "$images"
   check 'rig in containers: a mount is cut off from the leader' node dist/test/rig/main.js --scale "$holds" --docker partition-mount
-  [ -z "${RINGFS_LONG:-}" ] || check 'compose files: the leader is killed' sh docker/smoke.sh
+  check 'compose files: the leader is killed' sh docker/smoke.sh
   join_background
 }
 

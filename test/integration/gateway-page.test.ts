@@ -9,7 +9,6 @@ import axe from 'axe-core';
 import { type Browser, chromium, type Page } from 'playwright-core';
 import { gatewayAssets } from '../../src/daemon/gateway/gateway-assets.ts';
 import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
-import { orLong } from '../support/long.ts';
 import { GatewayFixture } from '../support/mount/gateway-fixture.ts';
 import { GatewayHistory } from '../support/mount/gateway-history.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
@@ -344,7 +343,7 @@ it('the page of a real cluster shows a dead server, is accessible, and fits wide
     ['light', 1280, 390],
     ['dark', 390, 1280],
   ] as const) {
-    for (const width of widths.slice(0, orLong(1, 2))) {
+    for (const width of widths) {
       // The page forbids foreign scripts, and the checker is one.
       const context = await browser.newContext({
         colorScheme,

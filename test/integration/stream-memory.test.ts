@@ -1,5 +1,5 @@
 /**
- * The bounds of docs/operate/sizing.md. It moves several GiB, so only `npm run test:long` runs it.
+ * The bounds of docs/operate/sizing.md. It moves several GiB.
  */
 
 import assert from 'node:assert/strict';

@@ -20,10 +20,7 @@ export class MountedThrice {
   }
 
   static async start(driver: 'devfuse' | 'fuse-native' = 'devfuse'): Promise<MountedThrice> {
-    // The cases of the default driver kill the leader.
-    const cluster = await (driver === 'devfuse'
-      ? TestCluster.start('--driver', driver)
-      : TestCluster.startWithDriver(driver));
+    const cluster = await TestCluster.startWithDriver(driver);
     const others = ['second', 'third'].map((name) => mkdtempSync(path.join(tmpdir(), `ringfs-${name}-`)));
     const mounted = new MountedThrice(cluster, driver, others);
     try {

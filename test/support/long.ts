@@ -1,2 +1,2 @@
-/** `npm run test:long` repeats the seeded tests more often than `npm test` has time for. */
+/** For seeds, rounds and load, of which `npm run test:long` has more. No case may depend on it. */
 export const orLong = (usual: number, long: number): number => (process.env['RINGFS_LONG'] ? long : usual);

@@ -1,11 +1,10 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { orLong } from '../../support/long.ts';
-import { DEFAULT_POLICIES } from '../harness/holder-policies.ts';
-import { findProfile } from '../harness/profiles.ts';
 import { addCounts } from '../harness/simulator.ts';
-import { noCounts, type SimCounts, type SimOptions } from './options.ts';
+import { noCounts, type SimCounts } from './options.ts';
 import { profileOptions } from './profiles.ts';
+import { runSeed } from './run-seed.ts';
 import { runSimulation } from './simulation.ts';
 
 /** Fixed seeds, so that every change is judged by the same runs. `npm run sim` takes new ones. */
@@ -89,21 +88,12 @@ const FAILED_ONCE: readonly (readonly [seed: number, profile: string, what: stri
   [3093085818, 'gray', 'a server was blamed when all links lost full frames, by an old report of another'],
 ];
 
-async function run(seed: number, profile: string, policies = DEFAULT_POLICIES): Promise<SimCounts> {
-  const options = { ...findProfile(profile).options(seed), ...policies } as SimOptions;
-  const { violation, counts } = await runSimulation(seed, options);
-  const settings = Object.entries(policies).map(([name, value]) => `--set ${name}=${value}`);
-  const message = `npm run sim -- --seed ${seed} --profile ${profile} ${settings.join(' ')}\n${violation?.message}`;
-  assert.equal(violation, undefined, message);
-  return counts;
-}
-
 describe('the simulated metadata cluster', () => {
   for (const [profile, most] of SEEDS) {
     const seeds = orLong(Math.ceil(most / 3), most);
     it(`keeps its promises: ${profile}, ${seeds} seeds`, async (t) => {
       const total = noCounts();
-      for (let seed = 1; seed <= seeds; seed++) addCounts(total, await run(seed, profile));
+      for (let seed = 1; seed <= seeds; seed++) addCounts(total, await runSeed(seed, profile));
       t.diagnostic(JSON.stringify(total));
       assert.equal(total.undecided, 0);
       assert.ok(total.operations > 40 * seeds, `${total.operations} operations`);
@@ -134,13 +124,13 @@ describe('the simulated metadata cluster', () => {
   for (const [at, profile] of ['lent', 'pools', 'queues', 'idle', 'rivals', 'huge'].entries()) {
     it(`keeps its promises under random policies: ${profile}`, async () => {
       const policies = { foolishLeaders: 1, foolishHolders: 0.5, mechanismsOff: 0.2 };
-      for (let i = 0; i < orLong(1, 10); i++) await run(10 * at + i, profile, policies);
+      for (let i = 0; i < orLong(1, 10); i++) await runSeed(10 * at + i, profile, policies);
     });
   }
 
-  for (const [seed, profile, what] of FAILED_ONCE.slice(-orLong(4, FAILED_ONCE.length))) {
+  for (const [seed, profile, what] of FAILED_ONCE) {
     it(`seed ${seed}: ${what}`, async () => {
-      await run(seed, profile);
+      await runSeed(seed, profile);
     });
   }
 

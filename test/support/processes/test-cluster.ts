@@ -8,7 +8,6 @@ import { ifReadable } from '../../../src/io/os/if-readable.ts';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
 import { type RingfsProcess, ringfsProcesses } from '../../../src/io/os/ringfs-processes.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';
-import { orLong } from '../long.ts';
 import { clusterStatus, type ServerStatusJson, type StatusJson } from './cluster-status.ts';
 import { type Finished, inThreadSync, takesThread } from './command-thread.ts';
 import { freePorts } from './free-ports.ts';
@@ -97,9 +96,9 @@ export class TestCluster {
     return TestCluster.start('--nodes', '1', ...args);
   }
 
-  /** For the system calls of a mount: one server, or three in `npm run test:long`. */
+  /** Three servers for the default driver, and one for the other: only the mount differs. */
   static startWithDriver(driver: 'devfuse' | 'fuse-native', ...args: string[]): Promise<TestCluster> {
-    return TestCluster.start('--nodes', String(orLong(1, 3)), '--driver', driver, ...args);
+    return TestCluster.start('--nodes', driver === 'devfuse' ? '3' : '1', '--driver', driver, ...args);
   }
 
   /** Three servers with a gateway, and with metrics at `metrics`. */

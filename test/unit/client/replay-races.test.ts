@@ -6,7 +6,6 @@ import { ERRNO } from '../../../src/base/errno.ts';
 import { CHUNK_SIZE_BYTES } from '../../../src/base/limits.ts';
 import { INLINE_BYTES_PER_CHUNK_MAX } from '../../../src/core/namespace/limits.ts';
 import type { GetChunksReply } from '../../../src/gen/ringfs/v1/meta.ts';
-import { orLong } from '../../support/long.ts';
 import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import {
   all,
@@ -74,10 +73,8 @@ async function atEachStall(
 }
 
 describe('a replay that stalls loses nothing', () => {
-  // The first case is long, and nearly the same as the second.
-  for (const [at, [what, own, others, expected]] of CASES.slice(orLong(1, 0)).entries()) {
-    const some = Object.entries(INTERFERENCES).filter((_, i) => (at + i) % orLong(3, 1) === 0);
-    for (const [how, interfere] of some) {
+  for (const [what, own, others, expected] of CASES) {
+    for (const [how, interfere] of Object.entries(INTERFERENCES)) {
       it(`if ${what}, and another mount then ${how} each file`, () =>
         atEachStall(own, others, async (scene) => {
           const { a, b } = scene;

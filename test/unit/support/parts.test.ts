@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
-import { existsSync, readdirSync, readFileSync } from 'node:fs';
+import { readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { it } from 'node:test';
 import { REPOSITORY } from '../../support/releases/fixtures.ts';
@@ -32,11 +32,4 @@ it('each test file is in exactly one of npm test and the matrix', () => {
 
 it('each line of matrix.txt names a test file', () => {
   assert.deepEqual(filesOf('matrix').sort(), listedIn('matrix.txt').sort());
-});
-
-it('each line of long.txt names a test file', () => {
-  assert.deepEqual(
-    listedIn('long.txt').filter((file) => !existsSync(path.join(REPOSITORY, 'test', file))),
-    [],
-  );
 });

@@ -1,0 +1,30 @@
+/** The short run of `npm test`. cluster.test.ts has all profiles, with other seeds. */
+import assert from 'node:assert/strict';
+import { describe, it } from 'node:test';
+import { runSeed } from './run-seed.ts';
+
+const SEED = 100;
+const PROFILES = [
+  'swarm',
+  'ahead',
+  'revoked',
+  'shared',
+  'trees',
+  'files',
+  'looks',
+  'walks',
+  'turns',
+  'lent',
+  'busy',
+  'contended',
+];
+
+describe('leases and delegations in the simulated cluster', () => {
+  for (const profile of PROFILES) {
+    it(`keep their promises: ${profile}`, async () => {
+      const { operations, undecided } = await runSeed(SEED, profile);
+      assert.equal(undecided, 0);
+      assert.ok(operations > 40, `${operations} operations`);
+    });
+  }
+});
