@@ -1,5 +1,6 @@
 import { writeSync } from 'node:fs';
 import { settlesWithin } from '../../src/base/async.ts';
+import { standardLog } from '../../src/io/log/log-file.ts';
 import { ifReadable } from '../../src/io/os/if-readable.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import type { StoreReport } from '../control-socket.ts';
@@ -13,7 +14,7 @@ const LEAVE_MS_MAX = 30_000;
 
 /** Writes to standard error, which is the log of a mount in the background. */
 export function complain(text: string): void {
-  ifReadable(() => writeSync(2, `ringfs: ${text}\n`));
+  ifReadable(() => writeSync(standardLog()?.follow() ?? 2, `ringfs: ${text}\n`));
 }
 
 /**

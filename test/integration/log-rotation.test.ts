@@ -1,6 +1,6 @@
 /** SIGUSR1 and renamed logs, in each kind of process that runs for long. */
 import assert from 'node:assert/strict';
-import { readdirSync, readFileSync, readlinkSync, renameSync } from 'node:fs';
+import { readdirSync, readFileSync, readlinkSync, renameSync, rmSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { ifReadable } from '../../src/io/os/if-readable.ts';
@@ -52,6 +52,17 @@ describe('the rotation of logs', () => {
       [worker.pid, server],
     );
     assert.doesNotMatch(cluster.logs(), /Debugger|inspector/);
+  });
+
+  it('follows no link into the mount, which would wait for itself', async () => {
+    const old = (await servingWorker(cluster.mount))!;
+    renameSync(log('mount'), `${log('mount')}.3`);
+    symlinkSync(cluster.path('log'), log('mount'));
+    process.kill(old, 'SIGKILL');
+    await until('a successor serves', async () => ((await servingWorker(cluster.mount)) ?? old) !== old);
+    rmSync(log('mount'));
+    assert.deepEqual(readdirSync(cluster.mount), []);
+    assert.match(readFileSync(`${log('mount')}.3`, 'utf8'), /was killed by SIGKILL/);
   });
 
   it('follows SIGUSR1 for the audit log', async (t) => {

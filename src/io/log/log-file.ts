@@ -1,6 +1,7 @@
 import { closeSync, fstatSync, openSync, readlinkSync } from 'node:fs';
 import { resolve } from 'node:path';
-import { ifReadable } from '../os/if-readable.ts';
+import { ifReadable, readProc } from '../os/if-readable.ts';
+import { leadsInto } from '../os/leads-into.ts';
 import { ownFunction } from '../os/own-functions.ts';
 
 /** Names the file to which a parent has sent standard output and error. Children inherit it. */
@@ -13,6 +14,16 @@ const STANDARD_FDS = [1, 2];
 
 /** The present name of an open file. This asks no file system, which could be the own mount. */
 const nameOf = (fd: number): string | undefined => ifReadable(() => readlinkSync(`/proc/self/fd/${fd}`));
+
+/** A link may have been changed since the start. A mount that opened a file in itself would hang. */
+function leadsIntoRingfs(path: string): boolean {
+  const escaped = readProc('self/mountinfo').match(/(?<=^(\S+ ){4})\S+(?= .* - fuse(blk)?\.ringfs )/gm) ?? [];
+  const character = (octal: string): string => String.fromCharCode(Number.parseInt(octal.slice(1), 8));
+  return leadsInto(
+    path,
+    escaped.map((mountPoint) => mountPoint.replace(/\\\d{3}/g, character)),
+  );
+}
 
 /** A log that can be rotated: after a rename or a removal, its path is opened again. */
 export class LogFile {
@@ -39,7 +50,8 @@ export class LogFile {
   /** If the path cannot be opened, the old file stays. A pipe or a device is never rotated. */
   #reopen(): void {
     const old = this.#fd;
-    const fd = fstatSync(old).isFile() ? ifReadable(() => openSync(this.#path, 'a', LOG_MODE)) : undefined;
+    if (!fstatSync(old).isFile() || leadsIntoRingfs(this.#path)) return;
+    const fd = ifReadable(() => openSync(this.#path, 'a', LOG_MODE));
     if (fd === undefined) return;
     [this.#fd, this.#name] = [fd, nameOf(fd)];
     if (!STANDARD_FDS.includes(old)) closeSync(old);
