@@ -14,6 +14,9 @@ import { addCounts } from '../harness/simulator.ts';
 import { Violation, World } from '../harness/world.ts';
 import { DEFAULTS as PROGRAM_DEFAULTS, PROGRAMS, ProgramsRun } from '../programs/simulation.ts';
 import { Loner, POISON } from './loner.ts';
+import { META_FIELDS } from './meta-fields.ts';
+import { Survival } from './survival.ts';
+import { VFS_FIELDS } from './vfs-fields.ts';
 
 const OUTAGES = ['cuts', 'elections', 'breaks', 'signals', 'blockErrors'] as const;
 
@@ -30,7 +33,7 @@ const DEFAULTS = {
 /** With more, short pauses would add up to the end of a delegation. */
 const KILLS_IN_A_ROW_MAX = 5;
 /** An idle mount without open files has no record of another kind. */
-const LASTING = ['SESSION', 'WINDOW', 'STRANDED', 'SWAP', 'LOSSES', 'LOST_TENURES', 'COOKIES'];
+const LASTING = ['SESSION', 'WINDOW', 'STRANDED', 'SWAP', 'LOSSES', 'LOST_TENURES', 'COOKIES', 'OVERDRAFT'];
 
 /**
  * The programs of `ProgramsRun`, and a loner on each mount. The workers of all mounts but the first
@@ -44,6 +47,7 @@ class TakeoverRun extends ProgramsRun {
   /** After some kills, the blocks of a mount wait while its successor serves. */
   readonly #slowPuts = new Map<string, Promise<void>>();
   readonly #hasOutages: boolean;
+  readonly #survival = new Survival({ ...VFS_FIELDS, ...META_FIELDS });
 
   constructor(world: World, options: typeof DEFAULTS) {
     super(world, options);
@@ -85,6 +89,7 @@ class TakeoverRun extends ProgramsRun {
       mount.kill(pauseMs, random.below(10));
       if (random.below(2) === 0) this.#slowPuts.set(name, mount.pause(pauseMs + random.below(700)));
     };
+    mount.onRest = (dead, successor) => this.#survival.compare(dead.vfs, successor.vfs);
     this.#survivors.push(mount);
     return mount;
   }
@@ -128,6 +133,9 @@ class TakeoverRun extends ProgramsRun {
 
   override async run(): Promise<void> {
     await super.run();
+    const { findings, report, comparisons } = this.#survival;
+    if (findings.size > 0) throw new Violation('forgotten', report);
+    addCounts(this.counts, { comparisons });
     const { failures, replayed } = this.counts;
     if (this.#onlyPauses && failures + replayed > 0) {
       throw new Violation('error', `${failures} steps have failed, and ${replayed} changes were replayed`);
@@ -170,6 +178,7 @@ export const TAKEOVER: Simulator = {
   totals: [
     ['kills', 'kills'],
     ['of them in a takeover', 'killsInTakeovers'],
+    ['states compared with a successor', 'comparisons'],
     ['calls with a record that ran again', 'repeatedCalls'],
     ['loners compared', 'loners'],
     ...PROGRAMS.totals,

@@ -5,47 +5,14 @@ import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { BatchRecords } from '../../../src/client/meta/takeover/batch-records.ts';
 import type { Progress } from '../../../src/client/meta/write-behind/log/pending-batch.ts';
 import { WriteBehind } from '../../../src/client/meta/write-behind/write-behind.ts';
-import { IntentLog } from '../../../src/client/state/intent-log.ts';
-import type { Kind } from '../../../src/client/state/kinds.ts';
 import { OpenHandle } from '../../../src/client/vfs/open-handle.ts';
 import type { BlockService } from '../../../src/ports/block-service.ts';
-import { STORIES, Stage, type Story } from './stories.ts';
-
-/** Returns the number of events. */
-async function play(story: Story, killAt: number): Promise<number> {
-  const stage = new Stage();
-  const { timers } = stage.scene.cluster;
-  let events = 0;
-  const run = async () => {
-    await stage.begin(story.vfs);
-    stage.mount.onEvent = () => {
-      if (stage.isMortal && ++events === killAt) stage.mount.kill(100, killAt % 2 === 0 ? 0 : 5);
-    };
-    await story.play(stage);
-    await stage.mount.pause(500);
-    return { killAt, seen: stage.seen, files: await stage.files() };
-  };
-  timers.skipTurns();
-  assert.deepEqual(await timers.resolve(run()), {
-    killAt,
-    seen: story.seen,
-    files: { log: 'log', old: 'old', ...story.files },
-  });
-  return events;
-}
+import { forgets, play } from './play.ts';
+import { STORIES, type Story } from './stories.ts';
 
 async function killEverywhere(story: Story, events: number): Promise<void> {
   for (let at = 1; at <= events; at += story.stride ?? 1) await play(story, at);
 }
-
-/** A successor finds no record of the kind. */
-const forgets = (kind: Kind) => (t: TestContext) => {
-  const { table } = IntentLog.prototype;
-  t.mock.method(IntentLog.prototype, 'table', function (this: IntentLog, ...args: Parameters<typeof table>) {
-    const found = table.apply(this, args);
-    return args[0] === kind ? Object.assign(found, { inherited: () => [] }) : found;
-  });
-};
 
 const { append, setProgress } = BatchRecords.prototype;
 type Append = Parameters<typeof append>;

@@ -29,6 +29,7 @@ interface Request {
 }
 
 interface Worker {
+  readonly memory: HeapMemory;
   readonly intents: IntentLog;
   readonly mount: SceneMount;
 }
@@ -39,6 +40,11 @@ interface Worker {
 export class SurvivingMount {
   /** Called after each record, send and reply. It may call `kill`. */
   onEvent: (point: KillPoint) => void = () => undefined;
+  /**
+   * Called after each kill, when the code of the dead worker has come to rest. A kill can fall between
+   * an assignment and its record. So `successor` is restored from the log as that code has left it.
+   */
+  onRest: ((dead: SceneMount, successor: SceneMount) => void) | undefined;
   memory = new HeapMemory();
   readonly counts = { kills: 0, killsInTakeovers: 0, repeatedCalls: 0 };
   readonly vfs = new Proxy({} as Vfs, {
@@ -114,6 +120,8 @@ export class SurvivingMount {
     timers.after(pauseMs, () => {
       // Not at the kill, which can fall between the record of an event and its count.
       this.#earlier = this.meta.stats();
+      const dead = this.#worker;
+      this.onRest?.(dead.mount, this.#build(dead.memory.copy(), () => false).mount);
       this.#worker = this.#start();
       if (this.#state === 'dead') return;
       for (const [number, request] of this.#inbox) void this.#serve(number, request);
@@ -121,25 +129,33 @@ export class SurvivingMount {
     });
   }
 
-  /** The code of a dead worker runs on, but it has no timers, no network and its own memory. */
   #start(): Worker {
-    const { cluster } = this.#scene;
     const { kills } = this.counts;
     const lives = () => kills === this.counts.kills;
+    this.#state = 'taking over';
+    const worker = this.#build(this.memory, lives);
+    void worker.mount.vfs.takeover.then(() => {
+      if (lives()) this.#state = 'serving';
+    });
+    return worker;
+  }
+
+  /** The code of a dead worker runs on, but it has no timers, no network and its own memory. */
+  #build(memory: HeapMemory, lives: () => boolean): Worker {
+    const { cluster } = this.#scene;
     const timers: Timers = {
       nowMs: () => cluster.timers.nowMs(),
       wallTime: () => cluster.timers.wallTime(),
       after: (ms, callback) => cluster.timers.after(ms, () => lives() && callback()),
       sleep: (ms, signal) => sleepBy(timers, ms, signal),
     };
-    this.#state = 'taking over';
     const store = {
-      memory: this.memory,
+      memory,
       timers,
       sizes: this.#options.sizes ?? SIZES,
       onCommit: () => lives() && this.onEvent('record'),
     };
-    const intents = kills === 0 ? IntentLog.create(store) : IntentLog.open(store);
+    const intents = this.counts.kills === 0 ? IntentLog.create(store) : IntentLog.open(store);
     const { worksAhead = true, timeoutMs = 30_000, client } = this.#options;
     const meta = cluster.client(
       this.#name,
@@ -157,10 +173,7 @@ export class SurvivingMount {
       blocks,
       components: { intents, timers },
     });
-    void mount.vfs.takeover.then(() => {
-      if (lives()) this.#state = 'serving';
-    });
-    return { intents, mount };
+    return { memory, intents, mount };
   }
 
   #connector(lives: () => boolean): MetaClientComponents['connector'] {
@@ -168,6 +181,7 @@ export class SurvivingMount {
     const never = new Promise<never>(() => undefined);
     return {
       connect: async (address, options) => {
+        if (!lives()) return never;
         const connection = await connector.connect(address, options);
         this.#connections.push(connection);
         return {
