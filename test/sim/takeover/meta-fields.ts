@@ -3,6 +3,7 @@
 import type { LruMap } from '../../../src/base/lru-map.ts';
 import type { Entry } from '../../../src/client/meta/commits/commit-entry.ts';
 import type { StrandedChanges } from '../../../src/client/meta/replay/stranded-changes.ts';
+import { withoutLargeRows } from '../../../src/client/meta/takeover/batch-records.ts';
 import type { ChangeLog } from '../../../src/client/meta/write-behind/log/change-log.ts';
 import type { PendingBatch } from '../../../src/client/meta/write-behind/log/pending-batch.ts';
 import { isTreeChange } from '../../../src/client/meta/write-behind/log/pending-change.ts';
@@ -29,7 +30,9 @@ function batchesOf(log: ChangeLog): PendingBatch[] {
 const changesOf = ({ changes }: PendingBatch): unknown =>
   changes.map((change) => ({
     ...change,
-    ...UnsentChange.decode(UnsentChange.encode(change).finish()),
+    ...UnsentChange.decode(
+      UnsentChange.encode({ ...change, bases: change.bases.map(withoutLargeRows) }).finish(),
+    ),
     // Equal blocks are stored once.
     kept: new Set(change.kept?.contents().map((block) => Buffer.from(block).toString('latin1'))),
   }));

@@ -116,5 +116,5 @@ const hasBlocks = (op: Op): boolean => extentsSentBy(op).some(({ blockId }) => b
 const isLarge = ({ chunks }: UnsentBase): boolean =>
   chunks.reduce((sum, chunk) => sum + chunk.extents.length, 0) > BASE_EXTENTS_MAX;
 
-const withoutLargeRows = (base: UnsentBase): UnsentBase =>
+export const withoutLargeRows = (base: UnsentBase): UnsentBase =>
   isLarge(base) ? { attr: base.attr, chunks: [], complete: false } : base;
