@@ -42,7 +42,7 @@ export const META_FIELDS: Rules = {
     volatile: { 'hits misses #commitCount': COUNTS, 'cached counts': PORT, '#closed': ENDING },
   },
   ClientState: {
-    same: 'root hasPath stale writeBehind #timeoutMs',
+    same: 'root hasPath stale writeBehind #timeoutMs #isHard',
     volatile: {
       'blockCredit sparesMetadata isReadOnly connectedOnce #confirmedMs #firstLink': LINK,
       peers: PORT,
