@@ -327,6 +327,8 @@ export interface Takeover {
   readonly settled: Promise<void>;
   /** Waits for `work`, but no longer than an operation waits for the servers. Throws FsError. */
   within(work: Promise<void>, signal?: AbortSignal): Promise<void>;
+  /** That work has made a step, so the time since the last one does not count. */
+  progress(): void;
 }
 
 /** `unknown`: the answer is lost for good, mostly because the session has ended. */

@@ -1,4 +1,5 @@
 import { asFsError } from '../../base/errno.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import type { OpenFile } from './open-file.ts';
@@ -56,14 +57,17 @@ export class MappedFiles {
 
   /** Must be called for each dirty file after a takeover, before the first call. */
   inherit(state: InodeState): void {
-    if (state.hasPages) this.#written.set(state, { file: undefined, requests: 0, arriving: new Set() });
+    if (state.hasPages) this.#pagesOf(state).file = undefined;
+  }
+
+  #pagesOf(state: InodeState): WrittenPages {
+    state.hasPages = true;
+    return getOrInsert(this.#written, state, () => ({ file: undefined, requests: 0, arriving: new Set() }));
   }
 
   /** `copying` takes pages that the kernel has written back through `file`. */
   async receive(file: OpenFile, copying: Promise<number>): Promise<number> {
-    const pages = this.#written.get(file.state) ?? { file, requests: 0, arriving: new Set() };
-    this.#written.set(file.state, pages);
-    file.state.hasPages = true;
+    const pages = this.#pagesOf(file.state);
     pages.file = file;
     pages.requests++;
     pages.arriving.add(copying);

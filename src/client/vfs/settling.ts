@@ -1,5 +1,5 @@
 import { forEachLimited } from '../../base/async.ts';
-import { asFsError } from '../../base/errno.ts';
+import { asFsError, unless } from '../../base/errno.ts';
 import type { Takeover } from '../../ports/meta-service.ts';
 import type { VfsContext } from './context.ts';
 import { isOutage } from './flusher.ts';
@@ -29,16 +29,25 @@ export class Settling {
     this.done = this.#settle();
   }
 
-  /** The state of an inode that a record names. Its attributes are read later. */
+  /** The state of an inode with data or locks. Its attributes are read before the first call. */
   get(ino: number, directory = 0): InodeState {
     const state = this.#parts.core.inodes.inherit(ino, directory);
     this.#unread.add(state);
     return state;
   }
 
-  /** Throws as a call does while the servers are away. */
-  async wait(signal: AbortSignal | undefined): Promise<void> {
-    await (this.#meta?.within(this.done, signal) ?? interruptible(this.done, signal));
+  /**
+   * To be awaited before a call on the inode. Undefined: it can run now. The attributes of a file
+   * that is merely open are read at its first use, because a mount may have very many.
+   */
+  wait(ino: number, signal: AbortSignal | undefined): Promise<unknown> | undefined {
+    const { core } = this.#parts;
+    if (core.isTakingOver) {
+      const done = this.#meta?.within(this.done, signal) ?? interruptible(this.done, signal);
+      return done.then(() => this.wait(ino, signal));
+    }
+    const state = core.inodes.get(ino);
+    return state?.attr.version === 0 ? core.freshAttr(state, signal).catch(unless('ESTALE')) : undefined;
   }
 
   async #settle(): Promise<void> {
@@ -62,6 +71,7 @@ export class Settling {
         // The next call on the file meets any other error again.
         if (isOutage(asFsError(error))) return;
       }
+      this.#meta?.progress();
       this.#unread.delete(state);
       core.inodes.collect(state);
     });

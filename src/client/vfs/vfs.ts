@@ -109,9 +109,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     if (intents?.isInherited === true) this.#takeover = takeOver(parts, intents);
   }
 
-  /**
-   * Resolves when all that an earlier worker has left is settled. Calls wait for it by themselves.
-   */
+  /** Resolves when a successor runs calls. They wait for it by themselves. */
   get takeover(): Promise<void> {
     return this.#takeover?.done ?? Promise.resolve();
   }
@@ -134,9 +132,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
       const { caller, signal, call } = ctx;
       const start = (): Promise<T> =>
         work({ core, writeBack: this.#writeBack, caller, signal, call }, this.#real(ino));
-      if (!core.isTakingOver) return start();
-      // A close releases its locks even if it fails.
-      return this.#takeover!.wait(signal).then(start, name === 'flush' ? start : undefined);
+      // A close needs no attributes, and releases its locks even if it fails.
+      const isClose = name === 'flush';
+      const waiting = this.#takeover?.wait(isClose ? 0 : ino, signal);
+      return waiting?.then(start, isClose ? start : undefined) ?? start();
     });
   }
 
@@ -313,9 +312,12 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   ): Promise<number> {
     const written = earlierWrite(ctx.call);
     if (written !== undefined) return Promise.resolve(written);
-    return this.#run(ctx, 'write', ino, (ctx) =>
+    const copying = this.#run(ctx, 'write', ino, (ctx) =>
       write(ctx, ctx.core.handles.file(handle), offset, data, options),
     );
+    // Later changes wait for pages from their arrival on, also if the write itself must wait.
+    const mapped = options?.fromPageCache === true ? this.#core.handles.openFile(handle) : undefined;
+    return mapped === undefined ? copying : this.#writeBack.mapped.receive(mapped, copying);
   }
 
   firstPages(handle: FileHandle): readonly Uint8Array[] | undefined {
@@ -327,6 +329,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     const core = this.#core;
     const file = this.#isReady ? core.handles.openFile(handle) : undefined;
     if (file === undefined || file.state.stale || options.call?.isInherited === true) return false;
+    if (this.#takeover !== undefined && file.state.attr.version === 0) return false;
     const startMs = core.timers.nowMs();
     const written = tryWrite(
       { core, writeBack: this.#writeBack, call: options.call },

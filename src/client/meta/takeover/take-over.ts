@@ -41,6 +41,7 @@ export function takeOver(state: ClientState, target: BlockTarget): Takeover {
     commits: inDoubt,
     settled,
     within: (work, signal) => state.deadline('takeover', signal).race(work),
+    progress: () => state.runningTime.progress(),
   };
 }
 

@@ -17,23 +17,12 @@ import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
  * Pages that the kernel writes back are taken after such a failure, because the kernel would drop
  * them. The error stays for the next call of a program.
  */
-export function write(
+export async function write(
   ctx: VfsContext,
   file: OpenFile,
   offset: number,
   data: Uint8Array,
   options: WriteOptions = {},
-): Promise<number> {
-  const copying = reserveAndCopy(ctx, file, offset, data, options);
-  return options.fromPageCache === true ? ctx.writeBack.mapped.receive(file, copying) : copying;
-}
-
-async function reserveAndCopy(
-  ctx: VfsContext,
-  file: OpenFile,
-  offset: number,
-  data: Uint8Array,
-  options: WriteOptions,
 ): Promise<number> {
   const { state } = file;
   if (data.length === 0) return 0;

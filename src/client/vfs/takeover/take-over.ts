@@ -28,9 +28,7 @@ export function takeOver(parts: Parts, log: IntentLog): Settling {
   const settling = new Settling(parts, meta);
   const stateOf = (ino: number, directory = 0): InodeState => settling.get(ino, directory);
   const restore = (saved: Durable<'HANDLE'>): void => {
-    const open =
-      saved.flags === undefined ? directoryOf(core, saved) : fileOf(parts, saved, stateOf(saved.ino));
-    addHandle(parts, open, log);
+    addHandle(parts, saved.flags === undefined ? directoryOf(core, saved) : fileOf(parts, saved), log);
   };
   // A stale handle does not share its state with a later open of the same inode.
   const handles = inheritedOf(log, 'HANDLE');
@@ -45,7 +43,8 @@ export function takeOver(parts: Parts, log: IntentLog): Settling {
   return settling;
 }
 
-function fileOf({ core, writeBack }: Parts, saved: Durable<'HANDLE'>, state: InodeState): OpenFile {
+function fileOf({ core, writeBack }: Parts, saved: Durable<'HANDLE'>): OpenFile {
+  const state = core.inodes.inherit(saved.ino, 0);
   const file = newOpenFile(core, saved, state);
   state.handles++;
   if (!saved.awaitsClose) writeBack.mapped.closed(file);

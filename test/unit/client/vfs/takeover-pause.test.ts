@@ -11,7 +11,7 @@ import { pick } from '../../../sim/harness/pick.ts';
 import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
 import { MountScene } from '../../../support/meta/mount-scene.ts';
 import { SurvivingMount } from '../../../support/mount/surviving-mount.ts';
-import { bytes, ROOT, readPath, SMALL, text } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, ROOT, readPath, SMALL, text, USER } from '../../../support/mount/vfs-fixture.ts';
 
 const LARGE = 'in blocks '.repeat(10);
 const PAUSE_MS_MAX = 1_000;
@@ -98,6 +98,25 @@ async function treeOf(vfs: Vfs, directory: Ino, absent: readonly string[]): Prom
   return tree;
 }
 
+it('a successor reads the attributes of an idle open file only at its first use', () =>
+  play(async ({ mount, vfs, other, d, open, read }) => {
+    const files = [];
+    for (let n = 0; n < 200; n++) files.push(await open(d, `open${n}`));
+    const { ino, write, flush } = files[0]!;
+    await vfs.setattr(ROOT, ino, { mode: 0o4777 });
+    const { handle } = await vfs.open(USER, ino, O_WRONLY);
+    await write('old');
+    await flush();
+    await vfs.syncfs(ROOT);
+    mount.kill();
+    assert.equal(await read('d/small'), 'small');
+    assert.ok(mount.meta.stats().requests < 20, `${mount.meta.stats().requests} requests`);
+    await vfs.write(USER, ino, handle, 0, bytes(' new'), { append: true });
+    await vfs.flush(USER, ino, handle);
+    assert.equal(await read('d/open0', other.vfs), 'old new');
+    assert.equal((await other.vfs.getattr(ROOT, ino)).mode & 0o7777, 0o777);
+  }));
+
 describe('a successor whose block nodes are stopped', () => {
   for (const flags of [O_RDWR, O_WRONLY]) {
     it(`runs all other calls beside a written file with the flags ${flags}`, () =>
@@ -135,6 +154,19 @@ describe('a successor whose block nodes are stopped', () => {
         assert.equal(await read('d/mapped', other.vfs), LARGE);
       }));
   }
+
+  it('lets a change wait for pages that have arrived during the pause', () =>
+    play(async ({ mount, d, mkdir, open, stopPuts, soon }) => {
+      const file = await open(d, 'mapped', O_RDWR);
+      await file.flush();
+      await mount.pause(1_000);
+      const goOn = stopPuts();
+      mount.kill();
+      const calls = [file.write(LARGE, true), mkdir(d, 'done')];
+      assert.equal(await soon(calls[1]!), 'waits');
+      goOn();
+      await Promise.all(calls);
+    }));
 
   it('shows a closed file whose blocks are pending, and lets only its content and changes wait', () =>
     play(async ({ mount, vfs, other, d, mkdir, save, stopPuts, soon, read }) => {
