@@ -36,7 +36,9 @@ export class PutWindow {
       };
       const startMs = this.#timers.nowMs();
       try {
-        return await store();
+        const stored = await store();
+        this.#onProgress?.();
+        return stored;
       } finally {
         this.#adapt(bytes, this.#timers.nowMs() - startMs);
       }

@@ -68,6 +68,22 @@ describe('close(2) under a delegation', () => {
     await timers.resolve(Promise.all(waits));
   });
 
+  it('lets fsync wait for as long as the blocks move, and no longer', async () => {
+    const { timers, meta, save, stopPuts } = await open();
+    const goOn = stopPuts();
+    await timers.resolve(save('slow'));
+    const startMs = timers.nowMs();
+    const failedMs = assert
+      .rejects(meta.durable(), { code: 'ETIMEDOUT' })
+      .then(() => timers.nowMs() - startMs);
+    for (let seconds = 0; seconds < 100; seconds++) {
+      meta.blocksMoved();
+      await timers.advance(1_000);
+    }
+    assert.equal(Math.round((await timers.resolve(failedMs)) / 10_000), 13);
+    goOn();
+  });
+
   it('waits when the credit is used up', async () => {
     const { timers, save, stopPuts, isSettled } = await open();
     for (let i = 0; i < 4; i++) await timers.resolve(save(`prompt${i}`, 4 * MIB));
