@@ -10,7 +10,7 @@ import type { CachedTree } from '../../ports/meta-service.ts';
 import type { ValuesOf } from '../../ports/rpc.ts';
 import type { Deadline } from '../deadline.ts';
 import { layoutGroups, type SizedFile } from './cache/layout-groups.ts';
-import { type DirectoryPage, type Layout, type MetaCache, OUTDATED } from './cache/meta-cache.ts';
+import type { DirectoryPage, Layout, MetaCache } from './cache/meta-cache.ts';
 import { ReceivedRows } from './cache/received-rows.ts';
 import { Xattrs } from './cache/xattr-cache.ts';
 import type { MetaAnswer, MetaQuestion, MetaRequests } from './connection/meta-requests.ts';
@@ -352,8 +352,9 @@ export class MetaReads {
     if (writeBehind === undefined) return await requests.ask(question, value, deadline);
     const { log } = writeBehind;
     if (log.oldest?.isInherited === true) {
+      const token = cache.token();
       const early = await askAhead({ log, requests, deadline }, ino, question, value);
-      if (early !== undefined) return { value: early, token: OUTDATED };
+      if (early !== undefined) return { value: early, token };
     }
     const others = guessedBy(value);
     const isDropped = (other: number): boolean => log.touches(other) && !cache.has(other);

@@ -34,9 +34,6 @@ export interface CacheToken {
   readonly drops: number;
 }
 
-/** No reply with this token is cached. */
-export const OUTDATED: CacheToken = { epoch: -1, drops: 0 };
-
 export interface DirectoryPage {
   readonly entries: readonly DirEntry[];
   readonly end: boolean;

@@ -47,11 +47,15 @@ class Overlay {
     }
   }
 
-  async answer(ask: Ask, ino: number, body: NonNullable<MetaRequest['body']>): Promise<unknown> {
-    if (body.$case === 'getAttr') return { attr: await this.#attr(ask, ino), leased: false };
+  async answer(ask: Ask, ino: number, body: NonNullable<MetaRequest['body']>): Promise<object> {
+    if (body.$case === 'getAttr') return { attr: await this.#attr(ask, ino) };
     if (body.$case === 'lookup') return await this.#lookup(ask, body.value);
     if (body.$case === 'readDir') return await this.#page(ask, body.value);
     if (this.#inodes.has(ino)) throw new MustWait();
+    if (body.$case === 'getChunks') {
+      const nextFiles = body.value.nextFiles.filter((file) => !this.#inodes.has(file));
+      return await ask('getChunks', { ...body.value, nextFiles });
+    }
     return await ask(body.$case as MetaQuestion, body.value as never);
   }
 
@@ -82,22 +86,17 @@ class Overlay {
     return this.#inodes.get(ino)?.since === 0;
   }
 
-  async #lookup(ask: Ask, { parent, name }: LookupRequest): Promise<LookupReply> {
+  async #lookup(ask: Ask, { parent, name }: LookupRequest): Promise<Omit<LookupReply, 'leased'>> {
     const parentAttr = await this.#changedDirectory(ask, parent);
     const ino = this.#entries.get(parent)?.get(toBinary(name))?.ino ?? (this.#isNew(parent) ? 0 : undefined);
     if (ino !== undefined) {
-      return {
-        found: ino !== 0,
-        attr: ino === 0 ? undefined : await this.#attr(ask, ino),
-        parentAttr,
-        leased: false,
-      };
+      return { found: ino !== 0, attr: ino === 0 ? undefined : await this.#attr(ask, ino), parentAttr };
     }
     const reply = await ask('lookup', { parent, name });
     return { ...reply, attr: this.#after(reply.attr), parentAttr: this.#after(reply.parentAttr) };
   }
 
-  async #page(ask: Ask, request: ReadDirRequest): Promise<ReadDirReply> {
+  async #page(ask: Ask, request: ReadDirRequest): Promise<Omit<ReadDirReply, 'leased'>> {
     const { ino, after, limit, withAttrs } = request;
     const directory = await this.#changedDirectory(ask, ino);
     const stored = this.#isNew(ino) ? undefined : await ask('readDir', request);
@@ -117,7 +116,7 @@ class Overlay {
       return { ...entry, type: fileType(attr), attr: withAttrs ? attr : undefined };
     };
     const entries = await Promise.all(all.slice(0, limit).map(complete));
-    return { entries, end: last === undefined && all.length <= limit, attr, leased: false };
+    return { entries, end: last === undefined && all.length <= limit, attr };
   }
 }
 
@@ -125,8 +124,8 @@ class Overlay {
 const overlays = new WeakMap<PendingBatch, Overlay>();
 
 /**
- * The answer to a question about `ino`, which must not be cached. Undefined: the caller must ask the
- * cluster after the pending changes. Throws FsError.
+ * The answer to a question about `ino`. It is leased if all its parts are: the leader leases the new
+ * inodes with their batch. Undefined: the caller must ask after the pending changes. Throws FsError.
  */
 export async function askAhead<Q extends MetaQuestion>(
   { log, requests, deadline }: { log: ChangeLog; requests: Pick<MetaRequests, 'ask'>; deadline: Deadline },
@@ -134,7 +133,12 @@ export async function askAhead<Q extends MetaQuestion>(
   question: Q,
   value: ValuesOf<MetaRequest>[Q],
 ): Promise<ValuesOf<MetaReply>[Q] | undefined> {
-  const ask: Ask = async (...request) => (await requests.ask(...request, deadline)).value;
+  let leased = true;
+  const ask: Ask = async (...request) => {
+    const part = (await requests.ask(...request, deadline)).value;
+    if ('leased' in part && !part.leased) leased = false;
+    return part;
+  };
   const body = { $case: question, value } as NonNullable<MetaRequest['body']>;
   for (let { oldest } = log; oldest?.isInherited === true; { oldest } = log) {
     // The cluster has nothing of a batch that is Storing, and nothing of those after it.
@@ -147,7 +151,7 @@ export async function askAhead<Q extends MetaQuestion>(
     if (oldest.state !== 'Storing') continue;
     // A change whose blocks are lost has no operations any more.
     if (log.all.some(({ ops }) => ops.length === 0)) return undefined;
-    if (outcome.status === 'fulfilled') return outcome.value as ValuesOf<MetaReply>[Q];
+    if (outcome.status === 'fulfilled') return { ...outcome.value, leased } as ValuesOf<MetaReply>[Q];
     if (outcome.reason instanceof MustWait) return undefined;
     throw outcome.reason;
   }

@@ -184,19 +184,27 @@ describe('a successor whose block nodes are stopped', () => {
       assert.deepEqual([await content, await read('d/closed', other.vfs)], [LARGE, LARGE]);
     }));
 
-  it('hides no file that another mount has closed since the end of the delegation', () =>
-    play(async ({ mount, other, d, save, stopPuts, soon, read }) => {
-      const goOn = stopPuts();
-      await save(d, 'closed', LARGE);
-      await save(d, 'both', 'mine');
-      mount.kill(15_000);
-      await save(d, 'both', 'theirs', other.vfs);
-      while (!mount.isServing) await mount.pause(100);
-      const found = read('d/both');
-      assert.equal(await soon(found), 'waits');
-      goOn();
-      assert.equal(await found, 'theirs');
-    }));
+  for (const hasLooked of [false, true])
+    it(`hides no file that another mount has closed ${hasLooked ? 'after' : 'before'} its first read`, () =>
+      play(async ({ mount, vfs, other, d, save, stopPuts, soon, read }) => {
+        const goOn = stopPuts();
+        await save(d, 'closed', LARGE);
+        await save(d, 'both', 'mine');
+        mount.kill(hasLooked ? 100 : 15_000);
+        if (hasLooked) {
+          await mount.pause(1_000);
+          await treeOf(vfs, d, []);
+          const { requests } = mount.meta.stats();
+          await treeOf(vfs, d, []);
+          assert.equal(mount.meta.stats().requests, requests);
+        }
+        await save(d, 'both', 'theirs', other.vfs);
+        while (!mount.isServing) await mount.pause(100);
+        const found = read('d/both');
+        assert.equal(await soon(found), 'waits');
+        goOn();
+        assert.equal(await found, 'theirs');
+      }));
 
   it('shows the tree that its pending changes will make', async () => {
     const NAMES = [...'abcdefgh'];
@@ -246,6 +254,13 @@ describe('a successor whose block nodes are stopped', () => {
         await last;
         await vfs.syncfs(ROOT);
         if (isDecided) assert.deepEqual(shown, await treeOf(other.vfs, d, NAMES), `seed ${seed}`);
+        // The leader knows of all that the successor has cached.
+        await other.vfs.setattr(ROOT, (await vfs.lookup(ROOT, d, bytes('closed'))).ino as Ino, {
+          mode: 0o600,
+        });
+        for (const directory of directories)
+          await save(directory, 'late', '', other.vfs).catch(() => undefined);
+        assert.deepEqual(await treeOf(vfs, d, NAMES), await treeOf(other.vfs, d, NAMES), `seed ${seed}`);
       });
     }
     assert.ok(pending > 200, `${pending} changes`);
