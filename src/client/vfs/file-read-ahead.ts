@@ -16,6 +16,12 @@ const TREE_PAUSE_MS = 1_000;
 const TREE_STEP_FILES_MIN = 4;
 /** The length of a guess while the program follows none. */
 const TREE_GUESS_FILES_MIN = 16;
+/**
+ * Groups that are fetched at the same time, and their files. The window of a walk grows by leaps.
+ * As one group, it would have too few blocks in flight.
+ */
+const TREE_GROUPS = { countMax: 3, filesMax: WINDOW_FILES_MAX / 4 };
+const DIRECTORY_GROUPS = { countMax: 2, filesMax: WINDOW_FILES_MAX };
 /** Directories that are followed at the same time. */
 const VISITS_MAX = 16;
 /** After such a pause, a reader of a directory begins anew. Its listing may be outdated. */
@@ -41,8 +47,8 @@ class Visit {
   /** Next rank to consider for a reader without an order. */
   sweep = 0;
   state: 'idle' | 'busy' | 'given-up' = 'idle';
-  /** The blocks of the last group. */
-  fetching: Promise<void> | undefined;
+  /** The blocks of the last groups. */
+  readonly fetching: Promise<void>[] = [];
   lastMs = 0;
 
   constructor(credit: ReadCredit) {
@@ -88,7 +94,7 @@ export class FileReadAhead {
     if (place === TREE) this.#guessWalk(visit, file);
     if (!isPaid || visit.state === 'busy' || visit.begun.size < FILES_MIN) return;
     visit.state = 'busy';
-    this.#lead(place as Ino, visit).catch((error: unknown) => {
+    this.#lead(place, visit).catch((error: unknown) => {
       visit.state = 'given-up';
       this.#c.logger.debug({ err: error, ino }, 'reading ahead of a file failed');
     });
@@ -119,15 +125,15 @@ export class FileReadAhead {
   }
 
   /** Fetches until read-ahead leads far enough, or has no credit. */
-  async #lead(directory: Ino, visit: Visit): Promise<void> {
-    if (visit.orders.length === 0) await this.#list(directory, visit);
-    const roomBytes = this.#c.blocks.prefetchBytesMax;
-    for (let files = choose(visit, roomBytes); files.length > 0; files = choose(visit, roomBytes)) {
+  async #lead(place: number, visit: Visit): Promise<void> {
+    if (visit.orders.length === 0) await this.#list(place as Ino, visit);
+    const { countMax, filesMax } = place === TREE ? TREE_GROUPS : DIRECTORY_GROUPS;
+    const next = (): ListedFile[] => choose(visit, this.#c.blocks.prefetchBytesMax).slice(0, filesMax);
+    for (let files = next(); files.length > 0; files = next()) {
       for (const { ino } of files) visit.ahead.add(ino);
-      // Two groups overlap. Otherwise the link would be empty while the next layouts are fetched.
-      const earlier = visit.fetching;
-      visit.fetching = visit.credit.fetchBlocks(await visit.credit.pay(files));
-      await earlier;
+      // Groups overlap. Otherwise the link would be empty while the next layouts are fetched.
+      visit.fetching.push(visit.credit.fetchBlocks(await visit.credit.pay(files)));
+      if (visit.fetching.length === countMax) await visit.fetching.shift();
     }
     visit.state = 'idle';
   }

@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { fromHex } from '../../../src/base/bytes.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import type { History } from '../../../src/client/files/history/history.ts';
+import { CONTENT_RECORD } from '../../../src/core/namespace/paths/content-record.ts';
 import { all, HistorySite } from '../../support/meta/history-site.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
 
@@ -122,6 +123,20 @@ describe('a diff', () => {
       const lines = ['changed /d3/sub/f content mtime', 'renamed /d4 /renamed'];
       assert.deepEqual(await linesOf(site.history, '/', { from, to }), lines);
       assert.ok(reads() <= 20, `${reads()} reads`);
+    }));
+
+  it('finds a restored S3 object the same, although its record names the new inode', () =>
+    HistorySite.run(async (site) => {
+      await site.make('/d/', '/d/object');
+      const ino = await site.ino('/d/object');
+      const record = { etag: 'e', version: (await site.admin.getattr(ino)).dataVersion, ino };
+      await site.commit(op.setXattr(ino, CONTENT_RECORD, op.bytes(JSON.stringify(record))));
+      const from = await site.later();
+      await site.remove('/d/object');
+      await site.history.restore('/d/object', { at: from });
+      assert.deepEqual(await linesOf(site.history, '/d', { from }), []);
+      await site.commit(op.setXattr(await site.ino('/d/object'), CONTENT_RECORD, op.bytes('{}')));
+      assert.deepEqual(await linesOf(site.history, '/d', { from }), ['changed /d/object xattrs']);
     }));
 
   it('compares snapshots without history, and reads bytes only where nothing else can tell', () =>

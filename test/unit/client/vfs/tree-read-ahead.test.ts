@@ -1,9 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
+import { getOrInsert } from '../../../../src/base/get-or-insert.ts';
+import type { BlockId } from '../../../../src/base/ids.ts';
 import { KIB, MIB } from '../../../../src/base/limits.ts';
 import { FileReadAhead } from '../../../../src/client/vfs/file-read-ahead.ts';
 import type { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
+import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
+import { MountScene } from '../../../support/meta/mount-scene.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 const FILE_BYTES = 16 * KIB;
@@ -88,3 +92,30 @@ describe('read-ahead in a tree', () => {
     assert.equal(await reader({ fails: true }).read(IN_ORDER.slice(0, 100)), 100);
   });
 });
+
+it('workers that read a tree of small directories seldom wait for a block node', () =>
+  MountScene.run(async (scene) => {
+    const [files, blockMs] = [288, 5];
+    const { timers } = scene.cluster;
+    const writer = await scene.mount('writer', { worksAhead: false });
+    for (let n = 0; n < files; n++) {
+      const content = `${n}`.padEnd(40_000, '.');
+      await writer.files.write(`${Math.floor(n / 48)}/${Math.floor(n / 6) % 8}/${n % 6}`, content, {
+        parents: true,
+      });
+    }
+    const fetches = new Map<BlockId, Promise<void>>();
+    const fetch = (id: BlockId) => getOrInsert(fetches, id, () => timers.sleep(blockMs));
+    const blocks = Object.assign(new MemoryBlockService(scene.blocks.blocks, { beforeGet: fetch }), {
+      prefetch: fetch,
+    });
+    const reader = await scene.mount('reader', { blocks });
+    const [walk, startMs] = [reader.files.walk('/'), timers.nowMs()];
+    const work = async (): Promise<void> => {
+      for await (const { type, path } of walk) if (type === 'file') await reader.files.readText(path);
+    };
+    await Promise.all([work(), work()]);
+    const waits = (timers.nowMs() - startMs) / blockMs;
+    assert.equal(fetches.size, files);
+    assert.ok(waits <= 45, `the time of ${waits} fetches for ${files} files`);
+  }));
