@@ -1,3 +1,4 @@
+import { backoffMs } from '../../base/backoff.ts';
 import type { HealthFinding } from '../../gen/ringfs/v1/health.ts';
 import type { HealthPolicy } from './policy.ts';
 import { keyOf, type Sign, type Subject } from './types.ts';
@@ -97,7 +98,8 @@ export class FaultList {
 
   #holdMs({ subject, relapses }: Fault): number {
     const { holdMs, holdMsMax } = this.#policy;
-    return subject.kind === 'unreachable' ? UNREACHABLE_HOLD_MS : Math.min(holdMs * 2 ** relapses, holdMsMax);
+    if (subject.kind === 'unreachable') return UNREACHABLE_HOLD_MS;
+    return backoffMs({ minMs: holdMs, maxMs: holdMsMax }, relapses);
   }
 }
 

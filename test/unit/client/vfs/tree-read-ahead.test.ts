@@ -117,5 +117,5 @@ it('workers that read a tree of small directories seldom wait for a block node',
     await Promise.all([work(), work()]);
     const waits = (timers.nowMs() - startMs) / blockMs;
     assert.equal(fetches.size, files);
-    assert.ok(waits <= 45, `the time of ${waits} fetches for ${files} files`);
+    assert.ok(waits <= 35, `the time of ${waits} fetches for ${files} files`);
   }));
