@@ -204,9 +204,9 @@ export class MetaClient extends MetaReads implements MetaService {
   async durable(signal?: AbortSignal): Promise<void> {
     if (this.#state.writeBehind === undefined) return;
     const { log } = this.#state.writeBehind;
-    const { losses } = log;
+    const { losses } = log.replays;
     await this.#state.deadline('fsync', signal).race(log.flush());
-    log.check(losses);
+    if (log.replays.losses !== losses) throw log.replays.lastLoss!;
   }
 
   /** The pending changes, for another client to `adopt`. See ChangeLog.unsent. */
@@ -360,7 +360,7 @@ export class MetaClient extends MetaReads implements MetaService {
       locksAhead: writeBehind?.locks.decided ?? 0,
       locksUnreported: writeBehind?.locks.unreported ?? 0,
       changesPending: writeBehind?.log.pending ?? 0,
-      changesLost: writeBehind?.log.losses ?? 0,
+      changesLost: writeBehind?.log.replays.losses ?? 0,
       changesReplayed: writeBehind?.log.replays.replayed ?? 0,
       conflicts: writeBehind?.log.replays.conflicts ?? 0,
       batches: writeBehind?.log.batches ?? 0,

@@ -1,16 +1,19 @@
 import { assert } from '../../../base/assert.ts';
 import { asFsError, ERRNO, FsError } from '../../../base/errno.ts';
 import { LruMap } from '../../../base/lru-map.ts';
+import { coveringDirectory } from '../../../core/namespace/delegations.ts';
 import { hasSubject } from '../../../core/namespace/operations.ts';
+import { reachOf } from '../../../core/pending/states.ts';
 import { inodesOf } from '../../../core/rules/subtree.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { UnsentName } from '../../../gen/ringfs/v1/unsent.ts';
-import type { Logger } from '../../../ports/logger.ts';
 import { REFUSING_INODES_MAX } from '../../limits.ts';
 import { inheritedError } from '../../state/inherited-error.ts';
+import { atomically } from '../../state/intent-log.ts';
 import type { MetaRecords } from '../takeover/meta-records.ts';
 import { Diverged } from '../takeover/transcript.ts';
-import type { TreeChange } from '../write-behind/log/pending-change.ts';
+import type { PendingBatch } from '../write-behind/log/pending-batch.ts';
+import { isTreeChange, type PendingChange, type TreeChange } from '../write-behind/log/pending-change.ts';
 import { ClusterAccess, EpochEnded, type ReplayPort } from './cluster-access.ts';
 import { type Conflict, Replay, type ReplayReport, type StrandedBatch } from './replay.ts';
 import type { Place } from './steps.ts';
@@ -19,10 +22,18 @@ import type { Place } from './steps.ts';
 const mayBeRefused = ({ body }: Op): boolean =>
   !hasSubject(body, 'locks') && !(body?.$case === 'writeExtents' && body.value.keepTimes);
 
-/** Runs the replays of a client, and tells their results to the log and to programs. */
+export interface StrandedChangesHooks {
+  readonly replay: ReplayPort;
+  /** A reintegration in these inodes begins or ends. Their versions may differ afterwards. */
+  onReplay(inos: readonly number[]): void;
+  /** Changes of these inodes were acknowledged to programs, and did not take effect that way. */
+  onLost(inos: readonly number[], error: FsError): void;
+}
+
+/** Reintegrates stranded batches, and tells conflicts and losses to the log and to programs. */
 export class StrandedChanges {
   readonly #port: ReplayPort;
-  readonly #logger: Logger;
+  readonly #hooks: StrandedChangesHooks;
   readonly #records: MetaRecords | undefined;
   /** Inodes whose next change fails, and why. */
   readonly #refusing = new LruMap<number, FsError>(REFUSING_INODES_MAX);
@@ -33,10 +44,14 @@ export class StrandedChanges {
   readonly places = new Map<number, Place>();
   replayed = 0;
   conflicts = 0;
+  losses = 0;
+  lastLoss: FsError | undefined;
+  /** The file of unsent changes has the pending changes, so their failures are no losses. */
+  isAbandoned = false;
 
-  constructor(port: ReplayPort, logger: Logger, records?: MetaRecords) {
-    this.#port = records?.transcript.over(port) ?? port;
-    this.#logger = logger;
+  constructor(hooks: StrandedChangesHooks, records?: MetaRecords) {
+    this.#port = records?.transcript.over(hooks.replay) ?? hooks.replay;
+    this.#hooks = hooks;
     this.#records = records;
     const { isOldEpoch = false, places = [], refusing = [] } = records?.stranded ?? {};
     this.#isOldEpoch = isOldEpoch;
@@ -58,21 +73,17 @@ export class StrandedChanges {
     });
   }
 
-  /** Belongs into the transaction that frees the replayed changes. */
-  forgetTranscript(): void {
-    this.#records?.transcript.end();
-  }
-
   /** The pending changes are from an earlier epoch of the cluster. A running replay starts over. */
   epochEnded(): void {
     this.#isOldEpoch = true;
     this.#cluster?.epochEnded();
-    this.forgetTranscript();
+    this.#records?.transcript.end();
     this.save();
   }
 
   /** No change is pending any more. */
   idle(): void {
+    if (this.isAbandoned) return;
     assert(this.#cluster === undefined, 'changes stay pending until their replay has ended');
     if (!this.#isOldEpoch && this.places.size === 0) return;
     this.#isOldEpoch = false;
@@ -81,24 +92,44 @@ export class StrandedChanges {
   }
 
   /** Never rejects. */
-  async replay(batches: readonly StrandedBatch[]): Promise<ReplayReport> {
+  async reintegrate(batches: readonly PendingBatch[]): Promise<ReplayReport> {
+    const stranded = batches.map(({ state, changes }) => ({
+      reach: reachOf(state),
+      changes: changes.filter(isTreeChange),
+    }));
+    for (const batch of batches) batch.fire('begin');
+    const changes = stranded.flatMap((batch) => batch.changes);
+    const report =
+      changes.length === 0
+        ? { replayed: 0, doubtful: 0, conflicts: [], losses: new Map() }
+        : await this.#replay(stranded, changes);
+    for (const batch of batches) for (const { onLost } of batch.changes) onLost?.();
+    atomically(this.#records?.log, () => {
+      for (const batch of batches) batch.fire('end');
+      this.#records?.transcript.end();
+    });
+    return report;
+  }
+
+  async #replay(batches: readonly StrandedBatch[], changes: readonly TreeChange[]): Promise<ReplayReport> {
     assert(this.#cluster === undefined, 'replays run one at a time, so that changes keep their order');
-    const changes = batches.flatMap((batch) => batch.changes);
-    this.#logger.warn(
-      { changes: changes.length },
-      'a delegation has ended; its pending changes are replayed',
-    );
+    const { logger } = this.#port;
+    const inos = [...new Set(changes.flatMap((change) => change.inos))];
+    this.#hooks.onReplay(inos);
+    logger.warn({ changes: changes.length }, 'a delegation has ended; its pending changes are replayed');
     const report = await this.#run(batches, changes);
-    this.#cluster = undefined;
-    assert(report.losses.size <= report.replayed, 'a change that the cluster had is never lost');
-    this.replayed += report.replayed - report.losses.size;
-    this.conflicts += report.conflicts.length;
-    for (const conflict of report.conflicts) this.#logConflict(conflict);
     const { replayed, doubtful, conflicts, losses } = report;
+    this.#cluster = undefined;
+    assert(losses.size <= replayed, 'a change that the cluster had is never lost');
+    this.replayed += replayed - losses.size;
     if (doubtful > 0) {
-      this.#logger.warn({ changes: doubtful }, 'changes in doubt were replayed; deleted files may be back');
+      logger.warn({ changes: doubtful }, 'changes in doubt were replayed; deleted files may be back');
     }
-    this.#logger.info({ replayed, conflicts: conflicts.length, lost: losses.size }, 'the replay has ended');
+    this.#hooks.onReplay(inos);
+    const [error] = losses.values();
+    if (error !== undefined) this.lose([...losses.keys()], error);
+    if (conflicts.length > 0) this.#conflicted(conflicts);
+    logger.info({ replayed, conflicts: conflicts.length, lost: losses.size }, 'the replay has ended');
     return report;
   }
 
@@ -124,16 +155,39 @@ export class StrandedChanges {
     }
   }
 
-  #logConflict({ path, keptAs, op }: Conflict): void {
-    if (keptAs === undefined) {
-      this.#logger.error({ path, op }, 'conflict: a change was left out, because the tree has changed there');
-    } else {
-      this.#logger.error({ path, keptAs }, 'conflict: the version of this mount is kept under another name');
+  #conflicted(conflicts: readonly Conflict[]): void {
+    const { logger } = this.#port;
+    this.conflicts += conflicts.length;
+    for (const { path, keptAs, op } of conflicts) {
+      if (keptAs === undefined) {
+        logger.error({ path, op }, 'conflict: a change was left out, because the tree has changed there');
+      } else logger.error({ path, keptAs }, 'conflict: the version of this mount is kept under another name');
     }
+    const error = new FsError('EIO', `a change conflicts with another one: ${conflicts[0]?.path}`);
+    const inos = [...new Set(conflicts.flatMap((conflict) => conflict.inos))];
+    this.#refuseNext(inos, error);
+    this.#hooks.onLost(inos, error);
+  }
+
+  /** These changes will never take effect. */
+  lose(changes: readonly PendingChange[], error: FsError): void {
+    if (changes.length === 0 || this.isAbandoned) return;
+    this.losses += changes.length;
+    this.lastLoss = error;
+    const inos = [...new Set(changes.flatMap((change) => change.inos))];
+    const ops = changes[0]?.ops.map(({ body }) => body?.$case);
+    this.#port.logger.error(
+      { err: error, changes: changes.length, inos: inos.slice(0, 20), ops },
+      'changes were lost after they had been acknowledged',
+    );
+    const read = changes.flatMap(({ attrs }) => attrs.flatMap((attr) => [attr.ino, coveringDirectory(attr)]));
+    this.#refuseNext(read, error);
+    this.#hooks.onLost(inos, error);
+    for (const { onLost } of changes) onLost?.();
   }
 
   /** The next change of each of these inodes fails, so that the program stops. */
-  refuseNext(inos: readonly number[], error: FsError): void {
+  #refuseNext(inos: readonly number[], error: FsError): void {
     for (const ino of inos) this.#refusing.set(ino, error);
     this.save();
   }

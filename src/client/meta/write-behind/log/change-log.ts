@@ -1,15 +1,13 @@
 import { assert } from '../../../../base/assert.ts';
 import { forEachLimited } from '../../../../base/async.ts';
 import { count } from '../../../../base/counts.ts';
-import { asFsError, FsError } from '../../../../base/errno.ts';
-import { coveringDirectory } from '../../../../core/namespace/delegations.ts';
+import { asFsError } from '../../../../base/errno.ts';
 import { awaitsReintegration, isStranded, isUnanswered, reachOf } from '../../../../core/pending/states.ts';
 import { isCostly } from '../../../../core/rules/commit.ts';
 import type { Delegation, Op } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { Unsent } from '../../../../gen/ringfs/v1/unsent.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { CommitPurpose } from '../../../../ports/intents.ts';
-import type { Logger } from '../../../../ports/logger.ts';
 import type { KeptBlocks } from '../../../../ports/meta-service.ts';
 import {
   BATCH_BYTES_MAX,
@@ -21,9 +19,9 @@ import {
 import { atomically, type IntentLog } from '../../../state/intent-log.ts';
 import type { BatchBody } from '../../commits/commit-entry.ts';
 import type { CommitQueue } from '../../commits/commit-queue.ts';
-import { type ReplayPort, storePatiently } from '../../replay/cluster-access.ts';
+import { storePatiently } from '../../replay/cluster-access.ts';
 import type { ReplayReport } from '../../replay/replay.ts';
-import { StrandedChanges } from '../../replay/stranded-changes.ts';
+import { StrandedChanges, type StrandedChangesHooks } from '../../replay/stranded-changes.ts';
 import { BatchRecords, type InheritedBatch } from '../../takeover/batch-records.ts';
 import type { MetaRecords } from '../../takeover/meta-records.ts';
 import { type Packer, packableBytesOf } from './packer.ts';
@@ -39,13 +37,8 @@ import {
 } from './pending-batch.ts';
 import { isTreeChange, type PendingChange, restored } from './pending-change.ts';
 
-export interface ChangeLogHooks {
+export interface ChangeLogHooks extends StrandedChangesHooks {
   readonly commits: Pick<CommitQueue, 'submitBatch' | 'proceed'>;
-  readonly replay: ReplayPort;
-  /** A reintegration in these inodes begins or ends. Their versions may differ afterwards. */
-  onReplay(inos: readonly number[]): void;
-  /** Changes of these inodes were acknowledged to programs, and did not take effect that way. */
-  onLost(inos: readonly number[], error: FsError): void;
 }
 
 export type UnsentChanges = Pick<Unsent, 'batches' | 'places'>;
@@ -58,8 +51,6 @@ export interface Adoption {
   readonly keep: (blocks: readonly Uint8Array[]) => KeptBlocks;
 }
 
-const NOTHING_REPLAYED: ReplayReport = { replayed: 0, doubtful: 0, conflicts: [], losses: new Map() };
-
 /**
  * The changes that this client has acknowledged locally, in order. They are sent in batches, each
  * at the latest BATCH_DELAY_MS after its first change. fsync(2) waits for `flush`.
@@ -70,7 +61,6 @@ const NOTHING_REPLAYED: ReplayReport = { replayed: 0, doubtful: 0, conflicts: []
  */
 export class ChangeLog {
   readonly #timers: Timers;
-  readonly #logger: Logger;
   readonly #hooks: ChangeLogHooks;
   readonly #intents: IntentLog | undefined;
   /** The batches that are not Open and not released, in order. */
@@ -90,9 +80,6 @@ export class ChangeLog {
   #pending = 0;
   /** Bytes of blocks that pending changes keep in memory. */
   #keptBytes = 0;
-  #losses = 0;
-  #lastLoss: FsError | undefined;
-  #isAbandoned = false;
   /** Undefined: all inline content travels in the batches. */
   packer: Packer | undefined;
   /** The leader allows groups of several batches. */
@@ -122,7 +109,7 @@ export class ChangeLog {
       this.#reintegration ??= this.#reintegrateAll();
     },
     reportLosses: (batch) => {
-      for (const { changes, error } of batch.losses()) this.#lost(changes, error);
+      for (const { changes, error } of batch.losses()) this.replays.lose(changes, error);
     },
     free: ({ records }) => records?.free(),
     release: (batch) => this.#release(batch),
@@ -131,16 +118,14 @@ export class ChangeLog {
   constructor(
     components: {
       readonly timers: Timers;
-      readonly logger: Logger;
       readonly records?: MetaRecords | undefined;
     },
     hooks: ChangeLogHooks,
   ) {
     this.#timers = components.timers;
-    this.#logger = components.logger;
     this.#hooks = hooks;
     this.#intents = components.records?.log;
-    this.replays = new StrandedChanges(hooks.replay, components.logger, components.records);
+    this.replays = new StrandedChanges(hooks, components.records);
     this.#open = this.#newBatch();
     this.#group = [this.#open];
   }
@@ -161,10 +146,6 @@ export class ChangeLog {
     return this.#pending;
   }
 
-  get losses(): number {
-    return this.#losses;
-  }
-
   /** Too many changes are pending. Wait for `progress` before the next change. */
   get full(): boolean {
     if (this.#pending > 0 && this.#intents?.hasRoom(0) === false) return true;
@@ -176,7 +157,7 @@ export class ChangeLog {
   /** Whether all pending changes remove names. */
   get onlyRemoves(): boolean {
     const removes = ({ body }: Op): boolean => body?.$case === 'unlink' || body?.$case === 'removeDir';
-    return this.#batches.every(({ changes }) => changes.every(({ ops }) => ops.every(removes)));
+    return this.all.every(({ ops }) => ops.every(removes));
   }
 
   /** The pending changes, in order. */
@@ -310,7 +291,7 @@ export class ChangeLog {
     return Array.from(this.#sealed, ({ released }) => released.promise);
   }
 
-  /** Resolves when no change made so far is pending. `check` reports the changes that were lost. */
+  /** Resolves when no change made so far is pending. `replays` counts the lost ones. */
   async flush(): Promise<void> {
     this.seal();
     await Promise.all(this.#releases());
@@ -322,11 +303,10 @@ export class ChangeLog {
    */
   async confirmsVersion(ino: number): Promise<boolean> {
     if (!this.touches(ino)) return true;
-    const [wasReplaying, replayed, losses] = [this.replaying, this.replays.replayed, this.#losses];
+    const { replaying, replays } = this;
+    const before = replays.replayed + replays.losses;
     await this.flush();
-    return (
-      !wasReplaying && replayed === this.replays.replayed && losses === this.#losses && !this.touches(ino)
-    );
+    return !replaying && replays.replayed + replays.losses === before && !this.touches(ino);
   }
 
   /** Resolves when one more batch is answered or has failed. Some change must be pending. */
@@ -358,7 +338,7 @@ export class ChangeLog {
   /** The pending changes are kept elsewhere. Their blocks and locks may fail without a loss. */
   abandon(): void {
     const batches = this.#batches;
-    this.#isAbandoned = true;
+    this.replays.isAbandoned = true;
     this.#beginGroup();
     atomically(this.#intents, () => {
       for (const batch of batches) batch.fire('save');
@@ -389,11 +369,6 @@ export class ChangeLog {
     }
     this.#reintegration ??= this.#reintegrateAll();
     return await this.#reintegration;
-  }
-
-  /** Throws the error of the last loss if changes were lost since `losses` had this value. */
-  check(losses: number): void {
-    if (this.#losses !== losses && this.#lastLoss !== undefined) throw this.#lastLoss;
   }
 
   #arm(): void {
@@ -460,7 +435,7 @@ export class ChangeLog {
     if (this.#pending === 0) {
       const counted = this.#pendingByIno.size + this.#pendingEntries.size + this.#keptBytes;
       assert(counted === 0, 'only pending changes are counted');
-      if (!this.#isAbandoned) this.replays.idle();
+      this.replays.idle();
     }
     batch.released.resolve();
   }
@@ -477,42 +452,11 @@ export class ChangeLog {
       assert(!this.#open.changes.some(isTreeChange), 'a reintegration leaves no change unsent');
       const batches = waiting();
       await Promise.all(batches.flatMap(({ uploads }) => uploads));
-      report = await this.#reintegrate(batches.filter(({ state }) => state !== 'Saved'));
+      report = await this.replays.reintegrate(batches.filter(({ state }) => state !== 'Saved'));
     } while (waiting().length > 0);
     this.#reintegration = undefined;
     for (const batch of this.#sealed) if (batch.state === 'Reintegrated') batch.fire('settle');
     this.#hooks.commits.proceed();
-    return report;
-  }
-
-  async #reintegrate(batches: readonly PendingBatch[]): Promise<ReplayReport> {
-    const stranded = batches.map(({ state, changes }) => ({
-      reach: reachOf(state),
-      changes: changes.filter(isTreeChange),
-    }));
-    for (const batch of batches) batch.fire('begin');
-    const changes = stranded.flatMap((batch) => batch.changes);
-    let report = NOTHING_REPLAYED;
-    if (changes.length > 0) {
-      const inos = [...new Set(changes.flatMap((change) => change.inos))];
-      this.#hooks.onReplay(inos);
-      report = await this.replays.replay(stranded);
-      this.#hooks.onReplay(inos);
-    }
-    const { conflicts, losses } = report;
-    const [error] = losses.values();
-    if (error !== undefined) this.#lost([...losses.keys()], error);
-    if (conflicts.length > 0) {
-      const conflict = new FsError('EIO', `a change conflicts with another one: ${conflicts[0]?.path}`);
-      const conflicting = [...new Set(conflicts.flatMap((each) => each.inos))];
-      this.replays.refuseNext(conflicting, conflict);
-      this.#hooks.onLost(conflicting, conflict);
-    }
-    for (const batch of batches) for (const { onLost } of batch.changes) onLost?.();
-    atomically(this.#intents, () => {
-      for (const batch of batches) batch.fire('end');
-      this.replays.forgetTranscript();
-    });
     return report;
   }
 
@@ -534,32 +478,9 @@ export class ChangeLog {
     try {
       await storePatiently(this.#hooks.replay, put);
     } catch (error) {
-      this.#lost([change], asFsError(error));
+      this.replays.lose([change], asFsError(error));
       change.ops = [];
       batch.records?.update(batch.changes.indexOf(change), change);
     }
-  }
-
-  #lost(changes: readonly PendingChange[], error: FsError): void {
-    if (changes.length === 0 || this.#isAbandoned) return;
-    this.#losses += changes.length;
-    this.#lastLoss = error;
-    const inos = [...new Set(changes.flatMap((change) => change.inos))];
-    this.#logger.error(
-      {
-        err: error,
-        changes: changes.length,
-        inos: inos.slice(0, 20),
-        ops: changes[0]?.ops.map(({ body }) => body?.$case),
-      },
-      'changes were lost after they had been acknowledged',
-    );
-    const read = changes.flatMap(({ attrs }) => attrs);
-    this.replays.refuseNext(
-      read.flatMap((attr) => [attr.ino, coveringDirectory(attr)]),
-      error,
-    );
-    this.#hooks.onLost(inos, error);
-    for (const { onLost } of changes) onLost?.();
   }
 }
