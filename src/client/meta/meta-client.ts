@@ -269,7 +269,7 @@ export class MetaClient extends MetaReads implements MetaService {
     if (log !== undefined) log.packer = new Packer({ ...this.#c, ...cluster, blocks });
   }
 
-  /** A block has moved towards its nodes. That is progress for all calls behind a batch that waits. */
+  /** Bytes of a block have moved. That is progress for all calls behind a batch that waits. */
   blocksMoved(): void {
     if (this.#state.writeBehind?.log.oldest?.state === 'Storing') this.#state.runningTime.progress();
   }

@@ -1,4 +1,4 @@
-/** Walks the descriptors of `proto/`, so that no new field of the metadata service is overlooked. */
+/** Walks the descriptors of `proto/`, so that no new field is overlooked. */
 import assert from 'node:assert/strict';
 import { execFileSync } from 'node:child_process';
 import path from 'node:path';

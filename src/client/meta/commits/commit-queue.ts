@@ -238,8 +238,9 @@ export class CommitQueue {
   close(): void {
     this.#closed = true;
     this.#sender.disconnected();
-    for (const entry of [...this.#window.entries(), ...this.#waiting.splice(0)])
+    for (const entry of [...this.#window.entries(), ...this.#waiting.splice(0)]) {
       this.#fail(entry, closedError());
+    }
   }
 
   /**

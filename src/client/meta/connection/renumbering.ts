@@ -2,7 +2,7 @@ import type { IntentLog } from '../../state/intent-log.ts';
 import type { SwapIntent } from '../../state/kinds.ts';
 import type { IntentTable } from '../../state/table.ts';
 
-/** The fields of the metadata service that hold inode numbers. A test compares them with `proto/`. */
+/** The fields of the metadata service that hold inode numbers. A test checks this list. */
 export const INO_FIELDS: ReadonlySet<string> = new Set([
   'ino',
   'inos',

@@ -54,7 +54,7 @@ const isNameOp = (op: OpBody): op is NameOp => hasSubject(op, 'names');
 const namesReadBy = ({ entries }: TreeChange): Map<string, number> =>
   new Map(entries.map((entry) => [placeKey(entry), entry.ino]));
 
-/** The entries that a change has edited. `ino` is 0 for a removed one, and a new one has `since`. */
+/** The entries that a change has edited. A removed one has `ino` 0, and a new one has `since`. */
 export function entryEditsOf(change: TreeChange): (Place & Pick<DirEntry, 'ino' | 'since'>)[] {
   const [before, after] = [namesReadBy(change), namesReadBy(change)];
   const ops = stepsOf(change, after).flatMap((step) => (step.kind === 'name' ? { body: step.op } : []));

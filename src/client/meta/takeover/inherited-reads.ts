@@ -120,12 +120,12 @@ class Overlay {
   }
 }
 
-/** Each has the changes from its batch on. The client acknowledges none while inherited ones wait. */
+/** Each has the changes from its batch on. No new change is acknowledged in that time. */
 const overlays = new WeakMap<PendingBatch, Overlay>();
 
 /**
- * The answer to a question about `ino`. It is leased if all its parts are: the leader leases the new
- * inodes with their batch. Undefined: the caller must ask after the pending changes. Throws FsError.
+ * The answer to a question about `ino`. Undefined: the caller must ask after the pending changes.
+ * It is leased if all its parts are, because the leader leases new inodes with their batch.
  */
 export async function askAhead<Q extends MetaQuestion>(
   { log, requests, deadline }: { log: ChangeLog; requests: Pick<MetaRequests, 'ask'>; deadline: Deadline },

@@ -184,7 +184,7 @@ describe('a successor whose block nodes are stopped', () => {
       assert.deepEqual([await content, await read('d/closed', other.vfs)], [LARGE, LARGE]);
     }));
 
-  for (const hasLooked of [false, true])
+  for (const hasLooked of [false, true]) {
     it(`hides no file that another mount has closed ${hasLooked ? 'after' : 'before'} its first read`, () =>
       play(async ({ mount, vfs, other, d, save, stopPuts, soon, read }) => {
         const goOn = stopPuts();
@@ -205,6 +205,7 @@ describe('a successor whose block nodes are stopped', () => {
         goOn();
         assert.equal(await found, 'theirs');
       }));
+  }
 
   it('shows the tree that its pending changes will make', async () => {
     const NAMES = [...'abcdefgh'];
@@ -258,8 +259,9 @@ describe('a successor whose block nodes are stopped', () => {
         await other.vfs.setattr(ROOT, (await vfs.lookup(ROOT, d, bytes('closed'))).ino as Ino, {
           mode: 0o600,
         });
-        for (const directory of directories)
+        for (const directory of directories) {
           await save(directory, 'late', '', other.vfs).catch(() => undefined);
+        }
         assert.deepEqual(await treeOf(vfs, d, NAMES), await treeOf(other.vfs, d, NAMES), `seed ${seed}`);
       });
     }

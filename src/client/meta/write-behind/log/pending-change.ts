@@ -44,7 +44,7 @@ export function restored(change: UnsentChange, kept: KeptBlocks | undefined): Pe
   return { ...change, time: defined(change.time, 'the time of a change'), kept, inos, directories: inos };
 }
 
-/** The inodes that the changes touch: their version before all changes, and their last attributes. */
+/** The inodes that the changes touch, with their first version and their last attributes. */
 export function netEffectOf(changes: readonly TreeChange[]): Map<number, { since: number; after: Attr }> {
   const inodes = new Map<number, { since: number; after: Attr }>();
   for (const { attr, previousVersion } of changes.flatMap(({ ok }) => ok.touched)) {
