@@ -9,6 +9,8 @@ import type { WriteIntent } from '../../state/kinds.ts';
 import type { Inherited, IntentTable } from '../../state/table.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
+import { OpenFile } from '../open-file.ts';
+import type { OpenHandle } from '../open-handle.ts';
 import type { Settling } from '../settling.ts';
 import type { OpenSlice, WriteSlice } from '../write-slice.ts';
 
@@ -21,6 +23,8 @@ interface Parts {
 type Write = Inherited<WriteIntent>;
 
 const byOrder = (a: Write, b: Write): number => a.value.order - b.value.order;
+
+const isMappable = (file: OpenHandle): boolean => file instanceof OpenFile && file.mappable;
 
 /** The lock owners must be restored before. */
 export function restoreWrites(core: VfsCore, log: IntentLog, inodes: Settling, takeover: Takeover): void {
@@ -93,7 +97,8 @@ function withWrite(
 function stateFor({ core, inodes }: Parts, { ino, uid, tenures, hasPages }: WriteIntent): InodeState {
   const state = inodes.get(ino);
   state.writer = uid;
-  state.hasPages ||= hasPages ?? true;
+  // RingFS 0.3.0 has not recorded it. A map needs O_RDWR, and outlives its handle.
+  state.hasPages ||= hasPages ?? (state.files.size === 0 || [...state.files].some(isMappable));
   core.tenures.writing(
     state,
     tenures.map((tenure) => core.tenures.inherit(tenure, inodes.get(tenure.ino))),
