@@ -12,10 +12,9 @@ import {
   writeFile,
 } from 'node:fs/promises';
 import { basename, dirname, join, resolve } from 'node:path';
-import { findFusermount } from './fusermount.ts';
 import { hasWorker, isAlive } from './keeper/kept-mount.ts';
 import { isServerStuck, keptMount, recordFolder } from './serving-process.ts';
-import { programEnvironment } from './system-programs.ts';
+import { findFusermount, programEnvironment } from './system-programs.ts';
 import { ownUid } from './user-folder.ts';
 
 export type MountErrorCode =

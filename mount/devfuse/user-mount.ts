@@ -1,6 +1,6 @@
 import { type DescriptorSocket, loadDescriptorCalls } from '../descriptor-calls.ts';
-import { findFusermount } from '../fusermount.ts';
 import { MountError, umountPath } from '../mount-point.ts';
+import { findFusermount } from '../system-programs.ts';
 import type { KernelMountOptions } from './kernel-mount.ts';
 import { INHERITED_FD, runMountProgram } from './mount-program.ts';
 

@@ -1,7 +1,7 @@
 import type Fuse from 'fuse-native';
 import type { Signal } from 'fuse-native';
 import { ERRNO } from '../../src/base/errno.ts';
-import { joinNames } from './names.ts';
+import { MountError } from '../mount-point.ts';
 
 /** Operations that the package gets wrong. `path` is absolute within the mount. */
 export interface NativeOperations {
@@ -42,6 +42,12 @@ export function modificationTimeOf(
  */
 export function millisecondsOf(low: number, high: number): number {
   return high >= TWO_32 / 2 ? 0 : low + high * TWO_32;
+}
+
+/** The names as listxattr(2) returns them, each followed by a zero. */
+export function joinNames(names: readonly Uint8Array[]): Uint8Array {
+  const zero = Buffer.alloc(1);
+  return Buffer.concat(names.flatMap((name) => [name, zero]));
 }
 
 /**
@@ -99,4 +105,23 @@ export function correctedFuse(
       );
     }
   };
+}
+
+/** Loaded on demand, because the package needs libfuse 2 on the machine. Throws MountError. */
+export async function loadFuseNative(): Promise<typeof Fuse> {
+  try {
+    const { default: Loaded } = await import('fuse-native');
+    // umountPath() unmounts. The package then only has to release its native side.
+    Loaded.unmount = (_directory, done) => done(null);
+    return Loaded;
+  } catch (error) {
+    // npm leaves the package out if it cannot be loaded while RingFS is installed.
+    const isLeftOut = (error as NodeJS.ErrnoException).code === 'ERR_MODULE_NOT_FOUND';
+    const advice = `install libfuse 2 (apt install libfuse2 fuse3)${isLeftOut ? ', then RingFS again' : ''}`;
+    throw new MountError(
+      'failed',
+      `the driver fuse-native cannot be loaded; ${advice}, or use the driver devfuse on Linux`,
+      { cause: error },
+    );
+  }
 }

@@ -1,85 +1,85 @@
+import { errnoName } from '../../src/base/errno.ts';
+import type { Profiler } from '../profile/profiler.ts';
 import { millisecondsOf } from './binding.ts';
 import type { Listing, PathOperations } from './operations.ts';
 
-type Callback = (errno: number, ...values: unknown[]) => void;
+/** `result` is 0 or a negated errno, or for `read` and `write` a number of bytes. */
+type Done = (result: number, ...values: unknown[]) => void;
+/** It gets the arguments of the package, without the last one, which is `Done`. */
+type Operation = (...args: never[]) => Promise<unknown>;
 
 const TWO_32 = 2 ** 32;
 
-/**
- * The callbacks for fuse-native. It passes times as unsigned numbers, so a time before 1970 is a
- * huge one.
- */
+/** The package passes times as unsigned numbers, so a time before 1970 is a huge one. */
+const timeOf = (ms: number): number => millisecondsOf(ms % TWO_32, Math.floor(ms / TWO_32));
+const nothing = (): Promise<void> => Promise.resolve();
+
+const tableOf = (operations: PathOperations): Record<string, Operation> => ({
+  init: nothing,
+  getattr: (path: string) => operations.getattr(path),
+  // libfuse sends only requests that have a callback. correctedFuse() answers these three.
+  fgetattr: nothing,
+  getxattr: nothing,
+  listxattr: nothing,
+  statfs: (path: string) => operations.statfs(path),
+  chmod: (path: string, mode: number) => operations.chmod(path, mode),
+  chown: (path: string, uid: number, gid: number) => operations.chown(path, uid, gid),
+  utimens: (path: string, atime: number, mtime: number) =>
+    operations.utimens(path, timeOf(atime), timeOf(mtime)),
+  truncate: (path: string, size: number) => operations.truncate(path, size),
+  ftruncate: (_path: string, fd: number, size: number) => operations.ftruncate(fd, size),
+  mknod: (path: string, mode: number, rdev: number) => operations.mknod(path, mode, rdev),
+  mkdir: (path: string, mode: number) => operations.mkdir(path, mode),
+  symlink: (target: string, path: string) => operations.symlink(target, path),
+  readlink: (path: string) => operations.readlink(path),
+  link: (existing: string, path: string) => operations.link(existing, path),
+  unlink: (path: string) => operations.unlink(path),
+  rmdir: (path: string) => operations.rmdir(path),
+  rename: (from: string, to: string) => operations.rename(from, to),
+  open: (path: string, flags: number) => operations.open(path, flags),
+  create: (path: string, mode: number) => operations.create(path, mode),
+  read: (_path: string, fd: number, buffer: Buffer, length: number, offset: number) =>
+    operations.read(fd, buffer, length, offset),
+  write: (_path: string, fd: number, buffer: Buffer, length: number, offset: number) =>
+    operations.write(fd, buffer.subarray(0, length), offset),
+  flush: (_path: string, fd: number) => operations.flush(fd),
+  fsync: (_path: string, dataOnly: number, fd: number) => operations.fsync(fd, dataOnly !== 0),
+  release: (_path: string, fd: number) => operations.release(fd),
+  opendir: (path: string) => operations.opendir(path),
+  readdir: (path: string) => operations.readdir(path),
+  releasedir: (_path: string, fd: number) => operations.releasedir(fd),
+  fsyncdir: (_path: string, _dataOnly: number, fd: number) => operations.fsyncdir(fd),
+  setxattr: (path: string, name: string, bytes: Buffer, _position: number, flags: number) =>
+    operations.setxattr(path, name, bytes, flags),
+  removexattr: (path: string, name: string) => operations.removexattr(path, name),
+});
+
+function replyOf(operation: string, value: unknown): Parameters<Done> {
+  if (operation === 'read' || operation === 'write') return [value as number];
+  return operation === 'readdir' ? [0, (value as Listing).names, (value as Listing).stats] : [0, value];
+}
+
+/** The callbacks for fuse-native. They are timed while `profiler` is watched, without a sender. */
 export function nativeCallbacks(
   operations: PathOperations,
   errnoOf: (error: unknown) => number,
-): Record<string, (...args: never[]) => void> {
-  /** Calls back with 0 and the value. */
-  const value = (work: Promise<unknown>, done: Callback): void => {
-    work.then(
-      (result) => done(0, result),
-      (error: unknown) => done(errnoOf(error)),
-    );
-  };
-  /** Calls back with the number of bytes instead of an errno. */
-  const count = (work: Promise<number>, done: Callback): void => {
-    work.then(
-      (bytes) => done(bytes),
-      (error: unknown) => done(errnoOf(error)),
-    );
-  };
-  const listing = (work: Promise<Listing>, done: Callback): void => {
-    work.then(
-      ({ names, stats }) => done(0, names, stats),
-      (error: unknown) => done(errnoOf(error)),
-    );
-  };
-  const time = (milliseconds: number): number =>
-    millisecondsOf(milliseconds % TWO_32, Math.floor(milliseconds / TWO_32));
-
-  return {
-    init: (done: Callback) => done(0),
-    getattr: (path: string, done: Callback) => value(operations.getattr(path), done),
-    // libfuse sends only requests that have a callback. correctedFuse() answers this one.
-    fgetattr: (path: string, _fd: number, done: Callback) => value(operations.getattr(path), done),
-    statfs: (path: string, done: Callback) => value(operations.statfs(path), done),
-    chmod: (path: string, mode: number, done: Callback) => value(operations.chmod(path, mode), done),
-    chown: (path: string, uid: number, gid: number, done: Callback) =>
-      value(operations.chown(path, uid, gid), done),
-    utimens: (path: string, atime: number, mtime: number, done: Callback) =>
-      value(operations.utimens(path, time(atime), time(mtime)), done),
-    truncate: (path: string, size: number, done: Callback) => value(operations.truncate(path, size), done),
-    ftruncate: (_path: string, fd: number, size: number, done: Callback) =>
-      value(operations.ftruncate(fd, size), done),
-    mknod: (path: string, mode: number, rdev: number, done: Callback) =>
-      value(operations.mknod(path, mode, rdev), done),
-    mkdir: (path: string, mode: number, done: Callback) => value(operations.mkdir(path, mode), done),
-    symlink: (target: string, path: string, done: Callback) => value(operations.symlink(target, path), done),
-    readlink: (path: string, done: Callback) => value(operations.readlink(path), done),
-    link: (existing: string, path: string, done: Callback) => value(operations.link(existing, path), done),
-    unlink: (path: string, done: Callback) => value(operations.unlink(path), done),
-    rmdir: (path: string, done: Callback) => value(operations.rmdir(path), done),
-    rename: (from: string, to: string, done: Callback) => value(operations.rename(from, to), done),
-    open: (path: string, flags: number, done: Callback) => value(operations.open(path, flags), done),
-    create: (path: string, mode: number, done: Callback) => value(operations.create(path, mode), done),
-    read: (_path: string, fd: number, buffer: Buffer, length: number, offset: number, done: Callback) =>
-      count(operations.read(fd, buffer, length, offset), done),
-    write: (_path: string, fd: number, buffer: Buffer, length: number, offset: number, done: Callback) =>
-      count(operations.write(fd, buffer.subarray(0, length), offset), done),
-    flush: (_path: string, fd: number, done: Callback) => value(operations.flush(fd), done),
-    fsync: (_path: string, dataOnly: number, fd: number, done: Callback) =>
-      value(operations.fsync(fd, dataOnly !== 0), done),
-    release: (_path: string, fd: number, done: Callback) => value(operations.release(fd), done),
-    opendir: (path: string, _flags: number, done: Callback) => value(operations.opendir(path), done),
-    readdir: (path: string, done: Callback) => listing(operations.readdir(path), done),
-    releasedir: (_path: string, fd: number, done: Callback) => value(operations.releasedir(fd), done),
-    fsyncdir: (_path: string, _dataOnly: number, fd: number, done: Callback) =>
-      value(operations.fsyncdir(fd), done),
-    setxattr: (path: string, name: string, bytes: Buffer, _position: number, flags: number, done: Callback) =>
-      value(operations.setxattr(path, name, bytes, flags), done),
-    removexattr: (path: string, name: string, done: Callback) =>
-      value(operations.removexattr(path, name), done),
-    // As above: correctedFuse() answers these.
-    getxattr: (_path: string, _name: string, _position: number, done: Callback) => done(0),
-    listxattr: (_path: string, done: Callback) => done(0),
-  };
+  profiler?: Profiler,
+): Record<string, (...args: unknown[]) => void> {
+  const callback =
+    (operation: string, run: Operation) =>
+    (...args: unknown[]): void => {
+      const done = args.pop() as Done;
+      const end = profiler?.watched === true ? profiler.begin({ operation }) : undefined;
+      const answer: Done = (result, ...values) => {
+        end?.(result < 0 ? { errno: errnoName(-result) } : { bytes: result });
+        done(result, ...values);
+      };
+      run(...(args as never[])).then(
+        (value) => answer(...replyOf(operation, value)),
+        (error: unknown) => answer(errnoOf(error)),
+      );
+    };
+  return Object.fromEntries(
+    Object.entries(tableOf(operations)).map(([name, run]) => [name, callback(name, run)]),
+  );
 }

@@ -10,11 +10,9 @@ import { setMountFlags } from '../mount-flags.ts';
 import { findMount, MountError, umountHelperOptions, umountPath } from '../mount-point.ts';
 import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing } from '../serving-process.ts';
-import { correctedFuse } from './binding.ts';
+import { correctedFuse, loadFuseNative } from './binding.ts';
 import { nativeCallbacks } from './callbacks.ts';
-import { loadFuseNative } from './load-fuse-native.ts';
 import { PathOperations } from './operations.ts';
-import { profiled } from './profiled.ts';
 
 /**
  * Interval of looks at the mount table, because libfuse does not report an unmount by another
@@ -92,7 +90,7 @@ export class FuseNativeFrontEnd implements FrontEnd {
     const isRoot = process.getuid?.() === 0;
     const hasHelper = umountHelperOptions().length > 0;
     const Fuse = correctedFuse(Base, operations, errnoOf);
-    const callbacks = profiled(nativeCallbacks(operations, errnoOf), this.#components.profiler);
+    const callbacks = nativeCallbacks(operations, errnoOf, this.#components.profiler);
     const fuse = new Fuse(directory, callbacks, {
       // By default, the package fails a request after 15 s. The file system has its own time
       // limits.

@@ -1,8 +1,21 @@
 import { FsError } from '../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../src/base/ids.ts';
+import { NAME_BYTES_MAX } from '../../src/base/limits.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import type { FileSystem, OpContext } from '../../src/ports/file-system.ts';
-import { componentsOf } from './names.ts';
+
+/**
+ * The components of an absolute path within the mount, as bytes; none for the root. Throws FsError
+ * ENAMETOOLONG.
+ */
+export function componentsOf(path: string): Buffer[] {
+  const names = path.split('/').filter((name) => name !== '');
+  return names.map((name) => {
+    const bytes = Buffer.from(name, 'utf8');
+    if (bytes.length > NAME_BYTES_MAX) throw new FsError('ENAMETOOLONG');
+    return bytes;
+  });
+}
 
 /**
  * Finds inodes by path, with a lookup for each component. It caches nothing, because another mount

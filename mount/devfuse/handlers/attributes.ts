@@ -10,6 +10,7 @@ import {
   encodeStatfs,
   encodeStatx,
 } from '../protocol/attributes.ts';
+import { encodeEmpty } from '../protocol/plain.ts';
 import { recheckChange } from './changed-rights.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { isUmountCommand } from './sync.ts';
@@ -73,3 +74,7 @@ export const statfs: Handler = async ({ ctx, ino }, { fileSystem }) => {
   if (isUmountCommand(ctx.caller.pid)) await fileSystem.syncfs(ctx);
   return { message: encodeStatfs(await fileSystem.statfs(ctx, ino)) };
 };
+
+/** It comes only without default_permissions. struct fuse_access_in begins with the mask. */
+export const access: Handler = ({ ctx, ino, body }, { fileSystem }) =>
+  fileSystem.access?.(ctx, ino, body.u32()).then(() => ({ message: encodeEmpty() })) ?? 'ENOSYS';

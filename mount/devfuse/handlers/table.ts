@@ -1,6 +1,5 @@
 import { OPCODE } from '../protocol/constants.ts';
-import { access } from './access.ts';
-import { getattr, setattr, statfs, statx } from './attributes.ts';
+import { access, getattr, setattr, statfs, statx } from './attributes.ts';
 import { create, tmpfile } from './create.ts';
 import { fsyncdir, opendir, readdir, readdirplus, releasedir } from './directories.ts';
 import { link, lookup, mkdir, mknod, symlink } from './entry.ts';

@@ -1,7 +1,7 @@
 import { userMountTools } from '../../../mount/devfuse/user-mount.ts';
-import { loadFuseNative } from '../../../mount/fuse-native/load-fuse-native.ts';
-import { findFusermount } from '../../../mount/fusermount.ts';
+import { loadFuseNative } from '../../../mount/fuse-native/binding.ts';
 import { checkFuseDevice, MountError } from '../../../mount/mount-point.ts';
+import { findFusermount } from '../../../mount/system-programs.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import type { DriverChoice } from '../../text/values.ts';
 

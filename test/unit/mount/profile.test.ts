@@ -6,7 +6,8 @@ import { describe, it } from 'node:test';
 import { ControlServer } from '../../../mount/control-socket.ts';
 import { Dispatcher } from '../../../mount/devfuse/dispatcher.ts';
 import { OPCODE } from '../../../mount/devfuse/protocol/constants.ts';
-import { profiled } from '../../../mount/fuse-native/profiled.ts';
+import { nativeCallbacks } from '../../../mount/fuse-native/callbacks.ts';
+import type { PathOperations } from '../../../mount/fuse-native/operations.ts';
 import { InspectionEnded, inspection, MountInspector } from '../../../mount/inspection.ts';
 import { processOfThread } from '../../../mount/profile/callers.ts';
 import { Profiler } from '../../../mount/profile/profiler.ts';
@@ -140,13 +141,15 @@ describe('the profile of a mount', () => {
     assert.deepEqual([tally.slowest.length, tally.slowest[0]?.ms], [10, 40_000]);
   });
 
-  it('has the operations of fuse-native, without their senders', () => {
+  it('has the operations of fuse-native, without their senders', async () => {
     const { profiler } = rig();
     const watch = profiler.watch();
-    const read = (result: number, done: (result: number) => void): void => done(result);
-    const results: number[] = [];
-    const timed = profiled({ read }, profiler)['read'] as typeof read;
-    for (const result of [100, -ERRNO.EIO]) timed(result, (each) => void results.push(each));
+    const read = (fd: number): Promise<number> =>
+      fd === 1 ? Promise.resolve(100) : Promise.reject(new Error('bad'));
+    const callbacks = nativeCallbacks({ read } as unknown as PathOperations, () => -ERRNO.EIO, profiler);
+    const results: unknown[] = [];
+    for (const fd of [1, 2])
+      results.push(await new Promise((done) => callbacks['read']!('/f', fd, Buffer.alloc(0), 0, 0, done)));
     assert.deepEqual(results, [100, -ERRNO.EIO]);
     assert.deepEqual(
       watch.take().rows.map(({ pid, count, bytes, errors }) => [pid, count, bytes, errors]),

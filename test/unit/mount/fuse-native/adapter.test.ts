@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { millisecondsOf, modificationTimeOf } from '../../../../mount/fuse-native/binding.ts';
-import { componentsOf, joinNames } from '../../../../mount/fuse-native/names.ts';
+import { joinNames, millisecondsOf, modificationTimeOf } from '../../../../mount/fuse-native/binding.ts';
 import { PathOperations } from '../../../../mount/fuse-native/operations.ts';
+import { componentsOf } from '../../../../mount/fuse-native/path-walker.ts';
 import { statArray, statfsOf, statOf } from '../../../../mount/fuse-native/stat.ts';
 import { ROOT_INO } from '../../../../src/base/ids.ts';
 import { instantOfMs } from '../../../../src/base/instant.ts';
