@@ -33,7 +33,7 @@ describe('the keeper of a mount', () => {
     await underWriter(at, async () => {
       await killWorker(at);
       await fails(
-        /allow_other, locks cannot change/,
+        /locks, allow_other cannot change/,
         'mount',
         '--replace',
         at,
