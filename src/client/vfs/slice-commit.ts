@@ -1,14 +1,18 @@
 import { assert } from '../../base/assert.ts';
+import { concatBytes } from '../../base/bytes.ts';
+import { INLINE_BYTES_MAX } from '../../base/limits.ts';
+import { cutIntoBlocks } from '../../content/block-cutter.ts';
+import { keptBlocks } from '../../content/block-upload.ts';
+import { inlineExtent } from '../../content/extents.ts';
 import { needsQuota } from '../../core/space/admission.ts';
-import type { Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Call, SliceRecords } from '../../ports/intents.ts';
-import type { LockGuard, UnstoredBlocks } from '../../ports/meta-service.ts';
-import { CommittedContent } from './committed-content.ts';
+import type { CommitOptions, LockGuard, UnstoredBlocks } from '../../ports/meta-service.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
-import { sliceOp } from './slice-ops.ts';
+import { appendExtents, writeExtents } from './op.ts';
 import { purposeOf } from './takeover/steps.ts';
-import type { WriteSlice } from './write-slice.ts';
+import { isStored, type WriteSlice } from './write-slice.ts';
 
 const NO_SLICES: ReadonlySet<WriteSlice> = new Set();
 
@@ -108,4 +112,97 @@ function recordsOf(group: readonly WriteSlice[], truncated: ReadonlySet<WriteSli
     records: slice.records,
     op: truncated.has(slice) ? undefined : group.indexOf(slice),
   }));
+}
+
+/** The extents of a stored slice. The offsets of an append are relative to its start. */
+function sliceExtents(slice: WriteSlice): Extent[] {
+  const { storage } = slice;
+  assert(storage.state !== 'waiting', 'the slice is not stored');
+  if (storage.state === 'inline') return inlineExtents(slice);
+  if (storage.state === 'packable') return packableExtents(slice);
+  return storage.upload.extents();
+}
+
+function inlineExtents(slice: WriteSlice): Extent[] {
+  const out: Extent[] = [];
+  for (const run of slice.buffer.runs()) {
+    const data = run.data.subarray(0, run.length);
+    const last = out.at(-1);
+    if (last && last.offset + last.length === run.offset) {
+      out[out.length - 1] = inlineExtent(last.offset, concatBytes([last.inline, data]));
+    } else {
+      out.push(inlineExtent(run.offset, data));
+    }
+  }
+  return out;
+}
+
+function packableExtents(slice: WriteSlice): Extent[] {
+  const out: Extent[] = [];
+  for (const { offset, length, data } of slice.buffer.runs()) {
+    for (let at = 0; at < length; at += INLINE_BYTES_MAX) {
+      const extent = inlineExtent(offset + at, data.subarray(at, Math.min(length, at + INLINE_BYTES_MAX)));
+      extent.packable = true;
+      out.push(extent);
+    }
+  }
+  return out;
+}
+
+function sliceOp(slice: WriteSlice, ino: number): Op {
+  const extents = sliceExtents(slice);
+  const { mtime, clearSuidSgid } = slice;
+  if (slice.kind === 'append') return appendExtents({ ino, extents, mtime, clearSuidSgid });
+  return writeExtents({ ino, extents, mtime, clearSuidSgid, keepSize: false, keepTimes: false });
+}
+
+/**
+ * The content of the blocks of one commit. Its memory is used again once the commit has succeeded
+ * and the cluster has applied it. Until then, the blocks may have to be put again.
+ */
+class CommittedContent {
+  readonly #core: VfsCore;
+  readonly #slices: readonly WriteSlice[];
+  /** The first pin is that of the commit. It stays if the commit fails. */
+  #pins = 1;
+
+  constructor(core: VfsCore, group: readonly WriteSlice[]) {
+    this.#core = core;
+    this.#slices = group.filter(({ storage }) => storage.state === 'blocks');
+  }
+
+  options(unstored: UnstoredBlocks | undefined): Pick<CommitOptions, 'uploadedAt' | 'blocks'> {
+    const starts = this.#slices.flatMap(({ storage }) =>
+      storage.state === 'blocks' ? [storage.upload.uploadedAt] : [],
+    );
+    if (starts.length === 0) return {};
+    const bytes = this.#slices.reduce((sum, slice) => sum + slice.bytes, 0);
+    const kept = keptBlocks(this.#core, bytes, () => this.#contents());
+    return { uploadedAt: Math.min(...starts), blocks: { ...kept, unstored, pin: () => this.#pin(bytes) } };
+  }
+
+  #pin(bytes: number): () => void {
+    const { memory } = this.#core.inodes;
+    this.#pins++;
+    memory.pinnedBytes += bytes;
+    return () => {
+      memory.pinnedBytes -= bytes;
+      this.unpin();
+    };
+  }
+
+  unpin(): void {
+    assert(this.#pins > 0, 'each pin ends once');
+    if (--this.#pins > 0) return;
+    for (const { buffer } of this.#slices.filter(isStored)) {
+      for (const { data } of buffer.runs()) this.#core.inodes.memory.give(data);
+    }
+  }
+
+  #contents(): Uint8Array[] {
+    const { inodes, options } = this.#core;
+    const blocks = this.#slices.flatMap(({ buffer }) => cutIntoBlocks(buffer.runs(), options.blockSizeBytes));
+    for (const { data } of blocks) inodes.memory.expose(data);
+    return blocks.map(({ data }) => data);
+  }
 }

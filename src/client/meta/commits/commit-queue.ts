@@ -3,20 +3,16 @@ import { Backoff } from '../../../base/backoff.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Random } from '../../../base/random.ts';
 import type { CommitResult, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Timers } from '../../../ports/clock.ts';
-import type { Logger } from '../../../ports/logger.ts';
 import type { CommitOutcome } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
 import { CLIENT_BACKOFF, COMMITS_WAITING_MAX } from '../../limits.ts';
 import type { NumberedBatch } from '../../state/kinds.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
-import type { Renumbering } from '../connection/renumbering.ts';
 import type { CommitEnding, CommitRecorder } from './commit-entry.ts';
 import { type CommitBody, Entry, type QueuedBatch, SessionEnded } from './commit-entry.ts';
-import { CommitSender, type CommitSenderHooks } from './commit-sender.ts';
-import type { WindowPosition } from './commit-window.ts';
-import { CommitWindow } from './commit-window.ts';
+import { type CommitComponents, CommitSender, type CommitSenderHooks } from './commit-sender.ts';
+import { CommitWindow, type WindowPosition } from './commit-window.ts';
 
 export interface CommitQueueHooks extends CommitSenderHooks {
   /** The cluster's time, for the time stamp of a commit. */
@@ -44,12 +40,7 @@ export interface CommitQueueHooks extends CommitSenderHooks {
   onNumbered(entry: Entry, window: WindowPosition): void;
 }
 
-export interface CommitQueueComponents {
-  readonly timers: Timers;
-  readonly random: Random;
-  readonly logger: Logger;
-  readonly numbers: Renumbering;
-}
+type CommitQueueComponents = CommitComponents & { readonly random: Random };
 
 /**
  * Decides when each commit enters the window of the session, and gives its caller the outcome.

@@ -40,12 +40,13 @@ interface Outcomes {
   sessionUnknown(entry: Entry, link: LeaderLink): void;
 }
 
-interface CommitSenderComponents {
+export interface CommitComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly numbers: Renumbering;
-  readonly window: CommitWindow;
 }
+
+type CommitSenderComponents = CommitComponents & { readonly window: CommitWindow };
 
 /**
  * Sends the commits of the window to the leader. Each is sent again with the same number until its

@@ -1,4 +1,3 @@
-import { defined } from '../../../base/assert.ts';
 import { getOrInsert } from '../../../base/get-or-insert.ts';
 import { extentsSentBy } from '../../../core/namespace/operations.ts';
 import type { Delegation, Op } from '../../../gen/ringfs/v1/namespace.ts';
@@ -16,23 +15,16 @@ import type { InheritedWrites } from './inherited-writes.ts';
  */
 const BASE_EXTENTS_MAX = 16;
 
-/** A batch as an earlier worker has left it. */
-export interface InheritedBatch {
-  readonly records: BatchRecords;
-  progress: BatchIntent['state'];
-  /** `contents` is absent for a change without blocks. */
-  readonly changes: { readonly change: UnsentChange; readonly contents: (() => Uint8Array[]) | undefined }[];
-  readonly reliesOn: Delegation[];
-}
-
 /** The records of one batch: its changes, the content of their blocks, and how far it has come. */
 export class BatchRecords {
   /** Higher for later batches. */
   readonly batch: number;
+  readonly changes: Inherited<ChangeIntent>[] = [];
+  /** How far an earlier worker has brought the batch. */
+  inherited: BatchIntent['state'];
   readonly writes: IntentRecord[] = [];
   readonly #log: IntentLog;
   readonly #changeTable: IntentTable<ChangeIntent>;
-  readonly #changes: Inherited<ChangeIntent>[] = [];
   #progress: IntentRecord | undefined;
 
   constructor(log: IntentLog, batch: number) {
@@ -42,31 +34,20 @@ export class BatchRecords {
   }
 
   /** In their order. */
-  static inherit(log: IntentLog, writes: InheritedWrites): InheritedBatch[] {
-    const batches = new Map<number, InheritedBatch>();
-    const batchOf = ({ batch }: { batch: number }): InheritedBatch =>
-      getOrInsert(batches, batch, () => {
-        return { records: new BatchRecords(log, batch), progress: undefined, changes: [], reliesOn: [] };
-      });
-    for (const inherited of log.table('CHANGE').inherited()) {
-      const { records, changes, reliesOn } = batchOf(inherited.value);
-      const { index, slices } = inherited.value;
-      const change = defined(inherited.value.change, 'the change of a record');
-      const contents = (): Uint8Array[] => writes.blocksOf(change.ops, slices);
-      changes[index] = {
-        change,
-        contents: slices.length > 0 && change.ops.length > 0 ? contents : undefined,
-      };
-      reliesOn.push(...inherited.value.reliesOn);
-      records.#changes[index] = inherited;
-      for (const slice of slices) records.#keep(writes.recordsOf(slice));
+  static inherit(log: IntentLog, writes: InheritedWrites): BatchRecords[] {
+    const batches = new Map<number, BatchRecords>();
+    const recordsOf = (batch: number): BatchRecords =>
+      getOrInsert(batches, batch, () => new BatchRecords(log, batch));
+    for (const { record, value } of log.table('CHANGE').inherited()) {
+      const records = recordsOf(value.batch);
+      records.changes[value.index] = { record, value };
+      for (const slice of value.slices) records.#keep(writes.recordsOf(slice));
     }
     for (const { record, value } of log.table('BATCH').inherited()) {
-      const batch = batchOf(value);
-      batch.records.#progress = record;
-      batch.progress = value.state;
+      recordsOf(value.batch).#progress = record;
+      recordsOf(value.batch).inherited = value.state;
     }
-    return [...batches.values()].sort((a, b) => a.records.batch - b.records.batch);
+    return [...batches.values()].sort((a, b) => a.batch - b.batch);
   }
 
   /** One transaction has the change, the result of its call, and the end of its unflushed data. */
@@ -75,13 +56,13 @@ export class BatchRecords {
     const inBlocks = slices.filter(({ op }) => op !== undefined && hasBlocks(change.ops[op]!));
     const value = {
       batch: this.batch,
-      index: this.#changes.length,
+      index: this.changes.length,
       change: change.bases.some(isLarge) ? { ...change, bases: change.bases.map(withoutLargeRows) } : change,
       reliesOn: [...new Set(reliesOn)],
       slices: inBlocks.map(writesOf),
     };
     this.#log.atomically(() => {
-      this.#changes.push({ record: this.#changeTable.add(value), value });
+      this.changes.push({ record: this.#changeTable.add(value), value });
       recordResult(purpose, change.ok);
       for (const slice of inBlocks) this.#keep(slice);
       for (const { records } of slices) this.#log.free(records.splice(0));
@@ -94,10 +75,10 @@ export class BatchRecords {
 
   /** Records a change as it is now, with its whole bases. */
   update(index: number, change: UnsentChange): void {
-    const known = this.#changes[index];
+    const known = this.changes[index];
     if (known === undefined) return;
     const value = { ...known.value, change };
-    this.#changes[index] = { record: this.#changeTable.replace(known.record, value), value };
+    this.changes[index] = { record: this.#changeTable.replace(known.record, value), value };
   }
 
   setProgress(state: BatchIntent['state']): void {
@@ -106,7 +87,7 @@ export class BatchRecords {
 
   /** The cluster has the changes, or their loss is recorded. */
   free(): void {
-    const records = this.#changes.splice(0).map(({ record }) => record);
+    const records = this.changes.splice(0).map(({ record }) => record);
     this.#log.free(records.concat(this.writes.splice(0), this.#progress ?? []));
   }
 }

@@ -1,21 +1,26 @@
-/** Puts a new metadata client into the state of a dead one whose connection has just ended. */
+/** What becomes of the session and the pending changes of a dead worker. */
 
 import { defined } from '../../../base/assert.ts';
-import type { BlockTarget } from '../../../content/block-upload.ts';
-import { keptBlocks } from '../../../content/block-upload.ts';
+import { type BlockTarget, keptBlocks } from '../../../content/block-upload.ts';
+import type { Unsent } from '../../../gen/ringfs/v1/unsent.ts';
 import type { CommitOutcome, InheritedCommit, Takeover } from '../../../ports/meta-service.ts';
 import { TakeoverError } from '../../../ports/shared-memory.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
 import type { ClientState } from '../client-state.ts';
 import type { CommitRecorder } from '../commits/commit-entry.ts';
+import { Renumbering } from '../connection/renumbering.ts';
+import { isUnsent, stateAt } from '../write-behind/log/pending-batch.ts';
 import { restored } from '../write-behind/log/pending-change.ts';
 import type { WriteBehind } from '../write-behind/write-behind.ts';
-import type { InheritedBatch } from './batch-records.ts';
 import { BatchRecords } from './batch-records.ts';
 import { commitRecorder } from './commit-records.ts';
 import { InheritedWrites } from './inherited-writes.ts';
-import type { MetaRecords } from './meta-records.ts';
+import { MetaRecords } from './meta-records.ts';
 
-/** To be called before the first connection. Throws TakeoverError. */
+/**
+ * Puts a new metadata client into the state of a dead one whose connection has just ended. To be
+ * called before the first connection. Throws TakeoverError.
+ */
 export function takeOver(state: ClientState, target: BlockTarget): Takeover {
   const records = defined(state.records, 'an intent log');
   const { commits, writeBehind } = state;
@@ -29,15 +34,16 @@ export function takeOver(state: ClientState, target: BlockTarget): Takeover {
   const inDoubt = withdrawCommits(state, records, writes, outcomes);
   if (writeBehind !== undefined) {
     writeBehind.delegations.lastIno = session.lastIno;
-    for (const batch of batches) resume(writeBehind, batch, target);
+    for (const batch of batches) resume(writeBehind, batch, writes, target);
     writeBehind.takeOver();
   } else if (batches.length > 0) {
     throw new TakeoverError('a mount with durable=always cannot send pending changes');
   }
   commits.resumed();
-  const settled = settle(state, outcomes);
+  // The leader recalls no lease for a change of the same session.
+  const settled = Promise.all([state.connectedOnce, ...outcomes]).then(() => state.dropAll());
   return {
-    keptWrites: new Set(batches.flatMap(({ records }) => records.writes.map(({ id }) => id))),
+    keptWrites: new Set(batches.flatMap((batch) => batch.writes.map(({ id }) => id))),
     commits: inDoubt,
     settled,
     within: (work, signal) => state.deadline('takeover', signal).race(work),
@@ -83,20 +89,50 @@ function withdrawCommits(
     });
 }
 
-function resume({ log, locks, delegations }: WriteBehind, batch: InheritedBatch, target: BlockTarget): void {
-  const changes = batch.changes.map(({ change, contents }) => {
-    if (change.ok === undefined) return locks.reports.inherit(change.time!, change.ops);
+function resume(
+  writeBehind: WriteBehind,
+  batch: BatchRecords,
+  writes: InheritedWrites,
+  target: BlockTarget,
+): void {
+  const changes = batch.changes.map(({ value }) => {
+    const change = defined(value.change, 'the change of a record');
+    if (change.ok === undefined) return writeBehind.locks.reports.inherit(change.time!, change.ops);
     // Earlier sessions may have had higher numbers, before a restore of the cluster.
-    if (batch.progress === undefined) delegations.numbered(change.ops);
-    return restored(change, contents && keptBlocks(target, 0, contents));
+    if (batch.inherited === undefined) writeBehind.delegations.numbered(change.ops);
+    const contents = (): Uint8Array[] => writes.blocksOf(change.ops, value.slices);
+    const hasBlocks = value.slices.length > 0 && change.ops.length > 0;
+    return restored(change, hasBlocks ? keptBlocks(target, 0, contents) : undefined);
   });
-  log.inherit(batch, changes);
+  writeBehind.log.inherit(batch, changes);
 }
 
-/** Never rejects. */
-async function settle(state: ClientState, outcomes: readonly Promise<unknown>[]): Promise<void> {
-  await state.connectedOnce;
-  await Promise.all(outcomes);
-  // The leader recalls no lease for a change of the same session.
-  state.dropAll();
+/**
+ * The pending changes of a mount that no worker continues, for the next mount to reintegrate.
+ * `wasBegun`: a reintegration has applied a part of them. Undefined: there are none.
+ */
+export function abandonedChanges(log: IntentLog): { unsent: Unsent; wasBegun: boolean } | undefined {
+  const writes = new InheritedWrites(log);
+  const batches = BatchRecords.inherit(log, writes)
+    .map(({ inherited, changes }) => ({
+      changes: changes
+        .filter(({ value }) => isUnsent(stateAt(inherited), value.change!))
+        .map(({ value: { change, slices } }) => ({
+          ...change!,
+          blocks: writes.blocksOf(change!.ops, slices),
+        })),
+    }))
+    .filter(({ changes }) => changes.length > 0);
+  if (batches.length === 0) return undefined;
+  const records = new MetaRecords(log);
+  const { clusterId, cluster, seenIndex } = records.inheritedSession();
+  const { places = [], isOldEpoch = false } = records.stranded.recorded ?? {};
+  const { rights, client = '' } = records.client ?? {};
+  const changes = new Renumbering(log).toCluster({ batches, places });
+  // Without a stamp, the next mount trusts no inode number.
+  const stamp = cluster === undefined || isOldEpoch ? undefined : { ...cluster, index: seenIndex };
+  return {
+    unsent: { ...changes, clusterId, cluster: stamp, rights, client },
+    wasBegun: log.table('REPLAY').inherited().length > 0,
+  };
 }

@@ -1,12 +1,14 @@
 import { assert, defined } from '../../../base/assert.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import { executeOps } from '../../../core/namespace/commit.ts';
-import { CommitContext, fail } from '../../../core/namespace/context.ts';
-import { splitAtChunks } from '../../../core/namespace/extents.ts';
-import { chunkKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
+import { type Ancestry, CommitContext, fail } from '../../../core/namespace/context.ts';
+import { chunkOf, splitAtChunks } from '../../../core/namespace/extents.ts';
+import { chunkKey, inodeKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
 import { LEVEL } from '../../../core/namespace/level.ts';
-import { entriesNamedBy, inodeUsedBy, nodeMadeBy } from '../../../core/namespace/operations.ts';
+import { entriesNamedBy, inodeUsedBy, nodeMadeBy, operationOf } from '../../../core/namespace/operations.ts';
 import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
 import type { Attr, Chunk, Delegation, Dentry, Op, Time } from '../../../gen/ringfs/v1/namespace.ts';
@@ -17,7 +19,6 @@ import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Xattrs } from '../cache/xattr-cache.ts';
 import { basesOf } from '../replay/footprints.ts';
 import { CachedRows } from './cached-rows.ts';
-import { leasedAncestry } from './leased-ancestry.ts';
 import { NO_CHANGE, type TreeChange } from './log/pending-change.ts';
 import type { HeldDelegations } from './rights/held-delegations.ts';
 
@@ -186,4 +187,66 @@ function copiedChunks(rows: Rows, { edits }: ChangeSet): Chunk[] {
 
 function dentryOf(entry: CachedEntry | null | undefined): Dentry | null | undefined {
   return entry && { ...entry, since: entry.since ?? 0 };
+}
+
+/**
+ * The parents of directories for the check against cycles, from attributes under a lease. The
+ * ancestors need not be delegated. Another client can make `moved` an ancestor of the target only
+ * by a move whose own check reads `moved`, and that waits for the pending changes of this client.
+ *
+ * The search ends at the first directory above `moved`. So it stays inside a client's subtree.
+ */
+function leasedAncestry(cache: Pick<MetaCache, 'attr'>): Ancestry {
+  let known: { readonly moved: Attr; readonly above: ReadonlySet<number> } | undefined;
+  return (directory, moved) => {
+    if (known?.moved !== moved) known = { moved, above: directoriesAbove(cache, moved) };
+    if (known.above.has(directory)) return directory;
+    const attr = cache.attr(directory);
+    if (attr === undefined) throw new RowNotLoaded([inodeKey(directory)]);
+    return attr.parent;
+  };
+}
+
+function directoriesAbove(cache: Pick<MetaCache, 'attr'>, { parent }: Attr): Set<number> {
+  const above = new Set<number>();
+  let at: number | undefined = parent;
+  while (at !== undefined && !above.has(at) && above.size < DIRECTORY_WALK_MAX) {
+    above.add(at);
+    at = cache.attr(at)?.parent;
+  }
+  return above;
+}
+
+/** Rows of one delegated inode. */
+interface MissingRows {
+  readonly ino: Ino;
+  /** The index of a chunk, which may be in the cache. Absent if perhaps several are needed. */
+  readonly chunk?: number | undefined;
+  readonly xattrs: boolean;
+}
+
+/** The delegated file that `op` uses, if its attributes are not cached, as in a new time slice. */
+export function missingFile({ cache, delegations }: DelegatedTree, op: Op): Ino | undefined {
+  const { files } = delegations.explicit;
+  const ino = inodeUsedBy(op) as Ino | undefined;
+  return ino !== undefined && files.has(ino) && cache.attr(ino) === undefined ? ino : undefined;
+}
+
+/**
+ * Predicts the rows that a local commit of `op` will lack. The answer to a commit does not bring
+ * them. So without one read, each change would wait for the cluster. A mistake costs only time.
+ */
+export function missingRows({ cache, ownAttr }: DelegatedTree, op: Op): MissingRows | undefined {
+  const lacksXattrs = (ino: number, isRead = false): boolean => isRead && cache.xattrs(ino) === undefined;
+  const parent = nodeMadeBy(op)?.parent as Ino | undefined;
+  if (parent) return { ino: parent, xattrs: lacksXattrs(parent, ownAttr(parent)?.hasDefaultAcl) };
+  const { body } = op;
+  const operation = body && operationOf(body);
+  if (body === undefined || operation?.subject !== 'inode') return undefined;
+  const [where, flag] = [operation.content(body.value), operation.readsXattrsIf(body.value)];
+  const attr = ownAttr(operation.changes(body.value)[0]);
+  if (attr === undefined) return undefined;
+  const last = chunkOf(attr.size);
+  const chunk = attr.size > 0 && (where === 'end' || (where === 'offsets' && last === 0)) ? last : undefined;
+  return { ino: attr.ino as Ino, chunk, xattrs: lacksXattrs(attr.ino, flag && attr[flag]) };
 }

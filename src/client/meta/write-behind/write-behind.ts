@@ -16,10 +16,15 @@ import type { Credit } from '../quota/credit.ts';
 import { obtainAhead, payAhead } from '../quota/pay-ahead.ts';
 import { notePlaces } from '../replay/footprints.ts';
 import type { MetaRecords } from '../takeover/meta-records.ts';
-import { commitLocally, type DelegatedTree, type LocalCommit } from './local-commit.ts';
+import {
+  commitLocally,
+  type DelegatedTree,
+  type LocalCommit,
+  missingFile,
+  missingRows,
+} from './local-commit.ts';
 import { DelegatedLocks, type DelegatedLocksHooks } from './locks/delegated-locks.ts';
 import { ChangeLog, type ChangeLogHooks } from './log/change-log.ts';
-import { missingFile, missingRows } from './missing-rows.ts';
 import { DefaultHolderPolicy } from './policy/default-policy.ts';
 import type { HolderFacts, HolderPolicy, ReturnOccasion } from './policy/policy.ts';
 import { ClientDowngrades, type DowngradesHooks, type UpgradeNeeded } from './rights/downgrades.ts';

@@ -15,7 +15,12 @@ import {
 } from '../../../../core/namespace/locks/ranges.ts';
 import { lockBucket } from '../../../../core/namespace/locks/session-locks.ts';
 import { hasSubject, nodeMadeBy } from '../../../../core/namespace/operations.ts';
-import { conflictingLock, lockWanted, requestOf } from '../../../../core/namespace/ops/lock.ts';
+import {
+  conflictingLock,
+  lockRequestOf,
+  lockWanted,
+  requestOf,
+} from '../../../../core/namespace/ops/lock.ts';
 import { LOCK } from '../../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded } from '../../../../core/namespace/types.ts';
 import { inodesOf } from '../../../../core/rules/subtree.ts';
@@ -38,7 +43,7 @@ import {
   LOCK_REPORT_MS,
   LOCKS_SHARED_PAUSE,
 } from '../../../limits.ts';
-import { DelegatedLockRecords } from '../../takeover/lock-records.ts';
+import { DurableMap } from '../../../state/durable.ts';
 import type { MetaRecords } from '../../takeover/meta-records.ts';
 import { CachedRows } from '../cached-rows.ts';
 import type { ChangeLog } from '../log/change-log.ts';
@@ -88,7 +93,8 @@ export class DelegatedLocks {
   readonly reports: LockReports;
   readonly #c: DelegatedLocksComponents;
   readonly #hooks: DelegatedLocksHooks;
-  readonly #records: DelegatedLockRecords | undefined;
+  /** The files with locks that no change reports yet. */
+  readonly #records: DurableMap<'DELEGATED_LOCKS'> | undefined;
   readonly #files = new Map<number, LockedFile>();
   /** Calls of `readLocks` under way, by inode. The answer to a removed one is not used. */
   readonly #reads = new Map<number, Promise<void>>();
@@ -105,7 +111,7 @@ export class DelegatedLocks {
   constructor(components: DelegatedLocksComponents, hooks: DelegatedLocksHooks) {
     this.#c = components;
     this.#hooks = hooks;
-    this.#records = components.records && new DelegatedLockRecords(components.records.log);
+    this.#records = components.records && new DurableMap(components.records.log, 'DELEGATED_LOCKS', 'ino');
     this.reports = new LockReports(components, {
       now: () => hooks.now(),
       decides: (file) => this.#files.get(file.ino) === file,
@@ -113,7 +119,7 @@ export class DelegatedLocks {
       onLost: (ino) => {
         this.#files.delete(ino);
         hooks.onLocksLost(ino);
-        this.#records?.forget(ino);
+        this.#records?.delete(ino);
       },
     });
   }
@@ -332,20 +338,38 @@ export class DelegatedLocks {
    * one.
    */
   recordDelegations(): void {
-    for (const [ino, recorded] of this.#records?.entries() ?? []) {
+    for (const { ino, reliesOn } of this.#records?.values() ?? []) {
       const file = this.#files.get(ino);
-      if (file !== undefined && this.#c.delegations.delegationOf(file.unit) !== recorded) this.#record(file);
+      if (file !== undefined && this.#c.delegations.delegationOf(file.unit) !== reliesOn[0])
+        this.#record(file);
     }
   }
 
   #record(file: LockedFile): void {
-    if (this.#files.get(file.ino) === file) {
-      this.#records?.save(file, this.#c.delegations.delegationOf(file.unit));
+    const { ino, unit, held, reported } = file;
+    if (this.#records === undefined || this.#files.get(ino) !== file) return;
+    const delegation = this.#c.delegations.delegationOf(unit);
+    if (!isUnreported(file)) this.#records.delete(ino);
+    else {
+      this.#records.set(ino, {
+        reliesOn: delegation === undefined ? [] : [delegation],
+        held: held.map((lock) => lockRequestOf(ino, lock)),
+        reported: reported.map((lock) => lockRequestOf(ino, lock)),
+        isSecured: isSecured(file),
+      });
     }
   }
 
+  /** Reports the locks of an earlier worker, under its delegations. */
   takeOver(): void {
-    this.#records?.reportInherited(this.reports);
+    for (const saved of this.#records?.values() ?? []) {
+      const { ino } = saved;
+      const held = saved.held.map((lock) => lockWanted(lock, 0));
+      const reported = saved.reported.map((lock) => lockWanted(lock, 0));
+      const secured = saved.isSecured ? held : [];
+      this.reports.report({ ino, unit: ino, rivalUntilMs: 0, held, reported, secured }, saved.reliesOn);
+      this.#records?.delete(ino);
+    }
   }
 
   /** Must be called before a change of these attributes is added to the log. */
@@ -385,13 +409,13 @@ export class DelegatedLocks {
   displaced(ino: number): DisplacedLocks['owners'] {
     const reported = this.#files.get(ino)?.reported ?? [];
     this.#files.delete(ino);
-    this.#records?.forget(ino);
+    this.#records?.delete(ino);
     return [...reported, ...this.reports.displaced(ino)];
   }
 
   /** The session has ended, and with it all its locks. */
   sessionLost(): void {
-    for (const ino of this.#files.keys()) this.#records?.forget(ino);
+    for (const ino of this.#files.keys()) this.#records?.delete(ino);
     this.#files.clear();
     this.#asked.clear();
     this.reports.sessionLost();

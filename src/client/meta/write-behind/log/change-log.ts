@@ -22,13 +22,12 @@ import type { CommitQueue } from '../../commits/commit-queue.ts';
 import { storePatiently } from '../../replay/cluster-access.ts';
 import type { ReplayReport } from '../../replay/replay.ts';
 import { StrandedChanges, type StrandedChangesHooks } from '../../replay/stranded-changes.ts';
-import { BatchRecords, type InheritedBatch } from '../../takeover/batch-records.ts';
+import { BatchRecords } from '../../takeover/batch-records.ts';
 import type { MetaRecords } from '../../takeover/meta-records.ts';
 import { type Packer, packableBytesOf } from './packer.ts';
 import {
   type BatchEffects,
   bytesOf,
-  hasRoom,
   hasRoomInPack,
   isComplete,
   isUnsent,
@@ -192,7 +191,7 @@ export class ChangeLog {
     }
     const costlyOps = ops.filter(isCostly).length;
     const bytes = bytesOf(ops);
-    if (!hasRoom(this.#open, { ops: ops.length, costlyOps, bytes })) this.#nextBatch();
+    if (!this.#open.hasRoom(ops.length, costlyOps, bytes)) this.#nextBatch();
     const batch = this.#open;
     assert(batch.state === 'Open', 'a sealed batch does not change');
     if (isTreeChange(change) && change.bases.length > 0) {
@@ -200,20 +199,20 @@ export class ChangeLog {
       for (const { attr } of change.bases) batch.based.add(attr.ino);
     }
     batch.records?.append(change, reliesOn, purpose);
-    this.#add(batch, change);
-    for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
+    this.#add(batch, change, reliesOn);
     batch.bytes += bytes;
     batch.packableBytes += packableBytesOf(ops);
     batch.ops += ops.length;
     batch.costlyOps += costlyOps;
-    this.#arm();
+    this.#timer ??= this.#timers.after(BATCH_DELAY_MS, () => this.seal());
     if (isComplete(this.#group)) this.seal();
     else if (batch.bytes >= BATCH_BYTES_MAX) this.#nextBatch();
   }
 
-  #add(batch: PendingBatch, change: PendingChange): void {
+  #add(batch: PendingBatch, change: PendingChange, reliesOn: readonly Delegation[] = []): void {
     const { kept, inos, directories } = change;
     batch.changes.push(change);
+    for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
     change.unpin = kept?.pin?.();
     this.#keptBytes += kept?.bytes ?? 0;
     batch.keptBytes += kept?.bytes ?? 0;
@@ -232,13 +231,13 @@ export class ChangeLog {
   /**
    * Goes on with a batch of an earlier worker. These come in their order, before any own change.
    */
-  inherit({ records, progress, reliesOn }: InheritedBatch, changes: readonly PendingChange[]): void {
+  inherit(records: BatchRecords, changes: readonly PendingChange[]): void {
     assert(this.#open.isEmpty, 'inherited batches come first');
-    const batch = new PendingBatch(this.#effects, records, stateAt(progress));
-    batch.progress = progress;
+    const batch = new PendingBatch(this.#effects, records, stateAt(records.inherited));
+    batch.progress = records.inherited;
     batch.isInherited = true;
-    for (const change of changes) this.#add(batch, change);
-    for (const delegation of reliesOn) batch.reliesOn.set(delegation.ino, delegation);
+    for (const [at, change] of changes.entries())
+      this.#add(batch, change, records.changes[at]!.value.reliesOn);
     if (batch.state === 'Numbered') batch.storedBody = batch.body;
     this.#lastBatch = records.batch;
     this.#beginGroup();
@@ -369,13 +368,6 @@ export class ChangeLog {
     }
     this.#reintegration ??= this.#reintegrateAll();
     return await this.#reintegration;
-  }
-
-  #arm(): void {
-    this.#timer ??= this.#timers.after(BATCH_DELAY_MS, () => {
-      this.#timer = undefined;
-      this.seal();
-    });
   }
 
   /** Sends the collected changes, so that a commit that is submitted next comes after them. */

@@ -128,6 +128,15 @@ export class PendingBatch implements QueuedBatch {
     };
   }
 
+  /** A change that is larger than a batch travels alone. */
+  hasRoom(ops: number, costlyOps: number, bytes: number): boolean {
+    return (
+      this.ops + ops <= OPS_PER_COMMIT_MAX &&
+      this.costlyOps + costlyOps <= COSTLY_OPS_PER_BATCH_MAX &&
+      (this.bytes + bytes <= BATCH_BYTES_MAX || this.changes.length === 0)
+    );
+  }
+
   get isEmpty(): boolean {
     return this.changes.length === 0 && this.giveBack.length === 0 && !this.giveBackAll;
   }
@@ -168,18 +177,6 @@ export function isComplete(group: readonly PendingBatch[]): boolean {
 export function hasRoomInPack(group: readonly PendingBatch[], bytesMax: number): boolean {
   const bytes = group.reduce((sum, { packableBytes }) => sum + packableBytes, 0);
   return bytes * 2 >= group.length * BATCH_BYTES_MAX && bytes + BATCH_BYTES_MAX <= bytesMax;
-}
-
-/** Whether `more` fits into a batch. A change that is larger than a batch travels alone. */
-export function hasRoom(
-  batch: PendingBatch,
-  more: { ops: number; costlyOps: number; bytes: number },
-): boolean {
-  return (
-    batch.ops + more.ops <= OPS_PER_COMMIT_MAX &&
-    batch.costlyOps + more.costlyOps <= COSTLY_OPS_PER_BATCH_MAX &&
-    (batch.bytes + more.bytes <= BATCH_BYTES_MAX || batch.changes.length === 0)
-  );
 }
 
 /** The encoded size of the operations, or a little more. Encoding them twice would cost more. */
