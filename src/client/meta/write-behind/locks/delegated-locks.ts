@@ -340,8 +340,9 @@ export class DelegatedLocks {
   recordDelegations(): void {
     for (const { ino, reliesOn } of this.#records?.values() ?? []) {
       const file = this.#files.get(ino);
-      if (file !== undefined && this.#c.delegations.delegationOf(file.unit) !== reliesOn[0])
+      if (file !== undefined && this.#c.delegations.delegationOf(file.unit) !== reliesOn[0]) {
         this.#record(file);
+      }
     }
   }
 

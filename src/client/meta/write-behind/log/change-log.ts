@@ -236,8 +236,9 @@ export class ChangeLog {
     const batch = new PendingBatch(this.#effects, records, stateAt(records.inherited));
     batch.progress = records.inherited;
     batch.isInherited = true;
-    for (const [at, change] of changes.entries())
+    for (const [at, change] of changes.entries()) {
       this.#add(batch, change, records.changes[at]!.value.reliesOn);
+    }
     if (batch.state === 'Numbered') batch.storedBody = batch.body;
     this.#lastBatch = records.batch;
     this.#beginGroup();
