@@ -4,6 +4,7 @@
  */
 import { assert } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import type { IntentLog } from './intent-log.ts';
 import { codecOf, type Intent, type Kind } from './kinds.ts';
@@ -14,9 +15,9 @@ type Fields<T> = { [F in keyof T]: T[F] extends (infer E)[] ? readonly Readonly<
 
 export type Durable<K extends Kind> = DurableObject<Intent<K>> & Fields<Intent<K>>;
 
-export class DurableObject<T> {
+export class DurableObject<T extends object> {
   readonly #table: IntentTable<T> | undefined;
-  #value: T;
+  readonly #value: T;
   #record: IntentRecord | undefined;
   #life: 'new' | 'saved' | 'freed';
 
@@ -34,11 +35,15 @@ export class DurableObject<T> {
 
   /** Changes several fields with one record. */
   update(changes: Partial<Fields<T>>): this {
-    this.#value = { ...this.#value, ...changes };
-    if (this.#life === 'freed') return this;
+    Object.assign(this.#value, changes);
+    this.#save();
+    return this;
+  }
+
+  #save(): void {
+    if (this.#life === 'freed') return;
     this.#life = 'saved';
     this.#record = this.#table?.replace(this.#record, this.#value);
-    return this;
   }
 
   /** Ends the record for good. The fields stay usable, for work that is still under way. */
@@ -56,8 +61,10 @@ export class DurableObject<T> {
         get(this: WithFields): unknown {
           return this.#value[field];
         },
-        set(this: WithFields, value: unknown): void {
-          if (value !== this.#value[field]) this.update({ [field]: value } as Partial<Fields<T>>);
+        set(this: WithFields, value: T[keyof T]): void {
+          if (value === this.#value[field]) return;
+          this.#value[field] = value;
+          this.#save();
         },
       });
     }
@@ -67,13 +74,12 @@ export class DurableObject<T> {
 
 const CLASSES = new Map<Kind, unknown>();
 
-function classOf<K extends Kind>(kind: K): { Class: typeof DurableObject<Intent<K>>; defaults: Intent<K> } {
-  if (!CLASSES.has(kind)) {
-    const defaults = codecOf(kind).decode(EMPTY_BYTES);
-    CLASSES.set(kind, { Class: DurableObject.withFields(defaults), defaults });
-  }
-  return CLASSES.get(kind) as ReturnType<typeof classOf<K>>;
-}
+const emptyOf = <K extends Kind>(kind: K): Intent<K> => codecOf(kind).decode(EMPTY_BYTES);
+
+const classOf = <K extends Kind>(kind: K): typeof DurableObject<Intent<K>> =>
+  getOrInsert(CLASSES, kind, () => DurableObject.withFields(emptyOf(kind))) as typeof DurableObject<
+    Intent<K>
+  >;
 
 /** A new object. It has a record from its first change on. Omitted fields are 0 or empty. */
 export function durable<K extends Kind>(
@@ -81,13 +87,13 @@ export function durable<K extends Kind>(
   kind: K,
   fields?: Partial<Fields<Intent<K>>>,
 ): Durable<K> {
-  const { Class, defaults } = classOf(kind);
-  return new Class(log?.table(kind), fields ? { ...defaults, ...fields } : defaults) as Durable<K>;
+  const Class = classOf(kind);
+  return new Class(log?.table(kind), Object.assign(emptyOf(kind), fields)) as Durable<K>;
 }
 
 /** The objects that earlier workers have left, in the order of their last changes. */
 export function inheritedOf<K extends Kind>(log: IntentLog | undefined, kind: K): Durable<K>[] {
-  const [{ Class }, table] = [classOf(kind), log?.table(kind)];
+  const [Class, table] = [classOf(kind), log?.table(kind)];
   return (table?.inherited() ?? []).map(({ record, value }) => new Class(table, value, record) as Durable<K>);
 }
 
