@@ -62,16 +62,12 @@ export class Calls {
   constructor(table: IntentTable<ResultIntent>) {
     this.#table = table;
     for (const { record, value } of table.inherited()) {
-      this.#inherit(value.call).keep(record, value.step, value.ok);
+      this.inherit(value.call).keep(record, value.step, value.ok);
     }
   }
 
   /** The call that an inherited record names. To be used before `resumed`. */
-  inherit(number: number): Call {
-    return this.#inherit(number);
-  }
-
-  #inherit(number: number): LoggedCall {
+  inherit(number: number): LoggedCall {
     return getOrInsert(this.#inherited, number, () => new LoggedCall(this.#table, number, true));
   }
 

@@ -3,7 +3,7 @@ import type { Timers } from '../../ports/clock.ts';
 import { type SharedMemory, TakeoverError } from '../../ports/shared-memory.ts';
 import { DamagedLog, damaged, LogHead, type LogState } from './head.ts';
 import { END_BYTES, type RecordBody, Segment, type StoredRecord, spaceFor } from './segment.ts';
-import { POOL_SIZES, type PoolSizes, SegmentPool } from './segment-pool.ts';
+import { POOL_SIZES, type PoolSizes, SEGMENTS_MIN, SegmentPool } from './segment-pool.ts';
 
 /** A segment with a smaller share of live bytes is emptied. Those are mostly handles and locks. */
 const SPARSE_SHARE = 1 / 8;
@@ -48,7 +48,7 @@ export class RecordStore {
   static create(components: StoreComponents): RecordStore {
     const head = LogHead.create(components.memory);
     const store = head && new RecordStore(components, head);
-    if (store === undefined || !store.#pool.create()) {
+    if (store === undefined || !store.#pool.hasEmpty(SEGMENTS_MIN)) {
       throw new TakeoverError('there is no room for the intent log');
     }
     store.#active = store.#pool.take(0);

@@ -15,7 +15,7 @@ export interface PoolSizes {
  */
 export const POOL_SIZES: PoolSizes = { segmentBytes: 4 * MIB + 64 * KIB, segmentsMax: 24 };
 /** One is being filled, one is being flushed, and one is for the records that cannot wait. */
-const SEGMENTS_MIN = 3;
+export const SEGMENTS_MIN = 3;
 /** A segment that was not needed for so long is given back. */
 const IDLE_MS = 5_000;
 /** After the memory was full, writers do not ask for more of it for so long. */
@@ -43,11 +43,6 @@ export class SegmentPool {
     this.#timers = timers;
     this.segmentBytes = sizes.segmentBytes;
     this.#segmentsMax = sizes.segmentsMax;
-  }
-
-  /** Reserves the segments that a log always keeps. False: there is no room. */
-  create(): boolean {
-    return this.hasEmpty(SEGMENTS_MIN);
   }
 
   /** The segments of an existing log. The caller has taken them. */

@@ -124,13 +124,15 @@ export class VfsCore {
   }
 
   #isOpen(ino: Ino): boolean {
-    const open = this.inodes.isOpen(ino) || this.handles.hasOpenDirectory(ino);
+    const open = this.inodes.isOpen(ino) || this.handles.directoriesByIno.has(ino);
     return open || this.kernel.inUse(ino);
   }
 
-  /** Whether no program can open the file again, so that its unflushed data is not needed. */
-  isUnreachable(state: InodeState): boolean {
-    return state.unnamed && state.handles === 0 && !this.kernel.holds(state.ino);
+  /** Drops the unflushed data of a file that no program can open again. */
+  discardIfUnreachable(state: InodeState): void {
+    if (!state.unnamed || state.handles > 0 || this.kernel.holds(state.ino)) return;
+    this.budget.release(state.dropAll());
+    this.inodes.collect(state);
   }
 
   /** Commits `ops`, and adopts the attributes of all inodes that the commit has changed. */
@@ -204,7 +206,7 @@ export class VfsCore {
       state?.recordError(error);
       // Its version counts the lost change. The cluster may give that number to another one.
       state?.forgetVersion();
-      for (const directory of this.handles.directoriesOf(ino)) directory.fail(error);
+      for (const directory of this.handles.directoriesByIno.get(ino) ?? []) directory.fail(error);
     }
   }
 

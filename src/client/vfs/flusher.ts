@@ -93,12 +93,6 @@ export class Flusher {
     this.#uploads.start(state, through);
   }
 
-  /** Drops the unflushed data of a file that cannot be opened any more. */
-  discard(state: InodeState): void {
-    this.#core.budget.release(state.dropAll());
-    this.#core.inodes.collect(state);
-  }
-
   /**
    * When it resolves, the slices up to `through` are committed. Throws the error of the commit or
    * upload, after it was recorded and logged. See WriteBack.flush for `request`.
@@ -111,7 +105,7 @@ export class Flusher {
     const extra = request.extra ?? [];
     const earlier = earlierCommit(this.#core.meta, request.call, extra);
     if (earlier !== undefined) return await earlier;
-    if (this.#core.isUnreachable(state)) this.discard(state);
+    this.#core.discardIfUnreachable(state);
     if (extra.length === 0 && !hasSlices(state, through)) return undefined;
     if (request.truncateTo !== 0) this.#uploads.start(state, through);
     const { lockLosses } = state;

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
-import { count } from '../../base/counts.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { SetMap } from '../../base/set-map.ts';
 import type { FileHandle } from '../../ports/file-system.ts';
 import type { Call } from '../../ports/intents.ts';
 import { type Durable, durable } from '../state/durable.ts';
@@ -19,8 +19,7 @@ export const locksLostError = (): FsError => new FsError('EIO', 'locks of this d
 export class HandleTable {
   readonly #files = new Map<FileHandle, OpenFile>();
   readonly #directories = new Map<FileHandle, OpenDirectory>();
-  /** Number of handles of each open directory. */
-  readonly #openDirectories = new Map<Ino, number>();
+  readonly directoriesByIno = new SetMap<Ino, OpenDirectory>();
   readonly #intents: IntentLog | undefined;
   /** The handles of an earlier worker whose open may have had no reply. */
   readonly #openedBy = new Map<Call, FileHandle>();
@@ -52,7 +51,7 @@ export class HandleTable {
       open.state.files.add(open);
     } else {
       this.#directories.set(handle, open);
-      count(this.#openDirectories, open.ino, 1);
+      this.directoriesByIno.add(open.ino, open);
     }
     return handle;
   }
@@ -94,10 +93,6 @@ export class HandleTable {
     return this.#files.get(handle);
   }
 
-  filesOf(ino: Ino): OpenFile[] {
-    return [...this.#files.values()].filter(({ state }) => state.ino === ino);
-  }
-
   directory(handle: FileHandle): OpenDirectory {
     const directory = this.#directories.get(handle);
     if (!directory) throw new FsError('EBADF', 'no such directory handle');
@@ -115,20 +110,9 @@ export class HandleTable {
 
   removeDirectory(handle: FileHandle): OpenDirectory {
     const directory = this.directory(handle);
-    const { ino } = directory;
     this.#directories.delete(handle);
     directory.saved.free();
-    count(this.#openDirectories, ino, -1);
+    this.directoriesByIno.remove(directory.ino, directory);
     return directory;
-  }
-
-  directoriesOf(ino: Ino): OpenDirectory[] {
-    return this.hasOpenDirectory(ino)
-      ? [...this.#directories.values()].filter((each) => each.ino === ino)
-      : [];
-  }
-
-  hasOpenDirectory(ino: Ino): boolean {
-    return this.#openDirectories.has(ino);
   }
 }

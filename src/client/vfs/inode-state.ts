@@ -19,7 +19,7 @@ import {
   VFS_STREAM_BYTES_MIN,
   VFS_STREAM_LOOKS_MAX,
 } from './limits.ts';
-import { NO_TENURES } from './locks/tenure.ts';
+import { NO_TENURES, recordOf } from './locks/tenure.ts';
 import type { OpenHandle } from './open-handle.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
 import { WriteRecords } from './takeover/write-records.ts';
@@ -202,7 +202,7 @@ export class InodeState {
   ): () => void {
     const layers = this.layers();
     const records = layers.length > 0 && (setsMode || mtime !== undefined) ? this.#writeRecords() : undefined;
-    const effects = inherited ?? records?.addEffects(this.#intent(records, undefined, mtime, !setsMode));
+    const effects = inherited ?? records?.addEffects(this.#intent(undefined, mtime, !setsMode));
     if (effects !== undefined) this.#keepEffects(effects);
     const before = layers.map((layer) => ({ layer, mtime: layer.mtime, clear: layer.clearSuidSgid }));
     for (const layer of layers) {
@@ -300,31 +300,13 @@ export class InodeState {
   ): void {
     const records = this.#writeRecords();
     if (inherited !== undefined) records?.keep(inherited, data.length);
-    else records?.add(this.#intent(records, offset, mtime, clearSuidSgid), data);
+    else records?.add(this.#intent(offset, mtime, clearSuidSgid), data);
   }
 
-  #intent(
-    records: WriteRecords,
-    offset: number | undefined,
-    mtime: Instant | undefined,
-    clearSuidSgid: boolean,
-  ): WriteIntent {
-    const tenures = this.tenures.map(({ file, directory, pid }) => ({
-      ino: file.ino,
-      directory,
-      pid,
-      handles: [],
-    }));
-    return {
-      ino: this.ino,
-      order: records.nextOrder,
-      offset,
-      mtime,
-      clearSuidSgid,
-      uid: this.writer,
-      hasPages: this.hasPages,
-      tenures,
-    };
+  #intent(offset: number | undefined, mtime: Instant | undefined, clearSuidSgid: boolean): WriteIntent {
+    const { ino, writer: uid, hasPages } = this;
+    const tenures = this.tenures.map(recordOf);
+    return { ino, order: this.#log!.nextId, offset, mtime, clearSuidSgid, uid, hasPages, tenures };
   }
 
   /** The record lasts as long as the newest of the writes that it changes. */

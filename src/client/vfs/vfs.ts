@@ -173,7 +173,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   forget(ino: Ino, count: number): void {
     this.#core.kernel.forget(this.#real(ino), count);
     const state = this.#core.inodes.get(ino);
-    if (state && this.#core.isUnreachable(state)) this.#writeBack.discard(state);
+    if (state) this.#core.discardIfUnreachable(state);
   }
 
   getattr(ctx: OpContext, ino: Ino, _handle?: FileHandle): Promise<Attr> {

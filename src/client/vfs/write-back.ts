@@ -105,20 +105,7 @@ export class WriteBack {
 
   /** Tries to flush everything once. Errors are recorded on their inodes. */
   async flushAll(): Promise<void> {
-    await forEachLimited(this.#core.inodes.dirty(), VFS_FLUSHES_MAX, (state) => this.#tryFlush(state));
-  }
-
-  /**
-   * Called after the last close of a file. Tries to flush once. If that fails, the background
-   * write-back tries again. Never rejects.
-   */
-  async flushClosed(state: InodeState): Promise<void> {
-    await this.#tryFlush(state);
-  }
-
-  /** Drops the unflushed data of a file that cannot be opened any more. */
-  discard(state: InodeState): void {
-    this.#flusher.discard(state);
+    await forEachLimited(this.#core.inodes.dirty(), VFS_FLUSHES_MAX, (state) => this.tryFlush(state));
   }
 
   /** Waits for the work in the background, and starts no more. */
@@ -142,7 +129,7 @@ export class WriteBack {
       const streamed = new Set(due.filter((state) => state.checkStreaming()));
       for (const state of streamed) this.#flushInBackground(state, state.lastSequence);
       const rest = due.filter((state) => !streamed.has(state));
-      this.#spawn(forEachLimited(rest, VFS_FLUSHES_MAX, (state) => this.#tryFlush(state)));
+      this.#spawn(forEachLimited(rest, VFS_FLUSHES_MAX, (state) => this.tryFlush(state)));
       if (dirty.length > 0) this.#armTimer();
     });
   }
@@ -154,10 +141,14 @@ export class WriteBack {
     this.#tasks.add(tracked);
   }
 
-  async #tryFlush(state: InodeState): Promise<void> {
+  /**
+   * Tries once to flush the file, or its slices up to `through`. If that fails, the background
+   * write-back tries again. Never rejects.
+   */
+  async tryFlush(state: InodeState, through?: number): Promise<void> {
     state.flushing = true;
     try {
-      await this.flush(state);
+      await (through === undefined ? this.flush(state) : this.#flusher.flush(state, through));
     } catch {
       // The flusher has recorded and logged the error.
     } finally {
@@ -168,19 +159,7 @@ export class WriteBack {
 
   /** Commits the slices up to `through`. Does not freeze the block that is being written. */
   #flushInBackground(state: InodeState, through: number): void {
-    if (state.flushing || this.#closed) return;
-    state.flushing = true;
-    const work = async (): Promise<void> => {
-      try {
-        await this.#flusher.flush(state, through);
-      } catch {
-        // The flusher has recorded and logged the error.
-      } finally {
-        state.flushing = false;
-        this.#core.inodes.collect(state);
-      }
-    };
-    this.#spawn(work());
+    if (!state.flushing && !this.#closed) this.#spawn(this.tryFlush(state, through));
   }
 
   /**

@@ -8,6 +8,7 @@ import { ROOT_INO } from '../../../src/base/ids.ts';
 import { O_RDWR, O_WRONLY, RENAME_EXCHANGE } from '../../../src/base/posix.ts';
 import type { VfsOptions } from '../../../src/client/vfs/options.ts';
 import { LOCK_END_MAX } from '../../../src/core/namespace/locks/ranges.ts';
+import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { Quotas } from '../../../src/library/quotas.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
@@ -247,6 +248,25 @@ export const STORIES = {
     },
     seen: ['EDQUOT', 'EDQUOT', 'ok'],
     files: { old: 'old and taken' },
+  },
+  'a recovery': {
+    async play(s) {
+      s.isMortal = false;
+      const [file, directory] = [await s.open('log'), await s.mount.vfs.opendir(ROOT, s.directory)];
+      await s.mount.pause(20_000);
+      await s.away(0, async () => {
+        await s.mount.pause(40_000);
+        await file.write(0, 'late');
+        const body = { $case: 'beginEpoch', value: { id: 'e1', nextIno: 2 ** 50 } } as const;
+        await s.scene.cluster.member(0).replica.propose(Command.encode({ body }).finish());
+      });
+      await s.see(file.read());
+      await s.see((await s.open('log')).read());
+      await s.see(file.close());
+      await s.mount.vfs.releasedir(s.directory, directory);
+    },
+    seen: ['ESTALE', 'log', 'ESTALE'],
+    files: {},
   },
   'a listing': {
     async play(s) {

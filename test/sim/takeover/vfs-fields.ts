@@ -88,8 +88,12 @@ export const VFS_FIELDS: Rules = {
     },
   },
   HandleTable: {
-    same: '#files #directories #openDirectories',
-    volatile: { '#openedBy': 'A successor builds it from `call` of each handle.', '#next': UNIQUE },
+    same: '#files #directories',
+    volatile: {
+      directoriesByIno: 'It indexes `#directories`.',
+      '#openedBy': 'A successor builds it from `call` of each handle.',
+      '#next': UNIQUE,
+    },
   },
   OpenFile: {
     same: 'append writable mappable',

@@ -58,7 +58,7 @@ export class LockLosses {
     const records = holders.map(({ owner, flock }) =>
       durable(this.#c.core.intents, 'LOCK_OWNER').update({ ino: original, owner, flock, tickets }),
     );
-    for (const file of this.#c.core.handles.filesOf(ino)) file.saved.locksLost = true;
+    for (const file of this.#c.core.inodes.get(ino)?.files ?? []) file.saved.locksLost = true;
     this.lose(ino, { isTakenOver: true });
     const free = async (): Promise<void> => {
       for (const request of [...cancels, ...releases]) await this.#c.sendUntilAnswered(request);

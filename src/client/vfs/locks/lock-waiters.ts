@@ -83,19 +83,11 @@ export class LockWaiters {
   }
 
   onEvent(event: LockEvent): void {
-    switch (event.type) {
-      case 'granted':
-        this.end(event.ticket, 'granted');
-        return;
-      case 'reconnected':
-        this.#reconnections++;
-        for (const waiter of this.#waiters.values()) if (waiter.queued) this.#poll(waiter);
-        return;
-      case 'revoked':
-      case 'displaced':
-        return;
-      case 'lost':
-        this.endAll();
+    if (event.type === 'granted') this.end(event.ticket, 'granted');
+    else if (event.type === 'lost') this.endAll();
+    else if (event.type === 'reconnected') {
+      this.#reconnections++;
+      for (const waiter of this.#waiters.values()) if (waiter.queued) this.#poll(waiter);
     }
   }
 

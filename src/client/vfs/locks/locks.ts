@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { LruMap } from '../../../base/lru-map.ts';
 import { F_RDLCK, F_UNLCK, F_WRLCK } from '../../../base/posix.ts';
 import {
   LOCK_END_MAX,
@@ -47,8 +48,8 @@ export class Locks {
   readonly #waiters: LockWaiters;
   readonly #line: LockLine;
   readonly #losses: LockLosses;
-  /** Inodes that were locked on this mount, the most recent last. */
-  readonly #locked = new Set<Ino>();
+  /** Inodes that were locked on this mount recently. */
+  readonly #locked = new LruMap<Ino, true>(LOCK_OWNERS_MAX);
   /** Number of sessions that were lost. A lock belongs to the session in which it was granted. */
   #epoch = 0;
   #closed = false;
@@ -79,7 +80,7 @@ export class Locks {
       const dropSurplus = async (): Promise<void> => {
         for (const request of surplusOf(owner)) await this.#sendUntilAnswered(request);
       };
-      this.#noteLocked(owner.ino);
+      this.#locked.set(owner.ino, true);
       this.#inBackground(owner, settled.then(dropSurplus));
       const isOpen = saved.handles.some(
         (handle) => this.#core.handles.openFile(handle)?.saved.locksLost === false,
@@ -124,7 +125,7 @@ export class Locks {
     if (request.type !== 'unlock') this.#owners.checkRoom(file.state.ino);
     const owner = this.#owners.ensure(file.state, request);
     owner.addHandle(handle);
-    this.#noteLocked(file.state.ino);
+    this.#locked.set(file.state.ino, true);
     owner.callsInProgress++;
     try {
       if (request.type !== 'unlock') await this.#waitForReleases(file.state.ino, signal);
@@ -186,16 +187,6 @@ export class Locks {
     const file = this.#core.handles.file(handle);
     if (file.saved.locksLost) throw locksLostError();
     return file;
-  }
-
-  #noteLocked(ino: Ino): void {
-    this.#locked.delete(ino);
-    this.#locked.add(ino);
-    if (this.#locked.size <= LOCK_OWNERS_MAX) return;
-    for (const oldest of this.#locked) {
-      this.#locked.delete(oldest);
-      break;
-    }
   }
 
   // Acquiring -------------------------------------------------------------------------------------

@@ -5,6 +5,7 @@ import { hasSameContent } from '../../../core/rules/same-file.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { FileHandle } from '../../../ports/file-system.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
+import type { RecordedTenure } from '../../state/kinds.ts';
 
 /** The time in which a process has, or believes that it has, an exclusive lock in one file. */
 export interface Tenure {
@@ -20,6 +21,13 @@ export interface Tenure {
 }
 
 export const NO_TENURES: readonly Tenure[] = [];
+
+export const recordOf = ({ file, directory, pid, owner }: Tenure): RecordedTenure => ({
+  ino: file.ino,
+  directory,
+  pid,
+  handles: [...owner.handles],
+});
 
 export const isLost = ({ atLoss }: Tenure): boolean => atLoss !== undefined;
 export const isTakenOver = (tenure: Tenure): boolean => tenure.isTakenOver;

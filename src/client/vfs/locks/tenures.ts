@@ -9,7 +9,15 @@ import type { InodeState } from '../inode-state.ts';
 import type { InodeTable } from '../inode-table.ts';
 import { TENURES_PER_DIRECTORY_MAX } from '../limits.ts';
 import type { LockOwner } from './lock-owner.ts';
-import { hasSuccessor, isLost, LocksInDoubt, LockTakenOver, NO_TENURES, type Tenure } from './tenure.ts';
+import {
+  hasSuccessor,
+  isLost,
+  LocksInDoubt,
+  LockTakenOver,
+  NO_TENURES,
+  recordOf,
+  type Tenure,
+} from './tenure.ts';
 
 type Components = VfsComponents & { readonly handles: HandleTable; readonly inodes: InodeTable };
 
@@ -57,12 +65,7 @@ export class Tenures {
   #noteLost(): void {
     this.#lost = this.#all().filter(isLost);
     if (this.#lost.length === 0 && this.#saved.tenures.length === 0) return;
-    this.#saved.tenures = this.#lost.map(({ file, directory, pid, owner }) => ({
-      ino: file.ino,
-      directory,
-      pid,
-      handles: [...owner.handles],
-    }));
+    this.#saved.tenures = this.#lost.map(recordOf);
   }
 
   get isEmpty(): boolean {

@@ -55,7 +55,7 @@ export async function letGo(
 ): Promise<void> {
   state.handles--;
   if (state.handles > 0) return;
-  if (core.isUnreachable(state)) writeBack.discard(state);
-  else if (state.dirty && !state.unnamed) await writeBack.flushClosed(state);
+  core.discardIfUnreachable(state);
+  if (state.dirty && !state.unnamed) await writeBack.tryFlush(state);
   core.inodes.collect(state);
 }

@@ -29,10 +29,6 @@ export class WriteRecords {
     this.#windowBytes = windowBytes;
   }
 
-  get nextOrder(): number {
-    return this.#log.nextId;
-  }
-
   /** The caller has a transaction open. */
   add(write: WriteIntent, data: Uint8Array): void {
     const { offset } = write;
