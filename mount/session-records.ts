@@ -5,19 +5,16 @@ import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { basename, join } from 'node:path';
 import type { SessionTicket } from '../src/client/meta/connection/session.ts';
 import { ifReadable } from '../src/io/os/if-readable.ts';
-import { isRunning, ownPidSpace, startTicksOf } from '../src/io/os/process-state.ts';
+import { ownPidSpace } from '../src/io/os/process-state.ts';
 import { rewriteFile } from '../src/io/os/rewrite-file.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
-import { readKept } from './keeper/kept-mount.ts';
+import { isAlive, type ProcessId, processId, readKept } from './keeper/kept-mount.ts';
 import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 
 /** Only the owner may read a nonce. The sticky bit keeps systemd-tmpfiles(8) from deleting it. */
 const RECORD_MODE = 0o1600;
 
-interface Stored {
-  readonly pid: number;
-  readonly startTicks: number;
-  readonly pidSpace: string;
+interface Stored extends ProcessId {
   readonly clusterId: string;
   readonly identity: string;
   readonly session: number;
@@ -63,11 +60,8 @@ export class SessionRecord {
       rmSync(file, { force: true });
       return;
     }
-    const { pid } = process;
     const stored: Stored = {
-      pid,
-      startTicks: startTicksOf(pid),
-      pidSpace: ownPidSpace(),
+      ...processId(process.pid),
       clusterId: ticket.clusterId,
       identity: ticket.identity,
       session: ticket.id,
@@ -83,16 +77,12 @@ export function deadSessions(folder: string): DeadSession[] {
   const pidSpace = ownPidSpace();
   return readdirSync(folder).flatMap((name) => {
     const file = join(folder, name);
-    const stored = read(file);
-    if (stored?.pidSpace !== pidSpace || isRunning(stored.pid, stored.startTicks)) return [];
+    // Its process may be writing or deleting the file.
+    const stored = ifReadable(() => JSON.parse(readFileSync(file, 'utf8')) as Stored);
+    if (stored?.pidSpace !== pidSpace || isAlive(stored)) return [];
     if (stored.kept !== undefined && readKept(stored.kept) !== undefined) return [];
     const { pid, startTicks, clusterId, identity, session, nonce } = stored;
     const ticket = { clusterId, identity, id: session, nonce: Buffer.from(nonce, 'hex') };
     return [{ pid, startTicks, ticket, forget: () => rmSync(file, { force: true }) }];
   });
-}
-
-function read(file: string): Stored | undefined {
-  // Its process may be writing or deleting the file.
-  return ifReadable(() => JSON.parse(readFileSync(file, 'utf8')) as Stored);
 }

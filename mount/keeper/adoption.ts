@@ -1,41 +1,39 @@
 /** A new keeper takes a live mount from another keeper, or from the holders that one has left. */
 import { ownPidSpace } from '../../src/io/os/process-state.ts';
-import { ifUnlocked } from './folder-lock.ts';
-import { type Holder, holdConnection } from './holder.ts';
-import { connectToKeeper, type KeeperClient } from './keeper-socket.ts';
-import { isAlive, type KeptMount, type KeptSettings, processId, readKept, writeKept } from './kept-mount.ts';
+import type { ControlClient } from '../control-socket.ts';
+import { holdConnection } from './holder.ts';
+import { Keeper } from './keeper.ts';
+import { askKeeper, connectToKeeper } from './keeper-socket.ts';
+import { ifUnlocked, isAlive, type KeptMount, processId, readKept, writeKept } from './kept-mount.ts';
 import { ownProgram } from './kept-program.ts';
 import { problemOfTakeover } from './silence.ts';
 import { retire } from './worker-death.ts';
-import type { WorkerProcess } from './worker-process.ts';
+import { complain, type Message, tellParent, type WorkerProcess } from './worker-process.ts';
 
-export interface Adoption {
-  readonly kept: KeptMount;
-  readonly holder: Holder;
-  /** The candidate has failed, and no other keeper can bring the old program back. */
-  readonly problem?: string;
+type Wanted = Message<'checked'>;
+
+/** `candidate` has passed its checks. Undefined if the mount stays with its present processes. */
+export async function adopt(candidate: WorkerProcess, wanted: Wanted): Promise<Keeper | undefined> {
+  try {
+    const keeper = await ifUnlocked(wanted.folder, async () => {
+      const kept = present(wanted.folder);
+      if (kept.state.worker.pidSpace !== ownPidSpace()) throw new Error('it runs in another PID namespace');
+      const old = await connectToKeeper(kept);
+      if (old === undefined && isAlive(kept.state.keeper)) throw new Error('its keeper does not answer');
+      return await takeFrom(old, candidate, wanted).finally(() => old?.close());
+    });
+    if (keeper === undefined) throw new Error('another replacement is under way');
+    return keeper;
+  } catch (error) {
+    candidate.signal('SIGKILL');
+    return void (await fail(wanted, (error as Error).message));
+  }
 }
 
-interface Wanted {
-  readonly folder: string;
-  readonly settings: KeptSettings;
-}
-
-/** `candidate` has passed its checks. Rejects if the mount stays with its present processes. */
-export async function adopt(candidate: WorkerProcess, wanted: Wanted): Promise<Adoption> {
-  const adoption = await ifUnlocked(wanted.folder, async () => {
-    const kept = present(wanted.folder);
-    if (kept.state.worker.pidSpace !== ownPidSpace()) throw new Error('it runs in another PID namespace');
-    const old = await connectToKeeper(kept);
-    if (old === undefined && isAlive(kept.state.keeper)) throw new Error('its keeper does not answer');
-    try {
-      return await takeFrom(old, candidate, wanted);
-    } finally {
-      old?.close();
-    }
-  });
-  if (adoption === undefined) throw new Error('another replacement is under way');
-  return adoption;
+function fail({ settings }: Wanted, problem: string): Promise<void> {
+  const error = `${settings.mountPoint} was not replaced: ${problem}`;
+  complain(error);
+  return tellParent({ error });
 }
 
 function present(folder: string): KeptMount {
@@ -45,13 +43,14 @@ function present(folder: string): KeptMount {
 }
 
 async function takeFrom(
-  old: KeeperClient | undefined,
+  old: ControlClient | undefined,
   candidate: WorkerProcess,
-  { folder, settings }: Wanted,
-): Promise<Adoption> {
+  wanted: Wanted,
+): Promise<Keeper> {
+  const { folder, settings } = wanted;
   const holder = await holdConnection(folder);
   if (holder === undefined || holder.hasEnded()) throw new Error('its connection to the kernel has ended');
-  const refusal = await old?.request({ type: 'pause' });
+  const refusal = old && (await askKeeper(old, { type: 'pause' }));
   if (refusal !== undefined) throw new Error(refusal);
   const found = present(folder).state;
   const before = { ...found, keeper: processId(process.pid), isServing: false };
@@ -64,13 +63,14 @@ async function takeFrom(
   const counts = { restarts: state.restarts + Number(hasDied), upgrades: state.upgrades + Number(!hasDied) };
   candidate.send({ type: 'go', ...counts, reason: 'a new keeper has adopted the mount' });
   const problem = await problemOfTakeover(candidate);
-  if (problem !== undefined) {
-    if (isAlive(found.keeper)) throw new Error(problem);
-    return { kept: { folder, state }, holder, problem };
-  }
-  await old?.request({ type: 'dismiss' });
-  return {
-    kept: { folder, state: { ...state, ...counts, isServing: true, program: ownProgram(), settings } },
-    holder,
-  };
+  // Without an old keeper, this one brings the old program back.
+  if (problem !== undefined && isAlive(found.keeper)) throw new Error(problem);
+  if (old !== undefined) await askKeeper(old, { type: 'dismiss' });
+  const success = problem === undefined && { ...counts, isServing: true, program: ownProgram(), settings };
+  const keeper = new Keeper({ folder, state: { ...state, ...success } }, holder, candidate);
+  // This process may be the last holder, so it stays even without a socket.
+  await keeper.listen().catch((error: unknown) => complain(String(error)));
+  if (problem === undefined) candidate.send({ type: 'kept' });
+  else void keeper.untilServing().then(() => fail(wanted, problem));
+  return keeper;
 }

@@ -15,7 +15,6 @@ import { type DescriptorCalls, loadDescriptorCalls, type SocketKind } from '../d
 import { abortDevice } from '../mount-point.ts';
 
 export interface Holder {
-  readonly fd: number;
   /** The file system was unmounted, or its connection was aborted. */
   hasEnded(): boolean;
   /** Fails all requests, and leaves a dead mount. `device` is `major:minor`. */
@@ -54,7 +53,6 @@ async function offer(folder: string, fd: number, calls: DescriptorCalls): Promis
   }
   const hasEnded = (): boolean => !server.listening || calls.hasFailed(fd);
   return {
-    fd,
     hasEnded,
     async abort(device) {
       // The number of an ended connection may belong to another mount.

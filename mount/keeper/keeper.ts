@@ -1,17 +1,21 @@
 import { constants, getPriority, setPriority } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
-import { deferred } from '../../src/base/async.ts';
+import { deferred, settlesWithin } from '../../src/base/async.ts';
 import { step } from '../../src/core/coherence/table.ts';
 import { ifReadable } from '../../src/io/os/if-readable.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import type { TimerHandle } from '../../src/ports/clock.ts';
-import { type ControlRequest, ControlServer, type StoreReport } from '../control-socket.ts';
-import { abandon } from './abandon.ts';
-import { DeathCount } from './death-count.ts';
-import { ifUnlocked } from './folder-lock.ts';
-import type { Holder } from './holder.ts';
-import { type KeeperCommands, keeperConversation, placeOf } from './keeper-socket.ts';
 import {
+  type ControlRequest,
+  ControlServer,
+  type Conversation,
+  type StoreReport,
+} from '../control-socket.ts';
+import { DeathCount } from './death-count.ts';
+import type { Holder } from './holder.ts';
+import { placeOf } from './keeper-socket.ts';
+import {
+  ifUnlocked,
   type KeptMount,
   type KeptSettings,
   type KeptState,
@@ -21,6 +25,7 @@ import {
   writeKept,
 } from './kept-mount.ts';
 import { KeptProgram } from './kept-program.ts';
+import type { KeeperAnswer, KeeperRequest } from './messages.ts';
 import { killIfIdle, problemOfCheck, problemOfTakeover } from './silence.ts';
 import {
   isOver,
@@ -31,12 +36,14 @@ import {
   type KeeperState,
 } from './states.ts';
 import { retire } from './worker-death.ts';
-import { type Exit, WorkerProcess } from './worker-process.ts';
+import { complain, type Exit, WorkerProcess } from './worker-process.ts';
 
 /** How long a command or a signal waits for a takeover: the default time limit of an operation. */
 const TAKEOVER_WAIT_MS = 30_000;
 /** The same for `umount --force`. */
 const GIVE_UP_WAIT_MS = 5_000;
+/** Time to write the intent log to the local disk. If that fails, the next mount does it. */
+const LEAVE_MS_MAX = 30_000;
 const POLL_MS = 20;
 
 const timers = new SystemTimers();
@@ -55,12 +62,12 @@ interface Occasion {
 }
 
 /** Holds the connection of a mount, and runs the table of states.ts. */
-export class Keeper implements KeeperCommands {
+export class Keeper {
   readonly #holder: Holder;
   readonly #control = new ControlServer(
     timers,
     (request) => this.#ask(request),
-    () => keeperConversation(this),
+    () => this.#converse(),
   );
   readonly #outcome = deferred<Outcome>();
   #state: KeeperState = 'Starting';
@@ -106,34 +113,9 @@ export class Keeper implements KeeperCommands {
       this.#fire('stop');
       this.#worker.signal(signal);
       // The directory may become a mount point of this file system again.
-      if ((await Promise.race([released, ended])) === undefined) return void this.#fire('released');
+      if ((await released) !== undefined) return void this.#fire('released');
+      await ended;
     }
-  }
-
-  async replace(installed: Program, settings: KeptSettings): Promise<string | undefined> {
-    const { folder } = this.#kept;
-    const result = await ifUnlocked(folder, async () => {
-      let unused = new KeptProgram(installed);
-      try {
-        const candidate = new WorkerProcess(installed, { role: 'candidate', folder, settings });
-        const problem = (await problemOfCheck(candidate)) ?? (await this.#handOver(candidate));
-        if (problem !== undefined) return { problem };
-        [this.#program, unused] = [unused, this.#program];
-        this.#deaths = new DeathCount();
-        this.#save({ program: installed, settings, upgrades: this.#kept.state.upgrades + 1 });
-        return {};
-      } finally {
-        unused.close();
-      }
-    });
-    return result === undefined ? this.#refusal : result.problem;
-  }
-
-  pause(isDismissed: Promise<boolean>): string | undefined {
-    if (this.#holder.hasEnded() || !this.#fire('pause')) return this.#refusal;
-    const outcome: Outcome = { exit: 0, report: { state: 'pending', reason: 'its keeper was replaced' } };
-    void isDismissed.then((hasSucceeded) => this.#fire(hasSucceeded ? 'dismiss' : 'resume', { outcome }));
-    return undefined;
   }
 
   /** Whether a worker serves within the time limit. */
@@ -145,9 +127,9 @@ export class Keeper implements KeeperCommands {
     return isServing(this.#state);
   }
 
-  get #refusal(): string {
+  get #refusal(): KeeperAnswer {
     const isEnding = this.#state === 'Stopping' || isOver(this.#state) || this.#holder.hasEnded();
-    return isEnding ? 'the mount is ending' : 'another replacement is under way';
+    return { problem: isEnding ? 'the mount is ending' : 'another replacement is under way' };
   }
 
   /** The only writer of the state. Returns whether that has changed. */
@@ -183,15 +165,26 @@ export class Keeper implements KeeperCommands {
       const ends = [retire(recorded), retire(this.#worker.id), this.#worker.ended];
       void Promise.all(ends).then(() => this.#fire('retired', occasion));
     },
-    abandon: ({ reason }) => {
-      const parts = { holder: this.#holder, program: this.#program.runnable(this.#kept.folder) };
-      void abandon(this.#kept, parts, defined(reason, 'the reason to give up')).then((report) =>
-        this.#fire('left', { outcome: { exit: 1, report } }),
-      );
-    },
+    abandon: ({ reason }) => void this.#abandon(defined(reason, 'the reason to give up')),
     removeFolder: () => removeKept(this.#kept.folder),
     finish: ({ outcome }) => this.#outcome.resolve(defined(outcome, 'the outcome of a mount')),
   };
+
+  /**
+   * Ends a mount that has no worker. The dead mount stays, and covers the bare directory. The abort
+   * comes last, so that a new mount on that directory finds the unsent changes.
+   */
+  async #abandon(reason: string): Promise<void> {
+    const { folder, state } = this.#kept;
+    complain(`${state.settings.mountPoint} is no longer served: ${reason}`);
+    const assignment = { role: 'leaver', folder, settings: state.settings, reason } as const;
+    const leaver = new WorkerProcess(this.#program.runnable(folder), assignment);
+    await settlesWithin(leaver.ended, LEAVE_MS_MAX, timers);
+    leaver.signal('SIGKILL');
+    // Closing is not enough while another process holds the connection.
+    await this.#holder.abort(placeOf(this.#kept).device).catch((error: unknown) => complain(String(error)));
+    this.#fire('left', { outcome: { exit: 1, report: leaver.lastReport ?? { state: 'lost', reason } } });
+  }
 
   #letTakeOver(worker: WorkerProcess, isUpgrade: boolean): void {
     const [dead, { state }] = [this.#worker, this.#kept];
@@ -216,15 +209,51 @@ export class Keeper implements KeeperCommands {
     });
   }
 
-  async #handOver(candidate: WorkerProcess): Promise<string | undefined> {
-    if (this.#holder.hasEnded() || !this.#fire('replace', { candidate })) {
-      candidate.signal('SIGKILL');
-      return this.#refusal;
+  /** Answers the KeeperRequests of one connection. */
+  #converse(): Conversation {
+    let hasPaused = false;
+    const end = (event: 'dismiss' | 'resume'): KeeperAnswer => {
+      const report = { state: 'pending', reason: 'its keeper was replaced' } as const;
+      if (hasPaused) this.#fire(event, { outcome: { exit: 0, report } });
+      hasPaused = false;
+      return {};
+    };
+    const answer = (line: string): KeeperAnswer | Promise<KeeperAnswer> | undefined => {
+      const request = ifReadable(() => JSON.parse(line) as KeeperRequest | null);
+      if (request?.type === 'replace') {
+        return ifUnlocked(this.#kept.folder, () => this.#replace(request.program, request.settings)).then(
+          (outcome) => outcome ?? this.#refusal,
+          (error: unknown) => ({ problem: String(error) }),
+        );
+      }
+      if (request?.type !== 'pause') return request?.type === 'dismiss' ? end('dismiss') : undefined;
+      hasPaused ||= !this.#holder.hasEnded() && this.#fire('pause');
+      return hasPaused ? {} : this.#refusal;
+    };
+    return { answer, close: () => end('resume') };
+  }
+
+  async #replace(program: Program, settings: KeptSettings): Promise<KeeperAnswer> {
+    let unused = new KeptProgram(program);
+    const candidate = new WorkerProcess(program, { role: 'candidate', folder: this.#kept.folder, settings });
+    try {
+      const failed = await problemOfCheck(candidate);
+      if (failed !== undefined) return { problem: failed };
+      if (this.#holder.hasEnded() || !this.#fire('replace', { candidate })) return this.#refusal;
+      const problem = await problemOfTakeover(candidate);
+      if (problem !== undefined) {
+        // The command returns when the old program is back.
+        return { problem: (await this.untilServing()) ? problem : `${problem}; no worker serves yet` };
+      }
+      if (!this.#fire('proven')) return this.#refusal;
+      [this.#program, unused] = [unused, this.#program];
+      this.#deaths = new DeathCount();
+      this.#save({ program, settings, upgrades: this.#kept.state.upgrades + 1 });
+      return {};
+    } finally {
+      if (candidate !== this.#worker) candidate.signal('SIGKILL');
+      unused.close();
     }
-    const problem = await problemOfTakeover(candidate);
-    if (problem === undefined) return this.#fire('proven') ? undefined : this.#refusal;
-    // The command returns when the old program is back.
-    return (await this.untilServing()) ? problem : `${problem}; the old program has not returned`;
   }
 
   /** If the folder is gone, the successor fails and says so. */

@@ -1,10 +1,11 @@
 /** The private folder that the processes of a kept mount share. See docs/internals/keeper.md. */
-import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, statfsSync } from 'node:fs';
+import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ifReadable, readProc } from '../../src/io/os/if-readable.ts';
 import { isRunning, ownPidSpace, startTicksOf } from '../../src/io/os/process-state.ts';
 import { rewriteFile } from '../../src/io/os/rewrite-file.ts';
 import { isPrivateFolder } from '../../src/io/os/state-folder.ts';
+import { loadDescriptorCalls } from '../descriptor-calls.ts';
 import { ownUid, rootFolder, userFolder } from '../user-folder.ts';
 
 export interface ProcessId {
@@ -84,7 +85,7 @@ export const hasWorker = ({ state }: KeptMount): boolean => state.isServing && i
 
 export const memoryFolder = (folder: string): string => join(folder, 'memory');
 
-const isInMemory = (path: string): boolean => ifReadable(() => statfsSync(path).type) === TMPFS_MAGIC;
+const isInMemory = (path: string): boolean => ifReadable(() => fs.statfsSync(path).type) === TMPFS_MAGIC;
 
 /** On a disk, the kernel would write the intent log back all the time, and unencrypted. */
 function keptRoot(): string {
@@ -102,13 +103,13 @@ function isTrusted(root: string): boolean {
 /** Returns the new folder. Throws if it cannot be made, or if another user could reach it. */
 export function createKept(state: KeptState): string {
   const root = keptRoot();
-  if (dirname(root) === rootFolder()) mkdirSync(rootFolder(), { recursive: true });
-  mkdirSync(root, { recursive: true, mode: 0o700 });
+  if (dirname(root) === rootFolder()) fs.mkdirSync(rootFolder(), { recursive: true });
+  fs.mkdirSync(root, { recursive: true, mode: 0o700 });
   if (!isTrusted(root)) throw new Error(`${root} is not private to this user`);
-  const folder = mkdtempSync(`${root}/`);
+  const folder = fs.mkdtempSync(`${root}/`);
   try {
     writeKept({ folder, state });
-    mkdirSync(memoryFolder(folder), { mode: 0o700 });
+    fs.mkdirSync(memoryFolder(folder), { mode: 0o700 });
   } catch (error) {
     removeKept(folder);
     throw error;
@@ -123,19 +124,31 @@ export function writeKept({ folder, state }: KeptMount): void {
 
 /** Undefined if the mount has ended, or belongs to another user. */
 export function readKept(folder: string): KeptMount | undefined {
-  const state = ifReadable(() => JSON.parse(readFileSync(join(folder, STATE_FILE), 'utf8')) as KeptState);
+  const state = ifReadable(() => JSON.parse(fs.readFileSync(join(folder, STATE_FILE), 'utf8')) as KeptState);
   return state && { folder, state };
 }
 
 export function removeKept(folder: string): void {
   // Without the state, no process takes the rest for a whole intent log.
-  rmSync(join(folder, STATE_FILE), { force: true });
-  rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
+  fs.rmSync(join(folder, STATE_FILE), { force: true });
+  fs.rmSync(folder, { recursive: true, force: true, maxRetries: 3 });
 }
 
 /** The mounts of this user, including the dead ones. */
 export function keptMounts(): KeptMount[] {
   const root = keptRoot();
-  const names = ifReadable(() => (isTrusted(root) ? readdirSync(root) : [])) ?? [];
+  const names = ifReadable(() => (isTrusted(root) ? fs.readdirSync(root) : [])) ?? [];
   return names.flatMap((name) => readKept(join(root, name)) ?? []);
+}
+
+/** Undefined if another process replaces this mount or clears its folder, or if that is gone. */
+export async function ifUnlocked<T>(folder: string, work: () => Promise<T>): Promise<T | undefined> {
+  const calls = await loadDescriptorCalls();
+  const fd = ifReadable(() => fs.openSync(folder, 'r'));
+  if (fd === undefined) return undefined;
+  try {
+    return calls.tryLock(fd, 'exclusive') ? await work() : undefined;
+  } finally {
+    fs.closeSync(fd);
+  }
 }

@@ -2,13 +2,12 @@
 import { constants } from 'node:os';
 import { keepAlive } from '../../src/io/os/keep-alive.ts';
 import { loadDescriptorCalls } from '../descriptor-calls.ts';
-import { complain } from './abandon.ts';
 import { adopt } from './adoption.ts';
 import { holdConnection } from './holder.ts';
 import { Keeper } from './keeper.ts';
-import { type Attachment, type KeptSettings, readKept } from './kept-mount.ts';
+import { readKept } from './kept-mount.ts';
 import { ownProgram } from './kept-program.ts';
-import { type Exit, tellParent, WorkerProcess } from './worker-process.ts';
+import { type Exit, type Message, tellParent, WorkerProcess } from './worker-process.ts';
 
 /** Ends the process when the mount ends. Resolves only if this machine cannot have a keeper. */
 export async function runKeeper(): Promise<void> {
@@ -41,7 +40,7 @@ async function keep(): Promise<Exit> {
   const message = await Promise.race([first.checked, first.serving]);
   if (message?.type === 'serving') keeper = await keepNew(first, message);
   if (message?.type === 'checked') {
-    keeper = await keepAdopted(first, message);
+    keeper = await adopt(first, message);
     if (keeper === undefined) return 1;
   }
   if (early !== undefined) void keeper?.stop(early);
@@ -53,7 +52,7 @@ async function keep(): Promise<Exit> {
 
 async function keepNew(
   worker: WorkerProcess,
-  { folder, attachment }: { readonly folder: string; readonly attachment: Attachment },
+  { folder, attachment }: Message<'serving'>,
 ): Promise<Keeper | undefined> {
   const holder = await holdConnection(folder).catch(() => undefined);
   try {
@@ -66,30 +65,6 @@ async function keepNew(
   } catch (error) {
     holder?.release();
     worker.send({ type: 'kept', problem: (error as Error).message });
-    return undefined;
-  }
-}
-
-async function keepAdopted(
-  candidate: WorkerProcess,
-  wanted: { readonly folder: string; readonly settings: KeptSettings },
-): Promise<Keeper | undefined> {
-  const fail = (problem: string): Promise<void> => {
-    const error = `${wanted.settings.mountPoint} was not replaced: ${problem}`;
-    complain(error);
-    return tellParent({ error });
-  };
-  try {
-    const { kept, holder, problem } = await adopt(candidate, wanted);
-    const keeper = new Keeper(kept, holder, candidate);
-    // This process may be the last holder, so it stays even without a socket.
-    await keeper.listen().catch((error: unknown) => complain(String(error)));
-    if (problem === undefined) candidate.send({ type: 'kept' });
-    else void keeper.untilServing().then(() => fail(problem));
-    return keeper;
-  } catch (error) {
-    candidate.signal('SIGKILL');
-    await fail((error as Error).message);
     return undefined;
   }
 }

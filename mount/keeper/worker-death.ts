@@ -50,7 +50,7 @@ export async function untilHarmless(id: ProcessId): Promise<void> {
   }
 }
 
-export function signalIfAlive(id: ProcessId, signal: NodeJS.Signals): void {
+function signalIfAlive(id: ProcessId, signal: NodeJS.Signals): void {
   if (isAlive(id)) ifReadable(() => process.kill(id.pid, signal));
 }
 

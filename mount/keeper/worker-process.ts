@@ -1,7 +1,8 @@
 import { type ChildProcess, spawn } from 'node:child_process';
-import { readlinkSync } from 'node:fs';
+import { readlinkSync, writeSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { deferred } from '../../src/base/async.ts';
+import { standardLog } from '../../src/io/log/log-file.ts';
+import { ifReadable } from '../../src/io/os/if-readable.ts';
 import type { ControlRequest, StoreReport } from '../control-socket.ts';
 import { type ProcessId, type Program, processId } from './kept-mount.ts';
 import {
@@ -16,7 +17,7 @@ import { untilHarmless } from './worker-death.ts';
 /** An exit status, or the signal that has killed the process. */
 export type Exit = number | NodeJS.Signals;
 
-type Message<Type> = Extract<WorkerMessage, { type: Type }>;
+export type Message<Type> = Extract<WorkerMessage, { type: Type }>;
 
 /** A message for the parent of the keeper: a ChildMessage of ringfs-child.ts. */
 export interface ParentMessage {
@@ -29,6 +30,11 @@ export interface ParentMessage {
 const LAST_WORDS_MS = 50;
 /** The same after the end of the mount, when no program waits. */
 const EXIT_STATUS_MS = 5_000;
+
+/** Writes to standard error, which is the log of a mount in the background. */
+export function complain(text: string): void {
+  ifReadable(() => writeSync(standardLog()?.follow() ?? 2, `ringfs: ${text}\n`));
+}
 
 export function tellParent(message: ParentMessage): Promise<void> {
   return new Promise((resolve) => {
@@ -44,17 +50,14 @@ export class WorkerProcess {
   readonly ended: Promise<Exit>;
   /** Undefined if no process could be made. */
   readonly #child: ChildProcess | undefined;
-  readonly #checked = deferred<Message<'checked'> | undefined>();
-  readonly #serving = deferred<Message<'serving'> | undefined>();
-  readonly #released = deferred();
-  readonly #questions = new Map<number, (report: StoreReport | undefined) => void>();
+  /** By the type of the awaited message, or the number of a question. */
+  readonly #waiters = new Map<string | number, (message: never) => void>();
   #nextQuestion = 0;
 
-  /** These two resolve with undefined if the worker ends before. */
-  readonly checked = this.#checked.promise;
-  readonly serving = this.#serving.promise;
+  readonly checked = this.#next<Message<'checked'>>('checked');
+  readonly serving = this.#next<Message<'serving'>>('serving');
   /** A signal has ended the worker's own mount point, and it stays for others. */
-  readonly released = this.#released.promise;
+  readonly released = this.#next<ParentMessage>('released');
   /** The number of its reports of progress. */
   progress = 0;
   exit: Exit | undefined;
@@ -116,32 +119,33 @@ export class WorkerProcess {
     if (this.exit !== undefined) return this.lastReport;
     const id = this.#nextQuestion++;
     this.send({ type: 'ask', id, request });
-    const report = await new Promise<StoreReport | undefined>((resolve) => this.#questions.set(id, resolve));
-    this.#questions.delete(id);
-    return report;
+    return (await this.#next<Message<'answer'>>(id))?.report ?? this.lastReport;
+  }
+
+  /** Resolves with undefined if the worker ends before. */
+  #next<T>(key: string | number): Promise<T | undefined> {
+    return new Promise((resolve) => this.#waiters.set(key, resolve));
   }
 
   #receive(message: WorkerMessage | ParentMessage | typeof PROGRESS): void {
     if (message.type === undefined) {
-      if (message.released === true) this.#released.resolve();
+      if (message.released === true) this.#waiters.get('released')?.(message as never);
       // The parent learns of an error only if the keeper ends with it.
       if (message.error === undefined) void tellParent(message);
       else this.failure = message;
-    } else if (message.type === 'checked') this.#checked.resolve(message);
-    else if (message.type === 'answer') this.#questions.get(message.id)?.(message.report);
-    else if (message.type === 'progress') this.progress++;
-    else if (message.type === 'ending') this.lastReport = message.report;
-    else if (message.type === 'serving') {
-      this.servesSinceMs = performance.now();
-      this.#serving.resolve(message);
+      return;
     }
+    if (message.type === 'progress') this.progress++;
+    if (message.type === 'ending') this.lastReport = message.report;
+    if (message.type === 'serving') this.servesSinceMs = performance.now();
+    const key = message.type === 'answer' ? message.id : message.type;
+    this.#waiters.get(key)?.(message as never);
+    this.#waiters.delete(key);
   }
 
   #end(): Exit {
     this.exit = this.#child?.exitCode ?? this.#child?.signalCode ?? 'SIGKILL';
-    this.#checked.resolve(undefined);
-    this.#serving.resolve(undefined);
-    for (const answer of this.#questions.values()) answer(this.lastReport);
+    for (const resolve of this.#waiters.values()) resolve(undefined as never);
     return this.exit;
   }
 }

@@ -1,7 +1,7 @@
 /** `ringfs mount --replace`: this program takes over a mount that programs are using. */
 import path from 'node:path';
 import { isConnected } from '../../../mount/keeper/holder.ts';
-import { connectToKeeper } from '../../../mount/keeper/keeper-socket.ts';
+import { askKeeper, connectToKeeper } from '../../../mount/keeper/keeper-socket.ts';
 import type { KeptMount, Program } from '../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import { isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
@@ -44,7 +44,11 @@ export async function replaceMount(words: Words, flags: MountFlags): Promise<voi
   const keeper = await connectToKeeper(kept);
   if (keeper === undefined) await startKeeper(words, flags, kept, settings);
   else {
-    const problem = await keeper.request({ type: 'replace', program: programFor(kept, settings), settings });
+    const problem = await askKeeper(keeper, {
+      type: 'replace',
+      program: programFor(kept, settings),
+      settings,
+    });
     keeper.close();
     if (problem !== undefined) {
       const end = (await isConnected(kept.folder)) ? '' : ', and is no longer served';

@@ -2,10 +2,10 @@
 
 import { existsSync } from 'node:fs';
 import type { StoreReport } from '../../../mount/control-socket.ts';
-import { ifUnlocked } from '../../../mount/keeper/folder-lock.ts';
 import { countHolders, isConnected } from '../../../mount/keeper/holder.ts';
 import {
   bootId,
+  ifUnlocked,
   isAlive,
   type KeptMount,
   keptMounts,

@@ -7,7 +7,7 @@ import type { ReadRequest } from '../../../../mount/devfuse/buffer-pool.ts';
 import { OPCODE } from '../../../../mount/devfuse/protocol/constants.ts';
 import { INBOX_PAUSE_MS_MAX, Inbox } from '../../../../mount/devfuse/takeover/inbox.ts';
 import { INBOX_BUFFERS_MIN } from '../../../../mount/devfuse/takeover/inbox-buffers.ts';
-import { InodeFilter } from '../../../../mount/devfuse/takeover/inode-filter.ts';
+import { InodeFilter } from '../../../../mount/devfuse/takeover/inherited-inodes.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { durableCell } from '../../../../src/client/state/durable.ts';
 import { fuseRequest } from '../../../support/mount/fuse-requests.ts';
