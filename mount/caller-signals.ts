@@ -7,9 +7,10 @@ import { callerStatus, type SignalMasks } from '../src/io/os/thread-status.ts';
  * - `fatal`: the process ends as soon as its call returns, and never sees the result.
  * - `asked-to-end`: the program has a handler for Ctrl-C or kill(1), which cannot run yet.
  * - `harmless`: any other signal, a stop, or none at all, as under a debugger.
+ * - `exiting`: the process was not killed, but is closing its files, and no signal can reach it.
  * - `unknown`: /proc does not show the thread.
  */
-export type CallerSignals = 'fatal' | 'asked-to-end' | 'harmless' | 'unknown';
+export type CallerSignals = 'fatal' | 'asked-to-end' | 'harmless' | 'exiting' | 'unknown';
 
 const maskOf = (...names: readonly NodeJS.Signals[]): bigint =>
   names.reduce((mask, name) => mask | (1n << BigInt(constants.signals[name] - 1)), 0n);
@@ -38,10 +39,9 @@ export function meaningOf({ pending, blocked, ignored, caught }: SignalMasks): C
   return (due & REQUESTS_TO_END) === 0n ? 'harmless' : 'asked-to-end';
 }
 
-export const isExiting = (thread: number): boolean => callerStatus(thread)?.isExiting === true;
-
 /** A thread cannot end before its request has a reply. So a missing thread is hidden, not dead. */
 export function signalsOf(thread: number): CallerSignals {
   const status = callerStatus(thread);
-  return status === undefined ? 'unknown' : meaningOf(status.signals);
+  const meaning = status === undefined ? 'unknown' : meaningOf(status.signals);
+  return meaning !== 'fatal' && status?.isExiting === true ? 'exiting' : meaning;
 }

@@ -52,8 +52,8 @@ export async function shareMount(
     const [sharedWith] = await mountPointsOf(device, { whole: true });
     if (part === undefined || sharedWith === undefined) continue;
     const has = conflicts(served);
-    if (flags.fuseblk === 'on' && (await findMount(sharedWith))?.fsType !== 'fuseblk.ringfs')
-      has.push('fuseblk=off');
+    const type = (await findMount(sharedWith))?.fsType;
+    if (flags.fuseblk === 'on' && type !== 'fuseblk.ringfs') has.push('fuseblk=off');
     if (has.length > 0) {
       throw new MountError(
         'failed',

@@ -1,6 +1,6 @@
 import { FsError } from '../../src/base/errno.ts';
 import type { Timers } from '../../src/ports/clock.ts';
-import { type CallerSignals, isExiting, signalsOf } from '../caller-signals.ts';
+import { type CallerSignals, signalsOf } from '../caller-signals.ts';
 
 /** A request without a reply yet. */
 export interface PendingRequest {
@@ -37,7 +37,6 @@ export interface InterruptComponents {
   readonly signalsOf?: (thread: number) => CallerSignals;
   /** Of a hard mount. `stored` counts the blocks that the mount has stored. */
   readonly exitLimit?: { readonly timeoutMs: number; readonly stored: () => number } | undefined;
-  readonly isExiting?: (thread: number) => boolean;
 }
 
 /**
@@ -54,10 +53,10 @@ export class GracefulInterrupts implements InterruptPolicy {
   readonly #timers: Timers;
   readonly #hasLeader: () => boolean;
   readonly #signalsOf: (thread: number) => CallerSignals;
-  readonly #c: InterruptComponents;
+  readonly #exitLimit: InterruptComponents['exitLimit'];
 
   constructor(components: InterruptComponents) {
-    this.#c = components;
+    this.#exitLimit = components.exitLimit;
     this.#timers = components.timers;
     this.#hasLeader = components.hasLeader ?? (() => true);
     this.#signalsOf = components.signalsOf ?? signalsOf;
@@ -74,7 +73,7 @@ export class GracefulInterrupts implements InterruptPolicy {
       if (!isPending()) return;
       const nowMs = this.#timers.nowMs();
       const signals = this.#signalsOf(request.pid);
-      if (signals === 'harmless' || (signals === 'unknown' && this.#hasLeader())) graceFromMs = nowMs;
+      if (signals === 'unknown' ? this.#hasLeader() : signals !== 'asked-to-end') graceFromMs = nowMs;
       const isOverdue = signals === 'unknown' && nowMs - startMs >= UNKNOWN_SIGNAL_MS_MAX;
       if (signals === 'fatal' || isOverdue || nowMs - graceFromMs >= GRACE_MS) {
         request.controller.abort(new FsError('EINTR'));
@@ -89,7 +88,7 @@ export class GracefulInterrupts implements InterruptPolicy {
    * it was killed, they wait for the timeout. The mount keeps the data.
    */
   watch({ pid, controller }: PendingRequest, isPending: () => boolean, isClose: boolean): void {
-    const { exitLimit, isExiting: exits = isExiting } = this.#c;
+    const exitLimit = this.#exitLimit;
     if (exitLimit === undefined) return;
     let last = { stored: -1, atMs: 0 };
     const isOverdue = (): boolean => {
@@ -99,7 +98,8 @@ export class GracefulInterrupts implements InterruptPolicy {
     };
     const look = (): void => {
       if (!isPending()) return;
-      const ends = this.#signalsOf(pid) === 'fatal' || (isClose && exits(pid) && isOverdue());
+      const signals = this.#signalsOf(pid);
+      const ends = signals === 'fatal' || (isClose && signals === 'exiting' && isOverdue());
       if (ends) controller.abort(new FsError('EINTR'));
       else this.#timers.after(WATCH_INTERVAL_MS, look);
     };

@@ -102,41 +102,28 @@ export class Deadline {
         ignoreRefusal?.();
         offAbort(this.signal, interrupt);
       };
-      const interrupt = (): void => {
+      const fail = (error: unknown): void => {
         finish();
-        reject(this.interrupted());
+        reject(error instanceof Error ? error : new Error(String(error)));
       };
-      const onRefusal = (error: FsError): void => {
-        finish();
-        reject(error);
-      };
+      const interrupt = (): void => fail(this.interrupted());
       const onTime = (): void => {
-        if (this.remainingMs > 0) {
-          timer = this.#timers.after(this.remainingMs, onTime);
-          return;
-        }
-        finish();
-        reject(this.timedOut());
+        if (this.remainingMs > 0) timer = this.#timers.after(this.remainingMs, onTime);
+        else fail(this.timedOut());
       };
       let timer = this.#timers.after(this.remainingMs, onTime);
-      const ignoreRefusal = this.#refusal?.onBegin(onRefusal);
+      const ignoreRefusal = this.#refusal?.onBegin(fail);
       onAbort(this.signal, interrupt);
-      promise.then(
-        (value) => {
-          finish();
-          resolve(value);
-        },
-        (error: unknown) => {
-          finish();
-          reject(error instanceof Error ? error : new Error(String(error)));
-        },
-      );
+      promise.then((value) => {
+        finish();
+        resolve(value);
+      }, fail);
       if (this.signal?.aborted) interrupt();
       else if (this.#refusal?.error !== undefined) {
         // A promise that is already settled wins: an fsync with nothing to store succeeds.
         const { error } = this.#refusal;
         timer.cancel();
-        timer = this.#timers.after(0, () => onRefusal(error));
+        timer = this.#timers.after(0, () => fail(error));
       }
     });
   }

@@ -50,8 +50,7 @@ export async function startInBackground<T>(
         await timers.sleep(PAUSE_MS, signal);
         return await start(signal);
       } catch (error) {
-        if (over.signal.aborted)
-          throw new CliError(`stopped trying: ${mountPoint} was unmounted, or has another mount`);
+        if (over.signal.aborted) throw new CliError(`${mountPoint} was unmounted, or has another mount`);
         if (!isOutage(error)) throw error;
       }
     }

@@ -112,8 +112,8 @@ export function printReady(
     warn(
       `${mountPoint} is not mounted yet: ${String(waiting)}\n  trying in the background; the log is ${String(log)}`,
     );
-    if (json)
-      process.stdout.write(`waiting ${JSON.stringify({ mount: mountPoint, servers: addresses, log })}\n`);
+    const fields = { mount: mountPoint, servers: addresses, log };
+    if (json) process.stdout.write(`waiting ${JSON.stringify(fields)}\n`);
     return;
   }
   for (const warning of Array.isArray(warnings) ? warnings : []) warn(String(warning));

@@ -201,10 +201,9 @@ export class Flusher {
       const error = asFsError(thrown);
       if (error instanceof LocksInDoubt) return undefined;
       if (error instanceof BlocksMissing) throw error;
-      // The session has ended in an outage. A hard mount settles the doubt without telling programs.
-      const isInDoubt = error.code === 'EIO' && state.doubt !== undefined;
-      if (isInDoubt && this.#core.options.isHard?.() === true && state.ioErrorAttempts++ === 0)
-        return undefined;
+      // The session has ended in an outage. A hard mount settles the doubt without an error.
+      const triesAgain = error.code === 'EIO' && state.doubt && this.#core.options.isHard?.();
+      if (triesAgain && state.ioErrorAttempts++ === 0) return undefined;
       if (error.code !== 'E2BIG' || state.fullChunkAttempts >= VFS_FULL_CHUNK_ATTEMPTS_MAX) {
         throw this.#failed(state, error);
       }

@@ -15,7 +15,7 @@ const STANDARD_FDS = [1, 2];
 /** The present name of an open file. This asks no file system, which could be the own mount. */
 const nameOf = (fd: number): string | undefined => ifReadable(() => readlinkSync(`/proc/self/fd/${fd}`));
 
-/** A link may have been changed since the start. A mount that opened a file in itself would hang. */
+/** A link can change at any time. A mount that opened a file in itself would hang. */
 function leadsIntoRingfs(path: string): boolean {
   const escaped = readProc('self/mountinfo').match(/(?<=^(\S+ ){4})\S+(?= .* - fuse(blk)?\.ringfs )/gm) ?? [];
   const character = (octal: string): string => String.fromCharCode(Number.parseInt(octal.slice(1), 8));

@@ -74,7 +74,7 @@ function parseWord(word: string): [OptionKey, unknown] {
 /** Reads the text after -o. A later word overrides an earlier one. Throws a usage error. */
 export function parseMountOptions(text: string): ParsedOptions {
   const words = wordsOf(text);
-  // mount(8) passes `sloppy` for its -s. For a remount, it passes the options that the kernel shows.
+  // mount(8) passes `sloppy` for its -s. For a remount, it passes what the kernel shows.
   const ignoresUnknown = words.includes('sloppy') || words.includes('remount');
   const read = words
     .filter((word) => !ignoresUnknown || NAMES.includes(nameOf(word)))
@@ -102,7 +102,7 @@ export function fromMountProgram(text: string): string {
   // In a remount, mount(8) may have added the word by itself.
   if (isRemount) for (const flag of denied) warn(`no${flag} overrides allow_${flag}`);
   // A remount has the options of fstab(5), or else those of the mount table, which has user_id.
-  // Only the mount table names every flag in force. There, a missing nosuid or nodev means suid or dev.
+  // Only that table names every flag in force. There, suid and dev are the defaults.
   const inForce = isRemount && words.some((word) => nameOf(word) === 'user_id') ? ['suid', 'dev'] : [];
   return [...inForce, text, ...denied.map((flag) => `no${flag}`)].join(',');
 }

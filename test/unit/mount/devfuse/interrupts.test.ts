@@ -51,18 +51,18 @@ describe('interrupts', () => {
     assert.ok(interrupted(new VirtualTimers(), () => 'harmless', true).controller.signal.aborted);
   });
 
-  for (const [what, signals, isExiting, isClose, endsAfterMs] of [
-    ['direct I/O of a killed caller', 'fatal', false, false, 500],
-    ['the close of a killed caller', 'fatal', true, true, 500],
-    ['the close of a caller that exits, at the timeout after the last block', 'harmless', true, true, 70_000],
-    ['no close of a caller that goes on', 'harmless', false, true, undefined],
-    ['no read-ahead of a caller that exits', 'harmless', true, false, undefined],
+  for (const [what, signals, isClose, endsAfterMs] of [
+    ['direct I/O of a killed caller', 'fatal', false, 500],
+    ['the close of a killed caller', 'fatal', true, 500],
+    ['the close of a caller that exits, at the timeout after the last block', 'exiting', true, 70_000],
+    ['no close of a caller that goes on', 'harmless', true, undefined],
+    ['no read-ahead of a caller that exits', 'exiting', false, undefined],
   ] as const) {
     it(`on a hard mount end ${what}`, async () => {
       const [timers, controller] = [new VirtualTimers(), new AbortController()];
       const startMs = timers.nowMs();
       const exitLimit = { timeoutMs: 30_000, stored: () => Math.min(timers.nowMs() - startMs, 40_000) };
-      const components = { timers, exitLimit, signalsOf: () => signals, isExiting: () => isExiting };
+      const components = { timers, exitLimit, signalsOf: () => signals };
       new GracefulInterrupts(components).watch(
         { pid: 1, controller, untilSignal: false },
         () => true,
