@@ -3,6 +3,7 @@ import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
 import { resolveMount } from '../../../mount/mount-point.ts';
 import { FsError } from '../../base/errno.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
+import { clientNameOf, connect, type MountOptions } from '../../daemon/mount/mount-client.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { NoServersError } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -16,15 +17,22 @@ const isOutage = (error: unknown): error is Error =>
   (error instanceof FsError && error.code === 'ETIMEDOUT');
 
 /**
- * Repeats `start` while no server answers. Meanwhile a placeholder keeps programs from the bare
- * directory, and its unmount ends the attempts. Rejects as `start` does, and with CliError.
+ * Repeats `mount` while no server answers. Meanwhile a placeholder keeps programs from the bare
+ * directory, and its unmount ends the attempts. Rejects as `mount` does, and with CliError.
  */
 export async function startInBackground<T>(
-  mountPoint: string,
-  start: (signal: AbortSignal) => Promise<T>,
+  options: MountOptions,
+  mount: (signal: AbortSignal) => Promise<T>,
   logger: Logger,
   stop: AbortSignal,
 ): Promise<T> {
+  const { mountPoint } = options;
+  const timers = new SystemTimers();
+  const start = async (signal: AbortSignal): Promise<T> => {
+    // Each attempt to mount maps an intent log. So a client without one waits for the servers.
+    await (await connect(options, clientNameOf(mountPoint), { timers, logger }, signal)).close();
+    return await mount(signal);
+  };
   try {
     return await start(stop);
   } catch (error) {
@@ -33,7 +41,6 @@ export async function startInBackground<T>(
     logger.warn({ reason: error.message }, 'not mounted yet; trying until a server answers');
     reportToParent({ waiting: error.message });
   }
-  const timers = new SystemTimers();
   const over = new AbortController();
   const signal = AbortSignal.any([stop, over.signal]);
   const placeholder = (await resolveMount(mountPoint))?.device;

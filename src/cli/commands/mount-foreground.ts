@@ -54,7 +54,7 @@ export async function runForeground(wanted: MountSettings, foreground: Foregroun
     const once = (signal: AbortSignal): Promise<RunningMount> =>
       startMount(options, { logger, link, settings }, signal);
     const start: typeof once = (signal) =>
-      options.background ? startInBackground(options.mountPoint, once, logger, signal) : once(signal);
+      options.background ? startInBackground(options, once, logger, signal) : once(signal);
     const mounted = await mountOrExplain(settings.mountPoint, start, Promise.race([stopped, ...orphaned]));
     metrics?.serve(mounted);
     announce(mounted, settings, foreground, warnings);
