@@ -1,6 +1,6 @@
 /**
- * Objects that survive their worker. Each has the fields of its message in the `.proto` file, and an
- * assignment writes its record. Without a log, they are plain objects.
+ * Objects that survive their worker. Each has the fields of its message in the `.proto` file, and
+ * an assignment writes its record. Without a log, they are plain objects.
  */
 import { assert } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';

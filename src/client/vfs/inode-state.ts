@@ -205,13 +205,18 @@ export class InodeState {
     const effects = inherited ?? records?.addEffects(this.#intent(undefined, mtime, !setsMode));
     if (effects !== undefined) this.#keepEffects(effects);
     const before = layers.map((layer) => ({ layer, mtime: layer.mtime, clear: layer.clearSuidSgid }));
+    const [ofOpen, lastSequence] = [this.open && before.at(-1), this.#sequence];
     for (const layer of layers) {
       if (mtime !== undefined) layer.mtime = mtime;
       if (setsMode) layer.clearSuidSgid = false;
     }
     return () => {
       if (effects !== undefined) this.#log?.free([effects.record]);
-      for (const { layer, mtime: earlier, clear } of before) {
+      // Slices that were frozen meanwhile have copied the change from the open one.
+      const copies = this.slices.flatMap((layer) =>
+        ofOpen && layer.sequence > lastSequence ? { ...ofOpen, layer } : [],
+      );
+      for (const { layer, mtime: earlier, clear } of [...before, ...copies]) {
         if (layer.mtime === mtime) layer.mtime = earlier;
         layer.clearSuidSgid ||= clear;
       }

@@ -32,8 +32,9 @@ export class ListingRecords {
     this.#cookies = durableCell(intents, 'COOKIES');
     if (this.#cookies.end > FIRST_COOKIE_MAX) this.#cookies.end = 0;
     this.firstCookie = this.#cookies.end || undefined;
-    for (const reply of inheritedOf(intents, 'LISTING'))
+    for (const reply of inheritedOf(intents, 'LISTING')) {
       getOrInsert(this.#replies, reply.handle, () => []).push(reply);
+    }
   }
 
   inherited(handle: FileHandle): ListingState | undefined {

@@ -104,8 +104,9 @@ export class Survival {
     const volatile = new Set(Object.keys(rule.volatile ?? {}).flatMap(words));
     const same = [...words(rule.same), ...Object.keys(rule.sameAs ?? {})];
     for (const path of [...same, ...volatile]) {
-      if (!(path.split('.')[0]! in before))
+      if (!(path.split('.')[0]! in before)) {
         this.#find({ owner, path, volatile }, 'has a rule, and does not exist');
+      }
     }
     if (rule.whileZero !== undefined && before[rule.whileZero[0]] === 0) return;
     for (const [path, value] of Object.entries(before)) {
@@ -139,8 +140,9 @@ export class Survival {
 function isAlike(a: unknown, b: unknown): boolean {
   if (a instanceof Uint8Array && b instanceof Uint8Array) return Buffer.compare(a, b) === 0;
   if (!isObject(a) || !isObject(b) || a.constructor !== b.constructor) return false;
-  if (a instanceof Map && b instanceof Map)
+  if (a instanceof Map && b instanceof Map) {
     return a.size === b.size && [...a.keys()].every((key) => b.has(key));
+  }
   if (a instanceof Set || Array.isArray(a)) return [...a].length === [...(b as unknown[])].length;
   return a.constructor === Object || isInstance(a);
 }

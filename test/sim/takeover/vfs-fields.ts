@@ -45,7 +45,7 @@ const holder = ({ file, directory, pid, ...rest }: Tenure): unknown => ({
 
 const isRecorded = ({ saved }: LockOwner): boolean => saved.recorded !== undefined && saved.key !== '';
 
-/** A call may have taken the error, and have no reply yet. Its cause is only in the worker's log. */
+/** A call may have taken the error, and have no reply yet. Its cause is only logged. */
 const HANDLE = {
   '#error': ({ saved }: OpenHandle, error?: { errno: number }) => error?.errno ?? saved.errno,
 };
@@ -74,9 +74,10 @@ export const VFS_FIELDS: Rules = {
       slices: unflushed,
       writer: (state: InodeState) => isDirty(state) && state.writer,
       hasPages: (state: InodeState) => isDirty(state) && state.hasPages,
-      tenures: (state: InodeState) => isDirty(state) && state.tenures.map(holder),
     },
     volatile: {
+      tenures:
+        'Each write records them. A truncation may have set others, and does so again if it is repeated.',
       attr: 'A successor reads the attributes before the first call on the file.',
       'open #records #sequence':
         'A successor cuts the writes into other slices. `slices` compares their bytes.',

@@ -41,8 +41,8 @@ export class SurvivingMount {
   /** Called after each record, send and reply. It may call `kill`. */
   onEvent: (point: KillPoint) => void = () => undefined;
   /**
-   * Called after each kill, when the code of the dead worker has come to rest. A kill can fall between
-   * an assignment and its record. So `successor` is restored from the log as that code has left it.
+   * Called after each kill, when the code of the dead worker has come to rest. A kill can fall
+   * inside a step of that code. So `successor` is restored from the log as the code has left it.
    */
   onRest: ((dead: SceneMount, successor: SceneMount) => void) | undefined;
   memory = new HeapMemory();

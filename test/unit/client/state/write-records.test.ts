@@ -43,3 +43,15 @@ it('each slice has the records of exactly its bytes, also if a flush divides a w
     assert.deepEqual(RecordStore.open(store).records(), []);
   }
 });
+
+it('a failed change of attributes leaves the writes as their records have them, also after a flush has begun', () => {
+  const state = new InodeState(2 as Ino, Attr.decode(EMPTY_BYTES), 1_024, 1, new WriteMemory());
+  state.write(0, Uint8Array.of(1), { sec: 1, nsec: 0 }, true);
+  const undo = state.precedeWrites({ mtime: { sec: 41, nsec: 0 }, setsMode: true });
+  state.freezeAll();
+  undo();
+  assert.deepEqual(
+    state.slices.map(({ mtime, clearSuidSgid }) => [mtime.sec, clearSuidSgid]),
+    [[1, true]],
+  );
+});
