@@ -1,4 +1,5 @@
 import { Backoff } from '../../base/backoff.ts';
+import { FsError } from '../../base/errno.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_LEAF_BYTES, BULK_BYTES_MIN, CALL_SILENCE_MS } from '../../base/limits.ts';
 import type { Random } from '../../base/random.ts';
@@ -103,6 +104,7 @@ export class BlockGet {
           throw new BlockLost(id, cause);
         }
       }
+      if (this.#c.pool.isClosed) throw new FsError('EIO', 'the client is closed');
       await deadline.sleep(backoff.nextMs(), cause);
     }
   }

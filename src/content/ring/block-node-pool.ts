@@ -239,6 +239,10 @@ export class BlockNodePool {
     if (node !== undefined && closeConnections(node) > 0) this.#lost(node);
   }
 
+  get isClosed(): boolean {
+    return this.#closed;
+  }
+
   close(): void {
     this.#closed = true;
     this.#idleTimer?.cancel();

@@ -91,6 +91,16 @@ describe('put', () => {
     await client.close();
   });
 
+  it('is not fetched again after the client is closed, which would keep the process alive', async () => {
+    const { timers, ring, client } = rig({ cacheBytes: 0 });
+    const id = await timers.resolve(client.put(text('x')));
+    ring.script = (body) => (body.$case === 'get' ? blockError(BlockErrorCode.NO_QUORUM) : undefined);
+    const failed = assert.rejects(client.get(id), { code: 'EIO' });
+    await timers.advance(1_000);
+    await client.close();
+    await timers.resolve(failed);
+  });
+
   it('can be aborted', async () => {
     const { timers, ring, client } = rig();
     ring.script = (body) => (body.$case === 'put' ? hang : undefined);
