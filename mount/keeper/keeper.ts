@@ -212,6 +212,7 @@ export class Keeper {
   /** Answers the KeeperRequests of one connection. */
   #converse(): Conversation {
     let hasPaused = false;
+    const closed = deferred();
     const end = (event: 'dismiss' | 'resume'): KeeperAnswer => {
       const report = { state: 'pending', reason: 'its keeper was replaced' } as const;
       if (hasPaused) this.#fire(event, { outcome: { exit: 0, report } });
@@ -221,7 +222,9 @@ export class Keeper {
     const answer = (line: string): KeeperAnswer | Promise<KeeperAnswer> | undefined => {
       const request = ifReadable(() => JSON.parse(line) as KeeperRequest | null);
       if (request?.type === 'replace') {
-        return ifUnlocked(this.#kept.folder, () => this.#replace(request.program, request.settings)).then(
+        return ifUnlocked(this.#kept.folder, () =>
+          this.#replace(request.program, request.settings, closed.promise),
+        ).then(
           (outcome) => outcome ?? this.#refusal,
           (error: unknown) => ({ problem: String(error) }),
         );
@@ -230,14 +233,15 @@ export class Keeper {
       hasPaused ||= !this.#holder.hasEnded() && this.#fire('pause');
       return hasPaused ? {} : this.#refusal;
     };
-    return { answer, close: () => end('resume') };
+    return { answer, close: () => closed.resolve(void end('resume')) };
   }
 
-  async #replace(program: Program, settings: KeptSettings): Promise<KeeperAnswer> {
+  async #replace(program: Program, settings: KeptSettings, closed: Promise<void>): Promise<KeeperAnswer> {
     let unused = new KeptProgram(program);
     const candidate = new WorkerProcess(program, { role: 'candidate', folder: this.#kept.folder, settings });
     try {
-      const failed = await problemOfCheck(candidate);
+      const abandoned = closed.then(() => 'its command has ended');
+      const failed = await Promise.race([problemOfCheck(candidate, program.reportsProgress), abandoned]);
       if (failed !== undefined) return { problem: failed };
       if (this.#holder.hasEnded() || !this.#fire('replace', { candidate })) return this.#refusal;
       const problem = await problemOfTakeover(candidate);

@@ -22,6 +22,8 @@ export interface Program {
   readonly entry: string;
   /** The files of the package that a worker needs, besides native packages. */
   readonly files: readonly string[];
+  /** Absent in 0.3.0, whose candidate is silent until the old worker has stored all data. */
+  readonly reportsProgress?: true;
 }
 
 /** What a worker needs besides the intent log. The keeper reads only these fields of it. */

@@ -13,6 +13,7 @@ const ENTRY = 'dist/cli/main.js';
 export const ownProgram = (): Program => ({
   node: process.execPath,
   flags: process.execArgv,
+  reportsProgress: true,
   entry: join(import.meta.dirname, 'main.js'),
   files: [
     ENTRY,

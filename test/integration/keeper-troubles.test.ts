@@ -15,7 +15,7 @@ import { ownKeyFile } from '../../src/io/os/own-clusters.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { CLONE, exitOf, install, keptMounts } from '../support/processes/kept-mounts.ts';
 import { killWorker } from '../support/processes/kill-worker.ts';
-import { keptAt, servingWorker } from '../support/processes/mount-processes.ts';
+import { keptAt, servingWorker, withWorkers } from '../support/processes/mount-processes.ts';
 import { fails, runRingfs, succeeds } from '../support/processes/run-ringfs.ts';
 import {
   isAlive,
@@ -107,6 +107,7 @@ describe('a keeper outlasts', () => {
     for (const more of [0, 3, 12]) {
       const { restarts } = (await keptAt(at)).state;
       fs.writeFileSync(`${group}/pids.max`, String(threads + more));
+      if (more === 0) assert.match(await doctor(at), /survives no crash: .*pids.max is used up/);
       await killWorker(at);
       if (more !== 3) await untilManyHaveFailed(at);
       await until(
@@ -242,6 +243,7 @@ describe('--replace and doctor', () => {
 
   it('refuse a cache and a log that cannot be used', async (t) => {
     const [at, keeper] = await mount(t);
+    await fails(/cache-dir cannot be used: ENOENT/, 'mount', '--replace', at, '-o', 'cache-dir=/proc/x');
     await fails(/cache-dir cannot be used: ENOTDIR/, 'mount', '--replace', at, '-o', `cache-dir=${at}.log/c`);
     keeper.kill('SIGKILL');
     await until('the keeper is dead', () => !isAlive(keeper.pid!));
@@ -257,6 +259,18 @@ describe('--replace and doctor', () => {
 });
 
 describe('--replace', () => {
+  it('leaves no candidate behind if it is ended, or if that falls silent', async (t) => {
+    const [at, keeper] = await mount(t);
+    const { ringfs, overwrite } = install();
+    overwrite('if (process.send) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0)');
+    const command = spawn(ringfs, ['mount', '--replace', at], { stdio: 'ignore' });
+    await until('a candidate runs', () => withWorkers(keeper.pid!).length === 3);
+    command.kill('SIGKILL');
+    await until('the candidate is gone', () => withWorkers(keeper.pid!).length === 2, 20_000);
+    await assert.rejects(shAsync(`${ringfs} mount --replace ${at}`), /no progress for 30 s/);
+    await succeeds('mount', '--replace', at);
+  });
+
   it('tells the keeper of progress, but not of a wait', async (t) => {
     const script = `import { KeeperLink } from '${new URL('../../src/daemon/mount/keeper-link.js', import.meta.url).href}';
       const steps = [undefined, 0, 0, 1];

@@ -1,5 +1,6 @@
 /** The process that serves a mount: a worker of a keeper, or the command itself. */
-import { accessSync, constants, mkdirSync } from 'node:fs';
+import { accessSync, constants, existsSync, mkdirSync } from 'node:fs';
+import path from 'node:path';
 import { readKept } from '../../../mount/keeper/kept-mount.ts';
 import { type Assignment, DAMAGED_STATUS } from '../../../mount/keeper/messages.ts';
 import { findDeadMount } from '../../../mount/mount-point.ts';
@@ -115,7 +116,8 @@ export async function runAssigned(
       (await listenForMetrics(settings.metricsListen, logger))?.close();
     }
     if (old?.cacheDirectory !== settings.cacheDirectory) checkCacheDirectory(settings);
-    await checkTakeover(folder, options, logger).catch(explain);
+    // Each step of the check has a time limit of its own.
+    await link.reportProgress(checkTakeover(folder, options, logger), () => performance.now()).catch(explain);
     await link.send({ type: 'checked', folder, settings });
   }
   const succession = await link.go;
@@ -137,11 +139,18 @@ export function refuseOwnPaths(files: readonly (string | undefined)[], directori
 function checkCacheDirectory({ cacheDirectory }: MountSettings): void {
   if (cacheDirectory === undefined) return;
   try {
-    mkdirSync(cacheDirectory, { recursive: true, mode: 0o700 });
+    makeFolder(cacheDirectory);
     accessSync(cacheDirectory, constants.W_OK | constants.X_OK);
   } catch (error) {
     throw new CliError(`cache-dir cannot be used: ${(error as Error).message}`);
   }
+}
+
+/** With `recursive`, Node.js loops for ever where mkdir(2) gives ENOENT, as in /proc. */
+function makeFolder(folder: string): void {
+  if (existsSync(folder)) return;
+  makeFolder(path.dirname(folder));
+  mkdirSync(folder, { mode: 0o700 });
 }
 
 function announce(

@@ -17,6 +17,7 @@ import { splitSource } from '../../../mount/source.ts';
 import { isOfSameCluster } from '../../client/meta/connection/session.ts';
 import { ifReadable } from '../../io/os/if-readable.ts';
 import { packagesFolder } from '../../io/os/installed-packages.ts';
+import { exhaustedProcessLimit } from '../../io/os/process-limit.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { noteOf, readNote } from './cluster-note.ts';
@@ -48,6 +49,11 @@ const CHECKS: readonly Check[] = [
     state.keepsPackages === true || packagesFolder(program.entry, WORKER_PACKAGES) !== undefined
       ? undefined
       : `the npm packages of ${program.entry} were deleted`,
+
+  ({ state: { keeper } }) => {
+    const limit = isAlive(keeper) ? exhaustedProcessLimit(keeper.pid) : undefined;
+    return limit && `no worker can start while ${limit} is used up`;
+  },
 
   ({ folder }) => (readNote(folder) === undefined ? `files in ${folder} were deleted` : undefined),
 

@@ -22,7 +22,7 @@ export function coreLimit(read = readIfThere): number {
   return Math.min(...limits);
 }
 
-const ancestorsOf = (group: string): string[] =>
+export const ancestorsOf = (group: string): string[] =>
   group === '/' ? [''] : [group, ...ancestorsOf(path.dirname(group))];
 
 /** Of a quota and its period. Without a limit, the quota is `max` or -1. */
