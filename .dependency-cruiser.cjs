@@ -91,7 +91,9 @@ module.exports = {
       'state-owns-the-records',
       'What survives a worker is declared through src/client/state. Its types are in kinds.ts.',
       { path: '^(src|mount)/', pathNot: '^src/(client/state|gen)/' },
-      { path: '^src/(gen/ringfs/v1/(kernel_)?intents|client/state/(record-store|segment|segment-pool))\\.ts$' },
+      {
+        path: '^src/(gen/ringfs/v1/(kernel_)?intents|client/state/(record-store|segment|segment-pool))\\.ts$',
+      },
     ),
     forbid(
       'protocols-are-separate',

@@ -23,6 +23,8 @@ export interface MountDescription {
   readonly directory?: string | undefined;
   /** The squash options. Absent in earlier releases, which squash no user. */
   readonly squash?: string | undefined;
+  /** Absent in earlier releases, whose mounts are soft. */
+  readonly isHard?: boolean | undefined;
   /** Absolute. Absent if the cluster has no keys. */
   readonly keyFile?: string | undefined;
   /** Absolute. Absent if the log goes to standard error. */

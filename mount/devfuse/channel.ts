@@ -224,7 +224,7 @@ export class Channel {
   }
 }
 
-/** Resolves when the requests that are queued now were read: the event loop polls between two timers. */
+/** Resolves when the queued requests were read. The event loop polls between two timers. */
 export async function nextRequestsRead(timers: Pick<Timers, 'sleep'>): Promise<void> {
   await timers.sleep(1);
   await timers.sleep(1);

@@ -72,6 +72,12 @@ export async function holdMountPoint(path: string, logger?: Logger): Promise<voi
   // A living mount is not asked, because its answer may wait for the servers.
   const lives = mounted !== undefined && (await isServed(mounted.device));
   if (!lives && (await findDeadMount(path)) !== undefined) return;
+  await mountPlaceholder(path, logger);
+}
+
+/** Like `holdMountPoint`, but it also takes the place of a dead mount or another placeholder. */
+export async function mountPlaceholder(path: string, logger?: Logger): Promise<void> {
+  const mounted = await resolveMount(path);
   if (mounted !== undefined && isRingfs(mounted)) await replace(mounted, attachPlaceholder, logger);
   else await mountOn(path, {}, attachPlaceholder);
 }

@@ -62,7 +62,7 @@ describe('a mount in an outage', () => {
     const run = (script: string): Promise<string> =>
       machine.run(who, `${FUNCTIONS}mkdir -p ${who}; cd ${who}\n${script}`);
     const mount = (dir: string, options: string): string =>
-      `mkdir -p ${dir}; ringfs mount ${group.addresses()} ${dir} -o nosharecache,log=${dir}.log,${options}`;
+      `mkdir ${dir} 2>/dev/null || true; ringfs mount ${group.addresses()} ${dir} -o nosharecache,log=${dir}.log,${options}`;
     const job = (name: string, statement: string, flags = '0'): string =>
       `python3 ../job.py hard/${who}/${name} ${flags} go "${statement}" >${name}.out 2>&1 & await 'test -s ${name}.out'`;
     const pidOf = (name: string): string => `$(head -n 1 ${name}.out)`;
@@ -104,13 +104,23 @@ describe('a mount in an outage', () => {
       );
     });
 
+    if (who === 'root') {
+      it('stays hard in a remount, and its helper keeps the file of its output', async () => {
+        const output = await run(`mkdir -p hard; echo earlier >out
+          $CLONE/mount.ringfs ${group.addresses()}:/ $PWD/hard -v -o hard,nosharecache,log=$PWD/hard.log >>out 2>&1
+          fails ringfs mount x:1 hard -o remount,soft 2>>out
+          ringfs mount x:1 hard -o remount,ro; ringfs umount hard >/dev/null; cat out`);
+        assert.match(output, /^earlier\nready.*is a hard mount.*--replace/s);
+      });
+    }
+
     it(`of ${who} with bg appears when the server is back, unless it was unmounted`, async () => {
       await group.kill('s1');
       const fstab = `echo "${group.addresses()}:/ $PWD/bg ringfs defaults,_netdev,bg,hard,timeout=2,log=$PWD/bg.log 0 0" >fstab`;
-      const command =
-        who === 'root' ? `mkdir -p bg; ${fstab}; mount -a -T fstab` : mount('bg', 'bg,timeout=2');
+      const command = who === 'root' ? `${fstab}; mount -a -T fstab` : mount('bg', 'bg,timeout=2');
       const output =
         await run(`exec 2>&1; (${mount('bg', 'timeout=1')}) || true; ${command}; fails touch bg/local
+        first=$(workers bg.log | tail -n 1); ${command}; await "ended $first"; fails touch bg/local
         ringfs umount bg; await "ended $(workers bg.log | tail -n 1)"; ${command}`);
       assert.match(output, /cannot mount.*is not mounted yet: no metadata server answers.*not connected/s);
       await start();

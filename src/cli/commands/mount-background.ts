@@ -1,5 +1,5 @@
 /** The option `bg` of nfs(5): a mount that finds no server keeps trying. */
-import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
+import { checkMountable, mountPlaceholder } from '../../../mount/guard/mount-on.ts';
 import { resolveMount } from '../../../mount/mount-point.ts';
 import { FsError } from '../../base/errno.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
@@ -37,7 +37,9 @@ export async function startInBackground<T>(
     return await start(stop);
   } catch (error) {
     if (!isOutage(error) || stop.aborted) throw error;
-    await holdMountPoint(mountPoint, logger);
+    // An earlier command that waits here ends when its own placeholder is gone.
+    await checkMountable(mountPoint);
+    await mountPlaceholder(mountPoint, logger);
     logger.warn({ reason: error.message }, 'not mounted yet; trying until a server answers');
     reportToParent({ waiting: error.message });
   }

@@ -24,7 +24,9 @@ export function describer(
     key,
     log,
     squash,
+    hard,
   }: {
+    readonly hard?: boolean | undefined;
     readonly squash?: Squash | undefined;
     readonly key?: string | undefined;
     readonly log?: string | undefined;
@@ -41,6 +43,7 @@ export function describer(
     clusterId: client.clusterId,
     directory: pathOfSteps(client.steps),
     squash: squashText(squash),
+    isHard: hard,
     ...files,
     problem: problemOf(client),
     restarts: survival.counts.restarts,

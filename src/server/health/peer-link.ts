@@ -113,7 +113,7 @@ export class PeerLink {
     for (const lane of [this.#padded, this.#small, this.#bulk]) lane.close();
   }
 
-  /** The second of two long transfers counts while it is under way, by the time that it has taken. */
+  /** The second of two long transfers counts before its end, by the time that it has taken. */
   #delayMs(): number | undefined {
     const nowMs = this.#c.timers.nowMs();
     const times = [...this.#bulkMs];

@@ -148,8 +148,9 @@ describe('the profile of a mount', () => {
       fd === 1 ? Promise.resolve(100) : Promise.reject(new Error('bad'));
     const callbacks = nativeCallbacks({ read } as unknown as PathOperations, () => -ERRNO.EIO, profiler);
     const results: unknown[] = [];
-    for (const fd of [1, 2])
+    for (const fd of [1, 2]) {
       results.push(await new Promise((done) => callbacks['read']!('/f', fd, Buffer.alloc(0), 0, 0, done)));
+    }
     assert.deepEqual(results, [100, -ERRNO.EIO]);
     assert.deepEqual(
       watch.take().rows.map(({ pid, count, bytes, errors }) => [pid, count, bytes, errors]),
