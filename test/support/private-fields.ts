@@ -1,11 +1,16 @@
 /** Reads all fields of an object as a debugger does, also those that begin with `#`. */
 import { Session } from 'node:inspector';
+import { promiseHooks } from 'node:v8';
 
 /** Objects pass to and from the inspector through this one, which is a global of that name. */
 const PROBE = 'ringfsProbe';
-const probe: { object?: object; values?: unknown[] | undefined } = {};
-const namesByClass = new Map<unknown, string[]>();
+const probe: { object?: object; values?: unknown[]; reader?: Reader | undefined } = {};
+const classes = new Map<unknown, { readonly names: string[]; readonly reader: Reader | undefined }>();
+/** Node.js 24 aborts if it collects such a promise before the inspector has answered. */
+const evaluations: Promise<unknown>[] = [];
 let session: Session | undefined;
+
+type Reader = (object: object) => unknown[];
 
 interface Remote {
   readonly objectId?: string;
@@ -45,19 +50,24 @@ function discover(): string[] {
 }
 
 /** Faster than `discover`. Only the mode of the console reads private names outside their class. */
-function read(names: readonly string[]): void {
-  const expression = `void (${PROBE}.values = [${names.map((name) => `${PROBE}.object.${name}`).join()}])`;
+function readerOf(names: readonly string[]): Reader | undefined {
+  if (new Set(names).size < names.length) return undefined;
+  probe.reader = undefined;
+  const expression = `void (${PROBE}.reader = (o) => [${names.map((name) => `o.${name}`).join()}])`;
+  const stop = promiseHooks.onInit((promise) => void evaluations.push(promise));
   post('Runtime.evaluate', { expression, replMode: true });
+  stop();
+  return probe.reader;
 }
 
 /** If a class and its base have the same private name, that of the class gets a `'`. */
 export function fieldsOf(object: object): Record<string, unknown> {
-  Object.assign(probe, { object, values: undefined });
-  let names = namesByClass.get(object.constructor);
-  if (names !== undefined && new Set(names).size === names.length) read(names);
-  if (names === undefined || probe.values === undefined) names = discover();
-  namesByClass.set(object.constructor, names);
+  probe.object = object;
+  const known = classes.get(object.constructor);
+  const names = known?.reader === undefined ? discover() : known.names;
+  const values = known?.reader?.(object) ?? probe.values!;
+  if (known === undefined) classes.set(object.constructor, { names, reader: readerOf(names) });
   const fields: Record<string, unknown> = { ...object };
-  for (const [at, name] of names.entries()) fields[name in fields ? `${name}'` : name] = probe.values![at];
+  for (const [at, name] of names.entries()) fields[name in fields ? `${name}'` : name] = values[at];
   return fields;
 }
