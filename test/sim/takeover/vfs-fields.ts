@@ -1,7 +1,9 @@
 /** What a takeover means for each field of the VFS. See `survival.ts`. */
+
 import type { InodeState } from '../../../src/client/vfs/inode-state.ts';
 import type { LockOwner } from '../../../src/client/vfs/locks/lock-owner.ts';
 import { isLost, type Tenure } from '../../../src/client/vfs/locks/tenure.ts';
+import type { Tenures } from '../../../src/client/vfs/locks/tenures.ts';
 import type { OpenHandle } from '../../../src/client/vfs/open-handle.ts';
 import { fieldsOf } from '../../support/private-fields.ts';
 import { CALLS, COUNTS, only, PORT, type Rules, SPEED, TASKS } from './survival.ts';
@@ -166,8 +168,19 @@ export const VFS_FIELDS: Rules = {
   LockLine: CALLS,
   LockLosses: { volatile: { '#freeing': 'Owners without a key record these releases.', '#flushing': TASKS } },
   Tenures: {
-    sameAs: { '#lost': (_, lost: Tenure[]) => lost.filter(isLost).map(holder) },
+    sameAs: {
+      // One without descriptors and without unflushed data stays only until the next close.
+      '#lost': (tenures: Tenures, lost: Tenure[]) =>
+        lost
+          .filter(
+            (each) =>
+              isLost(each) &&
+              each.owner.handles.length + tenures.writtenUnder((other) => other === each).length > 0,
+          )
+          .map(holder),
+    },
     volatile: {
+      '#saved.tenures': 'It is the record of `#lost`.',
       '#byDirectory #written #dirtyFiles': 'They index the tenures of the owners and inodes, and `#lost`.',
       '#losses': CALLS,
     },

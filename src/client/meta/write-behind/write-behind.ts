@@ -280,10 +280,16 @@ export class WriteBehind {
     this.log.replays.save();
   }
 
-  #keepFileNames(): void {
+  /** Returns whether a name is new. */
+  #keepFileNames(): boolean {
+    const { places } = this.log.replays;
+    let hasChanged = false;
     for (const [ino, { place }] of this.delegations.explicit.files) {
-      if (place !== undefined && this.log.touches(ino)) this.log.replays.places.set(ino, place);
+      if (place === undefined || place === places.get(ino) || !this.log.touches(ino)) continue;
+      places.set(ino, place);
+      hasChanged = true;
     }
+    return hasChanged;
   }
 
   /** Must be called for each commit that the cluster has applied. */
@@ -452,7 +458,7 @@ export class WriteBehind {
   async #giveBack(listed: readonly number[]): Promise<void> {
     if (listed.length === 0) return;
     const inos = [...new Set(listed)];
-    this.#keepFileNames();
+    if (this.#keepFileNames()) this.log.replays.save();
     this.#end(inos, 'return');
     await this.log.giveBack(inos);
     for (const ino of inos) this.delegations.explicit.step(ino, 'settle');
