@@ -21,7 +21,9 @@ export async function replaceAsUser(mountPoint: string, attach: Attach, logger?:
 }
 
 function exchange(sibling: string, mountPoint: string, times: number): Promise<CommandResult> {
-  const program = [process.execPath, ...process.execArgv, join(import.meta.dirname, 'exchange-names.js')];
+  // This flag keeps the debugger shut. Others, such as -e, would run another program.
+  const flags = process.execArgv.filter((flag) => flag.startsWith('--inspect-port='));
+  const program = [process.execPath, ...flags, join(import.meta.dirname, 'exchange-names.js')];
   const args = [dirname(mountPoint), basename(mountPoint), basename(sibling), String(times)];
   return runCommand('unshare', ['--user', '--map-root-user', '--mount', ...program, ...args]);
 }
