@@ -122,8 +122,8 @@ describe('the memory of streams', () => {
   }
 
   it('is no more for a file that is ten times as large', async (t) => {
-    // These files fill the caches, which would otherwise grow with the next ones.
-    await exchange('first', 1, 256);
+    // These files fill the caches and heaps, which would otherwise grow with the next ones.
+    for (const name of ['first', 'second', 'third']) await exchange(name, 1, 256);
     await exchange('small', 1, 64);
     const small = checkPeaks(t);
     await exchange('large', 1, 640);
