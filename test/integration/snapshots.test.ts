@@ -17,7 +17,7 @@ import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { connect, type RingFs } from '../../src/library/index.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
-import { RINGFS_MAIN, ringfs, sh, shAsync, TestCluster } from '../support/processes/test-cluster.ts';
+import { RINGFS_MAIN, ringfs, sh, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 useCommandThread();
 
@@ -270,14 +270,18 @@ describe('snapshots of a real cluster', () => {
     sh(`cp -r ${copy} ${copy}2 && diff -r late ${copy}2 && rm -r ${copy} ${copy}2`, local);
   });
 
-  it('pass fsck, and give their space back', () => {
+  it('pass fsck, and give their space back', async () => {
     const list = () => JSON.parse(ok('snapshot', 'list', '--json'));
     const { blocks, namespace } = JSON.parse(ok('fsck', '--json'));
     assert.ok(list().heldBytes >= 5_000_000 && blocks.bytes >= 5_000_000);
     assert.equal(blocks.good, namespace.blocks);
     assert.equal(command('snapshot', 'delete', 'first', 'none').status, 1);
     ok('snapshot', 'delete', 'first', 'db1', 'db2', 'db3', 'keys');
-    ok('gc', '--history', '0', '--now');
+    // The leader frees the files of the last test in the background, which adds rows to the past.
+    await until('no row of the past is left', () => {
+      ok('gc', '--history', '0', '--now');
+      return list().pastRows === 0;
+    });
     assert.deepEqual(list(), { snapshots: [], schedules: [], pastRows: 0, heldBytes: 0 });
   });
 });

@@ -49,7 +49,8 @@ describe('a cluster with RINGFS_DISABLE=all', () => {
   it('runs without flags of V8 and without locked memory, and says so', () => {
     const { servers, mountPid } = readRun(cluster.data)!;
     for (const pid of [...withWorkers(mountPid), ...servers.map((server) => server.pid)]) {
-      assert.match(readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0')[1]!, /main\.js$/);
+      const [, guard, program] = readFileSync(`/proc/${pid}/cmdline`, 'utf8').split('\0');
+      assert.match(`${guard} ${program}`, /^--inspect-port=\S+ \S+main\.js$/);
       assert.match(readFileSync(`/proc/${pid}/status`, 'utf8'), /^VmLck:\s+0 kB/m);
     }
     for (const name of ['mount', 's1']) {

@@ -374,7 +374,7 @@ export const MUTATIONS = {
       mock.method(Replay.prototype, 'run', function (this: Replay, batches: Parameters<typeof run>[0]) {
         return run.call(
           this,
-          batches.map((batch) => ({ ...batch, maybeApplied: false })),
+          batches.map((batch) => ({ ...batch, reach: 'none' as const })),
         );
       });
     },
