@@ -46,7 +46,7 @@ RUN ln -sf /opt/ringfs/ringfs /opt/ringfs/node/bin/node /usr/local/bin/
 
 # A single layer: files that a later layer deletes would still be part of the image.
 FROM scratch
-ARG VERSION=0.4.0
+ARG VERSION=0.5.0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="RingFS" \
       org.opencontainers.image.description="A distributed filesystem that you mount as a local directory" \
