@@ -41,7 +41,7 @@ services:
     depends_on: { key: { condition: service_completed_successfully } }
   mount:
     <<: *ringfs
-    command: [mount, "s1:7400", /mnt/ringfs, --foreground, -o, "timeout=60"]
+    command: [mount, "s1:7400", /mnt/ringfs, --foreground]
     environment: { RINGFS_KEY_FILE: /keys/cluster.key }
     volumes: ["keys:/keys:ro"]
     # Mounting needs root, this capability, the device, and an AppArmor profile that allows

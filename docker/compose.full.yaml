@@ -35,7 +35,7 @@ x-block: &block
 
 x-mount: &mount
   <<: *ringfs
-  command: [mount, "m1:7400,m2:7400,m3:7400", /mnt/ringfs, --foreground, -o, "timeout=60"]
+  command: [mount, "m1:7400,m2:7400,m3:7400", /mnt/ringfs, --foreground]
   environment: { RINGFS_KEY_FILE: /keys/cluster.key }
   volumes: ["keys:/keys:ro"]
   # Mounting needs root, this capability, the device, and an AppArmor profile that allows mount(2):

@@ -50,7 +50,7 @@ services:
     volumes: ["s3:/data", "keys:/keys:ro"]
   mount:
     <<: *ringfs
-    command: [mount, "s1:7400,s2:7400,s3:7400", /mnt/ringfs, --foreground, -o, "timeout=60"]
+    command: [mount, "s1:7400,s2:7400,s3:7400", /mnt/ringfs, --foreground]
     environment: { RINGFS_KEY_FILE: /keys/cluster.key }
     volumes: ["keys:/keys:ro"]
     # Mounting needs root, this capability, the device, and an AppArmor profile that allows

@@ -105,10 +105,10 @@ describe('a mount in an outage', () => {
     });
 
     if (who === 'root') {
-      it('stays hard in a remount, and its helper keeps the file of its output', async () => {
+      it('is hard by default, stays so in a remount, and its helper keeps the file of its output', async () => {
         const output = await run(`mkdir -p hard; echo earlier >out
-          $CLONE/mount.ringfs ${group.addresses()}:/ $PWD/hard -v -o hard,nosharecache,log=$PWD/hard.log >>out 2>&1
-          fails ringfs mount x:1 hard -o remount,soft 2>>out
+          $CLONE/mount.ringfs ${group.addresses()}:/ $PWD/hard -v -o nosharecache,log=$PWD/hard.log >>out 2>&1
+          for word in soft timeout=5; do fails ringfs mount x:1 hard -o remount,$word 2>>out; done
           ringfs mount x:1 hard -o remount,ro; ringfs umount hard >/dev/null; cat out`);
         assert.match(output, /^earlier\nready.*is a hard mount.*--replace/s);
       });

@@ -75,7 +75,7 @@ describe('several mounts of a cluster on one machine', () => {
       /mounted on .* with allow_other; use the same options, or read about nosharecache/,
     );
     assert.match(mount('b', 'time_slices=off').stderr, /with time_slices=on; use the same options/);
-    assert.match(mount('b', 'hard').stderr, /with soft; use the same options/);
+    assert.match(mount('b', 'soft').stderr, /with hard; use the same options/);
     mounted('b', 'noallow_other,nosharecache');
     assert.notEqual(statSync(at('b')).dev, statSync(at('a')).dev);
     unmounted('a');

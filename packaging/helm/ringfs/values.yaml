@@ -60,7 +60,7 @@ driver:
 mount:
   # As for `ringfs mount -o`. `cache-dir=/var/lib/ringfs/cache` gives a cache on the node's disk.
   # Some, such as `durable`, take effect on a node only when no pod there has a volume.
-  options: [timeout=120]
+  options: []
   # Pods wait this long for a mount whose pod is gone. Then their calls fail.
   holdSeconds: 120
   # At a shutdown of its node, the mount serves pods for this time, and then saves what is unsent.

@@ -38,7 +38,7 @@ export async function runMount(
   const settings = await withMachineKey(await requestedSettings(words, flags));
   const options = optionsOf(settings);
   const { source, mountPoint } = settings;
-  if (options.remount) return await remount(mountPoint, options, settings.options);
+  if (options.remount) return await remount(mountPoint, options);
   if (flags.foreground === true) {
     // A supervisor repeats its command after the death of the keeper.
     if (link !== undefined && (await findOrphan(mountPoint)) !== undefined) {

@@ -3,7 +3,7 @@ import { setMountFlags } from '../../../mount/mount-flags.ts';
 import { findMount, isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
 import { splitSource } from '../../../mount/source.ts';
 import { squashText } from '../../client/vfs/squash/identity.ts';
-import { parseOneOption, squashOf } from '../../daemon/mount/options/parse.ts';
+import { squashOf } from '../../daemon/mount/options/parse.ts';
 import type { ParsedOptions } from '../../daemon/mount/options/table.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { describeMount, directoryOf } from '../local-mounts.ts';
@@ -14,14 +14,14 @@ import { describeMount, directoryOf } from '../local-mounts.ts';
  * Implements `mount -o remount`: changes the flags that the kernel has for the mount point. Throws
  * CliError, MountError.
  */
-export async function remount(mountPoint: string, options: ParsedOptions, text: string): Promise<void> {
+export async function remount(mountPoint: string, options: ParsedOptions): Promise<void> {
   const mounted = await findMount(mountPoint);
   if (mounted === undefined || !isRingfs(mounted)) {
     throw new CliError(`${mountPoint} is not a mounted RingFS`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
   }
   const told = await describeMount(mounted);
   const isHard = told?.isHard === true;
-  if (told !== undefined && parseOneOption(`${isHard ? 'hard' : 'soft'},${text}`, 'hard') !== isHard) {
+  if (told !== undefined && options.hard === !isHard) {
     throw new CliError(
       `${mountPoint} is a ${isHard ? 'hard' : 'soft'} mount`,
       `to change that, run: ringfs mount --replace ${mountPoint} -o ${isHard ? 'soft' : 'hard'}`,

@@ -44,7 +44,7 @@ export function serverText({ command, name, servers }: MachineRecord, server: Se
 }
 
 export const mountOptionsOf = ({ role, readOnly }: MachineRecord): string =>
-  `key=${keyFileOf(role)},hard,bg${readOnly === true ? ',ro' : ''}`;
+  `key=${keyFileOf(role)},bg${readOnly === true ? ',ro' : ''}`;
 
 export const mountText = (record: MachineRecord, directory: string): string =>
   [

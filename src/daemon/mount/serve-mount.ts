@@ -34,6 +34,7 @@ import type { MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
 import { raisePriority } from './mount-priority.ts';
 import { MountedDirectories } from './mounted-directories.ts';
+import { isHard } from './options/parse.ts';
 import { answerCommand, stopMount } from './stop-mount.ts';
 import type { Survival } from './survival.ts';
 import { localKeeping } from './unsent-changes.ts';
@@ -70,7 +71,8 @@ export async function serveMount(
   const { driver } = outcome;
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
   const profiler = new Profiler(timers);
-  const describe = describer(client, driver, options, survival);
+  const hard = isHard({ ...options, driver });
+  const describe = describer(client, driver, { ...options, hard }, survival);
   let mounted: Place | undefined;
   const intents = survival.components.memory?.intents;
   // fuse-native does not tell who calls, so it cannot guard the past.
@@ -85,7 +87,7 @@ export async function serveMount(
     timers,
     profiler,
     hasLeader,
-    exitLimit: options.hard
+    exitLimit: hard
       ? { timeoutMs: options.timeoutMs, stored: () => vfs.stats().writeBack.blocksPut }
       : undefined,
     pollDevice: openEventLoopReader,
@@ -102,7 +104,7 @@ export async function serveMount(
     mounted = { device: inherited.deviceNumber, ownerUid: ownUid() };
   } else frontEnd = endedFrontEnd(inherited);
   // Only programs wait without a limit. The start and the end of the mount keep theirs.
-  client.patience.isHard = options.hard;
+  client.patience.isHard = hard;
   void frontEnd.unmounted.then(() => Object.assign(client.patience, { isHard: false }));
   if (mounted !== undefined) void directories?.follow(mounted.device, frontEnd.unmounted, components);
   raisePriority(logger);

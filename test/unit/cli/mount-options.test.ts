@@ -13,7 +13,12 @@ import { wantsKeeper } from '../../../src/cli/keeper-entry.ts';
 import { mountRequest } from '../../../src/cli/mount-source.ts';
 import { switchedOff } from '../../../src/client/meta/mechanisms.ts';
 import { commonOptions, conflictsWith } from '../../../src/daemon/mount/options/compare.ts';
-import { fromMountProgram, parseMountOptions, squashOf } from '../../../src/daemon/mount/options/parse.ts';
+import {
+  fromMountProgram,
+  isHard,
+  parseMountOptions,
+  squashOf,
+} from '../../../src/daemon/mount/options/parse.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 
 const DEFAULTS = {
@@ -45,7 +50,7 @@ const DEFAULTS = {
   logLevel: 'info',
   logFormat: 'auto',
   metricsListen: undefined,
-  hard: false,
+  hard: undefined,
   background: false,
   rootSquash: undefined,
   allSquash: undefined,
@@ -128,8 +133,17 @@ describe('mount options', () => {
 
   it('take the last of several values', () => {
     assert.equal(parseMountOptions('timeout=5,timeout=6').timeoutMs, 6000);
-    assert.deepEqual(parseMountOptions('hard,bg,soft,fg'), DEFAULTS);
+    assert.deepEqual(parseMountOptions('hard,bg,soft,fg'), { ...DEFAULTS, hard: false });
     assert.equal(parseMountOptions('noallow_other,allow_other').allowOther, true);
+  });
+
+  it('make a mount hard, unless they ask for a time limit or for a driver without signals', () => {
+    const hard = ['', 'defaults', 'bg', 'hard,timeout=5', 'timeout=5,hard', 'soft,hard'];
+    const soft = ['soft', 'timeout=30', 'timeout=5,defaults', 'hard,timeout=5,soft', 'driver=fuse-native'];
+    assert.deepEqual(
+      [...hard, ...soft].filter((text) => isHard(parseMountOptions(text))),
+      hard,
+    );
   });
 
   it('have the meaning of mount(8)', () => {
@@ -204,12 +218,13 @@ describe('options of a running mount', () => {
   });
 
   for (const [old, wanted, ofFirst, ofSecond] of [
-    ['', 'cache=1G,timeout=5,log=l,bg,hold,driver=devfuse,no_root_squash', '', ''],
+    ['', 'cache=1G,hard,timeout=5,log=l,bg,hold,driver=devfuse,no_root_squash', '', ''],
     ['root_squash,all_squash', 'all_squash', '', ''],
-    ['', 'hard', '', 'hard'],
+    ['', 'soft', '', 'hard'],
+    ['', 'timeout=5', '', 'hard'],
     ['', 'ro,fuseblk=off,nosnapdir', 'fuseblk,ro,snapdir', ''],
     ['time_slices=off', 'durable=always', 'durable,time_slices', 'durable,time_slices'],
-    ['all_squash', 'all_squash,anonuid=7,driver=fuse-native', 'driver,anonuid', 'driver,anonuid'],
+    ['all_squash', 'all_squash,anonuid=7,driver=fuse-native', 'driver,anonuid', 'hard,driver,anonuid'],
   ] as const) {
     it(`are compared in a replacement of '${old}' by '${wanted}'`, () => {
       const changed = (isShared: boolean): string =>
@@ -226,7 +241,10 @@ describe('options of a running mount', () => {
       durable: 'fsync',
       without: ['downgrades'],
     };
-    assert.deepEqual(conflictsWith(old, parseMountOptions('locks=local,downgrades=off,ro,cache=1G')), []);
+    assert.deepEqual(
+      conflictsWith(old, parseMountOptions('locks=local,soft,downgrades=off,ro,cache=1G')),
+      [],
+    );
     assert.deepEqual(conflictsWith(old, parseMountOptions('hard')), [
       'soft',
       'locks=local',
@@ -234,7 +252,8 @@ describe('options of a running mount', () => {
     ]);
     const { allowOther, locks, durable, ...added } = commonOptions(parseMountOptions('hard'));
     assert.deepEqual([allowOther, locks, durable], [true, 'cluster', 'fsync'], 'release 0.3.0 reads these');
-    assert.deepEqual(conflictsWith({ clusterId: 'c', ...added }, parseMountOptions('')), ['hard']);
+    assert.deepEqual(conflictsWith({ clusterId: 'c', ...added }, parseMountOptions('')), []);
+    assert.deepEqual(conflictsWith({ clusterId: 'c', ...added }, parseMountOptions('timeout=9')), ['hard']);
   });
 });
 

@@ -1,6 +1,6 @@
 /** Which options may differ after `--replace`, and between the mount points of one process. */
 import type { ServedFileSystem } from '../../../../mount/serving-process.ts';
-import { DEFAULT_OPTIONS, nameOf, wordsOf } from './parse.ts';
+import { DEFAULT_OPTIONS, isHard, nameOf, wordsOf } from './parse.ts';
 import { MOUNT_OPTIONS, type ParsedOptions } from './table.ts';
 
 const COMMON = MOUNT_OPTIONS.filter(({ second }) => second === 'refused');
@@ -11,6 +11,7 @@ const SHARED = [...COMMON, ...MOUNT_OPTIONS.filter(({ second }) => second === 's
 const effectOf = (options: ParsedOptions): ParsedOptions => ({
   ...options,
   driver: options.driver === 'auto' ? 'devfuse' : options.driver,
+  hard: isHard(options),
   rootSquash: options.rootSquash === true && options.allSquash !== true,
   allSquash: options.allSquash === true,
 });
@@ -33,13 +34,14 @@ export function withFixedOf(old: string, wanted: string): string {
 
 /** The options that all mount points must have, for the record of a file system. */
 export const commonOptions = (options: ParsedOptions): Partial<ParsedOptions> =>
-  Object.fromEntries(COMMON.map(({ key }) => [key, options[key]]));
+  Object.fromEntries(COMMON.map(({ key }) => [key, effectOf(options)[key]]));
 
 /** The words of a served file system that `wanted` contradicts. An older record lacks options. */
 export function conflictsWith(served: ServedFileSystem, wanted: ParsedOptions): string[] {
   const off = Object.fromEntries(served.without?.map((name) => [name, 'off']) ?? []);
-  const has: ParsedOptions = { ...DEFAULT_OPTIONS, ...served, ...off };
-  return COMMON.filter(({ key }) => has[key] !== wanted[key]).map(
+  const has: ParsedOptions = { ...DEFAULT_OPTIONS, hard: false, ...served, ...off };
+  const asked = effectOf(wanted);
+  return COMMON.filter(({ key }) => has[key] !== asked[key]).map(
     ({ key, names, words }) => names.find((name) => words[name] === has[key]) ?? `${names[0]}=${has[key]}`,
   );
 }

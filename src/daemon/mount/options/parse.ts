@@ -79,11 +79,16 @@ export function parseMountOptions(text: string): ParsedOptions {
   const read = words
     .filter((word) => !ignoresUnknown || NAMES.includes(nameOf(word)))
     .flatMap((word) => SHORTHANDS.get(word) ?? word);
-  const given = Object.fromEntries(read.map(parseWord)) as Partial<ParsedOptions>;
+  const written = Object.fromEntries(read.map(parseWord)) as Partial<ParsedOptions>;
+  const given = { ...(written.timeoutMs !== undefined && { hard: false }), ...written };
   if (given.at === undefined) return { ...DEFAULT_OPTIONS, ...given };
   // Such a mount has only the old rights, so other users need the operator's word.
   return { ...DEFAULT_OPTIONS, allowOther: false, ...given, ...OF_A_SNAPSHOT };
 }
+
+/** The driver fuse-native does not pass on signals, so nothing would end its waits. */
+export const isHard = ({ hard, driver }: Pick<ParsedOptions, 'hard' | 'driver'>): boolean =>
+  hard ?? driver !== 'fuse-native';
 
 /** Reads one option, without the errors and warnings of the others. Throws a usage error. */
 export function parseOneOption<Key extends OptionKey>(text: string, key: Key): ParsedOptions[Key] {

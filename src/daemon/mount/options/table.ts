@@ -74,6 +74,8 @@ function entryName(text: string): string | undefined {
 const threads = optional('block-threads=N', values.integer(0, BLOCK_THREADS_MAX), 'the cores, up to 8');
 const memory = optional('memory=SIZE', values.parseMemory, 'the limit of the cgroup');
 const allowOther = { ...flag('allow_other', 'noallow_other', ownUid() === 0), shown: 'on for root' };
+/** Undefined if the user has not chosen. See isHard(). */
+const hard: Syntax<boolean | undefined> = { ...flag('hard', 'soft', true), default: undefined };
 const snapdir = { ...value('snapdir=NAME', entryName, '.snapshots'), words: { nosnapdir: undefined } };
 
 /** Keep the keys of paths and of `refused` options: files that other releases read have them. */
@@ -89,8 +91,12 @@ const TABLE = {
   cacheDirectory: [optional('cache-dir=DIR', localPath), WORKER, 'keep what was read on a local disk too'],
   cacheDirectoryBytes: [size('cache-size', '20G'), WORKER, 'limit of that folder'],
   blockThreads: [threads, WORKER, 'most threads that send, receive and hash large blocks'],
-  timeoutMs: [value('timeout=SECONDS', milliseconds, '30'), WORKER, 'time without progress until a failure'],
-  hard: [flag('hard', 'soft'), COMMON, 'with hard, calls wait for the servers without a time limit'],
+  timeoutMs: [
+    value('timeout=SECONDS', milliseconds, '30'),
+    WORKER,
+    'time without progress until a failure; it means soft, unless hard is given too',
+  ],
+  hard: [hard, COMMON, 'with hard, calls wait for the servers without a time limit'],
   background: [flag('bg', 'fg'), COMMAND, 'with bg, a mount that finds no server keeps trying'],
   locks: [choice('locks', 'cluster', 'local'), SESSION, 'whether locks hold across mounts'],
   durable: [choice('durable', 'fsync', 'always'), SESSION, 'always: close and metadata changes are synced'],
