@@ -66,16 +66,25 @@ function signalBytes(signal: Signal, value: Uint8Array, buffer: Buffer): void {
 
 /**
  * The package's class, with corrections for `native` and `utimens`. The package calls all other
- * operations.
+ * operations. `onMount` is called just before the package mounts and starts its threads.
  */
 export function correctedFuse(
   Base: typeof Fuse,
   native: NativeOperations,
   errnoOf: (error: unknown) => number,
+  onMount: () => void,
 ): typeof Fuse {
   return class extends Base {
     constructor(directory: string, operations: object, options: object) {
       super(directory, operations, options);
+      // The package has no hook there, but reads this method once, as an argument of that call.
+      const malloc = this._malloc;
+      Object.defineProperty(this, '_malloc', {
+        get() {
+          onMount();
+          return malloc;
+        },
+      });
       const original = this._handlers[OP_UTIMENS]!;
       this._handlers[OP_UTIMENS] = (record, opcode, path, atimeLow, atimeHigh) => {
         const mtime = modificationTimeOf(record, atimeLow as number, atimeHigh as number);

@@ -1,5 +1,5 @@
 import { assert, defined } from '../../src/base/assert.ts';
-import { deferred } from '../../src/base/async.ts';
+import { deferred, settlesWithin } from '../../src/base/async.ts';
 import { asFsError } from '../../src/base/errno.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { FileSystem } from '../../src/ports/file-system.ts';
@@ -12,6 +12,7 @@ import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing } from '../serving-process.ts';
 import { correctedFuse, loadFuseNative } from './binding.ts';
 import { nativeCallbacks } from './callbacks.ts';
+import { LoopThreads } from './loop-threads.ts';
 import { PathOperations } from './operations.ts';
 
 /**
@@ -19,6 +20,10 @@ import { PathOperations } from './operations.ts';
  * program.
  */
 const MOUNT_CHECK_INTERVAL_MS = 1000;
+/** Interval of looks at the threads of libfuse, after the unmount. */
+const THREAD_CHECK_INTERVAL_MS = 20;
+/** `stop` waits this long for these threads. A copy of the mount in a container can keep them. */
+const THREAD_END_MS_MAX = 2000;
 
 export interface FuseNativeComponents {
   readonly fileSystem: FileSystem;
@@ -52,6 +57,7 @@ export class FuseNativeFrontEnd implements FrontEnd {
   #directory: string | undefined;
   /** Device number of the mount, as `major:minor`. Only Linux shows it. */
   #device: string | undefined;
+  readonly #threads = new LoopThreads();
   #finished = false;
   #releaseNative: () => Promise<void> = async () => {};
 
@@ -89,7 +95,7 @@ export class FuseNativeFrontEnd implements FrontEnd {
     const errnoOf = (error: unknown): number => this.#errnoOf(error);
     const isRoot = process.getuid?.() === 0;
     const hasHelper = umountHelperOptions().length > 0;
-    const Fuse = correctedFuse(Base, operations, errnoOf);
+    const Fuse = correctedFuse(Base, operations, errnoOf, () => this.#threads.noteStart());
     const callbacks = nativeCallbacks(operations, errnoOf, this.#components.profiler);
     const fuse = new Fuse(directory, callbacks, {
       // By default, the package fails a request after 15 s. The file system has its own time
@@ -130,10 +136,16 @@ export class FuseNativeFrontEnd implements FrontEnd {
   /** Detects an unmount by another program, on systems that show it. Never rejects. */
   async #watch(): Promise<void> {
     if (process.platform !== 'linux') return;
-    while (!(await this.hasEnded())) await this.#components.timers.sleep(MOUNT_CHECK_INTERVAL_MS);
+    while (!(await this.#isUnmounted())) await this.#components.timers.sleep(MOUNT_CHECK_INTERVAL_MS);
   }
 
   async hasEnded(): Promise<boolean> {
+    if (!(await this.#isUnmounted())) return false;
+    await settlesWithin(this.unmounted, THREAD_END_MS_MAX, this.#components.timers);
+    return !this.#threads.isRunning;
+  }
+
+  async #isUnmounted(): Promise<boolean> {
     if ((await findMount(this.directory))?.device !== this.#device) await this.#finish();
     return this.#finished;
   }
@@ -142,6 +154,12 @@ export class FuseNativeFrontEnd implements FrontEnd {
     if (this.#finished) return;
     this.#finished = true;
     if (this.#device !== undefined) await forgetServing(this.#device);
+    void this.#release();
+  }
+
+  /** Serves the open files of a detached mount to their end. Never rejects. */
+  async #release(): Promise<void> {
+    while (this.#threads.isRunning) await this.#components.timers.sleep(THREAD_CHECK_INTERVAL_MS);
     await this.#releaseNative();
     this.#components.logger.info({ directory: this.#directory }, 'unmounted');
     this.#unmounted.resolve();
@@ -151,12 +169,17 @@ export class FuseNativeFrontEnd implements FrontEnd {
     assert(this.#directory !== undefined, 'the front end was started');
     try {
       // After an unmount by another program, the directory may already show a later mount.
-      if (!(await this.hasEnded())) await umountPath(this.#directory, options);
+      if (!(await this.#isUnmounted())) await umountPath(this.#directory, options);
     } catch (error) {
       // Another program has unmounted the directory, which is the goal.
       if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;
     }
     await this.#finish();
+    if (options.lazy === true) return;
+    const hasEnded = await settlesWithin(this.unmounted, THREAD_END_MS_MAX, this.#components.timers);
+    if (!hasEnded && options.force !== true) {
+      throw new MountError('busy', `${this.#directory} is detached, but in use`);
+    }
   }
 
   /** Always empty, because the file system has a single mount point. */

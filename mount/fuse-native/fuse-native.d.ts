@@ -13,6 +13,7 @@ declare module 'fuse-native' {
     unmount(done: (error: Error | null) => void): void;
     static unmount: (directory: string, done: (error: Error | null) => void) => void;
     protected _handlers: NativeHandler[];
+    protected _malloc: (bytes: number) => Buffer;
     protected _op_fgetattr(signal: Signal, path: string, fd: number): void;
     protected _op_getxattr(signal: Signal, path: string, name: string, buffer: Buffer): void;
     protected _op_listxattr(signal: Signal, path: string, buffer: Buffer): void;

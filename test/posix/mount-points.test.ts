@@ -48,6 +48,14 @@ describe('a mount point', () => {
     });
   }
 
+  it('of fuse-native serves its open files after it was detached, and ends after the last one', async () => {
+    // The process deletes its record when it has noticed the unmount.
+    const script = `export RINGFS_RUN_DIR=$PWD; start fuse-native; exec 5>p/m/file 6<p/m/file
+      umount -l p/m; while [ -n "$(ls ringfs/mounts)" ]; do sleep 0.1; done
+      for n in $(seq 300); do echo $n >&5; done; tail -n 1 <&6; exec 5>&- 6<&-; wait $pid`;
+    assert.equal(await run('root', script), '300\n');
+  });
+
   it('is covered where its parent cannot be bound', async () => {
     const script = `start devfuse; crash; write; start devfuse; finish; umount -c $PWD/p/m; rmdir p/m`;
     await run('root', script, 'chmod 755 ..; mkdir p/locked; mount -t tmpfs none p/locked; unshare -Urm');
