@@ -82,15 +82,19 @@ describe('an ordinary user', () => {
       }));
   });
 
-  it('gets fuse-native without fusermount3 or koffi, and is told what is lost', async () => {
+  it('gets fuse-native only on request, and is told what is lost', async () => {
     await user('mkdir bin; ln -s "$(command -v fusermount)" "$(command -v node)" bin');
     const without = 'PATH=$PWD/bin node $CLONE/dist/cli/main.js';
-    await mounted('old', `${without} mount ${server} old`, async (line) => {
-      assert.match(line, /driver fuse-native \(locks hold on this mount only, .*; fusermount3 is missing: /);
+    assert.match(
+      await user(`mkdir unasked; ! ${without} mount ${server} unasked 2>&1`),
+      /fusermount3 is missing; install fuse3, or .* -o driver=fuse-native/,
+    );
+    await mounted('old', `${without} mount ${server} old -o driver=fuse-native`, async (line) => {
+      assert.match(line, /driver fuse-native \(locks hold on this mount only, /);
       assert.equal(await user(`echo old >old/g; ${without} umount old >/dev/null; cat mnt/g`), 'old\n');
     });
     await machine.run('root', 'mount -t tmpfs none $CLONE/node_modules/@koromix');
-    assert.match(await user(`! ringfs mount ${server} old -o driver=devfuse 2>&1`), /koffi cannot be loaded/);
+    assert.match(await user(`! ringfs mount ${server} old 2>&1`), /koffi cannot be loaded/);
     const asRoot = `ringfs mount ${server} old -o key=$(find . -xdev -name cluster.key),log=root.log; ringfs umount old`;
     assert.match(await machine.run('root', asRoot), /survives no crash or upgrade: .* koffi/);
   });

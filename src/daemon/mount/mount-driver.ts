@@ -7,28 +7,28 @@ import type { DriverChoice } from '../../text/values.ts';
 
 export type Driver = Exclude<DriverChoice, 'auto'>;
 
-export interface ChosenDriver {
-  readonly driver: Driver;
-  /** Why `auto` is not devfuse on Linux, as `cause; advice`. */
-  readonly fallback?: string;
-}
+const ASK_FOR_NATIVE =
+  'ask for fuse-native, whose locks exclude no other machine: -o driver=fuse-native, or ringfs up --driver fuse-native';
 
-/** Throws MountError if this user cannot mount with the driver on this machine. */
-export async function chooseDriver(wanted: DriverChoice): Promise<ChosenDriver> {
+/**
+ * `auto` means devfuse. Programs that rely on locks lose data with fuse-native, so it is never
+ * chosen unasked. Throws MountError if this user cannot mount with the driver on this machine.
+ */
+export async function chooseDriver(wanted: DriverChoice): Promise<Driver> {
   const isLinux = process.platform === 'linux';
-  if (isLinux || wanted === 'devfuse') await checkFuseDevice();
-  if (wanted === 'fuse-native' || !isLinux) {
+  if (isLinux) await checkFuseDevice();
+  if (wanted === 'fuse-native') {
     await checkFuseNative();
-    return { driver: 'fuse-native' };
+    return wanted;
   }
+  if (!isLinux) throw new MountError('failed', `the driver devfuse needs Linux; ${ASK_FOR_NATIVE}`);
   try {
     if (ownUid() !== 0) await userMountTools();
-    return { driver: 'devfuse' };
+    return 'devfuse';
   } catch (error) {
     if (wanted === 'devfuse' || !(error instanceof MountError)) throw error;
-    // If neither driver works, the advice leads to the better one.
     await checkFuseNative().catch(() => Promise.reject(error));
-    return { driver: 'fuse-native', fallback: error.message };
+    throw new MountError(error.code, `${error.message}, or ${ASK_FOR_NATIVE}`, { cause: error });
   }
 }
 

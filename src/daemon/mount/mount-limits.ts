@@ -1,10 +1,11 @@
 import type { MountFlags } from '../../../mount/front-end.ts';
-import type { ChosenDriver } from './mount-driver.ts';
+import type { Driver } from './mount-driver.ts';
 
 export const FUSE_NATIVE_LOSES =
   'locks hold on this mount only, appends of two mounts can overwrite each other, tar x loses times, and it is slower';
 
-export interface MountOutcome extends ChosenDriver {
+export interface MountOutcome {
+  readonly driver: Driver;
   readonly isRoot: boolean;
   /** Other users have access. */
   readonly allowOther: boolean;
@@ -17,11 +18,10 @@ export interface MountOutcome extends ChosenDriver {
 /** What a mount lacks of what was asked for, or of a mount by root. Each is a short sentence. */
 export function limitsOfMount(
   wanted: MountFlags & { readonly allowOther: boolean },
-  { driver, fallback, isRoot, allowOther, separateFrom, takeoverLimit }: MountOutcome,
+  { driver, isRoot, allowOther, separateFrom, takeoverLimit }: MountOutcome,
 ): string[] {
   const limits: string[] = [];
   if (driver === 'fuse-native') limits.push(FUSE_NATIVE_LOSES);
-  if (fallback !== undefined) limits.push(fallback.replace('; ', ': '));
   if (wanted.allowOther && !allowOther) {
     const need = driver === 'devfuse' ? 'user_allow_other in /etc/fuse.conf' : 'root or the driver devfuse';
     limits.push(`other users have no access: allow_other needs ${need}`);

@@ -43,8 +43,7 @@ export async function startMount(
   signal?: AbortSignal,
 ): Promise<RunningMount> {
   const timers = new SystemTimers();
-  const chosen = await chooseDriver(options.driver);
-  const { driver } = chosen;
+  const driver = await chooseDriver(options.driver);
   const { mountPoint, intentLog } = options;
   const isRoot = ownUid() === 0;
   checkDriver(driver, options);
@@ -62,7 +61,7 @@ export async function startMount(
   const own = (shared?: ServedFileSystem, separateFrom?: string): Promise<RunningMount> =>
     serveMount(
       client,
-      { ...chosen, isRoot, separateFrom },
+      { driver, isRoot, separateFrom },
       { ...options, served: { shared, cache: cacheOf(options), kept } },
       { logger, timers, survival },
     );

@@ -8,7 +8,6 @@ import { MIB } from '../../../base/limits.ts';
 import { isPortFree } from '../../../daemon/local-cluster/processes.ts';
 import type { LocalServer } from '../../../daemon/local-cluster/run-state.ts';
 import { chooseDriver } from '../../../daemon/mount/mount-driver.ts';
-import { FUSE_NATIVE_LOSES } from '../../../daemon/mount/mount-limits.ts';
 import { splitAddress } from '../../../io/http/split-address.ts';
 import { ownUserName } from '../../../io/os/own-account.ts';
 import { formatBytes } from '../../../text/output.ts';
@@ -31,14 +30,11 @@ export function nodeFinding(version: string, engines: string): Finding {
 
 export async function fuseFinding(): Promise<Finding> {
   try {
-    const { driver, fallback } = await chooseDriver('auto');
+    await chooseDriver('auto');
     if (process.getuid?.() !== 0 && ownUserName() === undefined) {
       return warning('cannot mount: fusermount3 refuses a uid without a name', NAMELESS_ADVICE);
     }
-    if (driver === 'devfuse') return ok('this machine can mount');
-    if (fallback === undefined) return ok('this user can mount, through libfuse 2');
-    const [cause, advice = ''] = fallback.split('; ');
-    return warning(`${cause}, so mounts go through libfuse 2: ${FUSE_NATIVE_LOSES}`, advice);
+    return ok('this machine can mount');
   } catch (error) {
     if (!(error instanceof MountError)) throw error;
     const [what, advice = 'see docs/start/mounting.md'] = error.message.split('; ');

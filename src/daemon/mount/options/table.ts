@@ -81,7 +81,7 @@ const snapdir = { ...value('snapdir=NAME', entryName, '.snapshots'), words: { no
 /** Keep the keys of paths and of `refused` options: files that other releases read have them. */
 const TABLE = {
   key: [optional('key=FILE', localPath, 'RINGFS_KEY_FILE'), WORKER, 'key of the cluster or of a client'],
-  driver: [choice('driver', 'auto', 'devfuse', 'fuse-native'), IDENTITY, 'fuse-native is the fallback'],
+  driver: [choice('driver', 'auto', 'devfuse', 'fuse-native'), IDENTITY, 'auto means devfuse'],
   memoryBytes: [memory, WORKER, 'budget of the whole mount, of which caches and buffers take shares'],
   cacheBytes: [
     optional('cache=SIZE', values.space('cache'), 'a share, up to 256M'),
