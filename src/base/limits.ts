@@ -115,6 +115,9 @@ export const COSTLY_OPS_PER_BATCH_MAX = 64;
  */
 export const RESERVED_INO_RANGES_MAX = 2;
 
+/** Inodes in one NoteReads. Its command holds a server up as long as the largest commit. */
+export const READS_PER_NOTE_MAX = 1024;
+
 // Orphans and block nodes at the meta leader ------------------------------------------------------
 /** Unlinked inodes in one OpenInodesQuery. */
 export const ORPHAN_BATCH_MAX = 1024;

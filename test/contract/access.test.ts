@@ -68,6 +68,7 @@ const META: Readonly<Record<MetaCase, string>> = {
   lockWait: 'sca',
   releasesFinished: 'sca',
   wantDelegation: 'sca',
+  noteReads: 'sca',
   readAt: 'sca',
   listSnapshots: 'sca',
   getUsage: 'sca',

@@ -1,6 +1,7 @@
 import { unreachable } from '../../base/assert.ts';
 import { plainBytes } from '../../base/bytes.ts';
 import { Command } from '../../gen/ringfs/v1/namespace.ts';
+import { noteReads } from './access-times.ts';
 import { applyBatch } from './batch.ts';
 import { registerBlockNode, setBlockNodeMode } from './block-nodes.ts';
 import { changeCredentials, removeClient, setClient } from './clients.ts';
@@ -174,6 +175,8 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return forgetForms(rows, index, body.value);
     case 'changeMirror':
       return changeMirror(rows, index, body.value);
+    case 'noteReads':
+      return noteReads(rows, index, body.value);
     case undefined:
       return refused(index, 'EINVAL', 'not a command');
     default:

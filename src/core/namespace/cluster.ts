@@ -93,7 +93,7 @@ export function raiseLevel(rows: Rows, index: number, { level }: RaiseLevel): Ap
   if (level > LEVEL_MAX) return refused(index, 'EINVAL', 'unknown level');
   if (level <= levelOf(cluster)) return done(index, 0, true);
   rows.write(CLUSTER_KEY, CLUSTER, { ...cluster, formatVersion: rowsVersionOf(level), version: index });
-  return { ...done(index), levelRaised: true };
+  return { ...done(index), levelRaised: level };
 }
 
 /**

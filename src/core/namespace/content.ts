@@ -7,7 +7,7 @@ import {
   INLINE_BYTES_MAX,
 } from '../../base/limits.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
-import type { Attr, Extent, SentExtents } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, ByteRange, Extent, Reservation, SentExtents } from '../../gen/ringfs/v1/namespace.ts';
 import { applyBlockDelta } from './blocks.ts';
 import { chunksBetween, forgetChunk, noteChunk } from './chunk-index.ts';
 import { type CommitContext, fail, nextVersion } from './context.ts';
@@ -25,6 +25,7 @@ import {
 import { CLUSTER_KEY, chunkKey } from './keys.ts';
 import { extentsPerChunkMax, levelOf } from './level.ts';
 import { EXTENTS_PER_CHUNK_MAX, INLINE_BYTES_PER_CHUNK_MAX } from './limits.ts';
+import { bytesWithin, lengthOf, outside, reservation, withoutHole, withRange } from './reservations.ts';
 import { CHUNK, CLUSTER } from './rows.ts';
 import type { Rows } from './types.ts';
 
@@ -36,6 +37,9 @@ interface ChunkEdit {
   readonly index: number;
   readonly edit: (extents: readonly Extent[], delta: ExtentDelta) => readonly Extent[];
 }
+
+/** The fields of an inode that follow from a change of its extents. */
+type Allocation = Pick<Attr, 'allocatedBytes' | 'reserved'>;
 
 export function checkRegular(attr: Attr): void {
   if (isDirectory(attr)) fail('EISDIR');
@@ -96,25 +100,25 @@ function checkedBlock(extent: Extent, base: number): Extent {
 
 /**
  * Writes the extents of the running operation over the old content. Returns them as they are
- * stored, and the change of the inode's allocated bytes.
+ * stored, and the new allocation of the inode.
  */
 export function writeContent(
   ctx: CommitContext,
   file: Attr,
   place: Omit<SentExtents, 'op'>,
-): { readonly extents: readonly Extent[]; readonly added: number } {
+): { readonly extents: readonly Extent[]; readonly allocation: Allocation } {
   const extents = placedExtents(ctx.sent, place);
   if (extents.length > 0) record(ctx, file, 0, 0, extents, { op: ctx.made.length, ...place });
   const edits = splitAtChunks(extents).map((chunk) => ({
     index: chunk.index,
     edit: (list: readonly Extent[], delta: ExtentDelta) => overwrite(list, chunk.extents, delta),
   }));
-  return { extents, added: editChunks(ctx.rows, ctx.index, file, edits) };
+  return { extents, allocation: editChunks(ctx.rows, ctx.index, file, edits) };
 }
 
 /**
  * Replaces the content of [from, to) by `extents`, which lie within it and come from a file. The
- * rest of the range becomes a hole. Returns the change of the inode's allocated bytes.
+ * rest of the range becomes a hole. Reserved ranges stay.
  */
 export function replaceContent(
   ctx: CommitContext,
@@ -122,7 +126,7 @@ export function replaceContent(
   from: number,
   to: number,
   extents: Extent[] = [],
-): number {
+): Allocation {
   const { rows, index } = ctx;
   record(ctx, file, from, to, extents, undefined);
   const pieces = new Map(splitAtChunks(extents).map((chunk) => [chunk.index, chunk.extents]));
@@ -163,9 +167,25 @@ function record(
   });
 }
 
-/** Makes [from, to) a hole. `to` is at most the size. Returns what `replaceContent` returns. */
-export const punchContent = (ctx: CommitContext, file: Attr, from: number, to: number): number =>
-  from >= to ? 0 : replaceContent(ctx, file, from, to);
+/** Makes [from, to) a hole that is not reserved. The range may reach beyond the size. */
+export function punchContent(ctx: CommitContext, file: Attr, from: number, to: number): Allocation {
+  const end = Math.min(to, file.size);
+  const { allocatedBytes, reserved } = from < end ? replaceContent(ctx, file, from, end) : file;
+  return { allocatedBytes, reserved: withoutHole(reserved, { from, to }) };
+}
+
+/** The reservation of a file with one more range. It reads the chunks of the new parts. */
+export function reserveContent(rows: Rows, file: Attr, range: ByteRange): Reservation | undefined {
+  const { ranges: before = [], bytes = 0 } = file.reserved ?? {};
+  const ranges = withRange(before, range);
+  const added = outside(ranges, before);
+  const end = file.allocatedBytes === 0 ? 0 : file.size;
+  const chunks = new Set(
+    added.flatMap(({ from, to }) => chunksHeld(rows, file.ino, from, Math.min(to, end))),
+  );
+  const holes = lengthOf(added) - bytesWithin(extentsOf(rows, file.ino, [...chunks]), added);
+  return holes === 0 ? file.reserved : reservation(ranges, bytes + holes);
+}
 
 /** Up to `limit` chunks that may have extents in [from, to), in order. */
 export function chunksHeld(rows: Rows, ino: number, from: number, to: number, limit?: number): number[] {
@@ -180,7 +200,7 @@ export function extentsOf(rows: Rows, ino: number, chunks: readonly number[]): E
 
 /**
  * Deletes up to `limit` chunk rows of a file. `left` is 0 if no row is left. Otherwise it is a
- * lower bound of the number of rows left.
+ * lower bound of the number of rows left, which have `allocatedBytes`.
  */
 export function dropChunks(
   rows: Rows,
@@ -189,7 +209,7 @@ export function dropChunks(
   limit: number,
 ): { dropped: number; left: number; allocatedBytes: number } {
   const { ino, size } = file;
-  if (size === 0) return { dropped: 0, left: 0, allocatedBytes: 0 };
+  if (size === 0) return { dropped: 0, left: 0, allocatedBytes: file.allocatedBytes };
   // Two more than `limit`: one to see whether rows are left, one because chunk 0 is listed even if
   // it does not exist.
   const chunks = chunksBetween(rows, ino, 0, chunkOf(size - 1), limit + 2);
@@ -203,13 +223,14 @@ export function dropChunks(
   return {
     dropped: edits.length,
     left: existing.length - edits.length,
-    allocatedBytes: editChunks(rows, index, file, edits),
+    allocatedBytes: editChunks(rows, index, file, edits).allocatedBytes,
   };
 }
 
 /** Changed chunk rows get the version that the inode is about to get. */
-function editChunks(rows: Rows, index: number, file: Attr, edits: readonly ChunkEdit[]): number {
-  const { ino } = file;
+function editChunks(rows: Rows, index: number, file: Attr, edits: readonly ChunkEdit[]): Allocation {
+  const { ino, reserved } = file;
+  let filledBytes = 0;
   const version = nextVersion(file);
   const delta = new ExtentDelta();
   rows.require(edits.map((edit) => chunkKey(ino, edit.index)));
@@ -220,6 +241,7 @@ function editChunks(rows: Rows, index: number, file: Attr, edits: readonly Chunk
     const inlineBefore = delta.inlineBytes;
     const after = edit(before, delta);
     if (after === before) continue;
+    if (reserved) filledBytes += bytesWithin(after, reserved.ranges) - bytesWithin(before, reserved.ranges);
     if (after.length > 0) {
       if (after.length > before.length) checkExtentCount(rows, after);
       if (delta.inlineBytes > inlineBefore) checkInlineBytes(after);
@@ -233,7 +255,10 @@ function editChunks(rows: Rows, index: number, file: Attr, edits: readonly Chunk
   }
   const blockBytes = applyBlockDelta(rows, index, ino, delta);
   addToCounters(rows, index, { allocatedBytes: delta.allocatedBytes, blockBytes });
-  return delta.allocatedBytes;
+  return {
+    allocatedBytes: file.allocatedBytes + delta.allocatedBytes,
+    reserved: reserved && reservation(reserved.ranges, reserved.bytes - filledBytes),
+  };
 }
 
 /** Only for a row that has grown. A row above a limit may stay or shrink. */

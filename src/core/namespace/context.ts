@@ -3,6 +3,7 @@ import { type ErrnoName, FsError } from '../../base/errno.ts';
 import { OPS_PER_COMMIT_MAX } from '../../base/limits.ts';
 import { fileType, isDirectory, isRegular } from '../../base/posix.ts';
 import type { Attr, Dentry, Edits, Extent, Time } from '../../gen/ringfs/v1/namespace.ts';
+import { countReserved } from './counters.ts';
 import { coveringDirectory, DelegatedElsewhere, holderOf } from './delegations.ts';
 import {
   CLUSTER_KEY,
@@ -208,6 +209,7 @@ export class CommitContext {
       removed: next.nlink === 0,
     });
     this.rows.write(inodeKey(attr.ino), ATTR, next);
+    countReserved(this.rows, this.index, attr, next);
     return next;
   }
 

@@ -1,5 +1,5 @@
 import { addSaturating } from '../../base/saturate.ts';
-import type { InoRange } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, InoRange } from '../../gen/ringfs/v1/namespace.ts';
 import type { CountersRow } from '../../gen/ringfs/v1/rows.ts';
 import { COUNTERS_KEY } from './keys.ts';
 import { COUNTERS } from './rows.ts';
@@ -86,6 +86,15 @@ export function addToCounters(rows: Rows, index: number, change: CounterChange):
     blockBytes:
       counters.blockBytes === undefined ? undefined : addSaturating(counters.blockBytes, blockBytes),
   });
+}
+
+/** Follows a change of an inode's reservation. `after` is undefined if the inode is deleted. */
+export function countReserved(rows: Rows, index: number, before: Attr, after: Attr | undefined): void {
+  const bytes = (after?.reserved?.bytes ?? 0) - (before.reserved?.bytes ?? 0);
+  if (bytes === 0) return;
+  const counters = readCounters(rows);
+  const reservedBytes = Math.max(0, addSaturating(counters.reservedBytes ?? 0, bytes));
+  rows.write(COUNTERS_KEY, COUNTERS, { ...counters, reservedBytes, version: index });
 }
 
 function readCounters(rows: Rows): CountersRow {

@@ -35,10 +35,14 @@ export const LEVEL = {
   defaultQuota: 6,
   /** The same level: several credentials of a client, links, and logins in the journal. */
   people: 6,
+  /** RingFS 0.5.0: reads move the access time. */
+  accessTimes: 7,
+  /** The same level: fallocate(2) reserves room. */
+  reservations: 7,
 } as const;
 
 /** The highest level that this program knows. */
-export const LEVEL_MAX: number = LEVEL.readmission;
+export const LEVEL_MAX: number = LEVEL.accessTimes;
 
 /**
  * The level is stored as the format version of the rows. So a release that knows nothing of levels
@@ -112,6 +116,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   changeCredentials: LEVEL.people,
   changeLinks: LEVEL.people,
   setVotersGoal: LEVEL.invitations,
+  noteReads: LEVEL.accessTimes,
 };
 
 /** The same for the operations of a commit or a batch. */

@@ -80,3 +80,6 @@ export const INLINE_BYTES_PER_CHUNK_MAX = MIB;
  * is the inode of operation k (see Op in namespace.proto).
  */
 export const RELATIVE_INO_MAX = Number.MAX_SAFE_INTEGER;
+
+/** Separate ranges that fallocate(2) reserves in one file. Each reply with its inode has them. */
+export const RESERVED_RANGES_MAX = 128;

@@ -2,7 +2,7 @@ import type { Attr, ReapOrphans } from '../../gen/ringfs/v1/namespace.ts';
 import type { OrphanRow } from '../../gen/ringfs/v1/rows.ts';
 import { dropChunks } from './content.ts';
 import { nextVersion } from './context.ts';
-import { addToCounters } from './counters.ts';
+import { addToCounters, countReserved } from './counters.ts';
 import { inodeKey, orphanKey, xattrKey, xattrNamesKey } from './keys.ts';
 import { done, refused } from './outcome.ts';
 import { ATTR, ORPHAN, XATTR_NAMES } from './rows.ts';
@@ -43,8 +43,10 @@ function reap(rows: Rows, index: number, ino: number, chunksMax: number): number
   const orphan = rows.read(orphanKey(ino), ORPHAN);
   if (attr === undefined || orphan === undefined) return undefined;
   const dropped = dropContent(rows, index, attr, orphan, chunksMax);
-  if (dropped !== undefined) dropInode(rows, attr);
-  return dropped ?? 'unfinished';
+  if (dropped === undefined) return 'unfinished';
+  dropInode(rows, attr);
+  countReserved(rows, index, attr, undefined);
+  return dropped;
 }
 
 /** Returns the number of deleted chunks. Undefined if some are left. */
@@ -62,9 +64,10 @@ function dropContent(
   if (left === 0) return dropped;
   const { ino } = attr;
   if (orphan.linkable) rows.write(orphanKey(ino), ORPHAN, { ...orphan, linkable: false });
-  const remaining = attr.allocatedBytes + allocatedBytes;
   const version = nextVersion(attr);
-  rows.write(inodeKey(ino), ATTR, { ...attr, allocatedBytes: remaining, version, dataVersion: version });
+  const rest = { ...attr, allocatedBytes, reserved: undefined, version, dataVersion: version };
+  rows.write(inodeKey(ino), ATTR, rest);
+  countReserved(rows, index, attr, rest);
   return undefined;
 }
 

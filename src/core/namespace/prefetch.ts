@@ -107,6 +107,8 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'setRetention':
     case 'removeRetention':
       return [CLUSTER_KEY, HISTORY_KEY, RETENTIONS_KEY];
+    case 'noteReads':
+      return [CLUSTER_KEY, ...body.value.reads.map(({ ino }) => inodeKey(ino))];
     case 'countInodes':
       return body.value.inos.map(inodeKey);
     case 'changeForms':

@@ -31,6 +31,7 @@ export function withStamp(attr: Attr, { born, kept, noted, notedAttributes }: St
     hasAccessAcl: attr.hasAccessAcl,
     hasDefaultAcl: attr.hasDefaultAcl,
     names: attr.names,
+    reserved: attr.reserved,
     born,
     kept,
     noted,

@@ -5,6 +5,7 @@ import type {
   Delegation,
   Edits,
   InoRange,
+  Time,
   TouchedInode,
 } from '../../gen/ringfs/v1/namespace.ts';
 import type { Quota, Usage } from '../../gen/ringfs/v1/usage.ts';
@@ -135,6 +136,11 @@ export interface ChangeSet {
 }
 
 /** The result of applying one command. */
+export interface NotedRead {
+  readonly attr: Attr;
+  readonly time: Time;
+}
+
 export interface ApplyOutcome {
   /**
    * The answer to a Commit or a Batch. Other commands have an `ok` without results, or a rejection.
@@ -164,8 +170,10 @@ export interface ApplyOutcome {
   readonly repacked?: readonly number[];
   /** Directories and files whose delegations the command ended. */
   readonly givenBack?: readonly number[];
-  /** RaiseLevel, if it took effect. */
-  readonly levelRaised?: boolean;
+  /** NoteReads: those that have moved an access time, with the inode as the command found it. */
+  readonly reads?: readonly NotedRead[];
+  /** RaiseLevel, if it took effect: the new level. */
+  readonly levelRaised?: number;
   /** The length of the queue of usage, if the command may have changed it. */
   readonly usageQueued?: number;
   /** RollUp: the sums of the wanted directories. */

@@ -88,6 +88,8 @@ export const META_ACCESS: Table<MetaCase> = {
   lockWait: ALL,
   releasesFinished: ALL,
   wantDelegation: ALL,
+  // The reads of a client that may only read count too, as on a read-only export of NFS.
+  noteReads: ALL,
   readAt: ALL,
   listSnapshots: ALL,
   getGuard: ALL,

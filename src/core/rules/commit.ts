@@ -117,6 +117,7 @@ const op = oneOf<OpBody>({
     offset: judgedLater,
     length: judgedLater,
     punch: free,
+    reserve: free,
     keepSize: free,
     clearSuidSgid: free,
   }),

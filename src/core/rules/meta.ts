@@ -11,6 +11,7 @@ import {
   NEXT_FILES_MAX,
   ORPHAN_BATCH_MAX,
   READDIR_ENTRIES_MAX,
+  READS_PER_NOTE_MAX,
   RECONCILE_PAGE_BLOCKS,
   SESSION_NONCE_BYTES,
   XATTR_NAME_BYTES_MAX,
@@ -69,6 +70,8 @@ import {
 } from './rule.ts';
 import { formsRequest, tiersRequest } from './tiers.ts';
 import { holdTree, pathSettings, readVersions } from './versions.ts';
+
+const instant = message({ sec: free, nsec: upTo(999_999_999) });
 
 /**
  * Requests of clients and block nodes to the metadata service. The content of a commit has its own
@@ -291,6 +294,12 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
     ino: judgedLater,
     changesEntries: free,
     inos: listOf(judgedLater, DELEGATIONS_WANTED_MAX),
+  }),
+  noteReads: message({
+    reads: listOf(
+      message({ ino: judgedLater, time: required(instant), version: free, atime: required(instant) }),
+      READS_PER_NOTE_MAX,
+    ),
   }),
   readPoint: nothing,
   forms: formsRequest,

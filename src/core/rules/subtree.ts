@@ -48,6 +48,8 @@ const READ: Table<RequestBody, readonly number[]> = {
   lockWait: inoOf,
   // Its handler leaves out those of `inos` that are outside.
   wantDelegation: inoOf,
+  // Its handler leaves out the inodes that are outside.
+  noteReads: none,
   getUsage: ({ inos }) => inos,
   listQuotas: ({ of }) => (of?.kind === QuotaKind.DIRECTORY ? [of.id] : []),
   listUsage: ({ kind, ino }) => (kind === QuotaKind.DIRECTORY ? [ino] : []),

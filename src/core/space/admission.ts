@@ -63,11 +63,12 @@ function grows({ body }: Op): boolean {
     case 'writeExtents':
       // A rewrite into blocks frees inline content, or blocks that are mostly unused.
       return !body.value.keepTimes || body.value.extents.some(({ inline }) => inline.length > 0);
+    case 'fallocate':
+      return body.value.reserve === true;
     case 'unlink':
     case 'removeDir':
     case 'rename':
     case 'setAttr':
-    case 'fallocate':
     case 'removeXattr':
     case 'setLock':
     case 'cancelLock':

@@ -19,7 +19,7 @@ import type {
   RecallDelegations,
   Reclaimed,
 } from '../../gen/ringfs/v1/meta.ts';
-import type { ClientRights, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
+import type { ClientRights, KnownCluster, NoteReads } from '../../gen/ringfs/v1/namespace.ts';
 import type { RecallCredit } from '../../gen/ringfs/v1/usage.ts';
 import type { Audit, AuditPeer } from '../../ports/audit.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -188,6 +188,10 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
 
   recallCredit(recall: RecallCredit): void {
     this.#c.peer.push({ $case: 'recallCredit', value: recall });
+  }
+
+  readsNoted(note: NoteReads): void {
+    this.#c.peer.push({ $case: 'readsNoted', value: note });
   }
 
   recallDelegations(recall: RecallDelegations): void {

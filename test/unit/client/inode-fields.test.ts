@@ -46,6 +46,7 @@ const OTHER_NUMBERS = words(`
   Attr.version Author.session Batch.ackedBelow Batch.after Batch.sequence Batch.session
   BlockNodeInfo.availableBytes BlockNodeInfo.capacityBytes BlockNodeInfo.usedBytes BlockNodeState.placedAt
   BusiestUser.places
+  ByteRange.from ByteRange.to
   CancelLock.ticket Change.uploadedAt Chunk.version ChunkVersion.version ClientCounts.blockReads
   ClientCounts.bytesLost ClientCounts.changesLost ClientCounts.conflicts ClientCounts.diskHits
   ClientCounts.memoryHits ClientCounts.unsentBytes ClusterStamp.index Commit.ackedBelow Commit.after
@@ -57,12 +58,13 @@ const OTHER_NUMBERS = words(`
   FinishReleases.id
   GetAttrRequest.entriesSince GetChunksReply.rowId GetChunksRequest.knownRow HandOver.moment
   HandOver.original Hello.session HelloReply.appliedIndex HelloReply.session InoRange.end InoRange.next
+  InodeRead.version
   InodeVersion.version KnownCluster.index LockGranted.ticket LockWaitRequest.ticket Look.id Looked.id
   LookupRequest.entriesSince MetaReply.id MetaRequest.id OpResult.length OpResult.offset
   OpenInodesQuery.queryId OpenInodesReply.queryId PingReply.appliedIndex PingReply.blockCredit
   QuotaRoom.freeBytes Recall.recallId RecallAck.recallId RecallCredit.round RecalledInode.version
   ReferenceCounts.counts RegistryVersion.leader RegistryVersion.number ReleasesFinished.id
-  ReturnCredit.round SentExtents.base
+  Reservation.bytes ReturnCredit.round SentExtents.base
   SentExtents.end SetAttr.size SetLock.owner SetLock.ticket StatFsReply.availableBytes
   StatFsReply.capacityBytes StatFsReply.inodes StatFsReply.inodesFree StatFsReply.logicalBytes
   StatFsReply.possibleBytes Time.sec Topology.appliedIndex TouchedInode.previousDataVersion
@@ -76,7 +78,8 @@ const FIELDS_OF_OPERATIONS = words(`
   CancelLock.ticket CopyRange.clearSuidSgid CopyRange.ino CopyRange.length CopyRange.offset CopyRange.source
   CopyRange.sourceOffset Extent.blockId Extent.blockLength Extent.blockOffset Extent.inline Extent.length
   Extent.offset Extent.packable Fallocate.clearSuidSgid Fallocate.ino Fallocate.keepSize Fallocate.length
-  Fallocate.offset Fallocate.punch Link.ino Link.name Link.parent LockRange.firstHigh LockRange.firstLow
+  Fallocate.offset Fallocate.punch Fallocate.reserve
+  Link.ino Link.name Link.parent LockRange.firstHigh LockRange.firstLow
   LockRange.lastHigh LockRange.lastLow MakeNode.gid MakeNode.imported MakeNode.ino MakeNode.mode
   MakeNode.name MakeNode.parent MakeNode.rdev MakeNode.symlinkTarget MakeNode.uid MakeNode.umask
   MakeNode.unnamed Op.appendExtents Op.cancelLock Op.copyRange Op.fallocate Op.link Op.makeNode Op.removeDir

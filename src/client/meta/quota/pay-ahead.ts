@@ -1,6 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
+import { chargedBytes } from '../../../core/namespace/reservations.ts';
 import type { ChangeSet } from '../../../core/namespace/types.ts';
 import { chargedDirectory, guestsOf } from '../../../core/namespace/usage/charge.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
@@ -31,8 +32,8 @@ export function payAhead(credit: Credit, changes: ChangeSet): 'paid' | 'cluster'
   );
   for (const [i, { attr }] of inodes.entries()) {
     const old = before[i];
-    const { uid, gid, allocatedBytes } = attr;
-    const whole = { directory: placeOf(attr), uid, gid, bytes: allocatedBytes, files: 1 };
+    const { uid, gid } = attr;
+    const whole = { directory: placeOf(attr), uid, gid, bytes: chargedBytes(attr), files: 1 };
     if (old === undefined) {
       growths.push(whole);
       continue;
@@ -41,7 +42,7 @@ export function payAhead(credit: Credit, changes: ChangeSet): 'paid' | 'cluster'
     if (attr.nlink === 0 ? old.nlink > 0 : attr.nlink < old.nlink && !isDirectory(attr)) continue;
     if (placeOf(old) !== whole.directory) shifts.push([attr, placeOf(old), whole.directory]);
     if (uid !== old.uid || gid !== old.gid) growths.push({ ...whole, directory: 0 });
-    const bytes = allocatedBytes - old.allocatedBytes;
+    const bytes = whole.bytes - chargedBytes(old);
     if (bytes > 0) growths.push({ ...whole, bytes, files: 0 });
   }
   for (const [{ uid, gid }, ...directories] of shifts) {

@@ -90,6 +90,7 @@ async function checkCluster(
   };
   expect('the counter of inodes', counters.inodes, sums.inodes);
   expect('the counter of allocated bytes', counters.allocatedBytes, sums.allocatedBytes);
+  expect('the counter of reserved bytes', counters.reservedBytes ?? 0, sums.reservedBytes);
   if (counters.blockBytes !== undefined) {
     expect('the counter of bytes in blocks', counters.blockBytes, sums.blockBytes);
   }

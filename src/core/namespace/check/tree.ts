@@ -5,6 +5,7 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { XattrNamesRow } from '../../../gen/ringfs/v1/rows.ts';
 import { readU32, readU64, TABLE } from '../keys.ts';
 import { ACL_ACCESS_NAME, ACL_DEFAULT_NAME } from '../posix-acl.ts';
+import { lengthOf } from '../reservations.ts';
 import { ATTR, DENTRY, ORPHAN, XATTR, XATTR_NAMES } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { type ContentSum, contentByInode } from './content.ts';
@@ -33,6 +34,7 @@ export interface TreeSums {
   entries: number;
   orphans: number;
   allocatedBytes: number;
+  reservedBytes: number;
   inoMax: number;
 }
 
@@ -80,7 +82,15 @@ export async function checkInodes(
   writer: ScratchWriter,
   onFinding: OnFinding,
 ): Promise<TreeSums> {
-  const sums: TreeSums = { inodes: 0, directories: 0, entries: 0, orphans: 0, allocatedBytes: 0, inoMax: 0 };
+  const sums: TreeSums = {
+    inodes: 0,
+    directories: 0,
+    entries: 0,
+    orphans: 0,
+    allocatedBytes: 0,
+    reservedBytes: 0,
+    inoMax: 0,
+  };
   const rows = join({
     attr: rowsOf(source, TABLE.inode, ATTR, onFinding),
     listing: listings(source, onFinding),
@@ -94,6 +104,7 @@ export async function checkInodes(
     const ino = readU64(key, 0);
     sums.entries += rest.listing?.entries ?? 0;
     sums.allocatedBytes += rest.content?.allocatedBytes ?? 0;
+    sums.reservedBytes += attr?.reserved?.bytes ?? 0;
     if (attr === undefined) {
       reportWithoutInode(ino, rest, onFinding);
       continue;
@@ -235,6 +246,13 @@ function inodeProblems(ino: number, attr: Attr, about: AboutInode): Problem[] {
     }
   }
   expect('allocated-bytes', 'allocated_bytes', attr.allocatedBytes, content.allocatedBytes);
+  const reservedData = lengthOf(attr.reserved?.ranges ?? []) - (attr.reserved?.bytes ?? 0);
+  if (reservedData < 0 || reservedData > content.allocatedBytes) {
+    problems.push({
+      check: 'allocated-bytes',
+      detail: `its reserved ranges cannot have ${reservedData} bytes`,
+    });
+  }
   if (content.end > 0 && !isRegular(attr)) problems.push({ check: 'not-a-file', detail: 'it has content' });
   if (content.end > attr.size) {
     problems.push({

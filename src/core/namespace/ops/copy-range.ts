@@ -36,10 +36,10 @@ function apply(ctx: CommitContext, op: CopyRange): OpResult {
   const piece = takeExtents(ctx.rows, source, from, from + Math.min(asked, room));
   const end = clearableEnd(ctx.rows, target, op.offset, piece.to + shift);
   const extents = shifted(piece.extents, shift, end);
-  const added = replaceContent(ctx, target, op.offset, end, extents);
+  const allocation = replaceContent(ctx, target, op.offset, end, extents);
   const changes: Partial<Attr> = {
     size: Math.max(target.size, end),
-    allocatedBytes: target.allocatedBytes + added,
+    ...allocation,
     ...ctx.mtime(),
     ...ctx.ctime(),
   };

@@ -42,8 +42,9 @@ function resize(ctx: CommitContext, attr: Attr, size: number): Partial<Attr> {
   checkRegular(attr);
   if (size > FILE_SIZE_BYTES_MAX) fail('EFBIG');
   // No extent reaches beyond the size. So growing a file only adds a hole.
-  const freed = punchContent(ctx, attr, size, attr.size);
-  return { size, allocatedBytes: attr.allocatedBytes + freed };
+  if (size > attr.size) return { size };
+  // As on ext4, a truncation to the same size gives back what is reserved beyond it.
+  return { size, ...punchContent(ctx, attr, size, FILE_SIZE_BYTES_MAX) };
 }
 
 export const setAttr: InodeOperation<SetAttr> = {

@@ -40,12 +40,12 @@ function store(
   times: Partial<Attr>,
   clearSuidSgid: boolean,
 ): void {
-  const { extents, added } = writeContent(ctx, attr, place);
+  const { extents, allocation } = writeContent(ctx, attr, place);
   const last = extents.at(-1);
   const changes: Partial<Attr> = {
     ...times,
     size: last === undefined ? attr.size : Math.max(attr.size, endOf(last)),
-    allocatedBytes: attr.allocatedBytes + added,
+    ...allocation,
   };
   if (clearSuidSgid) changes.mode = withoutSuidSgid(attr.mode);
   ctx.update(attr, changes, extents.length > 0);

@@ -4,6 +4,7 @@ import { isDirectory } from '../../../base/posix.ts';
 import { addSaturating } from '../../../base/saturate.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Usage } from '../../../gen/ringfs/v1/usage.ts';
+import { chargedBytes } from '../reservations.ts';
 import type { ChangeSet } from '../types.ts';
 
 /** What an inode counts, and for whom. Every sum and every recount uses these functions. */
@@ -27,7 +28,7 @@ export function charge(usage: Usage, attr: Attr, sign: 1 | -1): void {
     usage.entries += sign * attr.size;
     return;
   }
-  usage.bytes += sign * attr.allocatedBytes;
+  usage.bytes += sign * chargedBytes(attr);
   usage.files += sign;
   usage.sizeLow += sign * (attr.size % SIZE_UNIT_BYTES);
   usage.sizeHigh += sign * Math.floor(attr.size / SIZE_UNIT_BYTES);

@@ -25,6 +25,7 @@ import {
   EntryEdit,
   InoRange,
   KnownCluster,
+  NoteReads,
   RemoveSchedule,
   Retention,
   Schedule,
@@ -98,6 +99,9 @@ export interface MetaRequest {
     | { $case: "forms"; value: FormsRequest }
     | { $case: "tiers"; value: TiersRequest }
     | { $case: "mirror"; value: MirrorRequest }
+    | //
+    /** from cluster level 7 on */
+    { $case: "noteReads"; value: NoteReads }
     | undefined;
 }
 
@@ -179,6 +183,10 @@ export interface MetaReply {
     | { $case: "forms"; value: FormsReply }
     | { $case: "tiers"; value: TiersReply }
     | { $case: "mirror"; value: MirrorReply }
+    | { $case: "noteReads"; value: NoteReadsReply }
+    | //
+    /** push, about cached inodes; it ends no lease, and has no answer */
+    { $case: "readsNoted"; value: NoteReads }
     | undefined;
 }
 
@@ -379,7 +387,11 @@ export interface PingReply {
     | number
     | undefined;
   /** absent: it names no node */
-  verdict?: HealthVerdict | undefined;
+  verdict?:
+    | HealthVerdict
+    | undefined;
+  /** of the cluster, if this leader has raised it */
+  level?: number | undefined;
 }
 
 /** The metadata servers of now. With them, a process outlives the servers that it was started with. */
@@ -605,6 +617,9 @@ export interface WantDelegation {
 }
 
 export interface WantDelegationReply {
+}
+
+export interface NoteReadsReply {
 }
 
 export interface StatFsRequest {
@@ -1320,6 +1335,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "mirror":
         MirrorRequest.encode(message.body.value, writer.uint32(1202).fork()).join();
         break;
+      case "noteReads":
+        NoteReads.encode(message.body.value, writer.uint32(1442).fork()).join();
+        break;
     }
     return writer;
   },
@@ -1689,6 +1707,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "mirror", value: MirrorRequest.decode(reader, reader.uint32()) };
             continue;
           }
+          case 180: {
+            if (tag !== 1442) {
+              break;
+            }
+
+            message.body = { $case: "noteReads", value: NoteReads.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1870,6 +1896,12 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "mirror":
         MirrorReply.encode(message.body.value, writer.uint32(1202).fork()).join();
+        break;
+      case "noteReads":
+        NoteReadsReply.encode(message.body.value, writer.uint32(1442).fork()).join();
+        break;
+      case "readsNoted":
+        NoteReads.encode(message.body.value, writer.uint32(1450).fork()).join();
         break;
     }
     return writer;
@@ -2318,6 +2350,22 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "mirror", value: MirrorReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 180: {
+            if (tag !== 1442) {
+              break;
+            }
+
+            message.body = { $case: "noteReads", value: NoteReadsReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 181: {
+            if (tag !== 1450) {
+              break;
+            }
+
+            message.body = { $case: "readsNoted", value: NoteReads.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -3285,6 +3333,7 @@ function createBasePingReply(): PingReply {
     readOnly: undefined,
     restAfterMs: undefined,
     verdict: undefined,
+    level: undefined,
   };
 }
 
@@ -3319,6 +3368,9 @@ export const PingReply: MessageFns<PingReply> = {
     }
     if (message.verdict !== undefined) {
       HealthVerdict.encode(message.verdict, writer.uint32(1362).fork()).join();
+    }
+    if (message.level !== undefined) {
+      writer.uint32(1440).uint32(message.level);
     }
     return writer;
   },
@@ -3414,6 +3466,14 @@ export const PingReply: MessageFns<PingReply> = {
             }
 
             message.verdict = HealthVerdict.decode(reader, reader.uint32());
+            continue;
+          }
+          case 180: {
+            if (tag !== 1440) {
+              break;
+            }
+
+            message.level = reader.uint32();
             continue;
           }
         }
@@ -5217,6 +5277,41 @@ export const WantDelegationReply: MessageFns<WantDelegationReply> = {
     try {
       const end = length === undefined ? reader.len : reader.pos + length;
       const message = createBaseWantDelegationReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNoteReadsReply(): NoteReadsReply {
+  return {};
+}
+
+export const NoteReadsReply: MessageFns<NoteReadsReply> = {
+  encode(_: NoteReadsReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NoteReadsReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNoteReadsReply();
       while (reader.pos < end) {
         const tag = reader.uint32();
         switch (tag >>> 3) {

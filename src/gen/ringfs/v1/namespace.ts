@@ -116,7 +116,25 @@ export interface Attr {
   /** directories only: new entries inherit system.posix_acl_default */
   hasDefaultAcl: boolean;
   /** Only if a file has `parent` 0. It decides which clients with a path may use the file. */
-  names?: NameList | undefined;
+  names?:
+    | NameList
+    | undefined;
+  /** absent if it would have no bytes. Needs level 7. */
+  reserved?: Reservation | undefined;
+}
+
+/** The parts of a file that fallocate(2) has paid for. They may lie beyond its size. */
+export interface Reservation {
+  /** sorted, with a gap between any two */
+  ranges: ByteRange[];
+  /** of the ranges that no extent covers; they count like `allocated_bytes` */
+  bytes: number;
+}
+
+export interface ByteRange {
+  from: number;
+  /** one past the last byte */
+  to: number;
 }
 
 /** The directories in which a file has names. If there are very many, some are missing. */
@@ -274,7 +292,7 @@ export interface AppendExtents {
   clearSuidSgid: boolean;
 }
 
-/** fallocate(2). It reserves nothing. Without `punch`, only the size can change. */
+/** fallocate(2). */
 export interface Fallocate {
   ino: number;
   offset: number;
@@ -284,6 +302,8 @@ export interface Fallocate {
   /** otherwise the size becomes max(size, offset + length) */
   keepSize: boolean;
   clearSuidSgid: boolean;
+  /** The range joins `Attr.reserved`. Without this, `punch` takes it out. Ignored below level 7. */
+  reserve?: boolean | undefined;
 }
 
 /**
@@ -690,7 +710,23 @@ export interface Command {
     | { $case: "changeCredentials"; value: ChangeCredentials }
     | { $case: "changeLinks"; value: ChangeLinks }
     | { $case: "setVotersGoal"; value: SetVotersGoal }
+    | { $case: "noteReads"; value: NoteReads }
     | undefined;
+}
+
+/** Moves access times, and changes nothing else of the inodes (docs/internals/access-times.md). */
+export interface NoteReads {
+  reads: InodeRead[];
+}
+
+export interface InodeRead {
+  ino: number;
+  time:
+    | Time
+    | undefined;
+  /** The inode as it was before the read. They tell whether a program has set the time since. */
+  version: number;
+  atime: Time | undefined;
 }
 
 /** A directory as it was at one moment (docs/internals/snapshots.md). Also the snapshot row. */
@@ -1263,6 +1299,7 @@ function createBaseAttr(): Attr {
     hasAccessAcl: false,
     hasDefaultAcl: false,
     names: undefined,
+    reserved: undefined,
   };
 }
 
@@ -1339,6 +1376,9 @@ export const Attr: MessageFns<Attr> = {
     }
     if (message.names !== undefined) {
       NameList.encode(message.names, writer.uint32(194).fork()).join();
+    }
+    if (message.reserved !== undefined) {
+      Reservation.encode(message.reserved, writer.uint32(202).fork()).join();
     }
     return writer;
   },
@@ -1546,6 +1586,128 @@ export const Attr: MessageFns<Attr> = {
             }
 
             message.names = NameList.decode(reader, reader.uint32());
+            continue;
+          }
+          case 25: {
+            if (tag !== 202) {
+              break;
+            }
+
+            message.reserved = Reservation.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseReservation(): Reservation {
+  return { ranges: [], bytes: 0 };
+}
+
+export const Reservation: MessageFns<Reservation> = {
+  encode(message: Reservation, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.ranges) {
+      ByteRange.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(16).uint64(message.bytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Reservation {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReservation();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.ranges.push(ByteRange.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseByteRange(): ByteRange {
+  return { from: 0, to: 0 };
+}
+
+export const ByteRange: MessageFns<ByteRange> = {
+  encode(message: ByteRange, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.from !== 0) {
+      writer.uint32(8).uint64(message.from);
+    }
+    if (message.to !== 0) {
+      writer.uint32(16).uint64(message.to);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ByteRange {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseByteRange();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.from = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.to = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -2810,7 +2972,7 @@ export const AppendExtents: MessageFns<AppendExtents> = {
 };
 
 function createBaseFallocate(): Fallocate {
-  return { ino: 0, offset: 0, length: 0, punch: false, keepSize: false, clearSuidSgid: false };
+  return { ino: 0, offset: 0, length: 0, punch: false, keepSize: false, clearSuidSgid: false, reserve: undefined };
 }
 
 export const Fallocate: MessageFns<Fallocate> = {
@@ -2832,6 +2994,9 @@ export const Fallocate: MessageFns<Fallocate> = {
     }
     if (message.clearSuidSgid !== false) {
       writer.uint32(48).bool(message.clearSuidSgid);
+    }
+    if (message.reserve !== undefined) {
+      writer.uint32(56).bool(message.reserve);
     }
     return writer;
   },
@@ -2895,6 +3060,14 @@ export const Fallocate: MessageFns<Fallocate> = {
             }
 
             message.clearSuidSgid = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.reserve = reader.bool();
             continue;
           }
         }
@@ -5693,6 +5866,9 @@ export const Command: MessageFns<Command> = {
       case "setVotersGoal":
         SetVotersGoal.encode(message.body.value, writer.uint32(970).fork()).join();
         break;
+      case "noteReads":
+        NoteReads.encode(message.body.value, writer.uint32(1442).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6108,6 +6284,139 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "setVotersGoal", value: SetVotersGoal.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 180: {
+            if (tag !== 1442) {
+              break;
+            }
+
+            message.body = { $case: "noteReads", value: NoteReads.decode(reader, reader.uint32()) };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseNoteReads(): NoteReads {
+  return { reads: [] };
+}
+
+export const NoteReads: MessageFns<NoteReads> = {
+  encode(message: NoteReads, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.reads) {
+      InodeRead.encode(v!, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): NoteReads {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseNoteReads();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.reads.push(InodeRead.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseInodeRead(): InodeRead {
+  return { ino: 0, time: undefined, version: 0, atime: undefined };
+}
+
+export const InodeRead: MessageFns<InodeRead> = {
+  encode(message: InodeRead, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.ino !== 0) {
+      writer.uint32(8).uint64(message.ino);
+    }
+    if (message.time !== undefined) {
+      Time.encode(message.time, writer.uint32(18).fork()).join();
+    }
+    if (message.version !== 0) {
+      writer.uint32(24).uint64(message.version);
+    }
+    if (message.atime !== undefined) {
+      Time.encode(message.atime, writer.uint32(34).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): InodeRead {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseInodeRead();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.ino = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.time = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.version = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.atime = Time.decode(reader, reader.uint32());
             continue;
           }
         }

@@ -64,7 +64,11 @@ export interface CountersRow {
    * Sum of the lengths of all blocks with references. Absent in a cluster that an earlier version has
    * made: it was never counted there.
    */
-  blockBytes?: number | undefined;
+  blockBytes?:
+    | number
+    | undefined;
+  /** sum of reserved.bytes over all inodes; absent: 0. Level 7. */
+  reservedBytes?: number | undefined;
 }
 
 /** Names of the extended attributes of one inode, in byte order. */
@@ -524,7 +528,7 @@ export const Epoch: MessageFns<Epoch> = {
 };
 
 function createBaseCountersRow(): CountersRow {
-  return { nextIno: 0, inodes: 0, allocatedBytes: 0, version: 0, blockBytes: undefined };
+  return { nextIno: 0, inodes: 0, allocatedBytes: 0, version: 0, blockBytes: undefined, reservedBytes: undefined };
 }
 
 export const CountersRow: MessageFns<CountersRow> = {
@@ -543,6 +547,9 @@ export const CountersRow: MessageFns<CountersRow> = {
     }
     if (message.blockBytes !== undefined) {
       writer.uint32(40).uint64(message.blockBytes);
+    }
+    if (message.reservedBytes !== undefined) {
+      writer.uint32(48).uint64(message.reservedBytes);
     }
     return writer;
   },
@@ -598,6 +605,14 @@ export const CountersRow: MessageFns<CountersRow> = {
             }
 
             message.blockBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.reservedBytes = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -28,6 +28,7 @@ export function pingSession(ctx: SessionContext, { counts, peers, resting = fals
     members: memberAddresses(replica),
     ...(verdict && { verdict }),
     ...(replica.stateBytes() >= METADATA_BYTES_LARGE && { spareMetadata: true }),
+    ...(lead.raisedLevel !== undefined && { level: lead.raisedLevel }),
     ...(lead.mirror.isReadOnly && { readOnly: true }),
     ...(lead.sessions.size > lead.resting.awakeMax && { restAfterMs: lead.resting.afterMs }),
     ...(session.worksAhead && {

@@ -31,12 +31,15 @@ export async function statFs(ctx: LeaderContext, { place }: StatFsRequest): Prom
   const blocks = withBuckets(ring, tiers);
   const { roomBytes } = lead.space;
   const availableBytes = Math.min(blocks.availableBytes, roomBytes * CONTENT_BYTES_PER_ROOM_BYTE);
+  // Reserved ranges have no blocks yet, and take their room from that of the ring.
+  const { reservedBytes = 0 } = counters;
+  const unreserved = (bytes: number): number => Math.max(0, bytes - reservedBytes);
   const whole = {
     inodes: counters.inodes,
     logicalBytes: counters.allocatedBytes,
     capacityBytes: addSaturating(blocks.usedBytes, availableBytes),
-    availableBytes,
-    possibleBytes: roomBytes > 0 ? blocks.possibleBytes : 0,
+    availableBytes: unreserved(availableBytes),
+    possibleBytes: roomBytes > 0 ? unreserved(blocks.possibleBytes) : 0,
     inodesFree: Number.isFinite(roomBytes) ? Math.floor(roomBytes / ROOM_BYTES_PER_INODE) : undefined,
   };
   return place === undefined ? whole : await withinQuotas(ctx, place, whole);

@@ -26,6 +26,7 @@ import { listXattr } from './list-xattr.ts';
 import { lockWait } from './lock-wait.ts';
 import { lookup } from './lookup.ts';
 import { mirror } from './mirror.ts';
+import { noteReads } from './note-reads.ts';
 import { pathSettings } from './path-settings.ts';
 import { readAt } from './read-at.ts';
 import { readChanges } from './read-changes.ts';
@@ -88,6 +89,7 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   reclaim: { needs: 'session', run: reclaim },
   paused: { needs: 'session', run: paused },
   wantDelegation: { needs: 'session', run: wantDelegation },
+  noteReads: { needs: 'session', run: noteReads },
   readAt: { needs: 'session', run: readAt },
   listSnapshots: { needs: 'session', run: listSnapshots },
   getGuard: { needs: 'session', run: getGuard },

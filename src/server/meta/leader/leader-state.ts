@@ -24,6 +24,7 @@ import { BlockNodeGate } from './block-nodes/block-node-gate.ts';
 import { BlockNodeRegistry } from './block-nodes/block-node-registry.ts';
 import { RegistryFeed } from './block-nodes/registry-feed.ts';
 import { SpaceAdmission } from './block-nodes/space-admission.ts';
+import { announceReads } from './coherence/announce-reads.ts';
 import { Coherence, type CoherenceOptions, isBatch } from './coherence/coherence.ts';
 import { GracePeriod } from './coherence/leases/grace-period.ts';
 import { LeaseTable, type SessionChange } from './coherence/leases/leases.ts';
@@ -100,6 +101,8 @@ export class LeaderState {
   readonly usage: UsageCounter;
   readonly quotas: Quotas;
   readonly lockHolders: LockHolders;
+  /** The level, if it was raised in this term. The hello of a client may have been earlier. */
+  raisedLevel: number | undefined;
   readonly #c: LeaderStateComponents;
   /** Measures the silence of block nodes. Their reports wait while this process is stalled. */
   readonly #runningTime: RunningTime;
@@ -309,6 +312,7 @@ export class LeaderState {
       this.#noticed = index;
       this.usage.applied(index, outcome);
       this.quotas.table.applied(outcome);
+      this.raisedLevel = outcome.levelRaised ?? this.raisedLevel;
       if (outcome.mirror !== undefined) this.mirror.applied(outcome.mirror);
       // A client that is not connected asks for its locks when it connects again.
       for (const { session, ino, ticket } of outcome.grants ?? []) {
@@ -343,6 +347,7 @@ export class LeaderState {
     }
     for (const { outcome } of batch) {
       if (outcome.repacked !== undefined) this.leases.recallUnchanged(outcome.repacked);
+      if (outcome.reads !== undefined) announceReads(this, outcome.reads);
     }
     this.coherence.applied(batch.map(({ outcome }) => outcome));
   }

@@ -1,6 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { rejectedResult } from '../../../core/namespace/outcome.ts';
+import { chargedBytes } from '../../../core/namespace/reservations.ts';
 import type { ApplyOutcome, ChangeSet } from '../../../core/namespace/types.ts';
 import { Charges, chargedDirectory, guestsOf } from '../../../core/namespace/usage/charge.ts';
 import type { Commit, CommitResult } from '../../../gen/ringfs/v1/namespace.ts';
@@ -151,7 +152,7 @@ async function needsOf(
     ];
     add(
       other.filter((account) => !home.includes(account)),
-      { bytes: attr.allocatedBytes, files: 1 },
+      { bytes: chargedBytes(attr), files: 1 },
     );
   }
   for (const { ino, from, to } of moves) {

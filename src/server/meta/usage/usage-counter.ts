@@ -41,7 +41,7 @@ export class UsageCounter {
   }
 
   applied(index: number, outcome: ApplyOutcome): void {
-    if ((outcome.usageQueued ?? 0) < QUEUED_MAX && outcome.levelRaised !== true) return;
+    if ((outcome.usageQueued ?? 0) < QUEUED_MAX && outcome.levelRaised === undefined) return;
     // Commands are announced before reads see them.
     this.#c.replica.waitApplied(index).then(
       () => this.#chore.wake(),

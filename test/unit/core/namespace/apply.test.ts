@@ -42,6 +42,7 @@ test('a cluster is initialised only once', async () => {
     allocatedBytes: 0,
     version: 1,
     blockBytes: 0,
+    reservedBytes: undefined,
   });
   const root = fs.attr(1);
   assert.deepEqual([root.mode, root.nlink, root.parent], [0o40755, 2, 1]);

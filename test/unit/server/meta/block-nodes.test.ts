@@ -45,7 +45,7 @@ describe('block node registry', () => {
         { info: node('n2'), alive: true, mode: BlockNodeMode.UNSPECIFIED, placedAt: 3 },
       ],
       clusterId: 'c1',
-      cluster: { identity: 'made-1.0', epoch: '', level: 6, index: 2 },
+      cluster: { identity: 'made-1.0', epoch: '', level: 7, index: 2 },
       replicas: 3,
       clients: { clients: [], version: 0 },
       members: { addresses: ['s1:1'] },

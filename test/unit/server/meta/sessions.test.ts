@@ -83,7 +83,7 @@ describe('hello', () => {
     assert.deepEqual(first, {
       session: first.session,
       clusterId: 'c1',
-      cluster: { identity: 'made-1.0', epoch: '', level: 6, index: 2 },
+      cluster: { identity: 'made-1.0', epoch: '', level: 7, index: 2 },
       time: { sec: 1_700_000_000, nsec: 0 },
       sessionTtlMs: SESSION_TTL_MS,
       leaseTtlMs: LEASE_TTL_MS,

@@ -18,6 +18,7 @@ import type {
   RecallDelegations,
   Reclaimed,
 } from '../../../../gen/ringfs/v1/meta.ts';
+import type { NoteReads } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { RecallCredit } from '../../../../gen/ringfs/v1/usage.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
@@ -52,6 +53,7 @@ export interface SessionLink {
   look(look: Look): void;
   reclaimed(reclaimed: Reclaimed): void;
   recallCredit(recall: RecallCredit): void;
+  readsNoted(note: NoteReads): void;
   close(): void;
 }
 

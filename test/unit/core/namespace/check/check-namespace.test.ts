@@ -466,6 +466,7 @@ describe("a check of the namespace's rows", () => {
       entries: 8,
       orphans: 3,
       allocatedBytes: 5 + 50 + 25 + 50 + 10 + 30 + 5 * 10,
+      reservedBytes: 0,
       inoMax: f.goneDir,
       blocks: 3 + 5,
       sessions: 2,

@@ -66,7 +66,7 @@ describe('the cluster level', () => {
     await install(s3, LEVEL.base);
     assert.deepEqual(await upgrade(true), {
       $case: 'refused',
-      value: 'level 6 is unknown to the RingFS on s3',
+      value: 'level 7 is unknown to the RingFS on s3',
     });
     await install(s3, LEVEL_MAX);
     assert.equal((await upgrade(true, [{ id: 'b1', levelMax: 1 }])).$case, 'refused');
@@ -94,7 +94,7 @@ describe('the cluster level', () => {
     assert.equal((await upgrade(true)).$case, 'levels');
     await install(s3, LEVEL.base);
     await pass(2000);
-    assert.match(cluster.leader()!.health().detail, /s3 runs a RingFS that does not know cluster level 6/);
+    assert.match(cluster.leader()!.health().detail, /s3 runs a RingFS that does not know cluster level 7/);
     assert.equal(levelOf(await rowOf(cluster.get(s3))), LEVEL.base);
     await install(s3, LEVEL_MAX);
     await cluster.untilCaughtUp();

@@ -105,7 +105,7 @@ export class LeaseTable {
     this.#leasesMax = options.leasesMax ?? leasesFor(ROOMY_SHARES.leaseBytes);
   }
 
-  /** Number of calls of `change` that changed an inode. If it is the same, no inode has changed. */
+  /** Counts the announced changes. If it is the same, no inode has changed. */
   get changes(): number {
     return this.#changes;
   }
@@ -304,6 +304,16 @@ export class LeaseTable {
     const recalls = new SetMap<Holder, RecalledInode>();
     for (const ino of inos) this.#take(unchanged(ino), exceptSession, recalls);
     for (const [holder, inodes] of recalls) this.#recall(holder, [...inodes]);
+  }
+
+  /**
+   * The access time of an inode has moved, which ends no lease. Returns the sessions that have one.
+   * Reads in progress may have the old time, and no later message would correct it.
+   */
+  accessed(ino: number): number[] {
+    this.#changes++;
+    this.#reads.invalidate(ino);
+    return this.#byIno.get(ino)?.map(({ session }) => session) ?? [];
   }
 
   /**
