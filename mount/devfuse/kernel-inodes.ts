@@ -2,6 +2,7 @@ import { settlesWithin } from '../../src/base/async.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { isDirectory } from '../../src/base/posix.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
+import { mayShareMap } from '../../src/io/os/shared-maps.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { Entry, KernelControl } from '../../src/ports/file-system.ts';
 import type { Notices } from './attributes/page-notices.ts';
@@ -108,6 +109,10 @@ export class KernelInodes implements KernelControl {
 
   queuedPages(): Promise<void> | undefined {
     return this.#kernelMinor < AWAITED_PAGES_FUSE_MINOR_MIN ? nextRequestsRead(this.#c.timers) : undefined;
+  }
+
+  mayShareMap(pid: number, ino: Ino): Promise<boolean> {
+    return mayShareMap(pid, ino);
   }
 
   /**

@@ -179,6 +179,8 @@ export interface KernelControl {
    * are any. Undefined: munmap(2) waits for all of them.
    */
   queuedPages(): Promise<void> | undefined;
+  /** False if the process certainly has no shared map of the file. */
+  mayShareMap?(pid: number, ino: Ino): Promise<boolean>;
 }
 
 /**

@@ -26,7 +26,7 @@ import {
   VISIBLE_AT_ONCE,
 } from './cross-mount-programs.ts';
 import { EXTREME_VALUES } from './extreme-values.ts';
-import { FOLLOWED_LOG, HELD_WITHOUT_NAME, PUBLISHED_MAPS } from './finished-work.ts';
+import { COUNTER_IN_A_MAP, FOLLOWED_LOG, HELD_WITHOUT_NAME, PUBLISHED_MAPS } from './finished-work.ts';
 import { MOVED_BESIDE_RENAMES, MOVED_DIRECTORIES } from './moved-directories.ts';
 import { type Capability, pattern, python, sameBytes } from './posix-case.ts';
 import { withPrelude } from './python-case.ts';
@@ -340,6 +340,11 @@ export function crossMountCases(
       name: 'a file that was filled through a map is whole when it is announced',
       needs: ['mapped-append', 'cluster-locks'],
       run: (dirs) => pythonOn(dirs, PUBLISHED_MAPS),
+    },
+    {
+      name: 'the next holder of a lock sees the stores into a map',
+      needs: ['mapped-append', 'cluster-locks'],
+      run: (dirs) => pythonOn(dirs, COUNTER_IN_A_MAP),
     },
     {
       name: 'a reader beside appenders of two mounts sees each line once',

@@ -33,6 +33,23 @@ for way, (result, announce) in ways.items():
     if way == "mapped": unmap()
 `;
 
+/** Two mounts count in a map that stays, under each kind of lock, and never call msync(2). */
+export const COUNTER_IN_A_MAP = `
+write_file(sys.argv[1] + "/counter", bytes(8192))
+fds = [os.open(top + "/counter", os.O_RDWR) for top in sys.argv[1:3]]
+maps = [mmap.mmap(fd, 8192) for fd in fds]
+whole, byte = fcntl.flock, lambda fd, how: fcntl.lockf(fd, how, 1, 5000)
+count = 0
+for lock in (whole, byte):
+    for releases in ([fcntl.LOCK_UN], [fcntl.LOCK_SH, fcntl.LOCK_UN]):
+        for i in (0, 1, 0, 0, 1):
+            lock(fds[i], fcntl.LOCK_EX)
+            assert maps[i][5000] == count, (maps[i][5000], count)
+            count += 1
+            maps[i][5000] = count
+            for how in releases: lock(fds[i], how)
+`;
+
 /** Two mounts append to a log, and a reader on each of them follows it as tail(1) does. */
 export const FOLLOWED_LOG = `
 logs, count = [top + "/log" for top in sys.argv[1:3]], int(sys.argv[-1])

@@ -2,7 +2,7 @@ import { asFsError } from '../../base/errno.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
-import type { OpenFile } from './open-file.ts';
+import { OpenFile } from './open-file.ts';
 
 /**
  * Rounds in which a change waits for further pages. A round takes up to 64 requests of the kernel.
@@ -21,6 +21,14 @@ interface WrittenPages {
 }
 
 type Flush = (state: InodeState) => Promise<unknown>;
+
+/** Whether the kernel may have changed pages of the file, of which it has told nothing. */
+export function mayHideStores(state: InodeState): boolean {
+  for (const file of state.files) {
+    if (file instanceof OpenFile && file.mappable) return state.size() > 0;
+  }
+  return false;
+}
 
 /**
  * Commits what programs have stored into maps, before a later change can announce it.
@@ -115,11 +123,26 @@ export class MappedFiles {
   /** To be awaited before the file gets a new name. Throws the error of its data. */
   async publish(state: InodeState): Promise<void> {
     if (state.handles > 0 && [...this.#lingering].some((file) => file.state === state)) {
-      // The file may still be mapped. The kernel writes changed pages back before it drops them.
-      this.#core.kernel.dropPages(state.ino);
-      await this.#core.kernel.invalidated();
+      // The file may still be mapped.
+      await this.fetchStores(state);
     }
     await this.#commit(state);
+  }
+
+  /**
+   * Resolves when all earlier stores into maps of the file are unflushed data of the mount. The
+   * kernel writes changed pages back before it drops them, and has no other notice for that.
+   */
+  async fetchStores(state: InodeState): Promise<void> {
+    this.#core.kernel.dropPages(state.ino);
+    await this.#core.kernel.invalidated();
+  }
+
+  /** Like `fetchStores`, but spares the cached pages if the process does not map the file. */
+  async fetchStoresOf(pid: number, state: InodeState): Promise<void> {
+    if ((await this.#core.kernel.control?.mayShareMap?.(pid, state.ino)) !== false) {
+      await this.fetchStores(state);
+    }
   }
 
   async #commit(state: InodeState): Promise<void> {

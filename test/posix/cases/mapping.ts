@@ -98,6 +98,26 @@ assert read_file("f") == b"a" * 5000 + bytes(14_999) + b"z"
 `,
   ),
   pythonCase(
+    'mmap: a store into a hole is data for lseek and st_blocks, without msync',
+    `
+size, at = 1 << 22, 1 << 20
+def data_at(fd): assert os.lseek(fd, 0, os.SEEK_DATA) <= at
+def no_hole_at(fd): assert os.lseek(fd, at, os.SEEK_HOLE) > at
+def has_blocks(fd): assert os.fstat(fd).st_blocks > 0
+for check in (data_at, no_hole_at, has_blocks):
+    name = check.__name__
+    write_file(name, b"")
+    os.truncate(name, size)
+    with open(name, "r+b") as writer, mmap.mmap(writer.fileno(), size) as view:
+        early = os.open(name, os.O_RDONLY)
+        os.pread(early, 1, 0)
+        view[at] = 1
+        with open(name, "rb") as late: check(late.fileno() if check is has_blocks else early)
+        os.close(early)
+`,
+    { needs: ['holes'] },
+  ),
+  pythonCase(
     'mmap: an unlinked file can be mapped, and a read-only descriptor refuses shared writing',
     `
 write_file("f", pattern(5000))

@@ -3,9 +3,25 @@ import type { VfsCore } from '../core.ts';
 import { isRetryable } from '../flusher.ts';
 import type { InodeState } from '../inode-state.ts';
 import { LOCK_RELEASE_RETRY_MS } from '../limits.ts';
+import { mayHideStores } from '../mapped-files.ts';
 import { interruptible } from '../wait.ts';
 import type { WriteBack } from '../write-back.ts';
 import type { LockOwner } from './lock-owner.ts';
+
+/** SQLite locks these bytes of its `-shm` file. Each connection shares the last one. */
+const WAL_INDEX_LOCKS = { first: 120n, last: 128n };
+
+/**
+ * Whether the locks are those of SQLite's index of a write-ahead log. That map serves one machine,
+ * and SQLite builds it again after a crash. To store it would cost a commit for each transaction.
+ */
+function locksWalIndex({ held }: LockOwner): boolean {
+  const { first, last } = WAL_INDEX_LOCKS;
+  return (
+    held.every((lock) => lock.first >= first && lock.last <= last) &&
+    held.some((lock) => lock.last === last && !lock.exclusive)
+  );
+}
 
 /** Stores the data that was written under a lock, so that it cannot overwrite the next holder's. */
 export class LockedData {
@@ -30,6 +46,9 @@ export class LockedData {
    * database that does not sync its log would pay one commit for each transaction.
    */
   async flush(owner: LockOwner, signal: AbortSignal | undefined): Promise<void> {
+    if (owner.exclusive && mayHideStores(owner.state) && !locksWalIndex(owner)) {
+      await interruptible(this.#writeBack.mapped.fetchStoresOf(owner.held[0]!.pid, owner.state), signal);
+    }
     const barrier = this.#barrier(owner);
     if (barrier !== undefined) await interruptible(barrier, signal);
     for (const state of this.filesOf(owner)) {

@@ -19,6 +19,7 @@ import type { Durable } from '../../state/durable.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
+import { mayHideStores } from '../mapped-files.ts';
 import { OpenDirectory, OpenFile } from '../open-file.ts';
 import { ReadAhead } from '../read-ahead.ts';
 import { makeNode } from './make.ts';
@@ -46,8 +47,11 @@ export async function open(ctx: VfsContext, ino: Ino, flags: number): Promise<Op
     // An empty file is truncated too, because O_TRUNC updates its times (open(2)). `: >stamp`
     // relies on this.
     if ((flags & O_TRUNC) !== 0 && writable) await setattr(ctx, ino, { size: 0 });
+    // tar(1) does not read a file without blocks. The kernel writes back the pages that it drops.
+    const seemsEmpty = mayHideStores(state) && state.view().allocatedBytes === 0;
     const handle = addHandle(ctx, state, flags);
-    const keepCache = core.kernel.opened(ino, state.attr.dataVersion, handle) && core.meta.watches(ino);
+    const keepCache =
+      core.kernel.opened(ino, state.attr.dataVersion, handle) && core.meta.watches(ino) && !seemsEmpty;
     return { handle, keepCache, directIo: (flags & O_DIRECT) !== 0, lockable: false };
   } catch (thrown) {
     state.handles--;

@@ -6,7 +6,14 @@ import type { VfsContext } from '../context.ts';
 import { type Layout, loadLayout } from '../fetch.ts';
 import type { InodeState } from '../inode-state.ts';
 import { VFS_READ_ATTEMPTS_MAX } from '../limits.ts';
+import { mayHideStores } from '../mapped-files.ts';
 import type { OpenFile } from '../open-file.ts';
+import { interruptible } from '../wait.ts';
+
+/** A hole may have stores of a map, and cp(1) would leave them out. */
+async function fetchStores({ writeBack, signal }: VfsContext, state: InodeState): Promise<void> {
+  if (mayHideStores(state)) await interruptible(writeBack.mapped.fetchStores(state), signal);
+}
 
 /**
  * lseek(2) with SEEK_DATA: the first byte at or after `offset` that is not in a hole. Unflushed
@@ -16,6 +23,7 @@ import type { OpenFile } from '../open-file.ts';
  * searched as it is at that time.
  */
 export async function seekData(ctx: VfsContext, { state }: OpenFile, offset: number): Promise<number> {
+  await fetchStores(ctx, state);
   await ctx.core.freshAttr(state, ctx.signal);
   const layouts = new Layouts(ctx, state);
   for (let at = offset; ; ) {
@@ -43,6 +51,7 @@ export async function seekData(ctx: VfsContext, { state }: OpenFile, offset: num
  * file counts as a hole. Throws ENXIO if `offset` is at or after the end.
  */
 export async function seekHole(ctx: VfsContext, { state }: OpenFile, offset: number): Promise<number> {
+  await fetchStores(ctx, state);
   await ctx.core.freshAttr(state, ctx.signal);
   if (offset < 0 || offset >= state.size()) throw new FsError('ENXIO');
   const layouts = new Layouts(ctx, state);

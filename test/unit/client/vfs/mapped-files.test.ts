@@ -107,3 +107,61 @@ describe('pages of a map', () => {
     });
   }
 });
+
+/** A file whose map has a store that the kernel writes back only when it must drop the page. */
+async function hiddenStore({ isMapped = true } = {}) {
+  const cluster = new Cluster();
+  const [{ vfs }, { vfs: other }] = [cluster.mount(SMALL), cluster.mount(SMALL)];
+  const { ino, handle } = await createFile(vfs, 'f');
+  await vfs.setattr(ROOT, ino, { size: PAGE.length });
+  const drops: Promise<unknown>[] = [];
+  vfs.onInvalidate(
+    (list) => {
+      if (!list.some((each) => each.ino === ino && each.data)) return;
+      drops.push(vfs.write(ROOT, ino, handle, 0, bytes(PAGE), { fromPageCache: true }));
+    },
+    async () => void (await Promise.all(drops)),
+  );
+  vfs.useKernel({
+    canEvict: () => false,
+    evict: async () => {},
+    forgotten: () => {},
+    queuedPages: () => undefined,
+    mayShareMap: async (pid) => isMapped && pid === LOCK.pid,
+  });
+  const lock = (type: 'read' | 'write' | 'unlock', first = 0n, last = LOCK.last) =>
+    vfs.setlk(USER, ino, handle, { ...LOCK, flock: false, type, first, last }, false);
+  const seen = async () => text(await readAll(other, ino, (await other.open(ROOT, ino, O_RDONLY)).handle));
+  return { drops, lock, seen };
+}
+
+describe('stores that only the kernel has', () => {
+  for (const release of ['unlock', 'read'] as const) {
+    it(`are committed before an exclusive lock becomes "${release}"`, async () => {
+      const { lock, seen } = await hiddenStore();
+      await lock('write', 120n, 127n);
+      await lock(release, 120n, 127n);
+      assert.equal(await seen(), PAGE);
+    });
+  }
+
+  it('cost no cached pages under a shared lock, or if the holder has no map', async () => {
+    for (const [type, isMapped] of [
+      ['read', true],
+      ['write', false],
+    ] as const) {
+      const { lock, drops } = await hiddenStore({ isMapped });
+      await lock(type);
+      await lock('unlock');
+      assert.equal(drops.length, 0, type);
+    }
+  });
+
+  it('cost no commit in the index of a write-ahead log of SQLite', async () => {
+    const { lock, drops } = await hiddenStore();
+    await lock('read', 128n, 128n);
+    await lock('write', 120n, 120n);
+    await lock('unlock', 120n, 120n);
+    assert.equal(drops.length, 0);
+  });
+});
