@@ -8,6 +8,7 @@ import type { ClusterChoice } from '../daemon/cluster-choice.ts';
 import { processKeys } from '../io/tls/process-keys.ts';
 import { CliError } from '../text/cli-error.ts';
 import { printable } from '../text/terminal-text.ts';
+import { refuseWayOut } from './ambiguous-paths.ts';
 import { addressesFor } from './find-servers.ts';
 import { directoryOf, isOwnMount, ringfsMountOf, ringfsMounts } from './local-mounts.ts';
 import { mountPathOf } from './mount-paths.ts';
@@ -77,6 +78,7 @@ function unusable({ mountPoint }: MountEntry, { code, reason }: FsError): CliErr
 /** The path of the tree for an argument. Throws CliError. */
 export async function treePathThrough({ entry }: KeylessMount, typed: string): Promise<string> {
   const found = await mountPathOf(typed);
+  if (found === undefined) refuseWayOut(typed);
   if (found === undefined || found.mount.device === entry.device) return found?.path ?? typed;
   throw new CliError(
     printable(`${typed} is not on the mount ${entry.mountPoint}`),

@@ -8,6 +8,8 @@ import { describeMount, directoryOf, ringfsMountOf } from './local-mounts.ts';
 
 export interface MountPath {
   readonly mount: MountEntry;
+  /** The directory of the tree that the mount point shows. */
+  readonly top: string;
   /** From the root of the tree, also if the mount shows a subdirectory. */
   readonly path: string;
   /** The nearest directory above it that exists, on this machine and in the tree. */
@@ -21,8 +23,15 @@ export async function mountPathOf(typed: string, mounts?: string): Promise<Mount
   const target = /\/\.?$/.test(typed) ? await realpath(typed).catch(() => undefined) : undefined;
   return (
     (target === undefined ? undefined : await inMount(target, mounts)) ??
-    (await inMount(path.resolve(typed), mounts))
+    (await inMount(await absolutePath(typed), mounts))
   );
+}
+
+/** `link/..` is the directory above the target of the link. */
+async function absolutePath(typed: string): Promise<string> {
+  const [, upwards, rest = ''] = /^((?:.*\/)?\.\.)(?:\/(.*))?$/s.exec(typed) ?? [];
+  if (upwards === undefined) return path.resolve(typed);
+  return path.resolve(await realpath(upwards).catch(() => upwards), `./${rest}`);
 }
 
 async function inMount(absolute: string, mounts: string | undefined): Promise<MountPath | undefined> {
@@ -33,7 +42,7 @@ async function inMount(absolute: string, mounts: string | undefined): Promise<Mo
   const top = directoryOf(mount, await describeMount(mount));
   const inTree = (each: string): string => path.join(top, path.relative(mount.mountPoint, each));
   const anchor = local === mount.mountPoint ? local : above.real;
-  return { mount, path: inTree(local), anchor: { local: anchor, path: inTree(anchor) } };
+  return { mount, top, path: inTree(local), anchor: { local: anchor, path: inTree(anchor) } };
 }
 
 /** The last name is not resolved, because it may be a symbolic link whose past is wanted. */

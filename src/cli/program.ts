@@ -24,6 +24,7 @@ import { addMeta } from './usage/meta.ts';
 import { addMigrate } from './usage/migrate.ts';
 import { addMirror } from './usage/mirror.ts';
 import { addMount } from './usage/mount.ts';
+import { checkTreePaths } from './usage/mount-path.ts';
 import { addPurge } from './usage/purge.ts';
 import { addQuota } from './usage/quota.ts';
 import { addRetention } from './usage/retention.ts';
@@ -96,7 +97,7 @@ export function program(): Command {
   addCompletion(root);
   groupCommands(root);
   expandHomeIn(root);
-  root.hook('preAction', chooseCluster);
+  root.hook('preAction', chooseCluster).hook('preAction', checkTreePaths);
   return root;
 }
 

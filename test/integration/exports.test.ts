@@ -71,14 +71,57 @@ describe('mounts of a subdirectory', () => {
     }
   });
 
-  it('keep relative paths of commands from changing files outside', async () => {
-    await root('echo outside >mnt/twin');
-    const commands = ['rm twin', 'mv twin /b', 'cp /b twin', 'put ../fstab twin', 'mkdir /b twin'];
-    const refusals = await Promise.all(commands.map((each) => refused(`(cd all; ringfs ${each})`)));
-    for (const refusal of refusals) assert.match(refusal, /twin means \/twin, not \/top\/all\/twin/);
-    assert.equal(await root('cat mnt/twin; cd all; ringfs rm /twin 2>&1'), 'outside\n');
-    assert.match(await root('cd bound; ringfs mkdir twin 2>&1'), /warning: twin means \/twin, not \/a b,c/);
-    assert.equal(await root('cd mnt; ringfs rm -r twin 2>&1'), '');
+  /** The first line that each command prints when it fails in `directory`. */
+  const refusals = async (directory: string, commands: readonly string[]): Promise<string[]> => {
+    const lines = commands.map((each) => `ringfs ${each} 2>&1 | head -n 1`);
+    return (await root(`H=$PWD; cd ${directory}\n${lines.join('\n')}`)).trimEnd().split('\n');
+  };
+  /** Each kind of operand that is a path of the tree, even on a mount. */
+  const withTreePath = (typed: string): string[] =>
+    [
+      ...['rm -r %', 'mv % /b', 'cp /b %', 'put /dev/null %', 'mkdir /b %', 'chmod 0 %', 'chown 7 %'],
+      ...['cat %', 'get % /dev/null', 'find / -newer %', 'sync $H/local %', 'mcp --root % </dev/null'],
+      ...['backup create $H/saved --path %', 'backup ls $H/saved %', 'backup restore $H/saved --to %'],
+    ].map((each) => each.replace('%', typed));
+
+  it('keep commands from taking a relative path for one of the root', async () => {
+    await root('echo outside >mnt/twin; ringfs snapshot create / whole');
+    const commands = [...withTreePath('twin'), 'snapshot restore whole twin'];
+    assert.deepEqual(
+      await refusals('mnt/top', commands),
+      commands.map(() => 'ringfs: twin can mean /top/twin, as on the mount, or /twin'),
+    );
+    assert.match(await refused('(cd all; ringfs rm twin)'), /write \/\/top\/all\/twin or \/\/twin;/);
+    assert.match(await refused('(cd bound; ringfs find)'), /\. can mean \/a b,c, as on the mount, or \/$/m);
+    assert.match(await refused('(cd all; ringfs retention set ../top 1h)'), /but another place from here/);
+    assert.equal(await root('cd mnt; ringfs cat twin; cd top; ringfs rm /twin 2>&1'), 'outside\n');
+    await root('ringfs snapshot delete whole');
+  });
+
+  it('keep commands from taking a path of the mount for one of the tree, or the reverse', async () => {
+    const typed = `${machine.home}/mnt/top`;
+    const expected = `ringfs: ${typed} can mean /top, as on the mount, or ${typed}`;
+    const ofClients = ['client add eve', 'client home eve', 'invite client'];
+    const ofTree = [`rm -rf ${typed}`, ...ofClients.map((each) => `${each} --path ${typed}`)];
+    assert.deepEqual(await refusals('.', ofTree), Array(ofTree.length).fill(expected));
+    await root(`ringfs mkdir -p /${typed}`);
+    const ofMounts = ['purge % --yes', 'quota set % --files 9', 'undelete %', 'snapshot create %'];
+    const commands = ofMounts.map((each) => each.replace('%', typed));
+    assert.deepEqual(await refusals('.', commands), Array(commands.length).fill(expected));
+  });
+
+  it('keep a wider key from taking the root of the mount for its own', async () => {
+    const key = `--servers ${server} --key $H/.ringfs/keys/cluster.key`;
+    await root(`mkdir mnt/tenant mnt/tenant/top; ringfs client add tenant --path /tenant >tenant.key
+      ringfs mount ${server} spare -o key=$PWD/tenant.key,nosharecache,log=$PWD/log`);
+    try {
+      for (const line of await refusals('spare', [`rm -r top ${key}`, `quota set top --files 9 ${key}`])) {
+        assert.match(line, /spare is not \/ of the cluster and the key/);
+      }
+      await root('cd spare; ringfs rm -r top; test -d ../mnt/top');
+    } finally {
+      await root('ringfs umount spare');
+    }
   });
 
   it('give squashed callers the rights that the kernel gives the anonymous user', async () => {

@@ -18,7 +18,8 @@ export interface RightsFlags {
  * subtree with inode 0 asks the leader for the directory at its path.
  */
 export function wantedRights(before: Rights | undefined, flags: RightsFlags): Rights {
-  const { readOnly = before?.readOnly ?? false, readWrite = false, squash = before?.squash, path } = flags;
+  const { readOnly = before?.readOnly ?? false, readWrite = false, squash = before?.squash } = flags;
+  const path = flags.path?.replace(/^\/+/, '/');
   const named = path === undefined ? before?.subtree : { path, ino: 0 };
   return {
     readOnly: readOnly && !readWrite,

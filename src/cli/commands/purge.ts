@@ -6,7 +6,7 @@ import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { findServers } from '../find-servers.ts';
 import { NEEDS_KEY, withHints } from './files/hints.ts';
-import { preferringTree } from './files/path-argument.ts';
+import { treePathOf } from './files/path-argument.ts';
 import type { FileFlags } from './files/session.ts';
 
 interface PurgeFlags extends FileFlags {
@@ -40,7 +40,7 @@ export async function runPurge(path: string, flags: PurgeFlags): Promise<void> {
       say(planLines(plan, flags));
       return !dryRun && (flags.yes === true || (await isConfirmed(flags)));
     };
-    purged = await purge(session.client.meta.snapshots, await preferringTree(session, path), {
+    purged = await purge(session.client.meta.snapshots, await treePathOf(session, path), {
       confirm,
       lenient: flags.lenient,
     });

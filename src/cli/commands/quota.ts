@@ -3,7 +3,7 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { printJson } from '../../text/output.ts';
 import { keylessMount } from '../keyless.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
-import { preferringTree } from './files/path-argument.ts';
+import { treePathOf } from './files/path-argument.ts';
 import type { FileFlags, Session } from './files/session.ts';
 import { callersQuotas, type GetQuotas, type TypedTarget, withOwnQuotas } from './own-quota.ts';
 import { ownerId } from './owner-names.ts';
@@ -32,7 +32,7 @@ const HINTS: Hints = {
 };
 
 const inTree = async (session: Session, typed: TypedTarget): Promise<QuotaTarget> =>
-  'path' in typed ? { path: await preferringTree(session, typed.path) } : typed;
+  'path' in typed ? { path: await treePathOf(session, typed.path) } : typed;
 
 /** Runs `work` with the quotas of the user's cluster, and a target in it. Throws CliError. */
 function withTarget(

@@ -7,7 +7,7 @@ import { formatDuration } from '../../text/duration.ts';
 import { printJson, table } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
-import { preferringTree } from './files/path-argument.ts';
+import { treePathOf } from './files/path-argument.ts';
 import type { FileFlags, Session } from './files/session.ts';
 
 type ChangeFlags = FileFlags & { readonly force?: boolean };
@@ -32,7 +32,7 @@ export async function runList(flags: FileFlags): Promise<void> {
 
 export async function runSet(directory: string, keepSeconds: number, flags: ChangeFlags): Promise<void> {
   await withHints(flags, { ...HINTS, ENOENT: PATHS }, async (session) => {
-    const path = posix.resolve('/', await preferringTree(session, directory));
+    const path = posix.resolve('/', await treePathOf(session, directory));
     const loss = await change(session, path, keepSeconds, flags);
     const line = `${path} ${didOrWould(flags, 'keeps', 'keep')} ${keepText(keepSeconds)} of its past`;
     report(flags, { retention: { path, keepSeconds } }, line + loss);
@@ -41,7 +41,7 @@ export async function runSet(directory: string, keepSeconds: number, flags: Chan
 
 export async function runUnset(directory: string, flags: ChangeFlags): Promise<void> {
   await withHints(flags, { ...HINTS, ENOENT: 'see: ringfs retention list' }, async (session) => {
-    const path = posix.resolve('/', await preferringTree(session, directory));
+    const path = posix.resolve('/', await treePathOf(session, directory));
     const loss = await change(session, path, undefined, flags);
     const line = `${path} ${didOrWould(flags, 'has', 'have')} no retention of its own any more`;
     report(flags, { removed: path }, line + loss);

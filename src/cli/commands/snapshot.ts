@@ -9,8 +9,9 @@ import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
+import { refuseAmbiguous } from '../ambiguous-paths.ts';
 import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
-import { preferringTree } from './files/path-argument.ts';
+import { treePathOf } from './files/path-argument.ts';
 import type { FileFlags, Session } from './files/session.ts';
 import { copying, reportCopy, sumsText } from './history/restore.ts';
 import { gapsError } from './history/session.ts';
@@ -44,7 +45,7 @@ export async function runCreate(
     EACCES: NEEDS_KEY,
   };
   await withSnapshots(flags, hints, async (snapshots, session) => {
-    const path = await preferringTree(session, directory);
+    const path = await treePathOf(session, directory);
     const snapshot = await snapshots.create(name, path, { strict: flags.strict === true });
     for (const client of snapshot.silentClients) {
       warn(`${client} did not answer, so the snapshot may lack its last changes`);
@@ -105,7 +106,10 @@ export async function runRestore(
   };
   await withSnapshots(flags, hints, async (snapshots, session) => {
     const { skipMissing, dryRun } = flags;
-    const to = flags.to && (await preferringTree(session, flags.to));
+    if (path !== undefined) {
+      await refuseAmbiguous([path], { base: (await session.client.meta.snapshots.find(name)).path });
+    }
+    const to = flags.to && (await treePathOf(session, flags.to));
     const done = await copying((options) =>
       snapshots.restore(name, { ...options, path, to, skipMissing, dryRun }),
     ).catch((error: unknown) => {
@@ -146,7 +150,7 @@ export async function runSchedule(
     EACCES: NEEDS_KEY,
   };
   await withSnapshots(flags, hints, async (_, session) => {
-    const path = posix.resolve('/', await preferringTree(session, directory));
+    const path = posix.resolve('/', await treePathOf(session, directory));
     const schedule = { name, path, everySeconds: flags.every, keep: flags.keep };
     const { snapshots } = session.client.meta;
     const own = oldestFirst(await snapshots.list()).filter(

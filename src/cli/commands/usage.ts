@@ -7,7 +7,7 @@ import { fittedTable } from '../../text/fitted-table.ts';
 import { numbered, printJson, write } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
 import { type Hints, NEEDS_KEY, PATHS, withHints } from './files/hints.ts';
-import { preferringTree } from './files/path-argument.ts';
+import { treePathOf } from './files/path-argument.ts';
 import type { FileFlags, Session } from './files/session.ts';
 import { DEFAULT_NOTE, QUOTA_COLUMNS, quotaCells } from './quota-table.ts';
 
@@ -71,7 +71,7 @@ async function sectionOf(
   const limit = flags.top ?? (flags.all === true || flags.json === true ? undefined : ROWS_DEFAULT);
   const options = { limit, sort: flags.sort };
   if (kind === 'directory') {
-    const top = path === undefined ? '/' : await preferringTree(session, path);
+    const top = path === undefined ? '/' : await treePathOf(session, path);
     return { ...(await quotas.usageByDirectory(top, options)), kind, names: new Map() };
   }
   const list = await (kind === 'user' ? quotas.usageByUser(options) : quotas.usageByGroup(options));

@@ -5,6 +5,7 @@ import { duration } from '../../text/duration.ts';
 import { integer } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
 import { dryRun, guarded } from './guards.ts';
+import { pathOption, takingTreePaths } from './mount-path.ts';
 import { ofBucket } from './tier.ts';
 
 const BACKUP_HELP = `
@@ -49,7 +50,7 @@ export function addBackup(root: Command): void {
         duration(0, DAY),
         RETRY_SECONDS_DEFAULT,
       );
-  const create = writing(add('create'));
+  const create = takingTreePaths(writing(add('create')), pathOption);
   create
     .on('option:every', (text: string) => create.setOptionValue('everyLacksUnit', /^\d+$/.test(text.trim())))
     .description('save one moment of the tree; it sends only what is new')
@@ -93,14 +94,15 @@ function addUpkeep(add: (name: string) => Command): void {
 }
 
 function addReading(add: (name: string) => Command): void {
-  add('ls')
+  takingTreePaths(add('ls'), ([, path]) => [path], { connects: false })
     .description('show the files of a backup')
     .argument('[path]', 'a file or a directory, by the path that it had (default: each saved directory)')
     .option('--backup <name>', 'which one (default: the newest)', parseName)
     .option('-l, --long', 'with mode, owner, size and time')
     .option('-R, --recursive', 'all below the directory')
     .action(lazily(commands.backupLs, (module) => module.runLs));
-  guarded(add('restore'), { treePaths: ['--path', '--to'] })
+  const restore = guarded(add('restore'), { treePaths: ['--path', '--to'] });
+  takingTreePaths(restore, (_, { path, to }) => [path, to])
     .description('bring back a backup, or one path of it; it replaces nothing')
     .option('--backup <name>', 'which one (default: the newest)', parseName)
     .option('--path <path>', 'a file or a directory, by the path that it had (default: all)')

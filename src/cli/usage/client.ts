@@ -2,6 +2,7 @@ import { type Command, Option } from 'commander';
 import { parseOwner, parseServerId, parseTreeFolder, space } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
 import { dryRun } from './guards.ts';
+import { pathOption, takingTreePaths } from './mount-path.ts';
 
 const CLIENT_HELP = `
 A client is the name of a person or a machine, with its rights. It is no administrator.
@@ -34,7 +35,7 @@ export function addClient(root: Command): void {
     .description('people and machines with keys of their own: add, home, key, token, list, revoke')
     .addHelpText('after', CLIENT_HELP);
   const add = (name: string): Command => askingLeader(client.command(name), 'give up after this time');
-  add('add')
+  takingTreePaths(add('add'), pathOption)
     .description('print a key for a new client, or for an old one, whose earlier keys and tokens then end')
     .argument('<name>', 'client', parseServerId)
     .option('--read-only', 'let it change nothing')
@@ -47,7 +48,7 @@ export function addClient(root: Command): void {
     .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder)
     .addOption(label())
     .action(lazily(commands.client, (module) => module.runClientAdd));
-  add('home')
+  takingTreePaths(add('home'), pathOption)
     .description('give a person a home directory, a quota and a token')
     .argument('<name>', 'client', parseServerId)
     .option(

@@ -3,6 +3,7 @@ import { integer, parseOctalMode } from '../../text/values.ts';
 import { parseAge, parseSizeTest, parseType } from '../commands/files/find-tests.ts';
 import { askingLeader, commands, lazily } from './common.ts';
 import { dryRun } from './guards.ts';
+import { type TreePathsOf, takingTreePaths } from './mount-path.ts';
 
 /** Files that are copied at the same time. More only compete for the same disks. */
 const JOBS_MAX = 256;
@@ -10,7 +11,8 @@ const JOBS_DEFAULT = 8;
 const DEPTH_MAX = 10_000;
 
 const PATHS_HELP = `
-Paths are those of the RingFS tree: / is its root, and a and /a are the same. No mount is needed.`;
+Paths are those of the RingFS tree: / is its root, and a and /a are the same. No mount is needed.
+A path that means another file on a mount of this machine is refused; //a is always /a of the tree.`;
 
 const COPY_HELP = `
 A directory is copied with everything below it, with modes, times and symbolic links. If the target
@@ -38,11 +40,27 @@ const FIND_WORDS = /^-(name|iname|type|size|newer|mtime|mmin|empty|maxdepth|prin
 /** The commands that change nothing in the cluster. */
 const READERS = ['ls', 'cat', 'stat', 'info', 'get', 'du', 'find'];
 
+/** Without a path, these commands show the root, and their namesakes the current directory. */
+const orHere = (operands: string[]): string[] => (operands.length === 0 ? ['.'] : operands);
+
+/** The commands whose operands are not just their paths of the tree. */
+const TREE_PATHS: Readonly<Record<string, TreePathsOf>> = {
+  ls: orHere,
+  du: orHere,
+  find: (operands, { newer }) => [...orHere(operands), newer],
+  put: (operands) => operands.slice(-1),
+  get: (operands) => (operands.length === 1 ? operands : operands.slice(0, -1)),
+  chown: (operands) => operands.slice(1),
+  chmod: (operands) => operands.slice(1),
+};
+
 export function addFiles(root: Command): void {
-  const add = (usage: string, description: string, help = PATHS_HELP): Command =>
-    askingLeader(root.command(usage), 'give up when no server answers for this time')
+  const add = (usage: string, description: string, help = PATHS_HELP): Command => {
+    const command = askingLeader(root.command(usage), 'give up when no server answers for this time');
+    return takingTreePaths(command, TREE_PATHS[command.name()] ?? ((operands) => operands))
       .description(description)
       .addHelpText('after', help);
+  };
   addReading(add);
   addCopying(add);
   addChanging(add);

@@ -4,6 +4,7 @@ import { duration } from '../../text/duration.ts';
 import { integer, parseOwner, parseServerId, parseTreeFolder } from '../../text/values.ts';
 import { askingLeader, commands, lazily } from './common.ts';
 import { dryRun } from './guards.ts';
+import { pathOption, takingTreePaths } from './mount-path.ts';
 
 const USES_MAX = 1_000;
 
@@ -32,7 +33,7 @@ export function addInvite(root: Command): void {
   creating('server')
     .description('print an invitation for a further server')
     .action(lazily(commands.invite, (module) => module.runInviteServer));
-  creating('client')
+  takingTreePaths(creating('client'), pathOption)
     .description('print an invitation for a machine that only mounts')
     .argument('[name]', 'of the client (default: the machine names itself)', parseServerId)
     .option('--read-only', 'let it change nothing')

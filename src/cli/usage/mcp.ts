@@ -5,6 +5,7 @@ import { KEY_VARIABLE } from '../../text/settings.ts';
 import { parseAddress, parseAddresses } from '../../text/values.ts';
 import type { McpFlags } from '../commands/mcp.ts';
 import { commands, key, SERVERS_HELP, servers, stopSignal } from './common.ts';
+import { takingTreePaths } from './mount-path.ts';
 
 const MCP_HELP = `
 The server speaks over standard input and output, or with --listen over HTTP at /mcp.
@@ -17,8 +18,7 @@ export function addMcp(root: Command, version: string): void {
   // Configurations of MCP clients name a limited key in the variable. It must not lose against the
   // key of the administrator in a data directory.
   const keyOption = key().env(KEY_VARIABLE);
-  root
-    .command('mcp')
+  takingTreePaths(root.command('mcp'), (_, flags) => [flags['root']], { connects: false })
     .option(
       '--data <dir>',
       `data directory of ringfs up (default: ${DEFAULT_DATA}, else the mount of this directory)`,

@@ -1,8 +1,9 @@
-import type { Command } from 'commander';
+import type { Command, OptionValues } from 'commander';
 
 const PATHS_HELP = `
 A path that leads into a RingFS mount of this machine means the file there. Any other path is one of
-the tree, whose root is /. So is a path that begins with two slashes.`;
+the tree, whose root is /. So is a path that begins with two slashes. A path that can mean two files
+is refused.`;
 
 const taking = new WeakSet<Command>();
 
@@ -11,6 +12,33 @@ export function takingMountPath(command: Command): Command {
   taking.add(command);
   return command.addHelpText('after', PATHS_HELP);
 }
+
+/** Gives the operands of a command that are paths of the tree. */
+export type TreePathsOf = (operands: string[], flags: OptionValues) => readonly (string | undefined)[];
+
+const declared = new WeakMap<Command, { readonly pathsOf: TreePathsOf; readonly connects: boolean }>();
+
+/**
+ * The command takes only paths of the tree, and refuses one that means another file on a mount.
+ * `connects`: the paths are those of the cluster that its options name.
+ */
+export function takingTreePaths(command: Command, pathsOf: TreePathsOf, { connects = true } = {}): Command {
+  declared.set(command, { pathsOf, connects });
+  return command;
+}
+
+/** Runs after the cluster of the command is chosen. Throws CliError. */
+export async function checkTreePaths(_root: Command, command: Command): Promise<void> {
+  const { pathsOf, connects } = declared.get(command) ?? {};
+  const flags = command.opts();
+  const paths = pathsOf?.(command.processedArgs.flat(), flags).filter((each) => each !== undefined) ?? [];
+  if (paths.length === 0) return;
+  await (await import('../ambiguous-paths.ts')).refuseAmbiguous(paths);
+  if (!connects || paths.every((each) => each.startsWith('/'))) return;
+  await (await import('../commands/files/path-argument.ts')).checkTreeHere(flags);
+}
+
+export const pathOption: TreePathsOf = (_, { path }) => [path];
 
 /** The mount point into which the first argument leads, if the command takes such paths. */
 export async function mountNamedBy(command: Command): Promise<string | undefined> {

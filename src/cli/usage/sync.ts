@@ -4,6 +4,7 @@ import { integer } from '../../text/values.ts';
 import type { SyncFlags } from '../commands/sync.ts';
 import { commands, json, lazily, ofCluster, servers, stopSignal } from './common.ts';
 import { guarded } from './guards.ts';
+import { takingTreePaths } from './mount-path.ts';
 
 const SYNC_HELP = `
 Changes, deletions and new names go both ways. LOCAL and REMOTE are created if they are
@@ -18,7 +19,8 @@ Patterns in .ringfsignore files say what is not synced, as in .gitignore.
 Exit status: 0 both sides are equal, 1 something could not be synced, 2 wrong usage.`;
 
 export function addSync(root: Command): void {
-  ofCluster(guarded(root.command('sync'), { treePaths: ['remote'] }).addOption(servers()))
+  const sync = guarded(root.command('sync'), { treePaths: ['remote'] });
+  ofCluster(takingTreePaths(sync, ([, remote]) => [remote]).addOption(servers()))
     .description('keep a local folder and a directory of the cluster in step, without a mount')
     .argument('<local>', 'local folder')
     .argument('<remote>', 'directory of the cluster, such as /projects')

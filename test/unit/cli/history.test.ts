@@ -103,6 +103,7 @@ describe('the commands of history', () => {
     assert.deepEqual(await found(`${top}/link/`), ['/part/d', '/part']);
     assert.deepEqual(await found(`${top}/link/gone/f`), ['/part/d/gone/f', '/part/d']);
     assert.deepEqual(await found(path.relative('.', `${top}/ring/d/../f`)), ['/part/f', '/part']);
+    assert.deepEqual(await found(`${top}/link/../f`), ['/part/f', '/part']);
     for (const typed of [`${top}/link`, `${top}/ringer/f`, `/${top}/ring/f`]) {
       assert.deepEqual(await found(typed), [undefined, undefined]);
     }

@@ -13,7 +13,6 @@ import { printable } from '../../../text/terminal-text.ts';
 import { ownerOfText } from '../owner-names.ts';
 import { parseModeChange } from './mode-change.ts';
 import { treePathText } from './paths.ts';
-import { checkRelativePaths } from './relative-paths.ts';
 import { type FileFlags, forEachPath, pathError, type Session, withFiles } from './session.ts';
 
 /** `ringfs chown` and `ringfs chmod`. */
@@ -64,7 +63,6 @@ export function runChmod(text: string, paths: readonly string[], flags: Attribut
 }
 
 async function changeAll(paths: readonly string[], flags: AttributeFlags, plan: Plan): Promise<void> {
-  await checkRelativePaths(paths);
   await withFiles(flags, async (session) => {
     await checkRoot(session, paths, flags);
     const tells = flags.dryRun === true || flags.verbose === true;

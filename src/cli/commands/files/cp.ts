@@ -15,7 +15,6 @@ import {
   treeFiles,
 } from './cluster-files.ts';
 import { type Errand, errandsOf, joinPath } from './paths.ts';
-import { checkRelativePaths } from './relative-paths.ts';
 import { atPath, type Session, withFiles } from './session.ts';
 import { Transfer, type TransferFlags } from './transfer.ts';
 
@@ -25,7 +24,6 @@ export interface CpFlags extends TransferFlags {
 
 /** Copies within the cluster. The copies share the stored blocks, so no content is sent. */
 export async function runCp(paths: readonly string[], flags: CpFlags): Promise<void> {
-  await checkRelativePaths(paths);
   const target = paths.at(-1)!;
   await withFiles(flags, async (session) => {
     const { files } = session;

@@ -1,4 +1,3 @@
-import { checkRelativePaths } from './relative-paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface MkdirFlags extends FileFlags {
@@ -7,7 +6,6 @@ export interface MkdirFlags extends FileFlags {
 }
 
 export async function runMkdir(paths: readonly string[], flags: MkdirFlags): Promise<void> {
-  await checkRelativePaths(paths);
   const { parents = false, mode } = flags;
   await withFiles(flags, async ({ files }) => {
     await forEachPath(paths, (path) =>

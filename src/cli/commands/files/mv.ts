@@ -2,7 +2,6 @@ import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { isDirectory } from './cluster-files.ts';
 import { errandsOf, nameTaken } from './paths.ts';
-import { checkRelativePaths } from './relative-paths.ts';
 import { atPath, type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface MvFlags extends FileFlags {
@@ -12,7 +11,6 @@ export interface MvFlags extends FileFlags {
 
 /** Renames. Each rename is atomic, whatever the size of the tree. */
 export async function runMv(paths: readonly string[], flags: MvFlags): Promise<void> {
-  await checkRelativePaths(paths);
   const target = paths.at(-1)!;
   await withFiles(flags, async ({ files }) => {
     const errands = errandsOf(paths.slice(0, -1), target, await atPath(target, isDirectory(files, target)));

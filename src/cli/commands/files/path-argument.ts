@@ -1,30 +1,42 @@
 import path from 'node:path';
-import { unless } from '../../../base/errno.ts';
+import { askInode } from '../../../../mount/keyless/ask.ts';
+import { FsError, unless } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import { ambiguous, refuseWayOut } from '../../ambiguous-paths.ts';
 import { describeMount, isOwnMount } from '../../local-mounts.ts';
 import { inodeOfAnchor, type MountPath, mountPathOf } from '../../mount-paths.ts';
-import type { Session } from './session.ts';
+import { type FileFlags, type Session, withFiles } from './session.ts';
 
-/** The path of the tree for an argument that may lead into a mount. Throws CliError. */
-export async function treePathOf(session: Session, typed: string): Promise<string> {
-  const found = await mountPathOf(typed);
-  if (found !== undefined) await checkSameTree(session, found);
-  return found?.path ?? typed;
-}
+/** For the commands that have no option --timeout. */
+const TIMEOUT_SECONDS = 60;
 
 /**
- * Like `treePathOf`, but a path that begins outside of the mount stays one of the tree if the tree
- * has it. With a mount on /data, a setting for the tree's /data must not go to the root.
+ * The path of the tree for an argument that may lead into a mount. With a mount on /data and a
+ * directory /data in the tree, /data/x has two meanings, and is refused. Throws CliError.
  */
-export async function preferringTree(session: Session, typed: string): Promise<string> {
+export async function treePathOf(session: Session, typed: string): Promise<string> {
   const found = await mountPathOf(typed);
-  if (found === undefined) return typed;
+  if (found === undefined) {
+    refuseWayOut(typed);
+    return typed;
+  }
   const { mountPoint } = found.mount;
-  // The path itself may be deleted, so the way to the mount point counts too.
   const way = path.isAbsolute(typed) ? mountPoint : path.relative('.', mountPoint);
   if (leadsDown(way) && leadsDown(typed)) {
-    for (const each of [way, typed]) if (await session.files.exists(each)) return typed;
+    // The path itself may be deleted, so the place at which it enters the mount counts too.
+    const isDirect = `${path.resolve(typed)}/`.startsWith(`${mountPoint}/`);
+    const entrance = isDirect ? way : path.dirname(typed);
+    const places = path.resolve('/', entrance) === '/' ? [typed] : [entrance, typed];
+    for (const each of places) {
+      if (!(await session.files.exists(each))) continue;
+      const agrees = isDirect
+        ? path.resolve('/', way) === found.top
+        : path.resolve('/', typed) === found.path;
+      if (agrees) return typed;
+      throw ambiguous(typed, found.path);
+    }
   }
   await checkSameTree(session, found);
   return found.path;
@@ -32,17 +44,43 @@ export async function preferringTree(session: Session, typed: string): Promise<s
 
 const leadsDown = (way: string): boolean => way !== '' && !way.split('/').includes('..');
 
+/** Throws CliError if the current directory is in a mount of another tree than the command's. */
+export async function checkTreeHere({ at: _, ...flags }: Partial<FileFlags>): Promise<void> {
+  // The anchor of a name is the directory that has it.
+  const found = await mountPathOf('./name');
+  if (found === undefined) return;
+  await withFiles({ timeout: TIMEOUT_SECONDS, ...flags }, (session) => checkSameTree(session, found));
+}
+
 /** The mount may be of another cluster, of a key with another path, or of a snapshot. */
-async function checkSameTree({ client, files }: Session, found: MountPath): Promise<void> {
+async function checkSameTree(session: Session, found: MountPath): Promise<void> {
   const { mount, anchor } = found;
+  const { clusterId } = session.client;
   const told = isOwnMount(mount) ? await describeMount(mount) : undefined;
-  const ino = await inodeOfAnchor(found);
-  const own = await files.stat(anchor.path).catch(unless('ENOENT', 'ENOTDIR'));
-  const isOfCluster = (told?.clusterId ?? client.clusterId) === client.clusterId;
-  // libfuse gives 32 bits of the number.
-  if (isOfCluster && own !== undefined && (ino === undefined || own.ino >>> 0 === ino >>> 0)) return;
+  if ((told?.clusterId ?? clusterId) === clusterId && (await hasSameAnchor(session, found))) return;
   throw new CliError(
     printable(`${anchor.local} is not ${anchor.path} of the cluster and the key that this command uses`),
     'name the servers and the key of that mount, or write a path of the tree with two slashes: //PATH',
   );
+}
+
+async function hasSameAnchor({ client, files }: Session, found: MountPath): Promise<boolean> {
+  const ino = await inodeOfAnchor(found);
+  const own = await files.stat(found.anchor.path).catch(unless('ENOENT', 'ENOTDIR'));
+  if (own === undefined || ino === undefined) return own !== undefined;
+  // stat(2) shows the same number for the root of every key.
+  const inCluster = numberInCluster(found.anchor.local);
+  if (inCluster !== undefined) return inCluster === client.meta.snapshots.numberOf(own.ino as Ino);
+  // libfuse gives 32 bits of the number.
+  return own.ino >>> 0 === ino >>> 0;
+}
+
+/** Undefined if the mount takes no questions. */
+function numberInCluster(local: string): number | undefined {
+  try {
+    return askInode(Buffer.from(local), { $case: 'attr', value: {} }).ino;
+  } catch (error) {
+    if (error instanceof FsError) return undefined;
+    throw error;
+  }
 }

@@ -16,7 +16,6 @@ import {
   replaceLink,
 } from './cluster-files.ts';
 import { errandsOf, joinPath } from './paths.ts';
-import { checkRelativePaths } from './relative-paths.ts';
 import { atPath, reasonOf, withFiles } from './session.ts';
 import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
@@ -30,7 +29,6 @@ interface LocalEntry extends SourceEntry {
 
 /** Copies local files and directories into the tree of the cluster. */
 export async function runPut(paths: readonly string[], flags: TransferFlags): Promise<void> {
-  await checkRelativePaths(paths.slice(-1));
   const target = paths.at(-1)!;
   const sources = paths.slice(0, -1);
   await withFiles(flags, async ({ files }) => {

@@ -6,7 +6,6 @@ import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { treePathText } from './paths.ts';
-import { checkRelativePaths } from './relative-paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
 
 export interface RmFlags extends FileFlags {
@@ -16,7 +15,6 @@ export interface RmFlags extends FileFlags {
 }
 
 export async function runRm(paths: readonly string[], flags: RmFlags): Promise<void> {
-  await checkRelativePaths(paths);
   const recursive = flags.recursive === true;
   const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
   await withFiles(flags, async ({ files }) => {

@@ -6,7 +6,7 @@ import { write } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
 import { whenText } from '../history/session.ts';
 import { authorText } from './file-format.ts';
-import { preferringTree } from './path-argument.ts';
+import { treePathOf } from './path-argument.ts';
 import { type FileFlags, pathError, withFiles } from './session.ts';
 
 export interface WatchFlags extends FileFlags {
@@ -24,7 +24,7 @@ export async function runWatch(
   stopped: () => Promise<unknown>,
 ): Promise<void> {
   await withFiles(flags, async (session) => {
-    const path = await preferringTree(session, typed);
+    const path = await treePathOf(session, typed);
     const stop = new AbortController();
     void stopped().then(() => stop.abort());
     const output = new ChangeOutput(flags.json === true);
