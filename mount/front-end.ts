@@ -35,6 +35,8 @@ export interface FrontEnd {
   readonly directory: string;
   /** Other users than the one who mounted have access. Known after `start`. */
   readonly allowOther: boolean;
+  /** The kernel has offered FUSE_HAS_SYNCFS. Known after `start`. */
+  readonly hasSyncfs?: boolean;
   /**
    * Unmounts. Throws MountError `busy` if files are open and neither `lazy` nor `force` is set; the
    * mount then stays. devfuse also throws it if another program has detached such a mount.

@@ -15,6 +15,15 @@ import type { ProfileFilter, ProfileWindow } from './profile/tally.ts';
  * relative to the root of the file system, and is encoded as in a URL.
  */
 
+/** Whether a mount acknowledges changes before the cluster has them. */
+export interface WriteMode {
+  readonly name: 'write-behind' | 'synchronous';
+  /** A clause for people. */
+  readonly reason: string;
+  /** The kernel passes sync(2) and syncfs(2) on to the mount. */
+  readonly hearsSync: boolean;
+}
+
 export interface MountDescription {
   readonly version: string;
   readonly pid: number;
@@ -29,6 +38,8 @@ export interface MountDescription {
   readonly squash?: string | undefined;
   /** Absent in earlier releases, whose mounts are soft. */
   readonly isHard?: boolean | undefined;
+  /** Absent in earlier releases. */
+  readonly mode?: WriteMode | undefined;
   /** Absolute. Absent if the cluster has no keys. */
   readonly keyFile?: string | undefined;
   /** Absolute. Absent if the log goes to standard error. */

@@ -4,6 +4,7 @@ import type { PathStep } from '../src/client/files/subdirectory.ts';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
 import { rewriteFile } from '../src/io/os/rewrite-file.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
+import type { WriteMode } from './inspection.ts';
 import { isAlive, type KeptMount, readKept } from './keeper/kept-mount.ts';
 import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 
@@ -37,6 +38,8 @@ export interface ServedFileSystem {
   readonly steps?: readonly PathStep[];
   /** The squash options. Absent if no user is squashed. */
   readonly squash?: string;
+  /** Absent in earlier releases, and while the mount starts. */
+  readonly mode?: WriteMode;
 }
 
 /** What `ringfs warmup` needs to know about a mount. */

@@ -16,7 +16,8 @@ import {
   MAX_WRITE_BYTES,
   READERS_DEFAULT,
 } from './limits.ts';
-import { REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
+import type { SyncPatience } from './patient-sync.ts';
+import { INIT_FLAG2, REQUEST_OVERHEAD_BYTES } from './protocol/constants.ts';
 import type { ReadRequest } from './request-buffers.ts';
 import { Inbox } from './takeover/inbox.ts';
 import { InheritedInodes } from './takeover/inherited-inodes.ts';
@@ -24,10 +25,15 @@ import { isOpenRequest } from './takeover/probe.ts';
 
 const REQUEST_BYTES_MAX = MAX_WRITE_BYTES + REQUEST_OVERHEAD_BYTES;
 
+const hasSyncfs = ({ flags2 }: { readonly flags2: number }): boolean =>
+  (flags2 & INIT_FLAG2.HAS_SYNCFS) !== 0;
+
 export interface ConnectionComponents extends InterruptComponents {
   readonly fileSystem: FileSystem;
   readonly logger: Logger;
   readonly profiler?: Profiler;
+  /** Of a hard mount. */
+  readonly syncPatience?: SyncPatience | undefined;
   /** With it, another process can take the connection over. */
   readonly memory?: { readonly shared: SharedMemory; readonly intents: IntentLog } | undefined;
 }
@@ -59,6 +65,8 @@ interface SharedParts {
 export class Connection {
   /** Why no successor could go on. Known after `initialized`. */
   takeoverLimit: string | undefined;
+  /** The kernel has offered FUSE_HAS_SYNCFS. Known after `initialized`, and after a takeover. */
+  hasSyncfs = false;
   readonly #device: Device;
   readonly #shared: SharedParts | undefined;
   readonly #channel: Channel;
@@ -69,7 +77,7 @@ export class Connection {
 
   /** Throws TakeoverError if the inherited state is damaged. */
   constructor(device: Device, components: ConnectionComponents, options: ConnectionOptions) {
-    const { fileSystem, logger, timers, profiler } = components;
+    const { fileSystem, logger, timers, profiler, syncPatience } = components;
     this.#device = device;
     this.#shared = this.#share(components, options);
     const { intents, inbox, inherited } = this.#shared ?? {};
@@ -84,8 +92,9 @@ export class Connection {
     const caches = kernelCaches({ channel, fileSystem, timers, intents, inherited });
     this.#channel = channel;
     this.#caches = caches;
+    const interrupts = new GracefulInterrupts(components);
     this.#dispatcher = new Dispatcher(
-      { channel, fileSystem, logger, interrupts: new GracefulInterrupts(components), caches, profiler },
+      { channel, fileSystem, logger, interrupts, caches, profiler, syncPatience },
       {
         init: {
           maxWriteBytes: MAX_WRITE_BYTES,
@@ -106,6 +115,7 @@ export class Connection {
   /** For a new connection. Resolves once the protocol is negotiated, and rejects if that fails. */
   async initialized(): Promise<void> {
     const negotiated = await this.#dispatcher.initialized;
+    this.hasSyncfs = hasSyncfs(negotiated);
     if (this.takeoverLimit !== undefined) return;
     durableCell(this.#shared?.intents, 'CONNECTION').update(negotiated);
   }
@@ -147,6 +157,7 @@ export class Connection {
     const negotiated = durableCell(intents, 'CONNECTION').recorded;
     if (negotiated === undefined) throw new TakeoverError('the last worker has recorded no connection');
     this.#awaitsProbe = false;
+    this.hasSyncfs = hasSyncfs(negotiated);
     this.#unanswered = inbox.inherit((unique) => isOpenRequest(this.#device, unique));
     this.#dispatcher.resume(negotiated);
   }

@@ -33,7 +33,7 @@ export interface KernelConnection {
   readonly allowOther: boolean;
 }
 
-export interface DevfuseComponents extends ConnectionComponents {
+export interface DevfuseComponents extends Omit<ConnectionComponents, 'syncPatience'> {
   /** Default: threads of the pool wait for requests. */
   readonly pollDevice?: PollDevice;
   /** Called by `start` when a new mount answers at its final place. A rejection unmounts it. */
@@ -74,6 +74,7 @@ export class DevfuseFrontEnd implements FrontEnd {
   #allowOther = false;
   #fd: number | undefined;
   #takeoverLimit: string | undefined;
+  #connection: Connection | undefined;
 
   constructor(components: DevfuseComponents, options: DevfuseOptions) {
     this.#components = components;
@@ -86,6 +87,10 @@ export class DevfuseFrontEnd implements FrontEnd {
 
   get allowOther(): boolean {
     return this.#allowOther;
+  }
+
+  get hasSyncfs(): boolean {
+    return this.#connection?.hasSyncfs === true;
   }
 
   /** Why `memory` does not let a successor take over. Known after `start`. */
@@ -185,7 +190,12 @@ export class DevfuseFrontEnd implements FrontEnd {
 
   /** Starts to answer requests, until the kernel ends the connection. The end is not awaited. */
   #serve(device: KernelDevice): Connection {
-    const connection = new Connection(device, this.#components, this.#options);
+    const { exitLimit, timers } = this.#components;
+    const isMounted = async (): Promise<boolean> => (await this.mountPoints()).length > 0;
+    // Only a hard mount has an exit limit.
+    const syncPatience = exitLimit && { timers, isMounted };
+    const connection = new Connection(device, { ...this.#components, syncPatience }, this.#options);
+    this.#connection = connection;
     this.#fd = device.fd;
     void this.#run(device, connection);
     return connection;

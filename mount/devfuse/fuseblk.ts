@@ -14,7 +14,7 @@ import { ownUid } from '../user-folder.ts';
  */
 
 /** Inode numbers of the machine's own namespaces. linux/nsfs.h has them since Linux 6.18. */
-const INITIAL_NAMESPACES = { mnt: 0xefff_fff8, pid: 0xefff_fffc } as const;
+const INITIAL_NAMESPACES = { mnt: 0xefff_fff8, pid: 0xefff_fffc, user: 0xefff_fffd } as const;
 
 export interface FuseblkMachine {
   /** As uname -r prints it. */
@@ -22,6 +22,7 @@ export interface FuseblkMachine {
   readonly isRoot: boolean;
   /** The process is in the mount and PID namespaces that last as long as the machine runs. */
   readonly inInitialNamespaces: boolean;
+  readonly inInitialUserNamespace: boolean;
   readonly hasLoopDevices: boolean;
 }
 
@@ -31,12 +32,17 @@ export interface FuseblkDecision {
   readonly reason: string;
 }
 
+/** Linux 6.18 is the first that sends SYNCFS for the type fuseblk. `kernel` is from uname -r. */
+export function hasFuseblkSync(kernel: string): boolean {
+  const [major = 0, minor = 0] = kernel.split('.').map((part) => Number.parseInt(part, 10));
+  return major > 6 || (major === 6 && minor >= 18);
+}
+
 /** What `fuseblk=auto` means on a machine. A source with a slash never gets the type by default. */
 export function decideFuseblk(machine: FuseblkMachine = ownMachine()): FuseblkDecision {
   const refused = (reason: string): FuseblkDecision => ({ isChosen: false, reason });
-  const [major = 0, minor = 0] = machine.kernel.split('.').map((part) => Number.parseInt(part, 10));
   if (!machine.isRoot) return refused('fuseblk needs root');
-  if (!(major > 6 || (major === 6 && minor >= 18))) {
+  if (!hasFuseblkSync(machine.kernel)) {
     return refused('any user can deadlock a fuseblk mount before Linux 6.18');
   }
   if (!machine.inInitialNamespaces) {
@@ -46,13 +52,14 @@ export function decideFuseblk(machine: FuseblkMachine = ownMachine()): FuseblkDe
   return { isChosen: true, reason: 'root mounts outside of a container, on Linux 6.18 or later' };
 }
 
-function ownMachine(): FuseblkMachine {
+export function ownMachine(): FuseblkMachine {
+  const isInitial = (name: keyof typeof INITIAL_NAMESPACES): boolean =>
+    statSync(`/proc/self/ns/${name}`, { throwIfNoEntry: false })?.ino === INITIAL_NAMESPACES[name];
   return {
     kernel: release(),
     isRoot: ownUid() === 0,
-    inInitialNamespaces: Object.entries(INITIAL_NAMESPACES).every(
-      ([name, ino]) => statSync(`/proc/self/ns/${name}`, { throwIfNoEntry: false })?.ino === ino,
-    ),
+    inInitialNamespaces: isInitial('mnt') && isInitial('pid'),
+    inInitialUserNamespace: isInitial('user'),
     hasLoopDevices: existsSync('/dev/loop-control'),
   };
 }

@@ -44,6 +44,8 @@ export interface TreeClientOptions {
   readonly followers: boolean;
   /** Changes are answered before the cluster has them, where nobody else can see the difference. */
   readonly worksAhead: boolean;
+  /** For mounts. While they do not work ahead, they also flush written data promptly. */
+  readonly mayWorkAhead?: boolean | undefined;
   readonly without?: MetaClientOptions['without'];
   /** As in MetaClientOptions. */
   readonly staleMsMax?: number | undefined;
@@ -178,7 +180,7 @@ export class TreeClient {
     options: TreeClientOptions,
     signal?: AbortSignal,
   ): Promise<TreeClient> {
-    const { addresses, clientName, timeoutMs, followers, worksAhead, staleMsMax = 0 } = options;
+    const { addresses, clientName, timeoutMs, followers, worksAhead, mayWorkAhead, staleMsMax = 0 } = options;
     const { without, memory = memoryBudget().shares } = options;
     const cacheBytes = Math.min(memory.cacheBytes, options.cacheBytesMax ?? memory.cacheBytes);
     const patience = { isHard: false };
@@ -192,6 +194,7 @@ export class TreeClient {
         ...waits,
         followers,
         worksAhead,
+        mayWorkAhead,
         without,
         staleMsMax,
         cache: cacheLimitsFor(memory.metadataBytes),
@@ -248,6 +251,7 @@ export class TreeClient {
         owner: rights?.squash,
         root: steps.at(-1)?.ino,
         isHard: waits.isHard,
+        isPrompt: () => mayWorkAhead === true && !meta.worksAhead,
         dirtyBytesMax: memory.unflushedBytes,
         kernelInodesMax: kernelInodesFor(memory.metadataBytes),
       },

@@ -70,7 +70,7 @@ function upgrades(): void {
     await underWriter(box, 'kubectl exec two --', async () => {
       const old = await box.run(mountOn('box2'));
       await box.run(
-        `helm upgrade ${CHART} --reset-then-reuse-values --set 'mount.options={timeout=120,locks=local}'`,
+        `helm upgrade ${CHART} --reset-then-reuse-values --set 'mount.options={async,locks=local}'`,
       );
       await box.until(`${OWN} events | grep 'FailedScheduling.*ringfs-mount.*Insufficient cpu'`);
       await box.run(`${OWN} delete ${old}`);

@@ -109,7 +109,7 @@ describe('the keeper of a mount', () => {
 
   for (const command of [`${RINGFS_SCRIPT} umount`, 'umount -ic']) {
     it(`has the data stored after ${path.basename(command)} during a takeover`, async (t) => {
-      const [at, keeper] = await mount(t, 'fuseblk=off');
+      const [at, keeper] = await mount(t, 'fuseblk=off,async');
       const [name, worker] = [path.basename(at), await servingWorker(at)];
       await shAsync(`mkdir ${at}/${name}; for i in $(seq 50); do echo $i >${at}/${name}/$i; done
         kill -9 ${worker}; ${command} ${at}`);
@@ -119,7 +119,7 @@ describe('the keeper of a mount', () => {
   }
 
   it('ends by force while a successor has no servers, and the next mount stores the closed files', async (t) => {
-    const [at, keeper] = await mount(t);
+    const [at, keeper] = await mount(t, 'async');
     const server = readRun(cluster.data)!.servers[0]!.pid;
     t.after(() => process.kill(server, 'SIGCONT'));
     sh(

@@ -5,6 +5,7 @@ import { freePorts } from '../support/processes/free-ports.ts';
 import { UserMachine } from '../support/processes/user-machine.ts';
 
 const RUN_CASES = 'node $CLONE/dist/test/posix/run-cases.js';
+const SYNC_AND_UNMOUNT = '$CLONE/test/posix/programs/sync-and-unmount.sh';
 
 describe('an ordinary user', () => {
   let machine: UserMachine;
@@ -37,9 +38,14 @@ describe('an ordinary user', () => {
 
   describe('with fusermount3', { concurrency: true }, () => {
     it('passes all POSIX cases that need no root', async () => {
-      assert.match(readyLine, /, driver devfuse\n$/);
+      assert.match(readyLine, /, synchronous \(.* an ordinary user .*\), driver devfuse\n$/);
       assert.match(await user(`${RUN_CASES} mnt`), /^1\d\d passed, 0 failed$/m);
     });
+
+    it('keeps closed files through a power failure after syncfs and an unmount', () =>
+      user(`sh ${SYNC_AND_UNMOUNT} 'ringfs mount ${server}' "$PWD/cut" mnt 'sync -f' 'fusermount3 -u'`).then(
+        (output) => assert.equal(output.match(/^ready.* synchronous /gm)?.length, 2),
+      ));
 
     it('gets the times of files from tar', async () => {
       const script = `mkdir -p tree/d mnt/tree; touch -d @1000000000 tree/d/f tree/d

@@ -49,7 +49,10 @@ describe('several mounts of a cluster on one machine', () => {
     assert.equal(status, 0);
     assert.match(
       stdout,
-      new RegExp(`^ready: ${at('a')} is mounted, the same file system as ${cluster.mount}$`, 'm'),
+      new RegExp(
+        `^ready: ${at('a')} is mounted, \\S+ \\(.*\\), the same file system as ${cluster.mount}$`,
+        'm',
+      ),
     );
     writeFileSync(cluster.path('f'), 'precious');
     assert.equal(statSync(at('a', 'f')).dev, statSync(cluster.path('f')).dev);

@@ -33,7 +33,7 @@ describe('unmounting', () => {
 mkdir -p second sbin && mount -t tmpfs none sbin && mkdir sbin/upper sbin/work
 mount -t overlay none -o lowerdir=/usr/sbin,upperdir=sbin/upper,workdir=sbin/work /usr/sbin
 for helper in ringfs fuse.ringfs; do ln -sf ${REPO}/umount.ringfs /usr/sbin/umount.$helper; done
-${COMMAND} mount ${cluster.addresses[0]} second -o nosharecache,${option},log=${root}/log
+${COMMAND} mount ${cluster.addresses[0]} second -o nosharecache,async,${option},log=${root}/log
 pid=$(sed -n '/"msg":"mounted"/s/.*"pid":\\([0-9]*\\).*/\\1/p' log | tail -n 1)
 group=$(cut -d' ' -f5 /proc/$pid/stat)
 mkdir second/${option}
@@ -54,7 +54,7 @@ kill -9 -$group || true`;
   it('without servers keeps closed files on the local disk, and the next mount stores them', async () => {
     const root = path.dirname(cluster.mount);
     const server = (await cluster.leader()).pid ?? assert.fail('the server has no pid');
-    const mount = `${COMMAND} mount ${cluster.addresses[0]} third -o nosharecache,timeout=3,log=${root}/log`;
+    const mount = `${COMMAND} mount ${cluster.addresses[0]} third -o nosharecache,async,timeout=3,log=${root}/log`;
     const script = `
 export RINGFS_UNSENT_DIR=${root}/unsent
 mkdir third; ${mount}

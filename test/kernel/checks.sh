@@ -12,7 +12,7 @@ mount_all() {
   for mount in $mounts; do
     mkdir "$mount"
     mkfifo "$mount.ready"
-    $node dist/cli/main.js mount -f "$mount" -o "nosharecache,timeout=300${MOUNT_OPTIONS:+,$MOUNT_OPTIONS}" \
+    $node dist/cli/main.js mount -f "$mount" -o "nosharecache,timeout=300,${MOUNT_OPTIONS:-async}" \
       >"$mount.ready" 2>"$mount.log" &
     pids="${pids:-} $!"
     grep -q '^ready' "$mount.ready" || { cat "$mount.log"; return 1; }
@@ -38,6 +38,10 @@ echo "the type of the mounts is $(findmnt -no FSTYPE "$TMPDIR/a")"
 
 suite 'cases across mounts' $node dist/test/posix/run-cases.js $mounts --scale "$SCALE" --only "$ONLY"
 program cached-attributes python3 test/posix/programs/cached-attributes.py
+if echo sync | grep -Eq -e "$ONLY"; then
+  check 'sync and unmount with the default options' sh test/posix/programs/sync-and-unmount.sh \
+    "$node dist/cli/main.js mount" "$TMPDIR/default" "$TMPDIR/a" sync 'sync -f' 'umount -ic' 'umount -il'
+fi
 
 check 'the mounts store their data and end' unmount_all
 grep -E '^\{"level":"(warn|error|fatal)"' "$TMPDIR"/*.log | tail -n 20

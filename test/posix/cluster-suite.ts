@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
+import { modeOption } from '../support/processes/mount-mode.ts';
 import { sh, TestCluster } from '../support/processes/test-cluster.ts';
 import { FUSE_NATIVE_LACKS } from './posix-case.ts';
 import { definePosixSuite, defineToolSuite } from './posix-suite.ts';
@@ -9,7 +10,7 @@ export function defineClusterSuite(driver: 'devfuse' | 'fuse-native'): void {
   describe(`a cluster mounted with ${driver}`, () => {
     let cluster: TestCluster;
     before(async () => {
-      cluster = await TestCluster.startWithDriver(driver, '-o', 'suid,dev');
+      cluster = await TestCluster.startWithDriver(driver, '-o', `suid,dev,${modeOption()}`);
     });
     after(() => cluster.remove());
     const target = {

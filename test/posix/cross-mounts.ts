@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from 'node:fs';
 import { mkdir, rm } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { type Mode, modeOption } from '../support/processes/mount-mode.ts';
 import { ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 /**
@@ -10,19 +11,25 @@ import { ringfs, TestCluster } from '../support/processes/test-cluster.ts';
  */
 export class MountedThrice {
   readonly cluster: TestCluster;
-  readonly #driver: string;
+  readonly #options: string;
   readonly #others: readonly string[];
 
-  private constructor(cluster: TestCluster, driver: string, others: readonly string[]) {
+  private constructor(cluster: TestCluster, options: string, others: readonly string[]) {
     this.cluster = cluster;
-    this.#driver = driver;
+    this.#options = options;
     this.#others = others;
   }
 
-  static async start(driver: 'devfuse' | 'fuse-native' = 'devfuse'): Promise<MountedThrice> {
-    const cluster = await TestCluster.startWithDriver(driver);
+  static async start(
+    driver: 'devfuse' | 'fuse-native' = 'devfuse',
+    { mode, isSingle = false }: { readonly mode?: Mode; readonly isSingle?: boolean } = {},
+  ): Promise<MountedThrice> {
+    const options = `driver=${driver},${modeOption(mode)}`;
+    const cluster = await (isSingle
+      ? TestCluster.startSingle('--driver', driver, '-o', options)
+      : TestCluster.startWithDriver(driver, '-o', options));
     const others = ['second', 'third'].map((name) => mkdtempSync(path.join(tmpdir(), `ringfs-${name}-`)));
-    const mounted = new MountedThrice(cluster, driver, others);
+    const mounted = new MountedThrice(cluster, options, others);
     try {
       for (const other of others) mounted.mountAgain(other);
     } catch (error) {
@@ -35,7 +42,7 @@ export class MountedThrice {
   /** Mounts the cluster on one of the other directories. Throws if that fails. */
   mountAgain(dir: string): void {
     const log = path.join(this.cluster.data, 'logs', `${path.basename(dir)}.log`);
-    const options = `nosharecache,driver=${this.#driver},log=${log}`;
+    const options = `nosharecache,${this.#options},log=${log}`;
     const { status, stderr } = ringfs('mount', this.cluster.addresses.join(','), dir, '-o', options);
     if (status !== 0) throw new Error(`mount ${dir} failed: ${stderr}`);
   }

@@ -21,6 +21,7 @@ import {
   type ProveReport,
 } from '../support/output/prove-report.ts';
 import { keepKillingWorkers } from '../support/processes/kill-worker.ts';
+import { modeOption } from '../support/processes/mount-mode.ts';
 import { ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 import { CannotRun, type CleanUp, runSuite, temporaryDirectory } from './suites/clean-up.ts';
 
@@ -30,6 +31,7 @@ const USAGE = `usage: node dist/test/posix/pjdfstest.js SUITE_DIR [option...] [f
   --second-mount    mount the cluster twice; the system calls of a test go to both mounts in turn
   --frozen-server   stop one of the three servers (SIGSTOP) before the tests begin
   --kill-workers    kill each worker of the mount after it has served for one or two seconds
+The mounts write behind, unless RINGFS_TEST_MODE=synchronous is set.
 `;
 /**
  * Commands that the suite's scripts use. Without openssl all test files would get the same name.
@@ -124,7 +126,7 @@ interface Place {
 async function preparePlace(options: Options, cleanUp: CleanUp): Promise<Place> {
   const { suite, dir, driver, secondMount, frozenServer } = options;
   if (dir !== undefined) return { suite, directory: temporaryDirectory(path.resolve(dir), cleanUp) };
-  const starting = TestCluster.start('--driver', driver);
+  const starting = TestCluster.start('--driver', driver, '-o', modeOption());
   cleanUp.add(() =>
     starting.then(
       (cluster) => cluster.remove(),
@@ -157,7 +159,13 @@ async function freezeServer(cluster: TestCluster, cleanUp: CleanUp): Promise<voi
 /** A copy of the suite whose program alternates between the two mounts from call to call. */
 function twoMounts(suite: string, driver: string, cluster: TestCluster, cleanUp: CleanUp): Place {
   const other = temporaryDirectory(tmpdir(), cleanUp);
-  const mounted = ringfs('mount', cluster.addresses.join(','), other, '-o', `nosharecache,driver=${driver}`);
+  const mounted = ringfs(
+    'mount',
+    cluster.addresses.join(','),
+    other,
+    '-o',
+    `nosharecache,driver=${driver},${modeOption()}`,
+  );
   if (mounted.status !== 0) throw new CannotRun(`no second mount: ${mounted.stderr}`);
   cleanUp.add(() => {
     const done = ringfs('umount', other);

@@ -71,7 +71,9 @@ class Trial {
     env['RINGFS_RUN_DIR'] = this.#run;
     try {
       for (const at of mounts) {
-        await shAsync(`${ringfs} mount ${source} ${at} -o nosharecache,timeout=${30 * pace},log=${at}.log`);
+        await shAsync(
+          `${ringfs} mount ${source} ${at} -o nosharecache,async,timeout=${30 * pace},log=${at}.log`,
+        );
       }
       const report = await this.#underLoad();
       await Promise.all(mounts.map((at) => this.#unmount(at)));

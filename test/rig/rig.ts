@@ -184,7 +184,7 @@ export class Rig {
     const { name, kind } = machine;
     if (kind === 'mount') {
       const addresses = this.metas.map((server) => this.address(server)).join();
-      const options = 'driver=devfuse,nosharecache,timeout=60';
+      const options = 'driver=devfuse,nosharecache,async,timeout=60';
       return ['mount', addresses, this.#backend.directory(machine), '--foreground', '-o', options];
     }
     if (name === this.#store) {

@@ -12,11 +12,12 @@ export interface ContextComponents {
   readonly channel: Pick<Channel, 'reply'>;
   readonly fileSystem: FileSystem;
   readonly caches: KernelCaches;
+  readonly syncPatience?: HandlerContext['syncPatience'];
 }
 
 /** Starts the caches for this kernel, and returns what the handlers need. */
 export function startHandlers(
-  { channel, fileSystem, caches }: ContextComponents,
+  { channel, fileSystem, caches, syncPatience }: ContextComponents,
   features: Features,
   attrTimeoutMs: number,
 ): HandlerContext {
@@ -24,6 +25,7 @@ export function startHandlers(
   return {
     ...caches,
     fileSystem,
+    syncPatience,
     validities: { entry: validityOf(0), attr: validityOf(attrTimeoutMs) },
     clearsSuidSgid: (features.flags & INIT_FLAG.HANDLE_KILLPRIV_V2) !== 0,
     accessLists: hasAccessLists(features),

@@ -4,6 +4,7 @@ import type { Pins } from '../../../src/base/pins.ts';
 import type { FileSystem, OpContext } from '../../../src/ports/file-system.ts';
 import type { ReplyUpdate, Update } from '../attributes/updates.ts';
 import type { KernelCaches } from '../kernel-caches.ts';
+import type { SyncPatience } from '../patient-sync.ts';
 import type { Validities } from '../protocol/attributes.ts';
 import type { RequestReader } from '../protocol/wire.ts';
 
@@ -45,6 +46,8 @@ export interface HandlerContext extends KernelCaches {
   readonly accessLists: boolean;
   /** A write with FOPEN_DIRECT_IO drops the cached pages that it overlaps, see openFlags(). */
   readonly hasCoherentDirectIo: boolean;
+  /** Of a hard mount. */
+  readonly syncPatience?: SyncPatience | undefined;
   /** After a takeover: see resumeKernelCaches(). */
   readonly resumed?: Update;
   /** Fills the kernel's pages of a file at once. It waits for their locks. False: it has failed. */

@@ -9,7 +9,7 @@ import { getlk, setlk, setlkw } from './locks.ts';
 import { readlink, rename, rename2, rmdir, unlink } from './namespace.ts';
 import { ioctl } from './questions.ts';
 import { copyFileRange, copyFileRange64, fallocate, lseek } from './ranges.ts';
-import { syncfs } from './sync.ts';
+import { destroy, syncfs } from './sync.ts';
 import { getxattr, listxattr, removexattr, setxattr } from './xattrs.ts';
 
 /**
@@ -60,5 +60,5 @@ export const HANDLERS: ReadonlyMap<number, Handler> = new Map<number, Handler>([
   [OPCODE.SETLKW, setlkw],
   [OPCODE.STATX, statx],
   [OPCODE.SYNCFS, syncfs],
-  [OPCODE.DESTROY, syncfs],
+  [OPCODE.DESTROY, destroy],
 ]);

@@ -93,8 +93,8 @@ export const INIT_FLAG2 = {
    * overlaps.
    */
   DIRECT_IO_ALLOW_MMAP: 1 << 4,
-  /** sync(2) and syncfs(2) send SYNCFS for the type fuse too, if root serves the mount. */
-  HAS_SYNCFS: 1 << 11,
+  /** sync(2) and syncfs(2) send SYNCFS for the type fuse too, if root serves it. Bit 44. */
+  HAS_SYNCFS: 1 << 12,
 } as const;
 
 /** Bits of SETATTR's `valid`. */

@@ -154,7 +154,7 @@ function makeFolder(folder: string): void {
 }
 
 function announce(
-  { driver, limits, sharedWith }: RunningMount,
+  { driver, mode, limits, sharedWith }: RunningMount,
   settings: MountSettings,
   { link, json }: Foreground,
   warnings: readonly string[] = [],
@@ -163,6 +163,7 @@ function announce(
   if (assignment.role !== 'first') return;
   const ready = {
     driver,
+    mode,
     ...(warnings.length > 0 && { warnings }),
     ...(limits.length > 0 && { limits }),
     ...(sharedWith === undefined ? {} : { sharedWith }),

@@ -8,6 +8,7 @@ import { forbiddenChanges } from '../../daemon/mount/options/compare.ts';
 import { fromMountProgram, parseMountOptions, squashOf } from '../../daemon/mount/options/parse.ts';
 import { localPath, MOUNT_OPTIONS } from '../../daemon/mount/options/table.ts';
 import { ownService } from '../../daemon/mount/systemd.ts';
+import { modeText } from '../../daemon/mount/write-mode.ts';
 import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { KEY_VARIABLE } from '../../text/settings.ts';
 import { warn } from '../../text/terminal-text.ts';
@@ -118,7 +119,7 @@ export function foregroundArguments({
 
 export function printReady(
   { mountPoint, addresses }: MountSettings,
-  { driver, limits, sharedWith, log, warnings, waiting }: Record<string, unknown>,
+  { driver, mode, limits, sharedWith, log, warnings, waiting }: Record<string, unknown>,
   json = false,
 ): void {
   if (waiting !== undefined) {
@@ -135,7 +136,7 @@ export function printReady(
       ? `${driverText(driver, limits)}${log === undefined ? '' : `, log ${String(log)}`}`
       : `the same file system as ${String(sharedWith)}`;
   const line = json
-    ? `ready ${JSON.stringify({ mount: mountPoint, driver, servers: addresses, log, sharedWith, limits })}`
-    : `ready: ${mountPoint} is mounted, ${how}`;
+    ? `ready ${JSON.stringify({ mount: mountPoint, driver, mode, servers: addresses, log, sharedWith, limits })}`
+    : `ready: ${mountPoint} is mounted, ${modeText(mode)}${how}`;
   process.stdout.write(`${line}\n`);
 }

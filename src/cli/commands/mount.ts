@@ -17,7 +17,7 @@ import {
   requestedSettings,
   withMachineKey,
 } from './mount-settings.ts';
-import { driverIfRepeated, remount } from './mounted-already.ts';
+import { describeIfRepeated, remount } from './mounted-already.ts';
 
 /** Mounts, in the background unless --foreground is set. Throws CliError. */
 export async function runMount(
@@ -49,8 +49,8 @@ export async function runMount(
   }
   const unit = ownService();
   if (unit === undefined) {
-    const driver = await driverIfRepeated(source, mountPoint, options);
-    if (driver !== undefined) return printReady(settings, { driver }, flags.json);
+    const told = await describeIfRepeated(source, mountPoint, options);
+    if (told !== undefined) return printReady(settings, { driver: told.driver, mode: told.mode }, flags.json);
     await prepareMountPoint(mountPoint);
   }
   const args = foregroundArguments(settings);

@@ -1,10 +1,12 @@
 import path from 'node:path';
+import type { MountDescription } from '../../../mount/inspection.ts';
 import { setMountFlags } from '../../../mount/mount-flags.ts';
 import { findMount, isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
 import { splitSource } from '../../../mount/source.ts';
 import { squashText } from '../../client/vfs/squash/identity.ts';
 import { squashOf } from '../../daemon/mount/options/parse.ts';
 import type { ParsedOptions } from '../../daemon/mount/options/table.ts';
+import { durableOf } from '../../daemon/mount/write-mode.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { describeMount, directoryOf } from '../local-mounts.ts';
 
@@ -27,6 +29,17 @@ export async function remount(mountPoint: string, options: ParsedOptions): Promi
       `to change that, run: ringfs mount --replace ${mountPoint} -o ${isHard ? 'soft' : 'hard'}`,
     );
   }
+  const { durable } = options;
+  if (
+    told?.mode !== undefined &&
+    options.at === undefined &&
+    !['auto', durableOf(told.mode)].includes(durable)
+  ) {
+    throw new CliError(
+      `${mountPoint} is a ${told.mode.name} mount`,
+      `to change that, run: ringfs mount --replace ${mountPoint} -o durable=${durable}`,
+    );
+  }
   const has = told?.squash ?? squashText(undefined);
   const namesSquash = (options.rootSquash ?? options.allSquash) !== undefined;
   if (namesSquash ? has !== squashText(squashOf(options)) : has.startsWith('all_') && !options.noDev) {
@@ -41,13 +54,13 @@ export async function remount(mountPoint: string, options: ParsedOptions): Promi
 /**
  * `mount -a` recognises a line of fstab(5) by its source. The mount table can have another source
  * for a subdirectory, as for a bind mount. So mount(8) asks again for what is mounted already.
- * Returns the driver of the mount in that case.
+ * Returns the description of the mount in that case.
  */
-export async function driverIfRepeated(
+export async function describeIfRepeated(
   source: string,
   mountPoint: string,
   options: ParsedOptions,
-): Promise<string | undefined> {
+): Promise<MountDescription | undefined> {
   const { servers, directory } = splitSource(source);
   if (directory === '/' || options.at !== undefined) return undefined;
   const mounted = await resolveMount(mountPoint);
@@ -61,7 +74,7 @@ export async function driverIfRepeated(
     told.keyFile === (options.key && path.resolve(options.key)) &&
     (told.squash ?? squashText(undefined)) === squashText(squashOf(options)) &&
     hasFlags(mounted, options);
-  return isSame ? told.driver : undefined;
+  return isSame ? told : undefined;
 }
 
 export const hasFlags = (

@@ -23,6 +23,7 @@ import { chooseDriver } from '../../daemon/mount/mount-driver.ts';
 import { driverText } from '../../daemon/mount/mount-limits.ts';
 import { linkToMount, notStored } from '../../daemon/mount/mount-link.ts';
 import { untilStored } from '../../daemon/mount/until-stored.ts';
+import { modeText } from '../../daemon/mount/write-mode.ts';
 import { splitAddress } from '../../io/http/split-address.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -101,11 +102,11 @@ class LocalCluster {
     });
     const serving = this.#gateway?.start();
     this.saveRun();
-    const [{ driver, limits, warnings }] = await Promise.all([mounting, serving]);
+    const [{ driver, mode, limits, warnings }] = await Promise.all([mounting, serving]);
     if (warnings !== undefined) this.#logger.warn({ warnings }, 'an earlier mount may have lost data');
     if (typeof driver === 'string') this.#driver = driver;
     this.saveRun();
-    return this.#readyLine(limits);
+    return this.#readyLine(mode, limits);
   }
 
   /** Servers that a larger mode has given metadata become voters. */
@@ -195,13 +196,13 @@ class LocalCluster {
     });
   }
 
-  #readyLine(limits: unknown): string {
+  #readyLine(mode: unknown, limits: unknown): string {
     const { mount, cluster, json, data, http, s3, s3Keys, redis } = this.#options;
     const addresses = cluster.servers.map((server) => server.address).join(',');
     if (json) {
       const { servers, replicas } = cluster;
       // JSON leaves out what is undefined.
-      return `ready ${JSON.stringify({ mount, driver: this.#driver, limits, data, servers, replicas, http, s3, s3Keys, redis })}`;
+      return `ready ${JSON.stringify({ mount, driver: this.#driver, mode, limits, data, servers, replicas, http, s3, s3Keys, redis })}`;
     }
     const protocols = [
       http && `, web page at http://${http}`,
@@ -210,7 +211,7 @@ class LocalCluster {
       redis && `, redis://${redis}`,
     ];
     const copies = Math.min(cluster.replicas, cluster.servers.length);
-    return `ready: ${mount} is a RingFS of ${numbered(cluster.servers.length, 'server')} (${addresses}), ${numbered(copies, 'replica')}, ${driverText(this.#driver, limits)}${protocols.join('')}`;
+    return `ready: ${mount} is a RingFS of ${numbered(cluster.servers.length, 'server')} (${addresses}), ${numbered(copies, 'replica')}, ${modeText(mode)}${driverText(this.#driver, limits)}${protocols.join('')}`;
   }
 }
 

@@ -51,7 +51,7 @@ export class ClientState {
   readonly requests: MetaRequests;
   readonly commits: CommitQueue;
   readonly credit: Credit;
-  /** Undefined if this client waits for the cluster with each change. */
+  /** Undefined if this client never works ahead. Without delegations, it passes each change on. */
   readonly writeBehind: WriteBehind | undefined;
   readonly listeners: Listeners;
   root: Ino = ROOT_INO;
@@ -106,7 +106,8 @@ export class ClientState {
       },
     });
     const { staleMsMax = 0 } = options;
-    assert(staleMsMax === 0 || options.worksAhead !== true, 'a client that works ahead keeps its cache');
+    const mayWorkAhead = options.worksAhead === true || options.mayWorkAhead === true;
+    assert(staleMsMax === 0 || !mayWorkAhead, 'a client that works ahead keeps its cache');
     if (staleMsMax > 0) this.stale = new StaleCache(this.#clock, staleMsMax);
     const leaseHeld = (): boolean => {
       this.leader.rest.use();
@@ -142,7 +143,7 @@ export class ClientState {
         counts,
         peers: () => this.peers?.report(),
         // Only mounts work ahead.
-        mayRest: () => options.worksAhead === true && this.#hasNothingOpen(counts()),
+        mayRest: () => mayWorkAhead && this.#hasNothingOpen(counts()),
         unansweredBytes: () => this.commits.bytesInFlight,
       },
       { addresses, relays: followers },
@@ -156,7 +157,17 @@ export class ClientState {
     });
     this.commits = new CommitQueue({ timers, random, logger, numbers: this.numbers }, this.#commitHooks());
     this.credit = this.#makeCredit();
-    if (options.worksAhead === true) this.writeBehind = this.#makeWriteBehind(options);
+    if (mayWorkAhead) this.writeBehind = this.#makeWriteBehind(options);
+  }
+
+  /** Only a hello tells the leader, so the client connects again. Never rejects. */
+  async workAhead(): Promise<void> {
+    assert(this.writeBehind !== undefined, 'the client may work ahead');
+    if (this.session.worksAhead || this.closing) return;
+    this.session.workAhead();
+    // A search may have sent its hello already. If it fails for so long, its next hello is new.
+    const link = await this.leader.ready(this.deadline('hello', undefined)).catch(() => undefined);
+    if (link !== undefined) this.leader.lost(link, 'write-behind begins');
   }
 
   /** A call that is under way may be opening a file. */
@@ -243,6 +254,7 @@ export class ClientState {
         paused: () => void this.#tell(this.leader.link?.connection, { $case: 'paused', value: {} }),
         level: () => this.session.known?.level ?? LEVEL.base,
         want: async (request) => {
+          if (!this.session.worksAhead) return;
           try {
             await this.requests.ask('wantDelegation', request, this.deadline('commit', undefined));
           } catch (error) {
@@ -329,7 +341,8 @@ export class ClientState {
     // A new leader must know the hand-over of a restore before the commit of that restore.
     this.listeners.onConnected();
     this.commits.connected(link);
-    this.writeBehind?.connected();
+    // An earlier worker may have had delegations.
+    if (this.session.worksAhead || this.records?.log.isInherited === true) this.writeBehind?.connected();
     this.listeners.lock({ type: 'reconnected' });
     this.topology(undefined, { withoutNodes: true }).catch((error: unknown) => {
       this.#c.logger.debug({ err: error }, 'fetching the topology failed');

@@ -269,7 +269,12 @@ export class MetaClient extends MetaReads implements MetaService {
   }
 
   get worksAhead(): boolean {
-    return this.#state.writeBehind !== undefined;
+    return this.#state.session.worksAhead;
+  }
+
+  /** Begins to work ahead. Needs `mayWorkAhead`. Calls may go on meanwhile. Never rejects. */
+  workAhead(): Promise<void> {
+    return this.#state.workAhead();
   }
 
   answersAhead(attr: Attr): boolean {

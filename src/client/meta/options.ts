@@ -45,6 +45,11 @@ export interface MetaClientOptions {
    * for the cluster. Default false: a change is durable when `commit` resolves.
    */
   readonly worksAhead?: boolean;
+  /**
+   * Without `worksAhead`, the client can still begin to work ahead later, and send the pending
+   * changes of an earlier worker. It rests when it is idle. Default: `worksAhead`.
+   */
+  readonly mayWorkAhead?: boolean | undefined;
   /** Mechanisms of write-behind that the leader must not use with this client. */
   readonly without?: readonly Mechanism[] | undefined;
   /**

@@ -257,12 +257,21 @@ export class InodeState {
    * it. Must be called once per write-back delay, since it measures the bytes written since the
    * last call.
    */
-  checkStreaming(): boolean {
+  checkStreaming(looksMax: number = VFS_STREAM_LOOKS_MAX): boolean {
     const grown = this.#written - this.#writtenBefore;
     this.#writtenBefore = this.#written;
     if (this.#spared.sequence !== this.#sequence) this.#spared = { sequence: this.#sequence, count: 0 };
-    const sequential = this.open?.kind === 'write' && this.open.buffer.runCount === 1;
-    return sequential && grown >= VFS_STREAM_BYTES_MIN && this.#spared.count++ < VFS_STREAM_LOOKS_MAX;
+    const sequential = this.open !== undefined && this.isSequential;
+    return sequential && grown >= VFS_STREAM_BYTES_MIN && this.#spared.count++ < looksMax;
+  }
+
+  get writtenBytes(): number {
+    return this.#written;
+  }
+
+  /** No block is being written, or it has no gap. */
+  get isSequential(): boolean {
+    return this.open === undefined || (this.open.kind === 'write' && this.open.buffer.runCount === 1);
   }
 
   /**

@@ -38,6 +38,13 @@ export const VFS_WRITE_BACK_DELAY_MS = 500;
 export const VFS_STREAM_BYTES_MIN = 256 * KIB;
 /** Number of intervals for which one block may be delayed in this way. */
 export const VFS_STREAM_LOOKS_MAX = 10;
+/** The same on a synchronous mount. */
+export const VFS_PROMPT_STREAM_LOOKS_MAX = 1;
+/** A synchronous mount flushes this long after a write. So a small file needs only one commit. */
+export const VFS_PROMPT_PAUSE_MS = 5;
+/** A file that grows sequentially by this much within a pause gets another one, which is longer. */
+export const VFS_PROMPT_STREAM_BYTES_MIN = 16 * KIB;
+export const VFS_PROMPT_STREAM_PAUSE_MS = 25;
 /** Blocks of one file that are being stored at the same time. */
 export const VFS_PUTS_PER_INODE_MAX = 6;
 /** Files that the background write-back flushes at the same time. */

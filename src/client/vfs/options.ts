@@ -19,6 +19,8 @@ export interface VfsOptions {
   readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
   /** As in MetaClientOptions. */
   readonly isHard?: (() => boolean) | undefined;
+  /** While it returns true, written data is flushed without the write-back delay. */
+  readonly isPrompt?: (() => boolean) | undefined;
   /** Beyond so many inodes, the kernel is asked to forget the oldest. Default: no limit. */
   readonly kernelInodesMax?: number | undefined;
   /** Largest block. Also the width of the windows that compaction rewrites. */

@@ -6,8 +6,9 @@ import type { Compactor } from './compaction/compactor.ts';
 import type { Committed, VfsCore } from './core.ts';
 import { Flusher, type FlushRequest } from './flusher.ts';
 import type { InodeState } from './inode-state.ts';
-import { VFS_FLUSHES_MAX, VFS_SLICES_MAX } from './limits.ts';
+import { VFS_FLUSHES_MAX, VFS_PROMPT_STREAM_LOOKS_MAX, VFS_SLICES_MAX } from './limits.ts';
 import { MappedFiles } from './mapped-files.ts';
+import { flushPromptly } from './prompt-flush.ts';
 import { interruptible } from './wait.ts';
 import { isStored } from './write-slice.ts';
 
@@ -28,6 +29,8 @@ export class WriteBack {
   readonly #core: VfsCore;
   readonly #flusher: Flusher;
   readonly #tasks = new Set<Promise<void>>();
+  /** The files for which `flushPromptly` runs. */
+  readonly #prompted = new Set<InodeState>();
   #timer: TimerHandle | undefined;
   #freeing: Freeing | undefined;
   #nextWrite: Deferred<void> | undefined;
@@ -78,7 +81,7 @@ export class WriteBack {
 
   /**
    * Must be called after each write to `state`. Starts to upload full blocks. The rest follows
-   * within the write-back delay.
+   * within the write-back delay, or promptly.
    */
   wrote(state: InodeState): void {
     const { blocks, budget, inodes } = this.#core;
@@ -86,8 +89,24 @@ export class WriteBack {
     this.#flusher.upload(state, state.lastSequence);
     if (state.slices.length > VFS_SLICES_MAX) this.#flushInBackground(state, state.lastSequence);
     this.#armTimer();
+    if (this.#isPrompt && !this.#prompted.has(state)) this.#prompt(state);
     this.#nextWrite?.resolve();
     this.#nextWrite = undefined;
+  }
+
+  get #isPrompt(): boolean {
+    return this.#core.options.isPrompt?.() === true;
+  }
+
+  #prompt(state: InodeState): void {
+    this.#prompted.add(state);
+    this.#spawn(
+      flushPromptly(this.#core, state, {
+        flush: () => this.tryFlush(state),
+        isClosed: () => this.#closed,
+        onEnd: () => this.#prompted.delete(state),
+      }),
+    );
   }
 
   /**
@@ -126,7 +145,8 @@ export class WriteBack {
       const due = dirty.filter((s) => !s.flushing && s.retryAtMs <= now && !(s.unnamed && s.handles > 0));
       // Of a streamed file, only full blocks are committed. The last block stays open until it is
       // full.
-      const streamed = new Set(due.filter((state) => state.checkStreaming()));
+      const looksMax = this.#isPrompt ? VFS_PROMPT_STREAM_LOOKS_MAX : undefined;
+      const streamed = new Set(due.filter((state) => state.checkStreaming(looksMax)));
       for (const state of streamed) this.#flushInBackground(state, state.lastSequence);
       const rest = due.filter((state) => !streamed.has(state));
       this.#spawn(forEachLimited(rest, VFS_FLUSHES_MAX, (state) => this.tryFlush(state)));

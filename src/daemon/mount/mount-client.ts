@@ -63,6 +63,7 @@ export async function connect(
     diskCache: cacheOf(mount),
     followers: followers === 'on',
     worksAhead: durable === 'fsync' && mount.at === undefined,
+    mayWorkAhead: mount.at === undefined,
     without: switchedOff(mount),
     at: mount.at,
     directory: splitSource(mount.source).directory,

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import type { MountDescription } from '../../../mount/inspection.ts';
+import type { MountDescription, WriteMode } from '../../../mount/inspection.ts';
 import { VERSION } from '../../base/version.ts';
 import { pathOfSteps } from '../../client/files/subdirectory.ts';
 import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
@@ -26,7 +26,9 @@ export function describer(
     log,
     squash,
     hard,
+    mode,
   }: {
+    readonly mode?: WriteMode | undefined;
     readonly hard?: boolean | undefined;
     readonly squash?: Squash | undefined;
     readonly key?: string | undefined;
@@ -45,6 +47,7 @@ export function describer(
     directory: pathOfSteps(client.steps),
     squash: squashText(squash),
     isHard: hard,
+    mode,
     ...files,
     problem: problemOf(client),
     restarts: survival.counts.restarts,

@@ -1,7 +1,7 @@
 import type { KeptSettings } from '../../../mount/keeper/kept-mount.ts';
 import { oneAtATime } from '../../../mount/machine-lock.ts';
 import { MountError } from '../../../mount/mount-point.ts';
-import type { ServedFileSystem } from '../../../mount/serving-process.ts';
+import { type ServedFileSystem, servedMounts } from '../../../mount/serving-process.ts';
 import {
   overlappingMountPoint,
   type SharedMount,
@@ -77,7 +77,8 @@ export async function startMount(
       const { directory, sharedWith } = shared;
       logger.info({ directory, sharedWith }, 'mounted; the file system is shared with another mount');
       await close();
-      return runningShare(shared, timers, logger);
+      const mode = (await servedMounts()).find(({ device }) => device === shared.device)?.shared?.mode;
+      return { ...runningShare(shared, timers, logger), mode };
     });
   } catch (error) {
     await close();
@@ -125,7 +126,7 @@ function checkDriver(driver: Driver, { fuseblk, squash, hard }: MountOptions): v
 }
 
 /** A mount that another process serves. The metrics are there, too. */
-function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger): RunningMount {
+function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger): Omit<RunningMount, 'mode'> {
   return {
     driver: 'devfuse',
     limits: [],

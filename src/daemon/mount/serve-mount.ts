@@ -12,7 +12,7 @@ import {
 import type { FrontEnd, MountFlags } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
 import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
-import { inspection } from '../../../mount/inspection.ts';
+import { inspection, type WriteMode } from '../../../mount/inspection.ts';
 import { findMount, readMounts } from '../../../mount/mount-point.ts';
 import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedRecord } from '../../../mount/serving-process.ts';
@@ -40,9 +40,12 @@ import type { Survival } from './survival.ts';
 import { localKeeping } from './unsent-changes.ts';
 import { hasUnstored } from './unstored.ts';
 import { untilStored } from './until-stored.ts';
+import { settleWriteMode } from './write-mode.ts';
 
 export interface RunningMount extends MetricsSource {
   readonly driver: Driver;
+  /** Undefined if a process of an earlier release serves the file system. */
+  readonly mode: WriteMode | undefined;
   /** See limitsOfMount(). */
   readonly limits: readonly string[];
   /** Another mount point of the same file system, if another process serves both. */
@@ -72,7 +75,6 @@ export async function serveMount(
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
   const profiler = new Profiler(timers);
   const hard = isHard({ ...options, driver });
-  const describe = describer(client, driver, { ...options, hard }, survival);
   let mounted: Place | undefined;
   const intents = survival.components.memory?.intents;
   // fuse-native does not tell who calls, so it cannot guard the past.
@@ -103,6 +105,9 @@ export async function serveMount(
   } else if (await survival.unlessEnded(() => frontEnd.start())) {
     mounted = { device: inherited.deviceNumber, ownerUid: ownUid() };
   } else frontEnd = endedFrontEnd(inherited);
+  const mode = await settleWriteMode(client, { ...options, driver }, frontEnd, mounted?.device);
+  logger.info({ mode: mode.name, reason: mode.reason }, 'the mode of the mount');
+  const describe = describer(client, driver, { ...options, hard, mode }, survival);
   // Only programs wait without a limit. The start and the end of the mount keep theirs.
   client.patience.isHard = hard;
   void frontEnd.unmounted.then(() => Object.assign(client.patience, { isHard: false }));
@@ -122,6 +127,7 @@ export async function serveMount(
   if (problem !== undefined) limits.push(problem);
   return {
     driver,
+    mode,
     limits,
     sharedWith: undefined,
     unmounted,

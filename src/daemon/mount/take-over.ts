@@ -16,6 +16,7 @@ import { cacheOf, clientNameOf, connect, type MountOptions, servedFileSystem } f
 import { type RunningMount, serveMount } from './serve-mount.ts';
 import { Survival } from './survival.ts';
 import { checkCluster, problemOfSuccession } from './takeover-checks.ts';
+import { durableOf, writeModeOf } from './write-mode.ts';
 
 /** The time in which the old worker stores its data, so that less depends on the takeover. */
 const STORE_MS_MAX = 5_000;
@@ -64,8 +65,10 @@ export async function takeOver(
   // The hello tells the leader that nothing is cached. A successor was started after the death.
   await timers.sleep(Math.max(0, NAMES_EXPIRY_MS - (followsCrash ? performance.now() : 0)));
   const survival = await Survival.ofSuccessor(link, folder, succession);
+  // serveMount() would come to the same mode, but with a second hello.
+  const durable = durableOf(await writeModeOf(options, survival.inherited?.deviceNumber));
   const client = await connect(
-    { ...options, addresses: knownAddresses(folder, options) },
+    { ...options, durable, addresses: knownAddresses(folder, options) },
     clientNameOf(options.mountPoint, link.pid),
     {
       timers,

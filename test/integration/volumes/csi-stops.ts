@@ -50,7 +50,8 @@ export function csiStops(driver: () => CsiDriver, cluster: () => TestCluster): v
     await shAsync(`echo last >${target}/file; sync ${target}/file`);
     await d.node.nodeUnpublishVolume({ id: await d.create('options'), target });
     assert.equal(await stopped, 0);
-    await d.startKeeper();
+    // The next tests need write-behind.
+    await d.startKeeper(/^ready$/m, '-o', 'async');
     await until('the option is gone', async () => /^(?!.*locks)./.test(await optionsInForce()));
   });
 
@@ -87,7 +88,7 @@ export function csiStops(driver: () => CsiDriver, cluster: () => TestCluster): v
       }
       assert.equal(listUnsent(unsentFolder()).length, 1);
       rmSync(folder, { recursive: true, force: true });
-      await Promise.all([d.nodeProcess.start(), d.startKeeper()]);
+      await Promise.all([d.nodeProcess.start(), d.startKeeper(/^ready$/m, '-o', 'async')]);
       await d.publish(id, last);
       for (const n of closed.trim().split('\n')) {
         assert.equal(readFileSync(`${target}/${n}`, 'utf8'), `${n}\n`);

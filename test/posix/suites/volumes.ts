@@ -3,6 +3,7 @@ import { chmodSync, mkdirSync, truncateSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
+import { modeOption } from '../../support/processes/mount-mode.ts';
 import { TestCluster } from '../../support/processes/test-cluster.ts';
 import { CannotRun, type CleanUp, temporaryDirectory } from './clean-up.ts';
 import type { Volume } from './suite.ts';
@@ -13,7 +14,7 @@ const EXT4_IMAGE_BYTES = 8 * 2 ** 30;
  * Starts a cluster and removes it at the end. Setuid programs and devices work, as on a local disk.
  */
 export async function clusterVolume(cleanUp: CleanUp): Promise<Volume> {
-  const options = 'allow_suid,allow_dev,fuseblk=off';
+  const options = `allow_suid,allow_dev,fuseblk=off,${modeOption()}`;
   const starting = TestCluster.start('-o', options);
   cleanUp.add(() =>
     starting.then(

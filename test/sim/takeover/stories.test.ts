@@ -96,6 +96,20 @@ describe('a kill after any record, send or reply', () => {
     });
   }
 
+  for (const name of ['saves and appends', 'a lock under a delegation'] as const) {
+    it(`changes nothing for ${name}, if the successor does not write behind`, async () => {
+      const story: Story = {
+        ...STORIES[name],
+        stride: 5,
+        play(stage) {
+          stage.mount.turnsSynchronous = true;
+          return STORIES[name].play(stage);
+        },
+      };
+      await killEverywhere(story, await play(story, 0));
+    });
+  }
+
   for (const [name, story, plant] of MISTAKES) {
     it(`shows if ${name}`, async (t) => {
       plant(t);

@@ -135,7 +135,7 @@ export const VFS_FIELDS: Rules = {
     },
     volatile: { '#written': 'A successor builds it from `hasPages` of each inode.' },
   },
-  WriteBack: { volatile: { '#tasks #timer #freeing #closed': TASKS, '#nextWrite': CALLS } },
+  WriteBack: { volatile: { '#tasks #prompted #timer #freeing #closed': TASKS, '#nextWrite': CALLS } },
   Flusher: { volatile: { counters: COUNTS } },
   BlockUploads: { volatile: { '#counters': COUNTS } },
   DirtyBudget: { same: '#limitBytes', volatile: { '#used #released #waiting': CALLS } },

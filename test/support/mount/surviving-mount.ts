@@ -19,6 +19,8 @@ const SIZES = { segmentBytes: 8_192, segmentsMax: 8 };
 const WITHOUT_CONTEXT = ['release', 'releasedir'];
 const WITHOUT_REPLY = ['stats', 'forget'];
 
+const SYNCHRONOUS = { worksAhead: false, mayWorkAhead: true };
+
 export type KillPoint = 'record' | 'send' | 'reply';
 
 type Options = MountOptions & { readonly sizes?: typeof SIZES };
@@ -45,6 +47,8 @@ export class SurvivingMount {
    * inside a step of that code. So `successor` is restored from the log as the code has left it.
    */
   onRest: ((dead: SceneMount, successor: SceneMount) => void) | undefined;
+  /** The next workers are those of a synchronous mount. */
+  turnsSynchronous = false;
   memory = new HeapMemory();
   readonly counts = { kills: 0, killsInTakeovers: 0, repeatedCalls: 0 };
   readonly vfs = new Proxy({} as Vfs, {
@@ -161,7 +165,7 @@ export class SurvivingMount {
     const { worksAhead = true, timeoutMs = 30_000, client } = this.#options;
     const meta = cluster.client(
       this.#name,
-      { ...client, worksAhead, operationTimeoutMs: timeoutMs },
+      { ...client, worksAhead, operationTimeoutMs: timeoutMs, ...(this.turnsSynchronous && SYNCHRONOUS) },
       { intents, timers, connector: this.#connector(lives) },
     );
     const { blocks: ring, hooks } = this.#options.blocks ?? this.#scene.blocks;

@@ -40,7 +40,7 @@ const DEFAULTS = {
   intentLog: true,
   locks: 'cluster',
   followers: 'on',
-  durable: 'fsync',
+  durable: 'auto',
   fuseblk: 'auto',
   handoff: 'on',
   at: undefined,
@@ -112,7 +112,7 @@ describe('mount options', () => {
 
   it('may include the options of fstab(5) for every file system', () => {
     const text =
-      'defaults,rw,exec,async,auto,noauto,nouser,dirsync,lazytime,X-mount.mkdir,noatime,nodiratime,relatime,_netdev,x-systemd.automount,x-foo=bar,comment=mine,,nofail';
+      'defaults,rw,exec,auto,noauto,nouser,dirsync,lazytime,X-mount.mkdir,noatime,nodiratime,relatime,_netdev,x-systemd.automount,x-foo=bar,comment=mine,,nofail';
     assert.deepEqual(parseMountOptions(text), DEFAULTS);
   });
 
@@ -162,6 +162,8 @@ describe('mount options', () => {
   for (const [text, pattern] of [
     ['readonly', /unknown mount option 'readonly'[\s\S]*cache/],
     ['cache-szie=1G', /did you mean cache-size\?$/],
+    ['sync', /sync is not supported[\s\S]*durable=always/],
+    ['async=no', /async takes no value/],
     ['ro=1', /ro takes no value/],
     ['user=me', /user takes no value/],
     ['nosnapdir=x', /nosnapdir takes no value/],
@@ -223,7 +225,8 @@ describe('options of a running mount', () => {
     ['', 'soft', '', 'hard'],
     ['', 'timeout=5', '', 'hard'],
     ['', 'ro,fuseblk=off,nosnapdir', 'fuseblk,ro,snapdir', ''],
-    ['time_slices=off', 'durable=always', 'durable,time_slices', 'durable,time_slices'],
+    ['time_slices=off,async', 'durable=always', 'time_slices', 'durable,time_slices'],
+    ['', 'async', '', ''],
     ['all_squash', 'all_squash,anonuid=7,driver=fuse-native', 'driver,anonuid', 'hard,driver,anonuid'],
   ] as const) {
     it(`are compared in a replacement of '${old}' by '${wanted}'`, () => {
@@ -241,19 +244,33 @@ describe('options of a running mount', () => {
       durable: 'fsync',
       without: ['downgrades'],
     };
-    assert.deepEqual(
-      conflictsWith(old, parseMountOptions('locks=local,soft,downgrades=off,ro,cache=1G')),
-      [],
-    );
+    assert.deepEqual(conflictsWith(old, parseMountOptions('locks=local,downgrades=off,ro,cache=1G')), []);
     assert.deepEqual(conflictsWith(old, parseMountOptions('hard')), [
       'soft',
       'locks=local',
       'downgrades=off',
     ]);
-    const { allowOther, locks, durable, ...added } = commonOptions(parseMountOptions('hard'));
+    const { allowOther, locks, durable, ...added } = commonOptions(parseMountOptions('async'));
     assert.deepEqual([allowOther, locks, durable], [true, 'cluster', 'fsync'], 'release 0.3.0 reads these');
     assert.deepEqual(conflictsWith({ clusterId: 'c', ...added }, parseMountOptions('')), []);
     assert.deepEqual(conflictsWith({ clusterId: 'c', ...added }, parseMountOptions('timeout=9')), ['hard']);
+  });
+
+  it('give a second mount point with the defaults only what is safe', () => {
+    const conflicts = (durable: string, hearsSync: boolean, wanted: string, hard = true): string => {
+      const mode = { name: 'synchronous', reason: '', hearsSync } as const;
+      const served = { clusterId: 'c', durable, hard, mode };
+      return conflictsWith(served, parseMountOptions(wanted)).join(',');
+    };
+    const accepted = [
+      conflicts('fsync', true, ''),
+      conflicts('always', true, ''),
+      conflicts('always', false, ''),
+    ];
+    assert.deepEqual([...accepted, conflicts('fsync', false, 'async')], ['', '', '', '']);
+    assert.equal(conflicts('fsync', false, '', false), 'soft,async');
+    assert.equal(conflicts('fsync', true, 'durable=always'), 'async');
+    assert.equal(conflicts('always', false, 'async'), 'durable=always');
   });
 });
 

@@ -6,6 +6,7 @@ const SAFE: FuseblkMachine = {
   kernel: '6.18.0',
   isRoot: true,
   inInitialNamespaces: true,
+  inInitialUserNamespace: true,
   hasLoopDevices: true,
 };
 

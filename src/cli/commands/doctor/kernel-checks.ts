@@ -18,7 +18,7 @@ export const KERNEL_DIFFERENCES: readonly KernelDifference[] = [
   { before: '6.1', what: 'O_TMPFILE is refused' },
   { before: '6.6', what: 'appends of other mounts can split one with O_RDWR, and statx shows no birth time' },
   { before: '6.16', what: 'a rename after munmap can overtake pages of the map, unless msync was called' },
-  { before: '6.18', what: 'sync and syncfs do not wait for the cluster, but fsync does' },
+  { before: '6.18', what: 'mounts are synchronous by default, so small files are slower' },
 ];
 
 const SEE = 'see docs/reference/kernels.md';

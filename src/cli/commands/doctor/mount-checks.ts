@@ -24,6 +24,10 @@ function mountFinding(mountPoint: string, told: MountDescription, installed: str
   return restarts === 0 ? ok(what) : warning(what, `${logFile} says why`);
 }
 
+function modeFinding(mountPoint: string, { mode }: MountDescription): Finding[] {
+  return mode === undefined ? [] : [ok(`the mount on ${mountPoint} is ${mode.name}: ${mode.reason}`)];
+}
+
 /** For a mount that does not answer. Undefined if its processes are not visible here. */
 function silentFinding(mountPoint: string, kept: KeptMount): Finding | undefined {
   const { keeper, worker, trouble = 'a takeover is under way' } = kept.state;
@@ -52,6 +56,7 @@ export async function mountFindings(installed: string): Promise<Finding[]> {
         : undefined);
     return [
       mountFinding(mount.mountPoint, { ...told, takeoverLimit }, installed),
+      ...modeFinding(mount.mountPoint, told),
       ...memoryFinding(`the mount on ${mount.mountPoint}`, told.memory),
     ];
   });

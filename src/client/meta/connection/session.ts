@@ -26,7 +26,7 @@ export const isOfSameCluster = (a: SessionTicket, b: SessionTicket): boolean =>
 export class Session {
   readonly #random: Random;
   readonly #clientName: string;
-  readonly #worksAhead: boolean;
+  #worksAhead: boolean;
   readonly #without: readonly Mechanism[];
   #clusterId: string;
   /** Undefined until a leader has sent a stamp. Its index is that of the last hello. */
@@ -67,6 +67,15 @@ export class Session {
     this.#nonce = nonce;
     this.#known = cluster;
     this.#seenIndex = seenIndex;
+  }
+
+  /** The leader delegates only to a session whose last hello has said so. */
+  get worksAhead(): boolean {
+    return this.#worksAhead;
+  }
+
+  workAhead(): void {
+    this.#worksAhead = true;
   }
 
   get ticket(): SessionTicket {

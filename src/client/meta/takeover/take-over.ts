@@ -37,7 +37,7 @@ export function takeOver(state: ClientState, target: BlockTarget): Takeover {
     for (const batch of batches) resume(writeBehind, batch, writes, target);
     writeBehind.takeOver();
   } else if (batches.length > 0) {
-    throw new TakeoverError('a mount with durable=always cannot send pending changes');
+    throw new TakeoverError('a client without write-behind cannot send pending changes');
   }
   commits.resumed();
   // The leader recalls no lease for a change of the same session.

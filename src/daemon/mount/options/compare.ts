@@ -19,8 +19,11 @@ const effectOf = (options: ParsedOptions): ParsedOptions => ({
 /** The names of options that a replacement may not change. `isShared`: of a second mount point. */
 export function forbiddenChanges(old: ParsedOptions, wanted: ParsedOptions, isShared: boolean): string[] {
   const [before, after] = [effectOf(old), effectOf(wanted)];
+  // With `auto`, conflictsWith() has compared the modes at the start of the mount point.
+  const isAuto = (key: string): boolean =>
+    key === 'durable' && [old.durable, wanted.durable].includes('auto');
   return (isShared ? SHARED : FIXED).flatMap(({ key, names }) =>
-    before[key] === after[key] ? [] : names[0]!,
+    before[key] === after[key] || isAuto(key) ? [] : names[0]!,
   );
 }
 
@@ -40,7 +43,11 @@ export const commonOptions = (options: ParsedOptions): Partial<ParsedOptions> =>
 export function conflictsWith(served: ServedFileSystem, wanted: ParsedOptions): string[] {
   const off = Object.fromEntries(served.without?.map((name) => [name, 'off']) ?? []);
   const has: ParsedOptions = { ...DEFAULT_OPTIONS, hard: false, ...served, ...off };
-  const asked = effectOf(wanted);
+  const asked = { ...effectOf(wanted) };
+  // The default accepts each mode in which sync(2) is right.
+  if (wanted.durable === 'auto') asked.durable = served.mode?.hearsSync === false ? 'always' : has.durable;
+  // An earlier release serves with its own defaults, until it is replaced.
+  if (wanted.hard === undefined && served.mode === undefined) asked.hard = has.hard;
   return COMMON.filter(({ key }) => has[key] !== asked[key]).map(
     ({ key, names, words }) => names.find((name) => words[name] === has[key]) ?? `${names[0]}=${has[key]}`,
   );

@@ -9,7 +9,7 @@ import { MOUNT_OPTIONS, type OptionKey, type ParsedOptions } from './table.ts';
 const NEGATABLE = ['atime', 'diratime', 'relatime', 'strictatime', 'lazytime', 'iversion', 'auto'];
 const GENERIC = new Set([
   ...NEGATABLE.flatMap((word) => [word, `no${word}`]),
-  ...['_netdev', 'nofail', 'nouser', 'nousers', 'noowner', 'nogroup', 'async', 'dirsync', 'silent', 'loud'],
+  ...['_netdev', 'nofail', 'nouser', 'nousers', 'noowner', 'nogroup', 'dirsync', 'silent', 'loud'],
 ]);
 /** Options for mount(8) itself and for other readers of fstab(5). */
 const FOREIGN = /^(x-|X-|comment=|helper=|uhelper=)/;
@@ -58,6 +58,10 @@ export function wordsOf(text: string): string[] {
 function parseWord(word: string): [OptionKey, unknown] {
   const name = nameOf(word);
   const what = `mount option ${name}`;
+  if (name === 'sync') {
+    const advice = 'durable=always stores each file at its close; O_SYNC stores each write';
+    throw usageError(`${what} is not supported`, advice);
+  }
   if (!NAMES.includes(name)) {
     throw usageError(`unknown mount option '${name}'`, adviceFor(name, NAMES, 'options'));
   }

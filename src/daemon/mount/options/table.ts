@@ -76,6 +76,7 @@ const memory = optional('memory=SIZE', values.parseMemory, 'the limit of the cgr
 const allowOther = { ...flag('allow_other', 'noallow_other', ownUid() === 0), shown: 'on for root' };
 /** Undefined if the user has not chosen. See isHard(). */
 const hard: Syntax<boolean | undefined> = { ...flag('hard', 'soft', true), default: undefined };
+const durable = { ...choice('durable', 'auto', 'fsync', 'always'), words: { async: 'fsync' as const } };
 const snapdir = { ...value('snapdir=NAME', entryName, '.snapshots'), words: { nosnapdir: undefined } };
 
 /** Keep the keys of paths and of `refused` options: files that other releases read have them. */
@@ -99,7 +100,7 @@ const TABLE = {
   hard: [hard, COMMON, 'with hard, calls wait for the servers without a time limit'],
   background: [flag('bg', 'fg'), COMMAND, 'with bg, a mount that finds no server keeps trying'],
   locks: [choice('locks', 'cluster', 'local'), SESSION, 'whether locks hold across mounts'],
-  durable: [choice('durable', 'fsync', 'always'), SESSION, 'always: close and metadata changes are synced'],
+  durable: [durable, COMMON, 'async or fsync: write-behind; always: synchronous; auto: by the kernel'],
   file_delegations: [onOff('file_delegations'), SESSION, 'write-behind for files in a shared directory'],
   time_slices: [onOff('time_slices'), SESSION, 'busy writers of one directory or file alternate'],
   downgrades: [onOff('downgrades'), SESSION, 'this mount keeps its delegations while other mounts read'],

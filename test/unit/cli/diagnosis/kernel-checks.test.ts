@@ -11,7 +11,13 @@ import {
 import { REPOSITORY } from '../../../support/releases/fixtures.ts';
 
 function told(kernel: string, isRoot = true): string {
-  const fuseblk = decideFuseblk({ kernel, isRoot, inInitialNamespaces: true, hasLoopDevices: true });
+  const fuseblk = decideFuseblk({
+    kernel,
+    isRoot,
+    inInitialNamespaces: true,
+    inInitialUserNamespace: true,
+    hasLoopDevices: true,
+  });
   return kernelFindings(kernel, fuseblk)
     .map(({ state, what }) => `${state}: ${what}`)
     .join('\n');
