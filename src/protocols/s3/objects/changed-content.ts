@@ -1,6 +1,7 @@
 import { LruMap } from '../../../base/lru-map.ts';
 import { versionOf } from '../../../client/files/file-info.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { HttpRequest } from '../../../ports/http.ts';
 import { S3_COMPUTED_MD5_BYTES_MAX, S3_COMPUTED_MD5S_MAX } from '../limits.ts';
 import { METADATA } from './description.ts';
 import { type Reading, readChecksum } from './read-checksum.ts';
@@ -48,6 +49,19 @@ export const wantsMd5 = (described: TextXattrs): boolean =>
 const wantsRcloneMd5 = (described: TextXattrs): boolean =>
   RCLONE_MD5 in described || (MTIME in described && !(`${METADATA}mode` in described));
 
+/** Without an MD5, s3cmd compares only sizes. One that matches no file makes it transfer. */
+const md5ForS3cmd = (attr: Attr, md5: string | undefined): string =>
+  md5 === undefined ? `unknown.${attr.ino}.${attr.dataVersion}` : Buffer.from(md5, 'base64').toString('hex');
+
+/** Whether s3cmd may be asking for an MD5 that the metadata lacks. It sends no User-Agent. */
+export const lacksS3cmdMd5 = ({ method, headers }: HttpRequest, described: TextXattrs): boolean =>
+  method === 'HEAD' && headers['user-agent'] === undefined && !(S3CMD_FIELDS in described);
+
+export const withS3cmdMd5 = (described: TextXattrs, attr: Attr, md5: string | undefined): TextXattrs => ({
+  ...described,
+  [S3CMD_FIELDS]: `md5:${md5ForS3cmd(attr, md5)}`,
+});
+
 /**
  * The description of a file whose content has changed since its upload. `md5` is that of the new
  * content, if it is known. `compared`: the client may use the answer to decide on a transfer.
@@ -66,9 +80,7 @@ export function afterChange(
     result[MTIME] = `${attr.mtimeSec}.${String(attr.mtimeNsec).padStart(9, '0')}`;
   }
   if (md5 !== undefined && wantsRcloneMd5(described)) result[RCLONE_MD5] = md5;
-  // Without an MD5, s3cmd compares only sizes. One that matches no file makes it transfer the file.
-  const unknown = compared ? `unknown.${attr.ino}.${attr.dataVersion}` : undefined;
-  const hex = md5 === undefined ? unknown : Buffer.from(md5, 'base64').toString('hex');
+  const hex = md5 !== undefined || compared ? md5ForS3cmd(attr, md5) : undefined;
   for (const name of [S3CMD_FIELDS, MC_FIELDS]) {
     const fields = described[name]?.split('/').filter((field) => !OF_CONTENT.test(field.split(':')[0] ?? ''));
     if (fields === undefined) continue;

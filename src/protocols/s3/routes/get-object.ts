@@ -11,7 +11,7 @@ import { sendFile } from '../../http/send-file.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_PARTS_MAX } from '../limits.ts';
-import { afterChange, wantsMd5 } from '../objects/changed-content.ts';
+import { afterChange, lacksS3cmdMd5, wantsMd5, withS3cmdMd5 } from '../objects/changed-content.ts';
 import { etagFrom, type StoredContent, storedContent } from '../objects/content.ts';
 import { describedHeaders, isHeader, readDescribed, STORED_HEADERS } from '../objects/description.ts';
 import { type ObjectPart, readParts } from '../objects/part-layout.ts';
@@ -48,7 +48,7 @@ async function answer(call: S3Call, attr: Attr): Promise<ContentReply> {
     http.headers['x-amz-checksum-mode']?.toUpperCase() === 'ENABLED' && http.headers['range'] === undefined;
   const { 'content-disposition': disposition, ...others }: Readonly<Record<string, string>> = {
     'content-type': directory ? 'application/x-directory' : typeOf(call.path().names.at(-1) ?? EMPTY_BYTES),
-    ...describedHeaders(stored.changed === true ? await upToDate(call, attr, described) : described),
+    ...describedHeaders(directory ? described : await upToDate(call, attr, stored, described)),
     ...(wantsChecksums && checksumHeaders(part?.checksums ?? checksums, checksumType(checksums))),
     ...(part?.total !== undefined && { 'x-amz-mp-parts-count': String(part.total) }),
     ...overrides(http),
@@ -64,11 +64,21 @@ async function answer(call: S3Call, attr: Attr): Promise<ContentReply> {
 }
 
 /** Tools compare by HeadObject. Only that reads the file for its MD5. */
-async function upToDate(call: S3Call, attr: Attr, described: TextXattrs): Promise<TextXattrs> {
+async function upToDate(
+  call: S3Call,
+  attr: Attr,
+  stored: StoredContent,
+  described: TextXattrs,
+): Promise<TextXattrs> {
   const { md5s } = call.context;
-  const compared = call.http.method === 'HEAD';
-  const md5 = compared && wantsMd5(described) ? await md5s.compute(call, attr) : md5s.known(attr);
-  return afterChange(described, attr, { md5, compared });
+  let current = described;
+  if (stored.changed === true) {
+    const compared = call.http.method === 'HEAD';
+    const md5 = compared && wantsMd5(described) ? await md5s.compute(call, attr) : md5s.known(attr);
+    current = afterChange(described, attr, { md5, compared });
+  }
+  if (stored.etag !== undefined || !lacksS3cmdMd5(call.http, current)) return current;
+  return withS3cmdMd5(current, attr, await md5s.compute(call, attr));
 }
 
 /** The part that `partNumber` names. An object without a layout is its own only part. */

@@ -81,6 +81,21 @@ test('s3cmd is told that a changed file differs, even if it is too large to be r
   assert.match((await metadataOf('large'))?.['s3cmd-attrs'] ?? '', /^md5:unknown[\d.]+\/mtime:\d+$/);
 });
 
+test('s3cmd, which sends no User-Agent, gets the MD5 of each file that a mount has written', async () => {
+  const s3cmd = fixture.client();
+  s3cmd.middlewareStack.remove('getUserAgentMiddleware');
+  await fixture.http.otherWrites('of-a-mount', 'old', bucket);
+  await s3.putObject({ Bucket, Key: 'of-an-sdk', Body: 'old' });
+  for (const Key of ['of-a-mount', 'of-an-sdk']) {
+    for (const text of ['new', 'NEW']) {
+      await edit(Key, text);
+      const { Metadata } = await s3cmd.headObject({ Bucket, Key });
+      assert.deepEqual(Metadata, { 's3cmd-attrs': `md5:${md5(text, 'hex')}` });
+    }
+    assert.deepEqual(await metadataOf(Key), {});
+  }
+});
+
 test('the ETag of one file does not hold for another file that got its attributes', async () => {
   const { meta, vfs } = fixture.http.other;
   const { ETag } = await s3.putObject({ Bucket, Key: 'original', Body: 'old' });
