@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
 import { randomBytes } from 'node:crypto';
 import {
+  chmodSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -94,6 +95,28 @@ describe('the commands for files', () => {
     output('rm', '-r', '/moved');
     assert.deepEqual(JSON.parse(output('ls', '--json', '/')), []);
     fails(/\/moved: there is no such file or directory/, 'stat', '/moved');
+  });
+
+  it('copy a file that differs although its size and time are equal', () => {
+    const [source, back] = [path.join(local, 'release'), path.join(local, 'release.back')];
+    const copiedBytes = (): number[] =>
+      [output('put', '--json', source, '/release'), output('get', '--json', '/release', back)].map(
+        (text) => (JSON.parse(text) as { bytes: number }).bytes,
+      );
+    // Inline data; and a whole block with a short one behind it.
+    for (const content of [Buffer.from('1.0.1'), randomBytes((4 << 20) + 100)]) {
+      for (const changed of [0, content.length - 1, 0]) {
+        content[changed]! ^= 1;
+        writeFileSync(source, content);
+        utimesSync(source, 499_162_500, 499_162_500);
+        assert.deepEqual(copiedBytes(), [content.length, content.length]);
+        assert.ok(readFileSync(back).equals(content));
+      }
+    }
+    chmodSync(source, 0o751);
+    assert.deepEqual(copiedBytes(), [0, 0]);
+    assert.equal(statSync(back).mode & 0o777, 0o751);
+    output('rm', '/release');
   });
 
   it('name a bad path, wherever it stands', () => {

@@ -1,9 +1,13 @@
 import { unless } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
 import type { SourceEntry } from '../../../client/files/copy-tree.ts';
 import { type FileInfo, textOf } from '../../../client/files/file-info.ts';
 import type { FilePath, Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
+import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
+import type { TreeClient } from '../../../library/tree-client.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import { joinPath, linkInTheWay } from './paths.ts';
 
@@ -30,6 +34,16 @@ export async function* treeFiles(
   for await (const file of files.walk(root, { directoriesAhead: DIRECTORIES_AHEAD, onGap })) {
     yield { ...file, path: file.path.subarray(length) };
   }
+}
+
+export async function extentsOf(client: TreeClient, { ino, size }: FileInfo): Promise<readonly Extent[]> {
+  const extents: Extent[] = [];
+  const count = Math.ceil(size / CHUNK_SIZE_BYTES);
+  for (let first = 0; first < count; first += CHUNKS_PER_REQUEST) {
+    const { chunks } = await client.tree.getChunks(ino as Ino, first, CHUNKS_PER_REQUEST);
+    extents.push(...chunks.flatMap((chunk) => chunk.extents));
+  }
+  return extents;
 }
 
 /** Undefined if nothing has this path. */

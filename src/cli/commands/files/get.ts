@@ -7,6 +7,7 @@ import { printable } from '../../../text/terminal-text.ts';
 import { type TreeFile, treeFiles } from './cluster-files.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
 import { errandsOf, joinPath, linkInTheWay } from './paths.ts';
+import { hasSameContent } from './same-content.ts';
 import { reasonOf } from './session.ts';
 import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
@@ -82,7 +83,13 @@ class Download implements CopyEnds<TreeFile> {
   async copyFile(file: TreeFile, onBytes: (count: number) => void): Promise<boolean> {
     const target = this.#local(file.path);
     const old = await (file.path.length === 0 ? stat : lstat)(target).catch(() => undefined);
-    if (old?.isFile() === true && old.size === file.size && sameTime(old.mtimeMs, file.modified.getTime())) {
+    if (
+      old?.isFile() === true &&
+      old.size === file.size &&
+      sameTime(old.mtimeMs, file.modified.getTime()) &&
+      (await hasSameContent(this.#session, joinPath(this.#from, file.path), file, target))
+    ) {
+      if ((old.mode & 0o7777) !== file.mode) await chmod(target, file.mode);
       return false;
     }
     if (old?.isDirectory() === true) throw new CliError('the target is a directory');

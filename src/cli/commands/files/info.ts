@@ -1,14 +1,12 @@
 import type { Census, FormFinding, FoundCopy, ReferencedBlock } from '../../../admin/fsck/census.ts';
 import { toHex } from '../../../base/bytes.ts';
-import type { Ino } from '../../../base/ids.ts';
-import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
-import type { TreeClient } from '../../../library/tree-client.ts';
 import { formatBytes, JsonList, numbered, table, write } from '../../../text/output.ts';
 import { type OpenCensus, openCensus } from '../open-census.ts';
+import { extentsOf } from './cluster-files.ts';
 import { fileJson } from './file-format.ts';
 import { treePathText } from './paths.ts';
 import { type FileFlags, forEachPath, withFiles } from './session.ts';
@@ -70,16 +68,6 @@ export async function runInfo(paths: readonly string[], flags: InfoFlags): Promi
       open.close();
     }
   });
-}
-
-async function extentsOf(client: TreeClient, { ino, size }: FileInfo): Promise<readonly Extent[]> {
-  const extents: Extent[] = [];
-  const count = Math.ceil(size / CHUNK_SIZE_BYTES);
-  for (let first = 0; first < count; first += CHUNKS_PER_REQUEST) {
-    const { chunks } = await client.tree.getChunks(ino as Ino, first, CHUNKS_PER_REQUEST);
-    extents.push(...chunks.flatMap((chunk) => chunk.extents));
-  }
-  return extents;
 }
 
 async function locate(

@@ -16,7 +16,8 @@ import {
   replaceLink,
 } from './cluster-files.ts';
 import { errandsOf, joinPath } from './paths.ts';
-import { atPath, reasonOf, withFiles } from './session.ts';
+import { hasSameContent } from './same-content.ts';
+import { atPath, reasonOf, type Session, withFiles } from './session.ts';
 import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
 /** Size of one piece of a file that is read. It is large enough that a block takes few steps. */
@@ -31,7 +32,8 @@ interface LocalEntry extends SourceEntry {
 export async function runPut(paths: readonly string[], flags: TransferFlags): Promise<void> {
   const target = paths.at(-1)!;
   const sources = paths.slice(0, -1);
-  await withFiles(flags, async ({ files }) => {
+  await withFiles(flags, async (session) => {
+    const { files } = session;
     const errands = errandsOf(sources, target, await atPath(target, isDirectory(files, target)), (source) =>
       path.basename(path.resolve(source)),
     );
@@ -39,7 +41,7 @@ export async function runPut(paths: readonly string[], flags: TransferFlags): Pr
     try {
       for (const { from, to } of errands) {
         if (from === '-') await atPath(to, files.write(to, process.stdin));
-        else await transfer.copy({ from, to }, new Upload(files, from, to));
+        else await transfer.copy({ from, to }, new Upload(session, from, to));
       }
       transfer.report();
     } finally {
@@ -52,12 +54,14 @@ export async function runPut(paths: readonly string[], flags: TransferFlags): Pr
  * Links of the tree below `root` are copied as links. If `root` is a link, its target is copied.
  */
 class Upload implements CopyEnds<LocalEntry> {
+  readonly #session: Session;
   readonly #files: Files;
   readonly #from: string;
   readonly #to: string;
 
-  constructor(files: Files, from: string, to: string) {
-    this.#files = files;
+  constructor(session: Session, from: string, to: string) {
+    this.#session = session;
+    this.#files = session.files;
     this.#from = from;
     this.#to = to;
   }
@@ -98,8 +102,10 @@ class Upload implements CopyEnds<LocalEntry> {
     if (
       old?.type === 'file' &&
       old.size === entry.size &&
-      sameTime(old.modified.getTime(), msOfInstant(mtime))
+      sameTime(old.modified.getTime(), msOfInstant(mtime)) &&
+      (await hasSameContent(this.#session, target, old, this.#local(entry.path)))
     ) {
+      if (old.mode !== mode) await this.#files.setAttributes(target, { mode });
       return false;
     }
     const local = createReadStream(this.#local(entry.path), { highWaterMark: READ_BYTES });
