@@ -83,13 +83,16 @@ export interface Results {
   readonly date: string;
   readonly settings: Settings;
   readonly machine: Machine;
-  /** RingFS is the first. */
+  /** RingFS with write-behind is the first. */
   readonly systems: readonly MeasuredSystem[];
   /** The peers that were not installed. */
   readonly missing: readonly string[];
   /** The first has all cases. */
   readonly passes: readonly [Pass, ...Pass[]];
 }
+
+/** RingFS in its other mode. The tables show it, but it is no peer. */
+export const SYNCHRONOUS = 'RingFS synchronous';
 
 /** The names of further builds of RingFS begin with this. No page shows them. */
 export const OTHER_BUILD = 'other build';

@@ -5,7 +5,7 @@
  */
 import { renameSync, writeFileSync } from 'node:fs';
 import { REPOSITORY } from '../../support/releases/fixtures.ts';
-import { OTHER_BUILD, type Results } from '../compare/results.ts';
+import { OTHER_BUILD, type Results, SYNCHRONOUS } from '../compare/results.ts';
 import { Rounds, type Target } from '../compare/rounds.ts';
 import { connect, measureLink } from './link.ts';
 import { describeMachine, missingPrograms } from './machine.ts';
@@ -49,6 +49,7 @@ async function start(recipe: Recipe, index: number, far: Side): Promise<Target> 
 const peers = options.peers.map((key) => PEERS[key]!);
 const recipes = [
   ringfs('RingFS', `${REPOSITORY}/ringfs`),
+  ...(options.hasSynchronous ? [ringfs(SYNCHRONOUS, `${REPOSITORY}/ringfs`, 'synchronous')] : []),
   ...options.others.map((command, at) =>
     ringfs(at === 0 ? OTHER_BUILD : `${OTHER_BUILD} ${at + 1}`, command),
   ),

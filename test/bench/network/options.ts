@@ -14,8 +14,8 @@ export const USAGE = `usage: npm run bench -- [OPTION...]
                    all but the first get only a few cases, unless --only names them
   --mbit N         limits the link to so many Mbit/s in each direction; implies --no-write
   --only A,B       groups, or parts of the names of cases; implies --no-write
-  --systems A,B    what runs beside ringfs (all but moosefs-sync):
-                   ${Object.keys(PEERS).join(', ')}
+  --systems A,B    what runs beside ringfs with write-behind (all but moosefs-sync):
+                   synchronous (the other mode of ringfs), ${Object.keys(PEERS).join(', ')}
   --other PATH     the ringfs command of another build, as one more system; may be repeated; no document shows it
   --directory DIR  where the systems keep their files during the run (/var/tmp)
   --json FILE      also save the raw results there, with the other builds
@@ -40,6 +40,7 @@ export interface Options {
   readonly passes: readonly [PassOptions, ...PassOptions[]];
   /** Keys of `PEERS`. */
   readonly peers: readonly string[];
+  readonly hasSynchronous: boolean;
   readonly others: readonly string[];
   readonly directory: string;
   readonly json: string | undefined;
@@ -54,7 +55,7 @@ export function optionsOf(args: string[]): Options | 'help' | 'render' {
       ...PLAN_OPTIONS,
       rtt: { type: 'string' },
       mbit: { type: 'string' },
-      systems: { type: 'string', default: 'moosefs,seaweedfs,juicefs,cephfs' },
+      systems: { type: 'string', default: 'synchronous,moosefs,seaweedfs,juicefs,cephfs' },
       other: { type: 'string', multiple: true, default: [] },
       directory: { type: 'string', default: '/var/tmp' },
       json: { type: 'string' },
@@ -75,7 +76,8 @@ export function optionsOf(args: string[]): Options | 'help' | 'render' {
   }
   const mbitPerS = values.mbit === undefined ? undefined : Number(values.mbit);
   if (mbitPerS !== undefined && !(mbitPerS >= 1)) throw new Error('--mbit takes a number from 1 on');
-  const peers = [...new Set(values.systems.split(','))].filter((key) => key !== 'ringfs');
+  const systems = [...new Set(values.systems.split(','))];
+  const peers = systems.filter((key) => key !== 'ringfs' && key !== 'synchronous');
   const unknown = peers.find((key) => !Object.hasOwn(PEERS, key));
   if (unknown !== undefined) throw new Error(`no system is named '${unknown}'; see --help`);
   const farPlan = planOf({ only: FAR_CASES.join(','), ...values });
@@ -85,6 +87,7 @@ export function optionsOf(args: string[]): Options | 'help' | 'render' {
       ...farMs.map((ms) => ({ ...farPlan, rttMs: ms, mbitPerS })),
     ],
     peers,
+    hasSynchronous: systems.includes('synchronous'),
     others: values.other.map((command) => path.resolve(command)),
     directory: path.resolve(values.directory),
     json: values.json,

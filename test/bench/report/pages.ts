@@ -1,5 +1,5 @@
 /** The generated parts of the documents, by the names of their markers. */
-import { type CaseResult, GROUPS, OTHER_BUILD, type Results } from '../compare/results.ts';
+import { type CaseResult, GROUPS, OTHER_BUILD, type Results, SYNCHRONOUS } from '../compare/results.ts';
 import { cpuOf, lossesOf, meanRatio, ratioOf, spreadOf } from './figures.ts';
 import { digits, table } from './markdown.ts';
 import {
@@ -17,7 +17,11 @@ import {
 const README_CASES = ['write one stream', 'read one stream'];
 const README_WORST_COUNT = 3;
 
-export const namesOf = ({ systems }: Results): string[] => systems.map(({ name }) => name);
+const namesOf = ({ systems }: Results): string[] => systems.map(({ name }) => name);
+
+/** RingFS with write-behind, and its peers. */
+export const rivalsOf = (results: Results): string[] =>
+  namesOf(results).filter((name) => name !== SYNCHRONOUS);
 
 export function withoutOtherBuilds(results: Results): Results {
   const isShown = (name: string): boolean => !name.startsWith(OTHER_BUILD);
@@ -84,7 +88,7 @@ export function benchmarkParts(results: Results): Record<string, string> {
     ...Object.fromEntries(GROUPS.map((group) => [group, groupTable(pass, names, group)])),
     cpu: cpuTable(pass, names),
     far: far.map((each) => passTable(each, names)).join('\n\n') || 'This run had only one round trip.',
-    losses: lossTable(pass.cases, names),
+    losses: lossTable(pass.cases, rivalsOf(results)),
   };
 }
 
@@ -93,25 +97,27 @@ export function readmeParts(results: Results): Record<string, string> {
     passes: [{ cases, link }],
     machine,
   } = results;
-  const [system, ...peers] = namesOf(results) as [string, ...string[]];
+  const [system, ...peers] = rivalsOf(results) as [string, ...string[]];
+  const modes = namesOf(results).filter((name) => name === SYNCHRONOUS);
   const worst = lossesOf(cases, [system, ...peers])
     .slice(0, README_WORST_COUNT)
     .map(({ result }) => result);
   const caseRow = (result: CaseResult): string[] => [
     `${worst.includes(result) ? '**worst:** ' : ''}${titleOf(result)}`,
-    figureWithUnit(result, system),
+    ...[system, ...modes].map((name) => figureWithUnit(result, name)),
     ...peers.map((peer) => ratioCell(ratioOf(result, system, peer))),
   ];
   const meanRows = (['one-mount', 'two-mounts'] as const).map((group) => [
     `${group.replace('-', ' ')}, geometric mean of ${inGroup(cases, group).length} cases`,
     '',
+    ...modes.map((name) => `${ratioCell(meanRatio(inGroup(cases, group), name, system))} of ${system}`),
     ...peers.map((peer) => ratioCell(meanRatio(inGroup(cases, group), system, peer))),
   ]);
   const usual = cases.filter((result) => README_CASES.includes(result.name) && !worst.includes(result));
-  const rows = [...(peers.length > 0 ? meanRows : []), ...[...usual, ...worst].map(caseRow)];
+  const rows = [...(peers.length + modes.length > 0 ? meanRows : []), ...[...usual, ...worst].map(caseRow)];
   const setting = `All processes shared ${machine.cores} cores. A round trip between mounts and servers took ${digits(link.roundTripMs)} ms. The figures are warm ones.`;
   return {
-    speed: `${setting}\n\n${table(['work', system, ...peers.map((peer) => `ratio to ${peer}`)], rows)}`,
+    speed: `${setting}\n\n${table(['work', system, ...modes, ...peers.map((peer) => `ratio to ${peer}`)], rows)}`,
   };
 }
 

@@ -4,7 +4,7 @@ import { REPOSITORY } from '../../support/releases/fixtures.ts';
 import type { Results } from '../compare/results.ts';
 import { chart } from './chart.ts';
 import { fill } from './markdown.ts';
-import { benchmarkParts, namesOf, readmeParts, sizingParts, withoutOtherBuilds } from './pages.ts';
+import { benchmarkParts, readmeParts, rivalsOf, sizingParts, withoutOtherBuilds } from './pages.ts';
 
 const RESULTS_FILE = `${REPOSITORY}/docs/reference/benchmarks.json`;
 
@@ -31,7 +31,7 @@ export function documentsOf(results: Results): Map<string, string> {
     filled('docs/reference/benchmarks.md', benchmarkParts(results)),
     filled('README.md', readmeParts(results)),
     filled('docs/operate/sizing.md', sizingParts(results)),
-    [`${REPOSITORY}/docs/reference/benchmarks.svg`, chart(results.passes[0].cases, namesOf(results))],
+    [`${REPOSITORY}/docs/reference/benchmarks.svg`, chart(results.passes[0].cases, rivalsOf(results))],
   ]);
 }
 

@@ -7,6 +7,7 @@ import {
   type Pass,
   type Results,
   type Sample,
+  SYNCHRONOUS,
 } from '../../bench/compare/results.ts';
 import { chart } from '../../bench/report/chart.ts';
 import { figureOf, lossesOf, meanRatio, ratioOf } from '../../bench/report/figures.ts';
@@ -180,6 +181,19 @@ it('other builds leave no trace in what is published', () => {
     withoutOtherBuilds(resultsOf([read], ['RingFS', OTHER_BUILD, `${OTHER_BUILD} 2`])),
     resultsOf([caseOf('bytes', 'read', rates(1))], ['RingFS']),
   );
+});
+
+it('the synchronous mode has its figures on both pages, but counts as no peer', () => {
+  const samples = { RingFS: rates(10, 10), [SYNCHRONOUS]: rates(20, 20), Slow: rates(5, 5) };
+  const results = resultsOf([{ group: 'bytes', name: 'read one stream', samples }], Object.keys(samples));
+  assert.deepEqual(rowsOf(readmeParts(results)['speed']).at(-1), [
+    'read one stream',
+    '10 MiB/s',
+    '20 MiB/s',
+    '2.0',
+  ]);
+  assert.match(benchmarkParts(results)['bytes']!, /RingFS synchronous/);
+  assert.match(benchmarkParts(results)['losses']!, /^No peer/);
 });
 
 it('the chart keeps extreme ratios on its axis, and escapes names', () => {

@@ -1,6 +1,7 @@
+import { type Mode, modeOption } from '../../../support/processes/mount-mode.ts';
 import type { Recipe } from './recipe.ts';
 
-export const ringfs = (name: string, command: string): Recipe => ({
+export const ringfs = (name: string, command: string, mode: Mode = 'write-behind'): Recipe => ({
   name,
   programs: [command],
   versionCommand: [command, 'version'],
@@ -24,7 +25,7 @@ export const ringfs = (name: string, command: string): Recipe => ({
     const isWhole = '"$0" status "$1" --key "$2" | grep "^ok: 3 of"';
     await site.clients.until('sh', '-c', isWhole, command, addresses.join(','), key);
     for (const directory of site.mountPoints) {
-      const options = `key=${key},nosharecache,log=${directory}.log`;
+      const options = `key=${key},nosharecache,${modeOption(mode)},log=${directory}.log`;
       await site.clients.run(command, 'mount', addresses.join(','), directory, '-o', options);
     }
   },
