@@ -1,6 +1,7 @@
 import { FsError } from '../../src/base/errno.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import { type CallerSignals, signalsOf } from '../caller-signals.ts';
+import { isUmountCommand } from './handlers/sync.ts';
 
 /** A request without a reply yet. */
 export interface PendingRequest {
@@ -16,12 +17,16 @@ export interface InterruptPolicy {
   interrupt(request: PendingRequest, isPending: () => boolean): void;
   /** Called for each read, write and close that has to wait. */
   watch?(request: PendingRequest, isPending: () => boolean, isClose: boolean): void;
+  /** Called for each stat(2) that has to wait. */
+  watchStat?(request: PendingRequest, isPending: () => boolean): void;
 }
 
 /** Time for which a request continues although its caller may want to end. */
 const GRACE_MS = 5_000;
 const LOOK_INTERVAL_MS = 100;
 const WATCH_INTERVAL_MS = 500;
+/** The stat(2) of umount(8) waits for one or two of these intervals. */
+const STAT_INTERVAL_MS = 1_000;
 /** Longest wait after an unknown signal. It outlasts an election and a dead mount's delegations. */
 const UNKNOWN_SIGNAL_MS_MAX = 30_000;
 
@@ -35,6 +40,7 @@ export interface InterruptComponents {
   /** Whether a leader of the cluster answers now. Default: always. */
   readonly hasLeader?: (() => boolean) | undefined;
   readonly signalsOf?: (thread: number) => CallerSignals;
+  readonly isUmountCommand?: (thread: number) => boolean;
   /** Of a hard mount. `stored` counts the blocks that the mount has stored. */
   readonly exitLimit?: { readonly timeoutMs: number; readonly stored: () => number } | undefined;
 }
@@ -54,12 +60,16 @@ export class GracefulInterrupts implements InterruptPolicy {
   readonly #hasLeader: () => boolean;
   readonly #signalsOf: (thread: number) => CallerSignals;
   readonly #exitLimit: InterruptComponents['exitLimit'];
+  readonly #isUmountCommand: (thread: number) => boolean;
+  /** The calls of `watchStat` in this interval. They share one timer. */
+  readonly #stats: (readonly [PendingRequest, () => boolean])[] = [];
 
   constructor(components: InterruptComponents) {
     this.#exitLimit = components.exitLimit;
     this.#timers = components.timers;
     this.#hasLeader = components.hasLeader ?? (() => true);
     this.#signalsOf = components.signalsOf ?? signalsOf;
+    this.#isUmountCommand = components.isUmountCommand ?? isUmountCommand;
   }
 
   interrupt(request: PendingRequest, isPending: () => boolean): void {
@@ -104,5 +114,21 @@ export class GracefulInterrupts implements InterruptPolicy {
       else this.#timers.after(WATCH_INTERVAL_MS, look);
     };
     this.#timers.after(WATCH_INTERVAL_MS, look);
+  }
+
+  /**
+   * umount(8) first calls stat(2) on its target. In an outage, it would never get to the unmount
+   * or to its helper. After an error, it reads the mount table instead.
+   */
+  watchStat(request: PendingRequest, isPending: () => boolean): void {
+    if (this.#stats.push([request, isPending]) > 1) return;
+    this.#timers.after(STAT_INTERVAL_MS, () => {
+      for (const [{ pid, controller }, isWaiting] of this.#stats.splice(0)) {
+        if (!isWaiting() || !this.#isUmountCommand(pid)) continue;
+        this.#timers.after(STAT_INTERVAL_MS, () => {
+          if (isWaiting()) controller.abort(new FsError('EINTR'));
+        });
+      }
+    });
   }
 }

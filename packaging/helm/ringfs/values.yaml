@@ -59,7 +59,8 @@ driver:
 # The one mount of each node.
 mount:
   # As for `ringfs mount -o`. `cache-dir=/var/lib/ringfs/cache` gives a cache on the node's disk.
-  # Some, such as `durable`, take effect on a node only when no pod there has a volume.
+  # `async` makes small files faster, but `sync` in a pod then does not wait for them.
+  # Some, such as `locks`, take effect on a node only when no pod there has a volume.
   options: []
   # Pods wait this long for a mount whose pod is gone. Then their calls fail.
   holdSeconds: 120

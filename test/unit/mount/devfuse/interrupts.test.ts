@@ -75,6 +75,21 @@ describe('interrupts', () => {
     });
   }
 
+  it('end the stat of umount(8) soon, and that of no other program', async () => {
+    const timers = new VirtualTimers();
+    const interrupts = new GracefulInterrupts({ timers, isUmountCommand: (pid) => pid !== 1 });
+    const controllers = [1, 2, 3].map((pid) => {
+      const controller = new AbortController();
+      interrupts.watchStat({ pid, controller, untilSignal: false }, () => pid !== 3);
+      return controller;
+    });
+    await timers.advance(2_000);
+    assert.deepEqual(
+      controllers.map(({ signal }) => signal.aborted),
+      [false, true, false],
+    );
+  });
+
   it('ignore a request that was answered', async () => {
     const timers = new VirtualTimers();
     const { controller, answer } = interrupted(timers, () => 'asked-to-end');
