@@ -1,4 +1,5 @@
 import { msOfInstant } from '../../src/base/instant.ts';
+import { chargedBytes } from '../../src/core/namespace/reservations.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import type { StatFs } from '../../src/ports/file-system.ts';
 
@@ -35,7 +36,7 @@ export function statOf(attr: Attr): NativeStat {
     gid: attr.gid,
     rdev: attr.rdev,
     size: attr.size,
-    blocks: Math.ceil(attr.allocatedBytes / 512),
+    blocks: Math.ceil(chargedBytes(attr) / 512),
     blksize: PREFERRED_IO_BYTES,
     atime: millisecondsOf(attr.atimeSec, attr.atimeNsec),
     mtime: millisecondsOf(attr.mtimeSec, attr.mtimeNsec),

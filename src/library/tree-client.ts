@@ -114,6 +114,8 @@ export class TreeClient {
   readonly leafCache: LeafCache | undefined;
   /** A mount sets this, for `ringfs sessions`. */
   restarts: number | undefined;
+  /** As in VfsOptions. A mount sets this, for `noatime`. */
+  notesReads = (): boolean => true;
   /** While `isHard` is set, no operation times out. */
   readonly patience: { isHard: boolean };
 
@@ -252,11 +254,13 @@ export class TreeClient {
         root: steps.at(-1)?.ino,
         isHard: waits.isHard,
         isPrompt: () => mayWorkAhead === true && !meta.worksAhead,
+        notesReads: snapshot ? undefined : (): boolean => client.notesReads(),
         dirtyBytesMax: memory.unflushedBytes,
         kernelInodesMax: kernelInodesFor(memory.metadataBytes),
       },
     );
-    return new TreeClient(cluster, { meta, tree, blocks, files, leafCache, steps, patience });
+    const client = new TreeClient(cluster, { meta, tree, blocks, files, leafCache, steps, patience });
+    return client;
   }
 
   /** Flushes written data, and closes. */

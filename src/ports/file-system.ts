@@ -306,7 +306,7 @@ export interface FileSystem {
     whence: 'data' | 'hole',
   ): Promise<number>;
   /**
-   * fallocate(2). With `mode` 0 or KEEP_SIZE (1), it checks that there is room. PUNCH_HOLE (2, only
+   * fallocate(2). With `mode` 0 or KEEP_SIZE (1), it reserves the range. PUNCH_HOLE (2, only
    * with KEEP_SIZE) and ZERO_RANGE (16) make zeros. All other modes throw EOPNOTSUPP.
    */
   fallocate(
@@ -343,7 +343,8 @@ export interface FileSystem {
    */
   release(ino: Ino, handle: FileHandle): Promise<void>;
 
-  opendir(ctx: OpContext, ino: Ino): Promise<FileHandle>;
+  /** Of the `flags` of open(2), only O_NOATIME counts. */
+  opendir(ctx: OpContext, ino: Ino, flags?: number): Promise<FileHandle>;
   /**
    * The next entries after `cookie`, at most `limit`. Cookie 0 is the start of the directory, with
    * `.` and `..` first. Empty at the end.

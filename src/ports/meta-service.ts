@@ -2,7 +2,15 @@ import { FsError } from '../base/errno.ts';
 import type { BlockId, Ino } from '../base/ids.ts';
 import type { ChangesPage, ReadChanges } from '../gen/ringfs/v1/journal.ts';
 import type { DirEntry, StatFsReply } from '../gen/ringfs/v1/meta.ts';
-import type { Attr, Chunk, CommitOk, Op, Precondition, SetLock } from '../gen/ringfs/v1/namespace.ts';
+import type {
+  Attr,
+  Chunk,
+  CommitOk,
+  InodeRead,
+  Op,
+  Precondition,
+  SetLock,
+} from '../gen/ringfs/v1/namespace.ts';
 import type { QuotaPlace, UsageReply } from '../gen/ringfs/v1/usage.ts';
 import type { BlockService } from './block-service.ts';
 import type { Instant } from './clock.ts';
@@ -192,6 +200,10 @@ export interface MetaService {
   readonly sparesMetadata?: boolean;
   /** A moment ago the cluster was frozen or a standby, so commits throw EROFS. */
   readonly isReadOnly?: boolean;
+  /** Moves access times, after the pending changes of their inodes. Absent in the past. */
+  noteReads?(reads: InodeRead[], signal?: AbortSignal): Promise<void>;
+  /** The listener learns of inodes whose access times have moved. They are still watched. */
+  onReads?(listener: (inos: readonly Ino[]) => void): void;
   /** From now on, inline extents that are `packable` may be stored in shared blocks. */
   packInto(blocks: BlockService): void;
   /** Whether that would probably happen to a commit of this file that is made now. */

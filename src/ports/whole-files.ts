@@ -55,6 +55,8 @@ export interface WholeFiles {
   readWhole(content: WholeContent, layouts?: Pick<MetaService, 'getChunks'>): Promise<Uint8Array>;
   /** Puts bytes into the block ring, so that `transact` need not wait for that. */
   storeAhead(bytes: Uint8Array): Promise<unknown>;
+  /** The content of the file was used, which may move its access time. */
+  noteRead(attr: Attr): void;
   /** Makes all changes in one commit. Returns those of type `write` that have made a new file. */
   transact(
     ctx: OpContext,

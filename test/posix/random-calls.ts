@@ -107,9 +107,10 @@ def watch(is_reading):
 
 def agree():
     # These fields differ from the local disk's, but the mounts must show the same.
+    # The access time is left out, because the note of a read may arrive between the two calls.
     def fields(path):
         s = os.lstat(path)
-        return s.st_ino, s.st_size, s.st_blocks, s.st_atime_ns, s.st_mtime_ns, s.st_ctime_ns
+        return s.st_ino, s.st_size, s.st_blocks, s.st_mtime_ns, s.st_ctime_ns
     switch_to(mount)
     for path in last_paths: compare("both mounts: lstat " + path, fields, (mounts[mount] + path, mounts[1 - mount] + path))
 

@@ -1,5 +1,6 @@
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { isRegular, withoutSuidSgid } from '../../../src/base/posix.ts';
+import { chargedBytes } from '../../../src/core/namespace/reservations.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { SetAttrRequest, StatFs } from '../../../src/ports/file-system.ts';
 import { FATTR, GETATTR_FH } from './constants.ts';
@@ -38,7 +39,7 @@ function putAttr(out: MessageWriter, attr: Attr): void {
   out
     .u64(attr.ino)
     .u64(attr.size)
-    .u64(Math.ceil(attr.allocatedBytes / STAT_BLOCK_BYTES))
+    .u64(Math.ceil(chargedBytes(attr) / STAT_BLOCK_BYTES))
     .i64(attr.atimeSec)
     .i64(attr.mtimeSec)
     .i64(attr.ctimeSec)
@@ -117,7 +118,7 @@ export function encodeStatx(attr: Attr, validities: Validities): Buffer {
   out
     .u64(attr.ino)
     .u64(attr.size)
-    .u64(Math.ceil(attr.allocatedBytes / STAT_BLOCK_BYTES));
+    .u64(Math.ceil(chargedBytes(attr) / STAT_BLOCK_BYTES));
   out.u64(0); // attributes_mask
   out.i64(attr.atimeSec).u32(attr.atimeNsec).u32(0);
   out.i64(attr.btimeSec).u32(attr.btimeNsec).u32(0);

@@ -10,6 +10,7 @@ import {
   S_IFREG,
   S_IFSOCK,
 } from '../../base/posix.ts';
+import { chargedBytes } from '../../core/namespace/reservations.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 
 const TYPES = {
@@ -54,7 +55,7 @@ export interface FileInfo {
   readonly type: FileType;
   /** Bytes; for a directory the number of its entries. */
   readonly size: number;
-  /** Bytes that the content occupies, without holes and before copies are counted. */
+  /** Bytes that are written or reserved, without holes and before copies are counted. */
   readonly allocatedBytes: number;
   /** Permission bits, with setuid, setgid and sticky. */
   readonly mode: number;
@@ -75,11 +76,11 @@ export interface FileInfo {
 }
 
 export function infoOf(attr: Attr): FileInfo {
-  const { ino, mode, nlink, uid, gid, size, allocatedBytes } = attr;
+  const { ino, mode, nlink, uid, gid, size } = attr;
   return {
     type: fileTypeOf(mode),
     size,
-    allocatedBytes,
+    allocatedBytes: chargedBytes(attr),
     mode: mode & 0o7777,
     uid,
     gid,

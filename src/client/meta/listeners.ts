@@ -18,6 +18,7 @@ export class Listeners {
   /** See the methods of MetaService that set these. */
   onLoss: (inos: readonly Ino[], error: FsError) => void = () => undefined;
   onRecovery: () => void = () => undefined;
+  onReads: (inos: readonly Ino[]) => void = () => undefined;
   /** A leader has accepted the hello. */
   onConnected: () => void = () => undefined;
   /** A turn of this client in these directories has begun. */

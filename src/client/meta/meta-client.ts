@@ -8,6 +8,7 @@ import type {
   Attr,
   CommitOk,
   CommitResult,
+  InodeRead,
   KnownCluster,
   Op,
   SetLock,
@@ -226,6 +227,18 @@ export class MetaClient extends MetaReads implements MetaService {
     const { losses } = log.replays;
     await this.#state.deadline('fsync', signal).race(log.flush());
     if (log.replays.losses !== losses) throw log.replays.lastLoss!;
+  }
+
+  async noteReads(reads: InodeRead[], signal?: AbortSignal): Promise<void> {
+    const deadline = this.#state.deadline('note of reads', signal);
+    const log = this.#state.writeBehind?.log;
+    // A pending change may make the inode, or set its access time.
+    if (reads.some(({ ino }) => log?.touches(ino))) await deadline.race(log!.flush());
+    await this.#state.requests.ask('noteReads', { reads }, deadline);
+  }
+
+  onReads(listener: (inos: readonly Ino[]) => void): void {
+    this.#state.listeners.onReads = listener;
   }
 
   /** The pending changes, for another client to `adopt`. See ChangeLog.unsent. */

@@ -21,10 +21,11 @@ import { ListingRecords } from './listing-records.ts';
 import { LoadCounter } from './load/load-counter.ts';
 import { Tenures } from './locks/tenures.ts';
 import { Losses } from './losses.ts';
-import type { OpenDirectory } from './open-file.ts';
+import { type OpenDirectory, OpenFile } from './open-file.ts';
 import { OpeningCalls } from './opening-calls.ts';
 import type { VfsOptions } from './options.ts';
 import { Overdrafts } from './overdrafts.ts';
+import { ReadNotes } from './read-notes.ts';
 import { interruptible } from './wait.ts';
 import { WindowShare } from './window-share.ts';
 
@@ -59,6 +60,7 @@ export class VfsCore {
   readonly opening: OpeningCalls;
   readonly losses: Losses;
   readonly load: LoadCounter;
+  readonly reads: ReadNotes;
   /** The changes of an earlier worker are not settled yet. */
   isTakingOver = false;
   #freeSpace = { bytes: 0, untilMs: 0 };
@@ -94,6 +96,8 @@ export class VfsCore {
     this.fileReadAhead = new FileReadAhead({ ...components, blocks: this.blocks });
     // The other half is for the blocks that the streams are reading, and have just read.
     this.windowShare = new WindowShare(components.timers, this.blocks.prefetchBytesMax / 2);
+    this.reads = new ReadNotes(this);
+    this.meta.onReads?.((inos) => this.kernel.accessed(inos.filter((ino) => this.#isOnlyRead(ino))));
     this.meta.setOpenInodesProbe((inos) => this.#openAmong(inos));
     this.meta.onLoss((inos, error) => atomically(intents, () => this.#lost(inos, error)));
     this.meta.onRecovery(() => atomically(intents, () => this.#recovered()));
@@ -116,6 +120,12 @@ export class VfsCore {
     if (evicting !== undefined) await evicting;
     const unsettled = await this.opening.settled(inos);
     return inos.filter((ino) => unsettled.has(ino) || this.#isOpen(ino));
+  }
+
+  /** Whether the file is open, and not for writing. Each write makes the kernel ask again. */
+  #isOnlyRead(ino: Ino): boolean {
+    const files = [...(this.inodes.get(ino)?.files ?? [])];
+    return files.length > 0 && !files.some((file) => file instanceof OpenFile && file.writable);
   }
 
   #isOpen(ino: Ino): boolean {
@@ -159,13 +169,19 @@ export class VfsCore {
     if (loss !== undefined) throw new FsError('EIO', 'an earlier change was lost', { cause: loss });
   }
 
-  /** Whether the cluster may have had room for `bytes` within the last VFS_FREE_SPACE_MS. */
-  async hasRoom(bytes: number, signal?: AbortSignal): Promise<boolean> {
-    if (bytes > this.#freeSpace.bytes || this.timers.nowMs() >= this.#freeSpace.untilMs) {
+  /**
+   * Whether the cluster may have had room for `bytes` within the last VFS_FREE_SPACE_MS. They then
+   * count as taken. A large share of the room needs a fresh answer, since others take room too.
+   */
+  async takeRoom(bytes: number, signal?: AbortSignal): Promise<boolean> {
+    if (bytes <= 0) return true;
+    if (bytes > this.#freeSpace.bytes / 16 || this.timers.nowMs() >= this.#freeSpace.untilMs) {
       const { availableBytes, possibleBytes = availableBytes } = await this.meta.statfs(signal);
       this.#freeSpace = { bytes: possibleBytes, untilMs: this.timers.nowMs() + VFS_FREE_SPACE_MS };
     }
-    return bytes <= this.#freeSpace.bytes;
+    if (bytes > this.#freeSpace.bytes) return false;
+    this.#freeSpace.bytes -= bytes;
+    return true;
   }
 
   /**

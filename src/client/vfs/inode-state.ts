@@ -6,6 +6,8 @@ import { withoutSuidSgid } from '../../base/posix.ts';
 import { DirtyBuffer } from '../../content/dirty-buffer.ts';
 import type { Piece } from '../../content/extents.ts';
 import type { WriteMemory } from '../../content/write-memory.ts';
+import { atimeOf } from '../../core/namespace/access-times.ts';
+import { reservation } from '../../core/namespace/reservations.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
@@ -161,6 +163,10 @@ export class InodeState {
   }
 
   adopt(attr: Attr): void {
+    // A read moves the access time within a version, and only forwards.
+    if (attr.version === this.attr.version && isBefore(atimeOf(this.attr), atimeOf(attr))) {
+      this.attr = { ...this.attr, atimeSec: attr.atimeSec, atimeNsec: attr.atimeNsec };
+    }
     if (attr.version <= this.attr.version) return;
     if (attr.parent === 0) this.saved.lastDirectory = this.directory;
     this.attr = attr;
@@ -177,13 +183,16 @@ export class InodeState {
     const layers = this.layers();
     const newest = layers.at(-1)!;
     const { mtime, writtenAt } = newest;
+    const [{ reserved }, { dirtyBytes }] = [this.attr, this];
     const changedAt = { sec: this.attr.ctimeSec, nsec: this.attr.ctimeNsec };
     const ctime = isBefore(writtenAt, changedAt) ? changedAt : writtenAt;
     return {
       ...this.attr,
       mode: layers.some((l) => l.clearSuidSgid) ? withoutSuidSgid(this.attr.mode) : this.attr.mode,
       size: sizeWithLayers(layers, this.attr.size),
-      allocatedBytes: this.attr.allocatedBytes + this.dirtyBytes,
+      allocatedBytes: this.attr.allocatedBytes + dirtyBytes,
+      // Until their commit, the bytes are taken to lie in the reserved ranges.
+      reserved: reserved && reservation(reserved.ranges, reserved.bytes - dirtyBytes),
       mtimeSec: mtime.sec,
       mtimeNsec: mtime.nsec,
       ctimeSec: ctime.sec,

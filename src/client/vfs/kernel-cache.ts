@@ -197,6 +197,12 @@ export class KernelCache {
     if (invalidations.length > 0) this.#listener?.(invalidations);
   }
 
+  /** The access times of open files have moved. A lookup brings those of all other inodes. */
+  accessed(inos: readonly Ino[]): void {
+    const known = inos.filter((ino) => this.#mayHave(ino));
+    if (known.length > 0) this.#listener?.(known.map((ino) => ({ ino, data: false })));
+  }
+
   /**
    * Called when anything may have changed, except the inodes for which `isUnchanged` is true. The
    * pages of the `open` files are dropped now, and those of the others at their next open(2).

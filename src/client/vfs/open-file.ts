@@ -1,5 +1,6 @@
 import type { Ino } from '../../base/ids.ts';
-import { O_ACCMODE, O_APPEND, O_RDONLY, O_RDWR } from '../../base/posix.ts';
+import { O_ACCMODE, O_APPEND, O_NOATIME, O_RDONLY, O_RDWR, O_WRONLY } from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { LoadUser } from '../../ports/load.ts';
 import type { Durable } from '../state/durable.ts';
 import type { DirectoryPositions } from './directory-positions.ts';
@@ -33,6 +34,12 @@ export class OpenFile extends OpenHandle {
     this.readAhead = readAhead;
   }
 
+  /** Whether it moves the access time. */
+  get countsAsUse(): boolean {
+    const { flags = 0 } = this.saved;
+    return (flags & O_ACCMODE) !== O_WRONLY && (flags & O_NOATIME) === 0 && !this.state.stale;
+  }
+
   /** Where its load counts. */
   get place(): number {
     return this.state.attr.parent || (this.madeIn ?? this.state.ino);
@@ -44,6 +51,8 @@ export class OpenDirectory extends OpenHandle {
   readonly ino: Ino;
   readonly stream: DirectoryStream;
   readonly positions: DirectoryPositions;
+  /** The directory at its open. Undefined: a listing does not move its access time. */
+  usedAttr: Attr | undefined;
 
   constructor(saved: Durable<'HANDLE'>, source: DirectorySource, positions: DirectoryPositions) {
     super(saved);

@@ -23,6 +23,8 @@ export interface VfsOptions {
   readonly isPrompt?: (() => boolean) | undefined;
   /** Beyond so many inodes, the kernel is asked to forget the oldest. Default: no limit. */
   readonly kernelInodesMax?: number | undefined;
+  /** Whether reads move access times now. Each batch asks it. Default: they never do. */
+  readonly notesReads?: (() => boolean) | undefined;
   /** Largest block. Also the width of the windows that compaction rewrites. */
   readonly blockSizeBytes: number;
   readonly inlineBytesMax: number;

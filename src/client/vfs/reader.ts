@@ -55,6 +55,7 @@ export async function readFile(
     const end = pieces.reduce((sum, piece) => sum + piece.length, offset);
     if (end === offset + length || end >= state.size() || round === GROWTH_ROUNDS_MAX) {
       ctx.core.load.read(file.opener ?? ctx.caller, file.place, end - offset);
+      if (file.countsAsUse) ctx.core.reads.note(state.attr);
       return pieces;
     }
   }

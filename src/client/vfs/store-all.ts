@@ -57,6 +57,7 @@ async function changesStored(core: Parts['core'], signal: AbortSignal): Promise<
 /** The last flush. If nothing is stored for the close timeout, the rest is logged as lost. */
 export async function storeOrDrop(parts: Parts, compactor: Compactor): Promise<void> {
   const { core, writeBack } = parts;
+  const noted = core.reads.close();
   const work = async (): Promise<void> => {
     await compactor.close();
     await writeBack.flushAll();
@@ -67,6 +68,7 @@ export async function storeOrDrop(parts: Parts, compactor: Compactor): Promise<v
   await Promise.race([work(), silence.catch(() => undefined)]);
   over.abort();
   for (const state of core.inodes.dirty()) core.logLoss(state, state.dropAll(), state.lastError);
+  await noted;
 }
 
 /** Resolves once nothing was stored for the close timeout. Rejects when `signal` is aborted. */

@@ -221,6 +221,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'readlink', ino, async ({ core, signal }) => {
       const attr = await core.meta.getattr(ino, signal);
       if (!isSymlink(attr)) throw new FsError('EINVAL', 'not a symbolic link');
+      core.reads.note(attr);
       return attr.symlinkTarget;
     });
   }
@@ -257,6 +258,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
 
   readWhole(content: WholeContent, layouts?: Parameters<WholeFiles['readWhole']>[1]): Promise<Uint8Array> {
     return this.#contents.read(content, layouts);
+  }
+
+  noteRead(attr: Attr): void {
+    this.#core.reads.note(attr);
   }
 
   storeAhead(bytes: Uint8Array): Promise<unknown> {
@@ -453,8 +458,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     });
   }
 
-  opendir(ctx: OpContext, ino: Ino): Promise<FileHandle> {
-    return this.#run(ctx, 'opendir', ino, opendir);
+  opendir(ctx: OpContext, ino: Ino, flags = 0): Promise<FileHandle> {
+    return this.#run(ctx, 'opendir', ino, (ctx, ino) => opendir(ctx, ino, flags));
   }
 
   readdir(
@@ -466,9 +471,10 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     withAttrs: boolean,
   ): Promise<readonly DirectoryEntry[]> {
     return this.#run(ctx, 'readdir', ino, async ({ core, signal }) => {
-      const { stream } = core.handles.directory(handle);
+      const { stream, usedAttr } = core.handles.directory(handle);
       const entries = await stream.read(cookie, Math.min(limit, READDIR_ENTRIES_MAX), withAttrs, signal);
       core.listings?.add(handle, stream.state);
+      if (cookie === 0 && usedAttr) core.reads.note(core.meta.cached?.attr(usedAttr.ino as Ino) ?? usedAttr);
       for (const { attr } of entries) if (attr) core.kernel.lookedUp(attr.ino);
       return entries;
     });
@@ -493,7 +499,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   syncfs(ctx: OpContext): Promise<void> {
     return this.#run(ctx, 'syncfs', 0 as Ino, async ({ signal }) => {
       if (!this.syncWaits) throw new FsError('ETIMEDOUT', 'the servers do not answer');
-      await this.storeAll(signal);
+      await Promise.all([this.storeAll(signal), this.#core.reads.flush()]);
       if (this.#core.losses.takeAny(ctx)) throw new FsError('EIO', 'something was lost since the last sync');
     });
   }

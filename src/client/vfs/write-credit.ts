@@ -1,4 +1,5 @@
-import { chunkOf, extentsIn } from '../../core/namespace/extents.ts';
+import { chunkOf } from '../../core/namespace/extents.ts';
+import { bytesWithin, lengthOf, outside } from '../../core/namespace/reservations.ts';
 import { chargedDirectory } from '../../core/namespace/usage/charge.ts';
 import type { Growth } from '../../ports/credit.ts';
 import type { VfsContext } from './context.ts';
@@ -18,20 +19,22 @@ const trySpend = (core: VfsCore, state: InodeState, bytes: number): boolean =>
   bytes === 0 || core.meta.credit?.trySpend(growthOf(state, bytes)) !== false;
 
 /** At most so many bytes of the range are new. `offset` is undefined for an append. */
-function newBytesAtMost({ attr }: InodeState, offset: number | undefined, length: number): number {
-  if (offset === undefined || attr.allocatedBytes < attr.size) return length;
-  return Math.max(0, offset + length - Math.max(offset, attr.size));
+function newBytesAtMost(state: InodeState, offset: number | undefined, length: number): number {
+  const { allocatedBytes, size, reserved } = state.attr;
+  const start = offset ?? state.size();
+  const from = allocatedBytes < size ? start : Math.max(start, size);
+  return lengthOf(outside([{ from, to: start + length }], reserved?.ranges));
 }
 
-/** The bytes of the range that are neither committed nor written. It may read the layout. */
+/** The bytes of the range that are not committed, written or reserved. It may read the layout. */
 async function newBytes(
   core: VfsCore,
   state: InodeState,
-  offset: number,
+  offset: number | undefined,
   length: number,
   signal: AbortSignal | undefined,
 ): Promise<number> {
-  if (offset >= state.size()) return length;
+  if (offset === undefined || offset >= state.size()) return newBytesAtMost(state, offset, length);
   // In this order: data leaves the overlay when the layout has it.
   const { gaps } = state.overlay(offset, offset + length);
   const first = chunkOf(offset);
@@ -41,14 +44,8 @@ async function newBytes(
     chunkOf(offset + length - 1) - first + 1,
     signal,
   );
-  let bytes = 0;
-  for (const { from, to } of gaps) {
-    bytes += to - from;
-    for (const { extents } of chunks) {
-      for (const extent of extentsIn(extents, from, to)) bytes -= extent.length;
-    }
-  }
-  return bytes;
+  const unpaid = outside(gaps, state.attr.reserved?.ranges);
+  return chunks.reduce((bytes, { extents }) => bytes - bytesWithin(extents, unpaid), lengthOf(unpaid));
 }
 
 /** Another client may have moved or truncated the file, or given it to another owner. */
@@ -81,7 +78,7 @@ export async function payForWrite(
   do {
     core.budget.release(length);
     if (!isCurrent(core, state)) await core.freshAttr(state, signal);
-    bytes = offset === undefined ? length : await newBytes(core, state, offset, length, signal);
+    bytes = await newBytes(core, state, offset, length, signal);
     if (bytes > 0) await core.meta.credit?.obtain(growthOf(state, bytes), signal);
     await writeBack.reserve(state, length, signal);
   } while (!trySpend(core, state, bytes));

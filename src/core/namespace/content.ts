@@ -25,7 +25,15 @@ import {
 import { CLUSTER_KEY, chunkKey } from './keys.ts';
 import { extentsPerChunkMax, levelOf } from './level.ts';
 import { EXTENTS_PER_CHUNK_MAX, INLINE_BYTES_PER_CHUNK_MAX } from './limits.ts';
-import { bytesWithin, lengthOf, outside, reservation, withoutHole, withRange } from './reservations.ts';
+import {
+  bytesWithin,
+  lengthOf,
+  outside,
+  reservation,
+  wholePages,
+  withoutHole,
+  withRange,
+} from './reservations.ts';
 import { CHUNK, CLUSTER } from './rows.ts';
 import type { Rows } from './types.ts';
 
@@ -177,7 +185,7 @@ export function punchContent(ctx: CommitContext, file: Attr, from: number, to: n
 /** The reservation of a file with one more range. It reads the chunks of the new parts. */
 export function reserveContent(rows: Rows, file: Attr, range: ByteRange): Reservation | undefined {
   const { ranges: before = [], bytes = 0 } = file.reserved ?? {};
-  const ranges = withRange(before, range);
+  const ranges = withRange(before, wholePages(range, file.size));
   const added = outside(ranges, before);
   const end = file.allocatedBytes === 0 ? 0 : file.size;
   const chunks = new Set(

@@ -83,3 +83,5 @@ export const RELATIVE_INO_MAX = Number.MAX_SAFE_INTEGER;
 
 /** Separate ranges that fallocate(2) reserves in one file. Each reply with its inode has them. */
 export const RESERVED_RANGES_MAX = 128;
+/** The usual page size. All replicas must use one value, whatever their machines have. */
+export const RESERVED_PAGE_BYTES = 4096;

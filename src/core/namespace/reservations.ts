@@ -1,7 +1,7 @@
 import { firstIndexWhere } from '../../base/bisect.ts';
 import type { Attr, ByteRange, Extent, Reservation } from '../../gen/ringfs/v1/namespace.ts';
 import { endOf } from './extents.ts';
-import { RESERVED_RANGES_MAX } from './limits.ts';
+import { RESERVED_PAGE_BYTES, RESERVED_RANGES_MAX } from './limits.ts';
 
 /**
  * The ranges that fallocate(2) has reserved in a file. Invariant: `bytes` is the length of the
@@ -45,6 +45,12 @@ export function bytesWithin(extents: readonly Extent[], ranges: readonly ByteRan
   }
   return bytes;
 }
+
+/** The kernel writes a map in whole pages, up to the size. So these are reserved with a range. */
+export const wholePages = ({ from, to }: ByteRange, size: number): ByteRange => ({
+  from: from - (from % RESERVED_PAGE_BYTES),
+  to: Math.max(to, Math.min(size, Math.ceil(to / RESERVED_PAGE_BYTES) * RESERVED_PAGE_BYTES)),
+});
 
 /** `ranges` and `added`. If that gives too many, the smallest gap is reserved too. */
 export function withRange(ranges: readonly ByteRange[], added: ByteRange): ByteRange[] {

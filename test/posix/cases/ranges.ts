@@ -142,6 +142,7 @@ fd = os.open("f", os.O_RDWR | os.O_CREAT)
 os.write(fd, b"hello")
 fallocate(fd, KEEP, 0, MIB)
 assert os.fstat(fd).st_size == 5 and os.pread(fd, 100, 0) == b"hello"
+assert os.fstat(fd).st_blocks * 512 >= MIB, "the range is reserved"
 fallocate(fd, 0, 0, 3)
 assert os.fstat(fd).st_size == 5, "never shrinks"
 fallocate(fd, 0, 2, 10000)

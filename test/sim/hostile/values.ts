@@ -90,6 +90,7 @@ export class HostileValues {
     fallocate: () => ({
       ...{ ino: this.ino(), offset: this.u64(), length: this.u64() },
       ...{ punch: this.chance(2), keepSize: this.chance(2), clearSuidSgid: this.chance(2) },
+      reserve: this.chance(2),
     }),
     copyRange: () => ({
       ...{ ino: this.ino(), offset: this.u64(), source: this.ino(), sourceOffset: this.u64() },

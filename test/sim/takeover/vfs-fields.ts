@@ -107,7 +107,12 @@ export const VFS_FIELDS: Rules = {
     sameAs: HANDLE,
     volatile: { overQuota: 'It only prevents a second line in the log.', 'opener madeIn': COUNTS },
   },
-  OpenDirectory: { same: 'ino', sameAs: HANDLE },
+  OpenDirectory: {
+    same: 'ino',
+    sameAs: HANDLE,
+    volatile: { usedAttr: 'The next open of the directory moves its access time.' },
+  },
+  ReadNotes: 'The next read of an inode moves its access time, if an unsent one has not.',
   DirectoryStream: {
     same: '#ino',
     volatile: {

@@ -60,7 +60,9 @@ describe('a quota of a directory', () => {
 
   it(
     'refuses the write that does not fit, and accepts overwrites and what a removal frees',
-    limited({ bytes: 1000 }, async ({ a, q }) => {
+    limited({ bytes: 1000 }, async ({ scene, a, q }) => {
+      scene.cluster.addBlockNode();
+      await a.pause(100);
       const { attr, handle } = await a.vfs.create(ROOT, q, bytes('f'), 0o644, O_RDWR);
       const write = (offset: number, length: number) =>
         a.vfs.write(ROOT, attr.ino as Ino, handle, offset, new Uint8Array(length));

@@ -3,6 +3,7 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { fileType, isDirectory, isRegular, S_IFDIR } from '../../../base/posix.ts';
 import { RecentInodes } from '../../../base/recent-inodes.ts';
+import { afterRead } from '../../../core/namespace/access-times.ts';
 import { type AnsweredChangeSet, hasNewData, isCreated } from '../../../core/namespace/change-set.ts';
 import type {
   DirEntry,
@@ -14,7 +15,7 @@ import type {
   ReadDirReply,
   RecalledInode,
 } from '../../../gen/ringfs/v1/meta.ts';
-import type { Attr, Chunk, Op } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr, Chunk, InodeRead, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import { CACHED_DROPS_MAX, ROOMY_CACHE } from '../../limits.ts';
 import { ChunkCache } from './chunk-cache.ts';
 import { CommitsInFlight } from './commits-in-flight.ts';
@@ -26,6 +27,8 @@ import { XattrCache, Xattrs } from './xattr-cache.ts';
 const SMALL_LISTING_ENTRIES_MAX = 64;
 /** So many inodes stay cached after their last name. A program may still have them open. */
 const UNLINKED_INODES_MAX = 1024;
+/** Reads that are remembered for the answers of commits, which they may have overtaken. */
+const EARLY_READS_MAX = 4096;
 
 /**
  * The state of the cache when a request was sent. It decides whether the reply may be cached when
@@ -79,6 +82,7 @@ export class MetaCache {
   readonly #drops = new RecentInodes(CACHED_DROPS_MAX);
   /** Inodes that this client has removed. The leader does not recall them, so they would stay. */
   readonly #unlinked = new LruMap<number, number>();
+  readonly #earlyReads = new LruMap<number, InodeRead>(EARLY_READS_MAX);
   #recalls = 0;
   #epoch = 0;
   readonly #inFlight = new CommitsInFlight();
@@ -187,6 +191,15 @@ export class MetaCache {
       this.#drop(ino);
       if (removed) this.#directories.drop(ino);
       this.#drops.add(ino);
+    }
+  }
+
+  /** Access times have moved. Their inodes keep their versions, and stay cached. */
+  readsNoted(reads: readonly InodeRead[]): void {
+    for (const read of reads) {
+      const attr = this.#attrs.peek(read.ino);
+      if (attr !== undefined) this.#attrs.set(read.ino, afterRead(attr, read));
+      if (!this.#inFlight.isEmpty) this.#earlyReads.set(read.ino, read);
     }
   }
 
@@ -451,7 +464,12 @@ export class MetaCache {
 
   #setIfNewer(attr: Attr): void {
     const cached = this.#attrs.peek(attr.ino);
-    if (cached === undefined || cached.version <= attr.version) this.#attrs.set(attr.ino, attr);
+    if (cached !== undefined && cached.version > attr.version) return;
+    const read = this.#earlyReads.peek(attr.ino);
+    this.#attrs.set(
+      attr.ino,
+      read !== undefined && read.version >= attr.version ? afterRead(attr, read) : attr,
+    );
   }
 
   #makeRoom(count: number): void {

@@ -97,6 +97,10 @@ export class Session {
     this.#seenIndex = Math.max(this.#seenIndex, index);
   }
 
+  sawLevel(level = 0): void {
+    if (this.#known !== undefined && level > this.#known.level) this.#known = { ...this.#known, level };
+  }
+
   /** The cluster as this client has last seen it. Undefined if its leaders have sent no stamp. */
   get known(): KnownCluster | undefined {
     return this.#known && { ...this.#known, index: this.#seenIndex };

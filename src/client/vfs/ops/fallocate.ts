@@ -1,6 +1,9 @@
 import { FsError } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
-import type { Fallocate } from '../../../gen/ringfs/v1/namespace.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
+import { lengthOf, outside } from '../../../core/namespace/reservations.ts';
+import type { Attr, Fallocate } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
 import { locksLostError } from '../handle-table.ts';
 import * as op from '../op.ts';
@@ -29,11 +32,11 @@ export interface FallocateRange {
 }
 
 /**
- * fallocate(2), in one commit after the data written before. Zeros become a hole. A hole over
- * much data takes several commits.
+ * fallocate(2), in one commit after the data written before. Zeros become a hole. A range
+ * over much data takes several commits.
  *
- * Allocation cannot reserve space, because blocks are shared between files and get their place when
- * they are written. It grows the file. Throws ENOSPC or EDQUOT if the range certainly does not fit.
+ * All modes but PUNCH_HOLE reserve the range, and throw EDQUOT if a quota has no room for it.
+ * Blocks get their place when they are written. So ENOSPC says that it certainly does not fit.
  */
 export async function fallocate(
   ctx: VfsContext,
@@ -47,22 +50,42 @@ export async function fallocate(
   if (offset + length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   const { state } = file;
   const punch = (mode & (FALLOC_PUNCH_HOLE | FALLOC_ZERO_RANGE)) !== 0;
-  // The range may be allocated already. Only what exceeds the allocated bytes certainly needs room.
-  if (!punch && !(await core.hasRoom(length - state.view().allocatedBytes, signal))) {
-    throw new FsError('ENOSPC');
-  }
-  if (!punch && needsCredit(core)) {
-    const { size, allocatedBytes } = state.view();
-    const bytes = Math.max(length - allocatedBytes, offset + length - Math.max(offset, size));
-    if (bytes > 0) await core.meta.credit?.obtain(growthOf(state, bytes), signal);
+  const reserve =
+    (mode & FALLOC_PUNCH_HOLE) === 0 && (core.meta.stamp?.level ?? LEVEL.base) >= LEVEL.reservations;
+  if (reserve || !punch) {
+    await core.freshAttr(state, signal);
+    const bytes = newBytesAtLeast(state.view(), offset, offset + length);
+    if (!(await core.takeRoom(bytes, signal))) throw new FsError('ENOSPC');
+    // A reservation is judged with its commit. Below its level, this call only asks for the room.
+    if (!reserve && bytes > 0 && needsCredit(core)) {
+      await core.meta.credit?.obtain(growthOf(state, bytes), signal);
+    }
   }
   const keepSize = (mode & FALLOC_KEEP_SIZE) !== 0;
-  const change = { ino: state.ino, offset, length, punch, keepSize, clearSuidSgid: caller.uid !== 0 };
+  const clearSuidSgid = caller.uid !== 0;
+  const change = {
+    ino: state.ino,
+    offset,
+    length,
+    punch,
+    keepSize,
+    clearSuidSgid,
+    ...(reserve && { reserve }),
+  };
+  if (reserve && !punch) return await reserveInSteps(ctx, file, change);
   if (!punch || length <= STEP_BYTES) return await commit(ctx, file, change);
   await droppingPagesOnFailure(ctx, state.ino, async () => {
     await punchInSteps(ctx, file, change);
     await commit(ctx, file, change);
   });
+}
+
+/** The range may have data already, and only the layout would tell how much. */
+function newBytesAtLeast({ size, allocatedBytes, reserved }: Attr, from: number, to: number): number {
+  const unreserved = outside([{ from, to }], reserved?.ranges);
+  const beyondEnd = lengthOf(outside(unreserved, [{ from: 0, to: size }]));
+  const reservedData = lengthOf(reserved?.ranges ?? []) - (reserved?.bytes ?? 0);
+  return Math.max(beyondEnd, lengthOf(unreserved) - (allocatedBytes - reservedData));
 }
 
 async function commit(ctx: VfsContext, file: OpenFile, change: Fallocate): Promise<void> {
@@ -73,6 +96,22 @@ async function commit(ctx: VfsContext, file: OpenFile, change: Fallocate): Promi
     writeBack.flush(file.state, { extra: [op.fallocate(change)], signal, call: ctx.call }),
     signal,
   );
+}
+
+/** A command reads the chunks of its range, to count their holes. So it gets one step of them. */
+async function reserveInSteps(ctx: VfsContext, file: OpenFile, change: Fallocate): Promise<void> {
+  const { ino, allocatedBytes } = file.state.view();
+  const to = change.offset + change.length;
+  let at = change.offset;
+  if (Math.min(change.length, allocatedBytes) > STEP_BYTES) {
+    for await (const { end } of stepsFrom(ctx, ino as Ino, at)) {
+      if (end >= to) break;
+      await commit(ctx, file, { ...change, offset: at, length: end - at, keepSize: true });
+      await ctx.core.meta.durable(ctx.signal);
+      at = end;
+    }
+  }
+  await commit(ctx, file, { ...change, offset: at, length: to - at });
 }
 
 /** Frees data in the range, until the rest fits one commit. */

@@ -8,6 +8,7 @@ import {
   O_APPEND,
   O_DIRECT,
   O_EXCL,
+  O_NOATIME,
   O_RDONLY,
   O_RDWR,
   O_TRUNC,
@@ -50,6 +51,8 @@ export async function open(ctx: VfsContext, ino: Ino, flags: number): Promise<Op
     // tar(1) does not read a file without blocks. The kernel writes back the pages that it drops.
     const seemsEmpty = mayHideStores(state) && state.view().allocatedBytes === 0;
     const handle = addHandle(ctx, state, flags);
+    // The kernel does not tell of reads that its pages answer.
+    if ((flags & O_TRUNC) === 0 && core.handles.fileToClose(handle).countsAsUse) core.reads.note(state.attr);
     const keepCache =
       core.kernel.opened(ino, state.attr.dataVersion, handle) && core.meta.watches(ino) && !seemsEmpty;
     return { handle, keepCache, directIo: (flags & O_DIRECT) !== 0, lockable: false };
@@ -117,7 +120,7 @@ function addHandle({ core, caller, call }: VfsContext, state: InodeState, flags:
   }
   const saved = core.handles.record({
     ino: state.ino,
-    flags: flags & (O_ACCMODE | O_APPEND),
+    flags: flags & (O_ACCMODE | O_APPEND | O_NOATIME),
     uid: caller.uid,
     opener: caller.pid,
     call: call?.number,
@@ -127,13 +130,19 @@ function addHandle({ core, caller, call }: VfsContext, state: InodeState, flags:
   return core.handles.add(newOpenFile(core, saved, state));
 }
 
-export async function opendir({ core, signal, call }: VfsContext, ino: Ino): Promise<FileHandle> {
-  if (!isDirectory(await core.meta.getattr(ino, signal))) throw new FsError('ENOTDIR');
+export async function opendir(
+  { core, signal, call }: VfsContext,
+  ino: Ino,
+  flags: number,
+): Promise<FileHandle> {
+  const attr = await core.meta.getattr(ino, signal);
+  if (!isDirectory(attr)) throw new FsError('ENOTDIR');
   core.handles.checkRoom();
   const earlier = core.handles.takeOpenedBy(call);
-  return (
-    earlier ?? core.handles.add(newOpenDirectory(core, core.handles.record({ ino, call: call?.number })))
-  );
+  if (earlier !== undefined) return earlier;
+  const directory = newOpenDirectory(core, core.handles.record({ ino, call: call?.number }));
+  if ((flags & O_NOATIME) === 0) directory.usedAttr = attr;
+  return core.handles.add(directory);
 }
 
 export function newOpenDirectory(core: VfsCore, saved: Durable<'HANDLE'>): OpenDirectory {

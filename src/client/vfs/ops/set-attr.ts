@@ -38,6 +38,7 @@ export async function setattr(
   if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {
     throw new FsError('EPERM', `the files of this client belong to ${owner.uid}:${owner.gid}`);
   }
+  if (request.atime !== undefined) core.reads.forget(ino);
   if (size === undefined) return await commit(ctx, ino, request);
   checkSize(size);
   // An open file must not wait here, or later writes could overtake the truncation.

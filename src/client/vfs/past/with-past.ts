@@ -137,7 +137,7 @@ function listings(
   };
   const realOf = (ino: Ino): Ino => (isPast(ino) ? past.listAt(ino)?.real?.ino : undefined) ?? ino;
   return {
-    opendir: (ctx, ino) => (isPast(ino) ? openPast(ctx, ino) : present.opendir(ctx, ino)),
+    opendir: (ctx, ino, flags) => (isPast(ino) ? openPast(ctx, ino) : present.opendir(ctx, ino, flags)),
     readdir: (ctx, ino, handle, ...page) =>
       isPast(handle)
         ? past.readdir(ctx, ino, handle, page)

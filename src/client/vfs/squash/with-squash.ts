@@ -174,9 +174,9 @@ function inodes({ files, checked }: Parts): Pick<WholeFileSystem, Inodes> {
       }
       return await files.open(ctx, ino, flags);
     }),
-    opendir: checked(async (ctx, rights, ino) => {
+    opendir: checked(async (ctx, rights, ino, flags?) => {
       await rights?.access(ino, R_OK);
-      return await files.opendir(ctx, ino);
+      return await files.opendir(ctx, ino, flags);
     }),
     setattr: checked(async (ctx, rights, ino, request, handle?) => {
       const allowed =

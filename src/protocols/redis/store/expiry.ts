@@ -5,7 +5,7 @@ import type { Marks } from '../../../ports/whole-files.ts';
 
 /**
  * The deadline of a key is the atime of its file, if the file has the sticky bit. Linux ignores
- * this bit on files, and RingFS changes an atime only when asked to. So the deadline comes with the
+ * this bit on files, and no read moves the atime of such a file. So the deadline comes with the
  * attributes, and needs no further read. Undefined: the key does not expire.
  */
 export const deadlineOf = ({ mode, atimeSec, atimeNsec }: Attr): number | undefined =>

@@ -61,6 +61,8 @@ export class View {
   readonly #states: KeyState[] = [];
   /** For each running `attempt`: the keys that it has changed, as they were at its start. */
   readonly #undo: Map<KeyState, Before>[] = [];
+  /** The files of the loaded keys, by inode. */
+  readonly #files = new Map<number, Attr>();
   readonly #pinned = new Set<number>();
   #heldBytes = 0;
   /** The directory of the last key, where load counts. */
@@ -105,6 +107,7 @@ export class View {
     this.#place = directory?.ino ?? 0;
     this.#c.tree.files.load?.operation(this.#c.databases.ctx.caller, this.#place);
     const found = file && valueIn(file);
+    if (file !== undefined) this.#files.set(file.ino, file);
     if (file !== undefined) this.#c.eviction?.used(file.ino, this.nowMs);
     const value = found === undefined || isPast(found.deadlineMs, this.nowMs) ? undefined : found;
     const state = {
@@ -125,6 +128,8 @@ export class View {
   /** Throws ReplyError if the commands of this view read too much. */
   async read({ content }: Value): Promise<Uint8Array> {
     if (content.bytes === undefined) this.hold(content.size);
+    const file = this.#files.get(content.file?.ino ?? 0);
+    if (file !== undefined) this.#c.tree.files.noteRead(file);
     this.#c.tree.files.load?.read(this.#c.databases.ctx.caller, this.#place, content.size);
     return await this.#c.tree.files.readWhole(content, this.#reads).catch(goneIsChanged);
   }

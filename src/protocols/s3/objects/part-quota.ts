@@ -4,6 +4,7 @@ import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import { namesBelow } from '../../../core/namespace/paths/names.ts';
+import { chargedBytes } from '../../../core/namespace/reservations.ts';
 import type { S3Call } from '../call.ts';
 import { existingPath, repeatingRemoved } from './directories.ts';
 import { bucketUploads, type Upload } from './uploads.ts';
@@ -19,7 +20,8 @@ export async function checkPartsFit(call: S3Call, moreBytes: number): Promise<vo
   const bucket = await call.bucket();
   const found = (await repeatingRemoved(() => existingPath(call, bucket, names))).map(({ attr }) => attr);
   const directories = [bucket, ...found.filter(isDirectory)].map(({ ino }) => ino);
-  const replacedBytes = found[names.length - 1]?.allocatedBytes ?? 0;
+  const replaced = found[names.length - 1];
+  const replacedBytes = replaced === undefined ? 0 : chargedBytes(replaced);
   const rooms = (await call.tree.meta.settings?.roomsOver(directories.at(-1)!, call.ctx.signal)) ?? [];
   for (const { ino, freeBytes } of rooms) {
     const depth = directories.indexOf(ino);

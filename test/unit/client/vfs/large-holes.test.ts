@@ -18,6 +18,7 @@ const SECOND_RUN = 2 ** 45;
 
 /** A file with two runs of data and a long hole. `freed` gets the bytes that each command frees. */
 async function largeFile(scene: MountScene, worksAhead: boolean, runBytes: number) {
+  scene.cluster.addBlockNode().capacityBytes = 2 ** 50;
   const mount = await scene.mount('a', { worksAhead });
   const { meta, vfs } = mount;
   const { attr, handle } = await vfs.create(ROOT, await mount.busyIn('/'), bytes('f'), 0o644, O_RDWR);
@@ -74,6 +75,18 @@ for (const worksAhead of [false, true]) {
         assert.ok(freed.length < 12, 'the hole between the runs takes no commits');
       }));
   }
+
+  it(`a range over 20 GiB of data is reserved in steps${where}`, () =>
+    MountScene.run(async (scene) => {
+      const { vfs, ino, handle, freed, stored } = await largeFile(scene, worksAhead, 10 * GIB);
+      await vfs.fallocate(ROOT, ino, handle, 0, 0, 2 * SIZE);
+      const { size, allocatedBytes } = await stored();
+      assert.deepEqual(
+        [size, (await vfs.getattr(ROOT, ino)).reserved?.bytes],
+        [2 * SIZE, size - allocatedBytes],
+      );
+      assert.ok(freed.length >= (20 * GIB) / STEP, `${freed}`);
+    }));
 
   it(`a truncation of 80 GiB frees at most 64 chunks in one command${where}`, () =>
     MountScene.run(async (scene) => {

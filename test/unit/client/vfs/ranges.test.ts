@@ -184,7 +184,8 @@ describe('fallocate', () => {
     await vfs.write(ROOT, f.ino, f.handle, 0, bytes('x'.repeat(800)));
     await vfs.fsync(ROOT, f.ino, f.handle, false);
     assert.equal(await allocate(0, 0, 1000), undefined, 'existing content needs no more space');
-    assert.equal(await allocate(ZERO, 0, 10_000), undefined, 'zeros need no space');
+    assert.equal(await allocate(ZERO, 0, 10_000), 'ENOSPC', 'a range of zeros is reserved too');
+    assert.equal(await allocate(PUNCH | KEEP, 0, 10_000), undefined, 'a hole needs no space');
     assert.equal(await allocate(0, 0, 0), 'EINVAL');
     assert.equal(await allocate(0, -1, 5), 'EINVAL');
     assert.equal(await allocate(0, 1, FILE_SIZE_BYTES_MAX), 'EFBIG');

@@ -67,6 +67,17 @@ describe('keys as files', () => {
     assert.deepEqual(await client.ask('KEYS *'), ['from-mount', 'user/1']);
   });
 
+  it('count as used when their value is read', async (t) => {
+    const fixture = new RedisFixture();
+    const client = fixture.client();
+    const noted = t.mock.method(fixture.own.vfs, 'noteRead');
+    await client.ask('SET k v');
+    await client.ask('EXISTS k');
+    assert.equal(noted.mock.callCount(), 0);
+    await client.ask('GET k');
+    assert.deepEqual(noted.mock.calls.map((call) => call.arguments[0]?.size), [1]);
+  });
+
   it('keep their mode when the value changes', async () => {
     const fixture = new RedisFixture();
     const client = fixture.client();

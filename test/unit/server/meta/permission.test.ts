@@ -72,6 +72,18 @@ describe('a client with a path', () => {
     assert.match(String(fixture.audited.at(-1)?.reason), /outside \/projects/);
   });
 
+  it('moves access times only inside, also if it may only read', async () => {
+    const { fixture, admin, dir, secret } = await setUp();
+    const atime = { sec: -5, nsec: 0 };
+    await admin.commit([dir, secret].map((ino) => setAttr(ino, { atime })));
+    const reader = await fixture.clientWith({ subtree: { path: '/projects', ino: 0 }, readOnly: true });
+    const reads = [dir, secret].map((ino) => ({ ino, time: { sec: -1, nsec: 0 }, version: 0, atime }));
+    await reader.ask({ $case: 'noteReads', value: { reads } }, 'noteReads');
+    const atimeOf = async (ino: number) =>
+      (await admin.ask({ $case: 'getAttr', value: { ino } }, 'getAttr')).attr?.atimeSec;
+    assert.deepEqual([await atimeOf(dir), await atimeOf(secret)], [-1, -5]);
+  });
+
   it('gets no delegation outside, with which it could stall other clients', async () => {
     const { fixture, admin, dir, secret } = await setUp();
     const beside = inoOf(await admin.commit([mkdir(ROOT, 'beside'), link(secret, dir, 'shared')]));

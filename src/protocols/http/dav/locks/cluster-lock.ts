@@ -1,6 +1,6 @@
 import { asFsError } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
-import { O_RDONLY, O_RDWR } from '../../../../base/posix.ts';
+import { O_NOATIME, O_RDONLY, O_RDWR } from '../../../../base/posix.ts';
 import { LOCK_END_MAX } from '../../../../core/namespace/locks/ranges.ts';
 import type { FileHandle, LockRequest } from '../../../../ports/file-system.ts';
 import type { Work } from '../../parts.ts';
@@ -29,7 +29,7 @@ export class ClusterLock {
 
   static async #open({ tree, ctx: { caller } }: Work, ino: Ino, flags: number): Promise<ClusterLock> {
     // The lock outlives its request, and so takes no signal.
-    const { handle } = await tree.files.open({ caller }, ino, flags);
+    const { handle } = await tree.files.open({ caller }, ino, flags | O_NOATIME);
     return new ClusterLock({ tree, ctx: { caller } }, ino, handle);
   }
 
