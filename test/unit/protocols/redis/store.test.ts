@@ -75,7 +75,10 @@ describe('keys as files', () => {
     await client.ask('EXISTS k');
     assert.equal(noted.mock.callCount(), 0);
     await client.ask('GET k');
-    assert.deepEqual(noted.mock.calls.map((call) => call.arguments[0]?.size), [1]);
+    assert.deepEqual(
+      noted.mock.calls.map((call) => call.arguments[0]?.size),
+      [1],
+    );
   });
 
   it('keep their mode when the value changes', async () => {
