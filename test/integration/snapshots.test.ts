@@ -151,9 +151,10 @@ describe('snapshots of a real cluster', () => {
     rmSync(cluster.path('work'), { recursive: true });
   });
 
-  it('take a path for one of the tree if both the tree and the mount have it', () => {
+  it('refuse a path that both the tree and the mount have', () => {
     mkdirSync(cluster.path(cluster.mount), { recursive: true });
-    assert.equal(JSON.parse(ok('quota', 'get', cluster.mount, '--json')).quota.path, cluster.mount);
+    assert.match(command('quota', 'get', cluster.mount).stderr, /can mean/);
+    assert.equal(JSON.parse(ok('quota', 'get', `/${cluster.mount}`, '--json')).quota.path, cluster.mount);
     rmSync(cluster.path(cluster.mount.split('/')[1]!), { recursive: true });
     assert.equal(JSON.parse(ok('quota', 'get', cluster.mount, '--json')).quota.path, '/');
   });
@@ -268,6 +269,44 @@ describe('snapshots of a real cluster', () => {
     );
     // cp copies in the order of the inode numbers, which rise on a mount.
     sh(`cp -r ${copy} ${copy}2 && diff -r late ${copy}2 && rm -r ${copy} ${copy}2`, local);
+  });
+
+  it('let programs make a .snapshots in a directory that has a past', () => {
+    sh('mkdir -p empty/.snapshots file; echo x >file/.snapshots', local);
+    const ways = {
+      'cp -r $0/empty/. .': 'd',
+      'cp -r $0/empty/.snapshots .': 'd',
+      'cp -r $0/empty/.snapshots .snapshots': 'd',
+      'rsync -r $0/empty/ .': 'd',
+      'mkdir .snapshots': 'd',
+      'mkdir -p .snapshots/': 'd',
+      'mkdir d; mv d .snapshots': 'd',
+      'cp -r $0/file/. .': 'f',
+      'rsync -r $0/file/ .': 'f',
+      'tar -cC $0/file . | tar -x': 'f',
+      'echo x >.snapshots': 'f',
+      'ln -sT x .snapshots': 'l',
+    };
+    sh('mkdir used; touch used/x; rm used/x', cluster.path());
+    for (const [way, type] of Object.entries(ways)) {
+      const steps = `test -d .snapshots; ${way}; find . -mindepth 1 -printf "%P %y"; rm -r .snapshots`;
+      assert.equal(sh(`sh -ec '${steps}' ${local}`, cluster.path('used')), `.snapshots ${type}`, way);
+    }
+    sh('rmdir used', cluster.path());
+  });
+
+  it('show the past to programs that are told to copy from it', () => {
+    const ways = [
+      'cp -r --parents .snapshots/first/secret $0',
+      'rsync -R .snapshots/first/secret $0',
+      'echo .snapshots/first/secret | rsync --files-from=- . $0',
+      'ln -s $PWD/.snapshots/first $0/link; mkdir -p $0/.snapshots/first; cp $0/link/secret $0/.snapshots/first',
+    ];
+    for (const way of ways) {
+      const steps = `mkdir -p .snapshots/first; ${way}; cat $0/.snapshots/first/secret`;
+      const copy = mkdtempSync(path.join(local, 'copy-'));
+      assert.equal(sh(`sh -ec '${steps}' ${copy}`, cluster.path('p')), 'secret\n', way);
+    }
   });
 
   it('pass fsck, and give their space back', async () => {

@@ -67,7 +67,7 @@ export function fileSystemOf(
 
 function pastOf(
   { files, meta, blocks }: TreeClient,
-  { noSuid, noDev, squash }: ShownOptions,
+  { noSuid, noDev, squash, snapshotDirectory = '' }: ShownOptions,
   { timers, logger, intents }: FileSystemComponents,
   device: () => string | undefined,
 ): PastFiles {
@@ -80,7 +80,7 @@ function pastOf(
     {
       present: files,
       workingDirectories,
-      isMakingName,
+      isMakingName: (thread) => isMakingName(thread, snapshotDirectory),
       userOf: (caller) => userOf(caller, squash),
       clock: timers,
       intents,

@@ -304,7 +304,7 @@ it('the layer of the past passes every argument on to the present', () => {
     (name: string | symbol) =>
     (...all: unknown[]) => ({ ino: calls.push([name, ...all]) });
   const present = new Proxy({} as FileSystem, { get: (_, name) => record(name) });
-  const past = { makers: { made: () => undefined } } as unknown as PastFiles;
+  const past = {} as PastFiles;
   const layer = withPast(present, past, bytes('.snapshots'));
   for (const [name, method] of Object.entries(layer)) {
     // The condition of unlink is only for the gateway.

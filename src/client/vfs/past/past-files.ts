@@ -14,7 +14,6 @@ import type {
 import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
 import { withoutCall } from '../../state/calls.ts';
 import { admits, type User } from './admission.ts';
-import { DirectoryMakers } from './directory-makers.ts';
 import { type OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
 import { isUnused, listAttr, withoutPrivileges } from './past-attributes.ts';
 import { type Opened, PastHandles } from './past-handles.ts';
@@ -27,7 +26,7 @@ export interface PastFilesComponents extends PastPlacesComponents {
   readonly snapshots: SnapshotService;
   /** Makes the file system of a snapshot. */
   readonly serve: (meta: PastService) => FileSystem;
-  /** Whether a thread waits in a system call that makes a new name. */
+  /** Whether a thread looks `.snapshots` up in order to make a real entry of that name. */
   readonly isMakingName: (thread: number) => Promise<boolean>;
   readonly userOf: (caller: Caller) => User;
 }
@@ -47,7 +46,6 @@ const UNKNOWN_INO = 0xffff_ffff as Ino;
 
 /** The inodes below all `.snapshots` directories. Every method throws FsError. */
 export class PastFiles {
-  readonly makers: DirectoryMakers;
   readonly #c: PastFilesComponents;
   readonly #options: PastFilesOptions;
   readonly #open: OpenSnapshots;
@@ -59,7 +57,6 @@ export class PastFiles {
   constructor(components: PastFilesComponents, options: PastFilesOptions) {
     this.#c = components;
     this.#options = options;
-    this.makers = new DirectoryMakers(components.isMakingName);
     this.#open = new OpenSnapshots(components.snapshots, components.serve);
     this.#numbers = new PastNumbers(options.firstSlot, (place) => {
       this.#places.delete(place);
@@ -79,17 +76,16 @@ export class PastFiles {
     return this.#open.size;
   }
 
-  /** Looks up the `.snapshots` of a directory. Throws ENOENT if the directory has no past. */
+  /**
+   * Looks up the `.snapshots` of a directory. Throws ENOENT if the directory has no past, or if the
+   * caller makes a real entry. The kernel makes no name that it has found.
+   */
   async enter(ctx: OpContext, parent: Ino): Promise<Attr> {
     const attr = await this.#c.present.getattr(ctx, parent);
     const directory = attr.ino as Ino;
     const { snapshots, kept } = await this.#c.snapshots.pastOf(directory, ctx.signal);
-    if (
-      snapshots.length === 0 &&
-      (kept === undefined || isUnused(attr) || (await this.makers.makesList(ctx.caller, directory)))
-    ) {
-      throw new FsError('ENOENT');
-    }
+    const hasPast = snapshots.length > 0 || (kept !== undefined && !isUnused(attr));
+    if (!hasPast || (await this.#c.isMakingName(ctx.caller.pid))) throw new FsError('ENOENT');
     const place = this.#places.of(directory);
     return this.#referred(place, this.#listAttr(place, attr));
   }

@@ -29,7 +29,7 @@ export function withPast(present: FileSystem, past: PastFiles, listName: Uint8Ar
     ...references(present, past),
     ...reads(present, past),
     ...listings(present, past, lists),
-    ...changes(present, past, lists),
+    ...changes(present, lists),
     ...locks(present),
     syncfs: (ctx) => present.syncfs(ctx),
     statfs: (ctx, ino) => present.statfs(ctx, ino !== undefined && isPast(ino) ? undefined : ino),
@@ -165,7 +165,7 @@ type Changes =
   | 'tmpfile';
 type Writes = 'write' | 'tryWrite' | 'fallocate' | 'copyFileRange' | 'setxattr' | 'removexattr';
 
-function changes(present: FileSystem, past: PastFiles, lists: RealLists): Pick<Whole, Changes | Writes> {
+function changes(present: FileSystem, lists: RealLists): Pick<Whole, Changes | Writes> {
   return {
     setattr: (ctx, ino, request, handle) =>
       isPast(ino)
@@ -173,11 +173,8 @@ function changes(present: FileSystem, past: PastFiles, lists: RealLists): Pick<W
         : present.setattr(ctx, ino, request, handle),
     mknod: (ctx, parent, name, mode, rdev) =>
       lists.making(ctx, parent, (real) => present.mknod(ctx, real, name, mode, rdev)),
-    async mkdir(ctx, parent, name, mode) {
-      const attr = await lists.making(ctx, parent, (real) => present.mkdir(ctx, real, name, mode));
-      past.makers.made(ctx.caller, attr.ino);
-      return attr;
-    },
+    mkdir: (ctx, parent, name, mode) =>
+      lists.making(ctx, parent, (real) => present.mkdir(ctx, real, name, mode)),
     symlink: (ctx, parent, name, target) =>
       lists.making(ctx, parent, (real) => present.symlink(ctx, real, name, target)),
     link: (ctx, ino, parent, name) =>
