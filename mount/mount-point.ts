@@ -56,6 +56,9 @@ export interface MountEntry {
   readonly ownerUid?: number;
 }
 
+/** The kernel marks the root of a bind mount as deleted after any failed lookup of its name. */
+export const rootOf = ({ root }: MountEntry): string => root.replace(/\/\/deleted$/, '');
+
 function unescapeOctal(field: string): string {
   if (!field.includes('\\')) return field;
   const bytes = Buffer.from(field, 'utf8').toString('latin1');

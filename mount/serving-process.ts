@@ -1,4 +1,4 @@
-import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
+import { constants, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PathStep } from '../src/client/files/subdirectory.ts';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
@@ -22,11 +22,21 @@ import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 const NO_FOLDER = '/dev/null';
 /** The sticky bit keeps systemd-tmpfiles(8) from deleting an old file in /tmp. */
 const RECORD_MODE = 0o1644;
+/** Enough for the deepest directory of a source, and for the paths of the options. */
+const RECORD_BYTES_MAX = 128 * 1024;
 
 /** The folder with the records of the mounts of this user. */
 export function recordFolder(uid = ownUid()): string {
   if (uid === 0) return join(rootFolder(), 'mounts');
   return isPrivateFolder(userFolder(uid), uid) ? join(userFolder(uid), 'mounts') : NO_FOLDER;
+}
+
+export interface ServedClient {
+  readonly name: string;
+  readonly keyId: string | undefined;
+  readonly keyFile: string | undefined;
+  /** The root of a subtree-restricted key in the whole tree. `steps` begin there. */
+  readonly root: { readonly path: string; readonly ino: number } | undefined;
 }
 
 /** What two mounts must have in common to share a file system, beside commonOptions(). */
@@ -38,6 +48,12 @@ export interface ServedFileSystem {
   readonly steps?: readonly PathStep[];
   /** The squash options. Absent if no user is squashed. */
   readonly squash?: string;
+  /** Other users than its owner have access. */
+  readonly allowOther?: boolean;
+  /** Absent with the key of the cluster. */
+  readonly client?: ServedClient;
+  /** It has the driver fuse-native, and so only one mount point. */
+  readonly isNative?: boolean;
   /** Absent in earlier releases, and while the mount starts. */
   readonly mode?: WriteMode;
 }
@@ -77,8 +93,11 @@ export async function recordServing(
   await mkdir(folder, { recursive: true });
   const server = `${process.pid} ${processState(process.pid)?.startTicks}`;
   // An earlier release takes a file system in the second line for the whole tree with all rights.
+  // It would also bind one in the fourth line, whatever its key and its driver are.
   const isPlain = shared?.steps === undefined && shared?.squash === undefined;
-  const parts = isPlain ? [shared, cache, undefined, kept] : [undefined, cache, shared, kept];
+  const line = shared?.client !== undefined || shared?.isNative === true ? 6 : isPlain ? 2 : 4;
+  const inLine = (each: number): ServedFileSystem | undefined => (each === line ? shared : undefined);
+  const parts = [inLine(2), cache, inLine(4), kept, inLine(6)];
   const lines = [server, ...parts.map((part) => (part === undefined ? '' : JSON.stringify(part)))];
   rewriteFile(fileOf(device, folder), `${lines.join('\n')}\n`, RECORD_MODE);
 }
@@ -96,19 +115,39 @@ export async function servedMounts(folder = recordFolder()): Promise<ServedMount
   for (const name of await readdir(folder).catch(() => [])) {
     if (name.endsWith('.tmp')) continue;
     const device = name.replace('-', ':');
-    const [server = '', plain = '', cache = '', other = ''] = (await readRecord(device, folder)).split('\n');
+    const record = await readRecord(device, folder);
+    const [server = '', , cache = ''] = record.split('\n');
     if (!(await isServed(device, folder))) continue;
-    const shared = plain || other;
     const keeperPid = await livingKeeper(device, folder);
     found.push({
       ...(keeperPid !== undefined && { keeperPid }),
       device,
       pid: Number.parseInt(server, 10),
-      shared: shared === '' ? undefined : (JSON.parse(shared) as ServedFileSystem),
+      shared: sharedIn(record),
       ...(cache !== '' && { cache: JSON.parse(cache) as ServedCache }),
     });
   }
   return found;
+}
+
+function sharedIn(record: string): ServedFileSystem | undefined {
+  const [, plain, , other, , keyed] = record.split('\n');
+  const shared = plain || other || keyed;
+  return shared ? (JSON.parse(shared) as ServedFileSystem) : undefined;
+}
+
+/** The file system of another user's living mount. That user can write anything into the record. */
+export async function sharedOfUser(device: string, uid: number): Promise<ServedFileSystem | undefined> {
+  const folder = recordFolder(uid);
+  const now = await servingState(device, folder);
+  if (now === undefined || hasDied(now)) return undefined;
+  try {
+    const shared = sharedIn(await readRecord(device, folder));
+    const names = [shared?.client?.root?.path ?? '', ...(shared?.steps ?? []).map(({ name }) => name)];
+    return names.every((name) => typeof name === 'string') ? shared : undefined;
+  } catch {
+    return undefined;
+  }
 }
 
 /** True if the process that serves this mount is alive, or will get a successor. */
@@ -133,7 +172,17 @@ async function livingKeeper(device: string, folder: string): Promise<number | un
 }
 
 async function readRecord(device: string, folder: string): Promise<string> {
-  return await readFile(fileOf(device, folder), 'utf8').catch(() => '');
+  // In the folder of another user, the record may be a FIFO, a link or a huge file.
+  const flags = constants.O_RDONLY | constants.O_NONBLOCK | constants.O_NOFOLLOW;
+  const file = await open(fileOf(device, folder), flags).catch(() => undefined);
+  try {
+    const read = await file?.read({ buffer: Buffer.allocUnsafe(RECORD_BYTES_MAX) });
+    return read?.buffer.toString('utf8', 0, read.bytesRead) ?? '';
+  } catch {
+    return '';
+  } finally {
+    await file?.close();
+  }
 }
 
 /** Undefined if there is no record, or if the process is gone. */

@@ -1,16 +1,25 @@
-import { join } from 'node:path';
 import { pathOfSteps } from '../src/client/files/subdirectory.ts';
 import type { Timers } from '../src/ports/clock.ts';
+import { bindPart, OutOfReach, type Part } from './bind-part.ts';
 import type { FuseblkChoice, MountFlags } from './front-end.ts';
 import { mountOn } from './guard/mount-on.ts';
-import { setMountFlags } from './mount-flags.ts';
-import { findMount, MountError, mountPointsOf, runCommand, umountPath } from './mount-point.ts';
-import { isServed, recordFolder, type ServedFileSystem, servedMounts } from './serving-process.ts';
+import {
+  findDeadMount,
+  findMount,
+  MountError,
+  mountPointsOf,
+  readMounts,
+  umountPath,
+} from './mount-point.ts';
+import { type Neighbour, neighboursOf } from './neighbours.ts';
+import { isServed, type ServedFileSystem, servedMounts } from './serving-process.ts';
+import { ownUid } from './user-folder.ts';
 
 /**
  * A second mount of a cluster on the same machine is a bind mount of the first. Two separate file
  * systems would show one file with two device numbers. cp(1) and mv(1) compare these numbers to
- * notice that source and target are one file; otherwise they truncate it.
+ * notice that source and target are one file; otherwise they truncate it. So a mount that cannot
+ * share is refused if it would show files that the machine has mounted already.
  */
 
 const CHECK_INTERVAL_MS = 1_000;
@@ -24,86 +33,108 @@ export interface SharedMount {
   readonly sharedWith: string;
 }
 
-/** The path of the root of `inner` in the file system `outer`. Undefined if it lies outside. */
-function pathWithin(
-  outer: ServedFileSystem,
-  { clusterId, steps = [] }: ServedFileSystem,
-): string | undefined {
-  if (outer.clusterId !== clusterId) return undefined;
+type WantedFlags = MountFlags & { readonly fuseblk?: FuseblkChoice };
+
+/** The root of `inner` in `outer`, which has the same key. Undefined if it lies outside. */
+function partWithin(outer: ServedFileSystem, { steps = [] }: ServedFileSystem): Part | undefined {
   const root = outer.steps?.at(-1);
   const depth = steps.findIndex(({ ino }) => ino === root?.ino) + 1;
-  return root !== undefined && depth === 0 ? undefined : pathOfSteps(steps.slice(depth));
+  if (root !== undefined && depth === 0) return undefined;
+  const below = steps.slice(depth);
+  return { path: pathOfSteps(below), ino: below.at(-1)?.ino };
 }
 
+/** A running mount follows its key file, so its record may name an earlier key. */
+function haveSameKey({ client: a }: ServedFileSystem, { client: b }: ServedFileSystem): boolean {
+  if (a === undefined || b === undefined) return a === b;
+  return a.name === b.name && a.root?.ino === b.root?.ino && (a.keyId === b.keyId || a.keyFile === b.keyFile);
+}
+
+/** Why the wanted mount cannot be a bind mount of the neighbour, as `cause; advice`. */
+function obstacleOf(
+  { served, ownerUid, entries }: Neighbour,
+  wanted: ServedFileSystem,
+  flags: WantedFlags,
+  conflicts: readonly string[],
+): string | undefined {
+  if (ownUid() !== 0) {
+    return 'already, and only root can mount them twice; use that mount, or a symbolic link into it';
+  }
+  if (ownerUid !== 0) return `by user ${ownerUid}; unmount that first`;
+  if (served.isNative === true) return 'with the driver fuse-native; use that mount';
+  if (wanted.isNative === true) {
+    return 'already, and the driver fuse-native cannot share them; use that mount';
+  }
+  if (!haveSameKey(served, wanted)) return 'with another key; use the same key';
+  const has = [...conflicts];
+  if (served.squash !== wanted.squash) has.push(served.squash ?? 'no_root_squash');
+  if (flags.fuseblk === 'on' && entries[0]?.fsType !== 'fuseblk.ringfs') has.push('fuseblk=off');
+  return has.length > 0 ? `with ${has.join(',')}; use the same options` : undefined;
+}
+
+const refusal = ({ overlap }: Neighbour, obstacle: string): MountError =>
+  new MountError(
+    'failed',
+    `some of these files are mounted on ${overlap?.mountPoint} ${obstacle}, or read about nosharecache in docs/start/mounting.md`,
+  );
+
 /**
- * If a mount of this namespace has the wanted directory and squash options, binds it to `path`.
- * Returns undefined if there is none. Throws MountError, also if `conflicts` names options of the
- * other mount.
+ * Binds the wanted directory of an existing file system to `path`. Returns undefined if the caller
+ * may make a file system of its own. Throws MountError if that would give a file a second identity.
+ * `conflicts` names the options of another mount that differ.
  */
 export async function shareMount(
   wanted: ServedFileSystem,
   path: string,
-  flags: MountFlags & { readonly fuseblk?: FuseblkChoice },
+  flags: WantedFlags,
   conflicts: (served: ServedFileSystem) => string[],
 ): Promise<SharedMount | undefined> {
-  for (const { device, shared: served } of await servedMounts()) {
-    if (served === undefined || served.squash !== wanted.squash) continue;
-    const part = pathWithin(served, wanted);
-    const [sharedWith] = await mountPointsOf(device, { whole: true });
-    if (part === undefined || sharedWith === undefined) continue;
-    const has = conflicts(served);
-    const type = (await findMount(sharedWith))?.fsType;
-    if (flags.fuseblk === 'on' && type !== 'fuseblk.ringfs') has.push('fuseblk=off');
-    if (has.length > 0) {
-      throw new MountError(
-        'failed',
-        `this cluster is mounted on ${sharedWith} with ${has.join(',')}; use the same options, or read about nosharecache in docs/start/mounting.md`,
-      );
-    }
-    try {
-      const directory = await mountOn(path, flags, (at) =>
-        bind({ directory: at, device, sharedWith }, part, flags),
-      );
-      return { directory, device, sharedWith };
-    } catch (error) {
-      if (!(error instanceof MountError && error.code === 'not-mounted')) throw error;
-    }
-  }
-  return undefined;
-}
-
-/**
- * Throws MountError, with `not-mounted` if the older mount point does not give access to `part`.
- */
-async function bind(
-  { directory, device, sharedWith }: SharedMount,
-  part: string,
-  flags: MountFlags,
-): Promise<void> {
-  const { failed, output } = await runCommand('mount', ['-i', '--bind', join(sharedWith, part), directory]);
-  if (failed) {
-    // A squashed root may lack the right to reach the part.
-    throw new MountError(part === '/' ? 'failed' : 'not-mounted', `mount(8) refused ${directory}: ${output}`);
-  }
-  const bound = await findMount(directory);
-  if (bound?.device !== device || bound.root !== part) {
-    // The older mount point was unmounted meanwhile, or another mount covers the part.
-    await umountPath(directory, { lazy: true });
-    throw new MountError('not-mounted', `${sharedWith} does not show ${part}`);
-  }
-  await setMountFlags(directory, flags);
-}
-
-/**
- * A mount point of root or of this user that shows some of the same files, if there is one.
- */
-export async function overlappingMountPoint(own: ServedFileSystem): Promise<string | undefined> {
-  const mounts = [...(await servedMounts()), ...(await servedMounts(recordFolder(0)))];
-  const same = mounts.filter(
-    ({ shared }) =>
-      shared !== undefined && (pathWithin(shared, own) ?? pathWithin(own, shared)) !== undefined,
+  // A mount that only returns to its place was there first, so no other user can keep it away.
+  const returns = (await findDeadMount(path)) !== undefined;
+  const neighbours = (await neighboursOf(wanted, await readMounts())).filter(
+    ({ ownerUid }) => !returns || ownerUid === 0 || ownerUid === ownUid(),
   );
-  return (await Promise.all(same.map(({ device }) => mountPointsOf(device)))).flat()[0];
+  const obstacle = (each: Neighbour): string | undefined =>
+    obstacleOf(each, wanted, flags, conflicts(each.served));
+  const overlapping = neighbours.filter(({ overlap }) => overlap !== undefined);
+  for (const each of overlapping) {
+    const found = obstacle(each);
+    if (found !== undefined) throw refusal(each, found);
+  }
+  const [first, second] = overlapping;
+  if (second !== undefined) {
+    throw refusal(second, `and on ${first?.overlap?.mountPoint}, as two file systems; unmount one first`);
+  }
+  // A directory without an overlap shares too, because a later mount may show both.
+  for (const each of first === undefined ? neighbours : [first]) {
+    const shared = obstacle(each) === undefined ? await bindFrom(each, wanted, path, flags) : undefined;
+    if (shared !== undefined) return shared;
+  }
+  // The other mount may have been ending.
+  if (first === undefined || (await mountPointsOf(first.entries[0]!.device)).length === 0) return undefined;
+  throw refusal(
+    first,
+    'already, but root cannot reach this directory from there; mount the upper directory first',
+  );
+}
+
+/** Undefined if the neighbour lacks the wanted directory, or gives no access to it. */
+async function bindFrom(
+  { served, entries }: Neighbour,
+  wanted: ServedFileSystem,
+  path: string,
+  flags: MountFlags,
+): Promise<SharedMount | undefined> {
+  const part = partWithin(served, wanted);
+  if (part === undefined) return undefined;
+  const { device, mountPoint: sharedWith } = entries.find(({ root }) => root === '/') ?? entries[0]!;
+  try {
+    const directory = await mountOn(path, flags, (at) => bindPart(entries, part, at, flags));
+    return { directory, device, sharedWith };
+  } catch (error) {
+    if (error instanceof OutOfReach) return undefined;
+    throw error;
+  }
 }
 
 /** Resolves once the mount point is gone, or the process that serves it. */

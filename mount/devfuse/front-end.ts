@@ -2,8 +2,10 @@ import { endianness } from 'node:os';
 import { assert, defined } from '../../src/base/assert.ts';
 import { deferred, settlesWithin } from '../../src/base/async.ts';
 import type { PollDevice } from '../../src/ports/device-poller.ts';
+import { mountPart, type Part } from '../bind-part.ts';
 import type { FrontEnd, FuseblkChoice, MountFlags, StopOptions } from '../front-end.ts';
 import { mountOn } from '../guard/mount-on.ts';
+import type { Attach } from '../guard/stage.ts';
 import { setMountFlags } from '../mount-flags.ts';
 import {
   abortMount,
@@ -51,6 +53,8 @@ export interface DevfuseOptions extends MountFlags, ConnectionOptions {
    * NAMES_EXPIRY_MS before the file system has resumed its session.
    */
   readonly inherited?: KernelConnection | undefined;
+  /** The mount point shows only this directory. Only for root. `start` may throw OutOfReach. */
+  readonly part?: Part | undefined;
   /** Default `off`. Only for root. */
   readonly fuseblk?: FuseblkChoice;
   /** For other processes of this machine: further mounts, and `ringfs warmup`. */
@@ -108,7 +112,10 @@ export class DevfuseFrontEnd implements FrontEnd {
     if (inherited !== undefined) return await this.#takeOver(inherited);
     await checkFuseDevice();
     const { logger } = this.#components;
-    this.#directory = await mountOn(requested, this.#options, (at) => this.#startAt(at), logger);
+    const { part } = this.#options;
+    const whole: Attach = (at) => this.#startAt(at);
+    const attach: Attach = part === undefined ? whole : (at) => mountPart(whole, part, at, this.#options);
+    this.#directory = await mountOn(requested, this.#options, attach, logger);
     await this.#announce();
     logger.info({ directory: this.#directory }, 'mounted');
   }

@@ -9,7 +9,7 @@ import { mountOn } from '../guard/mount-on.ts';
 import { setMountFlags } from '../mount-flags.ts';
 import { findMount, MountError, umountHelperOptions, umountPath } from '../mount-point.ts';
 import type { Profiler } from '../profile/profiler.ts';
-import { forgetServing, recordServing } from '../serving-process.ts';
+import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
 import { correctedFuse, loadFuseNative } from './binding.ts';
 import { nativeCallbacks } from './callbacks.ts';
 import { LoopThreads } from './loop-threads.ts';
@@ -41,6 +41,8 @@ export interface FuseNativeOptions extends MountFlags {
    * /etc/fuse.conf.
    */
   readonly allowOther?: boolean;
+  /** For further mounts of this machine. */
+  readonly served?: ServedRecord;
 }
 
 /**
@@ -118,7 +120,7 @@ export class FuseNativeFrontEnd implements FrontEnd {
     });
     this.#device = (await findMount(directory))?.device;
     // The mount works without the record, as on a read-only root file system.
-    if (this.#device !== undefined) await recordServing(this.#device).catch(() => {});
+    if (this.#device !== undefined) await recordServing(this.#device, this.#options.served).catch(() => {});
     this.#releaseNative = () => new Promise((resolve) => fuse.unmount(() => resolve()));
     // The package cannot invalidate caches of the kernel, see LIMITS.md.
     this.#components.fileSystem.onInvalidate(() => {});

@@ -1,8 +1,9 @@
-import { readdirSync } from 'node:fs';
-import { ifReadable } from '../../src/io/os/if-readable.ts';
+import { existsSync, readdirSync } from 'node:fs';
+
+const THREADS = '/proc/self/task';
 
 /** Empty on other systems than Linux. */
-const ownThreads = (): readonly string[] => ifReadable(() => readdirSync('/proc/self/task')) ?? [];
+const ownThreads = (): readonly string[] => (existsSync(THREADS) ? readdirSync(THREADS) : []);
 
 /**
  * The threads in which libfuse serves one mount. They run until the kernel ends the connection,

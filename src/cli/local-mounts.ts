@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { type MountDescription, MountInspector } from '../../mount/inspection.ts';
-import { isRingfs, type MountEntry, mountOf, parseMountInfo } from '../../mount/mount-point.ts';
+import { isRingfs, type MountEntry, mountOf, parseMountInfo, rootOf } from '../../mount/mount-point.ts';
 import { splitSource } from '../../mount/source.ts';
 import { ifReadable } from '../io/os/if-readable.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
@@ -37,9 +37,6 @@ export async function describeMount(mount: MountEntry): Promise<MountDescription
   }
 }
 
-/**
- * The directory of the tree that a mount point shows. Not every source names it. The kernel marks
- * the root of a bind mount as deleted after any failed lookup of its name.
- */
-export const directoryOf = ({ source, root }: MountEntry, told: MountDescription | undefined): string =>
-  path.resolve(told?.directory ?? splitSource(source).directory, `.${root.replace(/\/\/deleted$/, '')}`);
+/** The directory of the tree that a mount point shows. Not every source names it. */
+export const directoryOf = (mount: MountEntry, told: MountDescription | undefined): string =>
+  path.resolve(told?.directory ?? splitSource(mount.source).directory, `.${rootOf(mount)}`);

@@ -39,7 +39,7 @@ describe('commands for a running cluster', () => {
     mkdirSync(mountPoint);
     const added = ringfs('--data', cluster.data, 'client', 'add', 'alice', '--path', '/home');
     writeFileSync(aliceKey, added.stdout, { mode: 0o600 });
-    const log = `log=${path.join(local, 'mount.log')}`;
+    const log = `nosharecache,log=${path.join(local, 'mount.log')}`;
     const mounted = ringfs('--data', cluster.data, '--key', aliceKey, 'mount', mountPoint, '-o', log);
     assert.equal(mounted.status, 0, mounted.stderr);
   });

@@ -38,7 +38,7 @@ describe('the cache on disk of a client with its own key', () => {
   after(() => cluster.remove());
 
   function mount(cache: string): void {
-    const options = `key=${beside('key')},cache-dir=${beside(cache)},log=${beside('log')},metrics_listen=${metrics}`;
+    const options = `nosharecache,key=${beside('key')},cache-dir=${beside(cache)},log=${beside('log')},metrics_listen=${metrics}`;
     done('mount', cluster.addresses.join(','), beside('second'), '-o', options);
   }
 

@@ -25,8 +25,8 @@ describe('mounts of a subdirectory', () => {
       `${server}:${directory} ${home}/${name} ringfs ${options},log=${home}/log 0 0\n`;
     const lines = [
       line('/a\\040b,c', 'bound', 'defaults'),
-      line('/link', 'root', `root_squash,${ANONYMOUS}`),
-      line('/top/all/', 'all', `all_squash,${ANONYMOUS}`),
+      line('/link', 'root', `nosharecache,root_squash,${ANONYMOUS}`),
+      line('/top/all/', 'all', `nosharecache,all_squash,${ANONYMOUS}`),
     ];
     writeFileSync(path.join(home, 'fstab'), lines.join(''));
     writeFileSync(path.join(home, 'rights.py'), RIGHTS_SCRIPT);
@@ -50,7 +50,6 @@ describe('mounts of a subdirectory', () => {
     assert.equal(await root('mount -T fstab -a; grep -cE " $PWD/(bound|root|all) " /proc/mounts'), '3\n');
     await root('echo precious >bound/f');
     assert.match(await refused("mv 'mnt/a b,c/f' bound/f"), /same file/);
-    assert.match(await root('cat log'), /not the same file system as/);
   });
 
   it('are refused for a file, and cannot get squash options by a remount', async () => {

@@ -53,15 +53,25 @@ describe('an ordinary user', () => {
       assert.equal(await user(script), '1000000000\n1000000000\n');
     });
 
+    it('is refused a second mount of the same files, and so is root', async () => {
+      await user('mkdir twice mnt/twice');
+      const again = `! ringfs mount ${server}:/twice twice -o log=$PWD/twice.$(id -u)`;
+      assert.match(
+        await user(`${again} 2>&1`),
+        /mounted on \/\S+\/mnt already, and only root can .* nosharecache/,
+      );
+      const asRoot = await machine.run('root', `${again},key=.ringfs/keys/cluster.key 2>&1`);
+      assert.match(asRoot, /mounted on \/\S+\/mnt by user \d+; unmount that first/);
+    });
+
     it('has locks and appends against a second mount', () =>
-      mounted('two', `ringfs mount ${server} two`, async (line) => {
-        assert.match(line, /driver devfuse \(not the same file system as \/\S+: cp or mv/);
+      mounted('two', `ringfs mount ${server} two -o nosharecache`, async () => {
         const cases = `${RUN_CASES} "$PWD/mnt" "$PWD/two" --scale 1 --only 'under a lock|APPEND|appended'`;
         assert.match(await user(cases), /^3 passed, 0 failed$/m);
       }));
 
     it('survives its worker, mounts again after kill -9, warms a cache, and unmounts with all data stored', () => {
-      const mount = `ringfs mount ${server} killed -o cache-dir=cache,log=log`;
+      const mount = `ringfs mount ${server} killed -o nosharecache,cache-dir=cache,log=log`;
       return mounted('killed', mount, async () => {
         const script = `worker=$(grep -om1 '"pid":[0-9]*' log | cut -d: -f2); group=$(cut -d' ' -f5 /proc/$worker/stat)
           exec 3>killed/open; echo 1 >&3; kill -9 $worker; echo 2 >&3
@@ -95,13 +105,17 @@ describe('an ordinary user', () => {
       await user(`mkdir unasked; ! ${without} mount ${server} unasked 2>&1`),
       /fusermount3 is missing; install fuse3, or .* -o driver=fuse-native/,
     );
-    await mounted('old', `${without} mount ${server} old -o driver=fuse-native`, async (line) => {
-      assert.match(line, /driver fuse-native \(locks hold on this mount only, /);
-      assert.equal(await user(`echo old >old/g; ${without} umount old >/dev/null; cat mnt/g`), 'old\n');
-    });
+    await mounted(
+      'old',
+      `${without} mount ${server} old -o nosharecache,driver=fuse-native`,
+      async (line) => {
+        assert.match(line, /driver fuse-native \(locks hold on this mount only, /);
+        assert.equal(await user(`echo old >old/g; ${without} umount old >/dev/null; cat mnt/g`), 'old\n');
+      },
+    );
     await machine.run('root', 'mount -t tmpfs none $CLONE/node_modules/@koromix');
     assert.match(await user(`! ringfs mount ${server} old 2>&1`), /koffi cannot be loaded/);
-    const asRoot = `ringfs mount ${server} old -o key=$(find . -xdev -name cluster.key),log=root.log; ringfs umount old`;
+    const asRoot = `ringfs mount ${server} old -o nosharecache,key=$(find . -xdev -name cluster.key),log=root.log; ringfs umount old`;
     assert.match(await machine.run('root', asRoot), /survives no crash or upgrade: .* koffi/);
   });
 });

@@ -194,7 +194,7 @@ describe('a user without a key, on the mount of root', () => {
         mode: 0o600,
       },
     );
-    await site.withMount('laptop', '', `key=${key}`, async (at) => {
+    await site.withMount('laptop', '', `nosharecache,key=${key}`, async (at) => {
       await site.alice.ok('echo text >letter', at);
       await site.moment();
       await site.alice.ok('rm letter', at);
@@ -212,15 +212,20 @@ describe('a user without a key, on the mount of root', () => {
     await site.bob.ok('echo text >home/bob/squashed');
     await site.moment();
     await site.bob.ok('rm home/bob/squashed');
-    await site.withMount('squashing', ':/home', `all_squash,anonuid=${BOB},anongid=${BOB}`, async (at) => {
-      await site.alice.ok('ringfs undelete bob/squashed', at);
-      assert.match(await site.alice.fails('ringfs history alice', at), /permission denied/);
-    });
+    await site.withMount(
+      'squashing',
+      ':/home',
+      `nosharecache,all_squash,anonuid=${BOB},anongid=${BOB}`,
+      async (at) => {
+        await site.alice.ok('ringfs undelete bob/squashed', at);
+        assert.match(await site.alice.fails('ringfs history alice', at), /permission denied/);
+      },
+    );
     assert.equal(rightsOf('home/bob/squashed'), `home/bob/squashed 644 ${BOB}:${BOB}\n`);
   });
 
   it('is told why a mount cannot serve her', async () => {
-    await site.withMount('native', '', 'driver=fuse-native', async (at) => {
+    await site.withMount('native', '', 'nosharecache,driver=fuse-native', async (at) => {
       assert.match(
         await site.alice.fails('ringfs history open', at),
         /needs a key, because the mount .* takes no questions/,

@@ -58,7 +58,7 @@ describe('a cluster with keys', () => {
   function mountAs(name: string, ...rights: string[]): string {
     const key = addClient(name, ...rights);
     const directory = mkdtempSync(path.join(root, name));
-    const options = `key=${key},timeout=5,log=${root}/${name}.log`;
+    const options = `nosharecache,key=${key},timeout=5,log=${root}/${name}.log`;
     const mounted = ringfs('mount', cluster.addresses.join(','), directory, '-o', options);
     assert.equal(mounted.status, 0, mounted.stderr);
     mounts.push(directory);

@@ -53,7 +53,7 @@ export async function remount(mountPoint: string, options: ParsedOptions): Promi
 
 /**
  * `mount -a` recognises a line of fstab(5) by its source. The mount table can have another source
- * for a subdirectory, as for a bind mount. So mount(8) asks again for what is mounted already.
+ * for a bind mount. So mount(8) asks again for what is mounted already.
  * Returns the description of the mount in that case.
  */
 export async function describeIfRepeated(
@@ -62,7 +62,7 @@ export async function describeIfRepeated(
   options: ParsedOptions,
 ): Promise<MountDescription | undefined> {
   const { servers, directory } = splitSource(source);
-  if (directory === '/' || options.at !== undefined) return undefined;
+  if (options.at !== undefined) return undefined;
   const mounted = await resolveMount(mountPoint);
   if (mounted === undefined || !isRingfs(mounted) || mounted.source === source) return undefined;
   const told = await describeMount(mounted);

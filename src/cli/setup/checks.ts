@@ -6,6 +6,7 @@ import path from 'node:path';
 import { checkFuseDevice, checkMountPoint, MountError, runCommand } from '../../../mount/mount-point.ts';
 import { ownUid, rootFolder } from '../../../mount/user-folder.ts';
 import { isServerId } from '../../base/address.ts';
+import { isWithin } from '../../base/is-within.ts';
 import { IDENTITY_FILE } from '../../daemon/old-release.ts';
 import { LockHeld, lockFile } from '../../io/folder/lock-file.ts';
 import {
@@ -21,7 +22,7 @@ import { warn } from '../../text/terminal-text.ts';
 import { splitAddress } from './address.ts';
 import { listenAddressOf } from './file-texts.ts';
 import { closedAncestorOf } from './installation.ts';
-import { hiddenFolderOf, isLeftFolder, isWithin, keyFileOf, mountFile, serverFile } from './layout.ts';
+import { hiddenFolderOf, isLeftFolder, keyFileOf, mountFile, serverFile } from './layout.ts';
 import type { MachineView } from './machine-view.ts';
 
 /** Checks that come before the first change. Each one throws CliError or MountError. */

@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { keptMount } from '../../../mount/serving-process.ts';
+import { isWithin } from '../../base/is-within.ts';
 import { readManifest } from '../../daemon/package-manifest.ts';
 import { readProc } from '../../io/os/if-readable.ts';
 import type { DryRunFlags } from '../../text/dry-run.ts';
@@ -8,7 +9,7 @@ import { fileSystemMounts, isOwnMount } from '../local-mounts.ts';
 import { asSetup, requireUnits } from './checks.ts';
 import { DRY_RUN_END, execute, say } from './execute.ts';
 import { type Installation, thisInstallation } from './installation.ts';
-import { isWithin, PROGRAMS, SERVER_UNIT } from './layout.ts';
+import { PROGRAMS, SERVER_UNIT } from './layout.ts';
 import { outputOf, thisMachine } from './machine-view.ts';
 import { planUser } from './plan-member.ts';
 import { earlierCopies, planProgram, together } from './plan-program.ts';

@@ -1,10 +1,11 @@
 import { createHash } from 'node:crypto';
 import { existsSync, readdirSync, readFileSync, realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
+import { isWithin } from '../../base/is-within.ts';
 import { packageFolder, readManifest } from '../../daemon/package-manifest.ts';
 import { ifReadable } from '../../io/os/if-readable.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { hiddenFolderOf, isWithin, PACKAGE_COMMAND, PACKAGE_FOLDER, PROGRAMS } from './layout.ts';
+import { hiddenFolderOf, PACKAGE_COMMAND, PACKAGE_FOLDER, PROGRAMS } from './layout.ts';
 
 /** The program that runs this command, and where services are to find it. */
 export interface Installation {

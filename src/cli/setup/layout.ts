@@ -1,4 +1,5 @@
 import path from 'node:path';
+import { isWithin } from '../../base/is-within.ts';
 import { configDirectory } from '../../io/os/config-directory.ts';
 
 /** Where the setup of a machine puts things. */
@@ -33,10 +34,6 @@ export const mountUnitOf = (file: string): string => `ringfs-mount@${path.basena
 
 /** `ringfs leave` moves what it keeps into folders with such names. */
 export const isLeftFolder = (name: string): boolean => /^left-[\d-]+$/.test(name);
-
-/** Whether `inner` is `outer` or lies below it. Both are absolute and normalized. */
-export const isWithin = (inner: string, outer: string): boolean =>
-  inner === outer || inner.startsWith(outer === '/' ? outer : `${outer}/`);
 
 /** ProtectHome and PrivateTmp hide these from a server, and a reboot empties /run and /dev/shm. */
 export const hiddenFolderOf = (file: string): string | undefined =>

@@ -3,11 +3,13 @@
 import { hostname } from 'node:os';
 import type { ServedCache, ServedFileSystem } from '../../../mount/serving-process.ts';
 import { splitSource } from '../../../mount/source.ts';
+import { ROOT_INO } from '../../base/ids.ts';
 import { switchedOff } from '../../client/meta/mechanisms.ts';
 import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
 import { CLIENT_NAME_BYTES_MAX } from '../../core/rules/limits.ts';
 import { adoptMemoryBudget } from '../../io/os/memory-budget.ts';
 import { BLOCK_THREADS } from '../../io/threads/thread-pool.ts';
+import { processKeys } from '../../io/tls/process-keys.ts';
 import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
 import { logSwitches } from '../../io/unstable/switches.ts';
 import { TreeClient } from '../../library/tree-client.ts';
@@ -23,20 +25,23 @@ export interface MountOptions extends ParsedOptions {
   readonly squash: Squash | undefined;
 }
 
-/** Undefined if no other mount may share it. */
+/** `steps` lead to its root. Undefined with `nosharecache`. */
 export function servedFileSystem(
-  { clusterId, steps, rights }: TreeClient,
+  { clusterId, rights, meta, steps: own }: TreeClient,
   options: MountOptions,
+  steps = own,
 ): ServedFileSystem | undefined {
-  // Another mount may have the rights of another client.
-  if (!options.shareCache || rights !== undefined) return undefined;
-  const { squash } = options;
+  if (!options.shareCache) return undefined;
+  const { squash, key: keyFile } = options;
+  const root = rights?.subtree && { path: rights.subtree.path, ino: meta.snapshots.numberOf(ROOT_INO) };
   return {
     clusterId,
     ...commonOptions(options),
     without: switchedOff(options),
     ...(steps.length > 0 && { steps }),
     ...(squash && { squash: squashText(squash) }),
+    ...(rights && { client: { name: rights.name, keyId: processKeys()?.principal.keyId, keyFile, root } }),
+    ...(options.driver === 'fuse-native' && { isNative: true }),
   };
 }
 

@@ -9,8 +9,6 @@ export interface MountOutcome {
   readonly isRoot: boolean;
   /** Other users have access. */
   readonly allowOther: boolean;
-  /** A mount of the same cluster on this machine that could not be shared. */
-  readonly separateFrom: string | undefined;
   /** Why no other process could take the mount over, although that was wanted. */
   readonly takeoverLimit?: string | undefined;
 }
@@ -18,7 +16,7 @@ export interface MountOutcome {
 /** What a mount lacks of what was asked for, or of a mount by root. Each is a short sentence. */
 export function limitsOfMount(
   wanted: MountFlags & { readonly allowOther: boolean },
-  { driver, isRoot, allowOther, separateFrom, takeoverLimit }: MountOutcome,
+  { driver, isRoot, allowOther, takeoverLimit }: MountOutcome,
 ): string[] {
   const limits: string[] = [];
   if (driver === 'fuse-native') limits.push(FUSE_NATIVE_LOSES);
@@ -28,11 +26,6 @@ export function limitsOfMount(
   }
   if (!isRoot && (wanted.noSuid === false || wanted.noDev === false)) {
     limits.push('nosuid and nodev stay: only root can lift them');
-  }
-  if (separateFrom !== undefined) {
-    limits.push(
-      `not the same file system as ${separateFrom}: cp or mv of a file onto itself there destroys it`,
-    );
   }
   if (takeoverLimit !== undefined) limits.push(`it survives no crash or upgrade: ${takeoverLimit}`);
   return limits;

@@ -1,16 +1,13 @@
+import { OutOfReach } from '../../../mount/bind-part.ts';
 import type { KeptSettings } from '../../../mount/keeper/kept-mount.ts';
 import { oneAtATime } from '../../../mount/machine-lock.ts';
 import { MountError } from '../../../mount/mount-point.ts';
-import { type ServedFileSystem, servedMounts } from '../../../mount/serving-process.ts';
-import {
-  overlappingMountPoint,
-  type SharedMount,
-  shareMount,
-  unmountShared,
-  untilSharedEnds,
-} from '../../../mount/shared-mount.ts';
+import { servedMounts } from '../../../mount/serving-process.ts';
+import { type SharedMount, shareMount, unmountShared, untilSharedEnds } from '../../../mount/shared-mount.ts';
+import { splitSource } from '../../../mount/source.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
+import { pathOfSteps, stepsTo } from '../../client/files/subdirectory.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
@@ -28,6 +25,12 @@ import { Survival } from './survival.ts';
 import { deliverUnsent } from './unsent-changes.ts';
 import { untilStored } from './until-stored.ts';
 
+interface StartComponents {
+  readonly logger: Logger;
+  readonly link: KeeperLink | undefined;
+  readonly settings: KeptSettings;
+}
+
 /**
  * Mounts the cluster: as a new file system of this process, or as another mount of an existing one
  * (shared-mount.ts). `signal` ends the search for servers. Rejects with MountError, with
@@ -35,12 +38,29 @@ import { untilStored } from './until-stored.ts';
  */
 export async function startMount(
   options: MountOptions,
-  {
-    logger,
-    link,
-    settings,
-  }: { readonly logger: Logger; readonly link: KeeperLink | undefined; readonly settings: KeptSettings },
+  components: StartComponents,
   signal?: AbortSignal,
+): Promise<RunningMount> {
+  const { servers, directory } = splitSource(options.source);
+  if (ownUid() === 0 && options.shareCache && options.driver !== 'fuse-native' && directory !== '/') {
+    // The root of a file system cannot change. So root serves the whole tree, and binds the
+    // directory. A later mount of any other directory can then share the file system.
+    try {
+      return await mountDirectory({ ...options, source: servers }, directory, components, signal);
+    } catch (error) {
+      if (!(error instanceof OutOfReach)) throw error;
+      components.logger.info({ err: error }, 'the file system will have only the mounted directory');
+    }
+  }
+  return await mountDirectory(options, '/', components, signal);
+}
+
+/** The mount point shows the directory `shown` of the source. */
+async function mountDirectory(
+  options: MountOptions,
+  shown: string,
+  { logger, link, settings }: StartComponents,
+  signal: AbortSignal | undefined,
 ): Promise<RunningMount> {
   const timers = new SystemTimers();
   const driver = await chooseDriver(options.driver);
@@ -58,22 +78,20 @@ export async function startMount(
       throw error;
     },
   );
-  const own = (shared?: ServedFileSystem, separateFrom?: string): Promise<RunningMount> =>
-    serveMount(
-      client,
-      { driver, isRoot, separateFrom },
-      { ...options, served: { shared, cache: cacheOf(options), kept } },
-      { logger, timers, survival },
-    );
   const close = (): Promise<void> => client.close().finally(() => survival.discard());
   try {
+    const below = await stepsTo({ meta: client.meta }, shown);
+    const part = below.length === 0 ? undefined : { path: pathOfSteps(below), ino: below.at(-1)?.ino };
+    const served = { shared: servedFileSystem(client, options), cache: cacheOf(options), kept };
+    const own = (): Promise<RunningMount> =>
+      serveMount(client, { driver, isRoot }, { ...options, served, part }, { logger, timers, survival });
     await settleEarlierMounts(client, options, { timers, logger }, signal);
-    const served = servedFileSystem(client, options);
-    if (driver === 'fuse-native' || served === undefined) return await own();
-    if (!isRoot) return await own(served, await overlappingMountPoint(served));
+    const wanted = servedFileSystem(client, options, [...client.steps, ...below]);
+    if (wanted === undefined) return await own();
+    const flags = { ...options, readOnly: options.readOnly || client.rights?.readOnly === true };
     return await oneAtATime(async () => {
-      const shared = await shareMount(served, mountPoint, options, (first) => conflictsWith(first, options));
-      if (shared === undefined) return await own(served, await overlappingMountPoint(served));
+      const shared = await shareMount(wanted, mountPoint, flags, (first) => conflictsWith(first, options));
+      if (shared === undefined) return await own();
       const { directory, sharedWith } = shared;
       logger.info({ directory, sharedWith }, 'mounted; the file system is shared with another mount');
       await close();

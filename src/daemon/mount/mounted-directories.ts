@@ -19,8 +19,10 @@ export class MountedDirectories {
   #bound = new Map<string, number | undefined>();
   #told = '';
 
-  constructor(client: TreeClient) {
+  /** `first` is the directory that the first mount point will show, if that is a bind mount. */
+  constructor(client: TreeClient, first?: number) {
     this.#client = client;
+    this.#bound.set('', first);
   }
 
   /** Sends the directories if they have changed. Throws FsError. */

@@ -1,3 +1,4 @@
+import type { Part } from '../../../mount/bind-part.ts';
 import {
   ControlServer,
   type Conversation,
@@ -59,11 +60,13 @@ export interface RunningMount extends MetricsSource {
   stop(servesOthers?: () => void, holds?: boolean): Promise<StoreReport>;
 }
 
+type ServedOptions = MountOptions & { readonly served: ServedRecord; readonly part?: Part | undefined };
+
 /** A mount that this process serves. */
 export async function serveMount(
   client: TreeClient,
   outcome: Omit<MountOutcome, 'allowOther' | 'takeoverLimit'>,
-  options: MountOptions & { readonly served: ServedRecord },
+  options: ServedOptions,
   {
     logger,
     timers,
@@ -97,7 +100,8 @@ export async function serveMount(
   };
   const { inherited } = survival;
   let frontEnd = makeFrontEnd(driver, components, { ...options, readOnly, inherited });
-  const directories = options.at === undefined ? new MountedDirectories(client) : undefined;
+  const directories =
+    options.at === undefined ? new MountedDirectories(client, options.part?.ino) : undefined;
   if (inherited === undefined) {
     await directories?.tell();
     await frontEnd.start();
@@ -224,7 +228,7 @@ function endedFrontEnd({ directory, allowOther }: KernelConnection): FrontEnd {
 function makeFrontEnd(
   driver: Driver,
   components: DevfuseComponents,
-  options: MountOptions & { readonly served: ServedRecord; readonly inherited: KernelConnection | undefined },
+  options: ServedOptions & { readonly inherited: KernelConnection | undefined },
 ): FrontEnd {
   const { mountPoint: directory, allowOther, readOnly, served, fuseblk, source: fsName } = options;
   const { noSuid, noDev, noExec } = options;
@@ -238,6 +242,7 @@ function makeFrontEnd(
       fuseblk,
       remoteLocks: options.locks === 'cluster',
       served,
+      part: options.part,
       ...(options.inherited && { inherited: options.inherited }),
       ...flags,
     });
@@ -245,6 +250,7 @@ function makeFrontEnd(
   return new FuseNativeFrontEnd(components, {
     directory,
     allowOther: allowOther && ownUid() === 0,
+    served: { shared: served.shared },
     ...flags,
   });
 }

@@ -80,7 +80,7 @@ export async function takeOver(
   );
   return await serveMount(
     client,
-    { driver: 'devfuse', isRoot: ownUid() === 0, separateFrom: undefined },
+    { driver: 'devfuse', isRoot: ownUid() === 0 },
     {
       ...options,
       served: { shared: servedFileSystem(client, options), cache: cacheOf(options), kept: folder },

@@ -11,6 +11,7 @@ import { ownErrno, ownFunction } from './own-functions.ts';
 
 /** Values of Linux, the same on every architecture for which koffi has a binary. */
 export const O_PATH = 0o1000_0000;
+const O_CLOEXEC = 0o200_0000;
 const AT_FDCWD = -100;
 const AT_SYMLINK_FOLLOW = 0x400;
 
@@ -38,6 +39,14 @@ export function withErrno<T>(work: () => T): T {
       ? cause
       : new FsError(errnoName(-errno), undefined, { cause });
   }
+}
+
+const openByHandleAt = call('open_by_handle_at', 'int', 'int', 'void *', 'int');
+
+/** Opens a file with O_PATH. `mountFd` is an open file of its file system. */
+export function openByHandle(mountFd: number, handle: { type: number; bytes: Uint8Array }): number {
+  const head = new Uint8Array(Uint32Array.of(handle.bytes.length, handle.type).buffer);
+  return openByHandleAt(mountFd, Buffer.concat([head, handle.bytes]), O_PATH | O_CLOEXEC);
 }
 
 /** Leads to the open file, whatever has happened to its name. With `name`: to that entry of it. */

@@ -5,12 +5,13 @@ import {
   isRingfs,
   type MountEntry,
   readMounts,
+  rootOf,
   runCommand,
 } from '../../../mount/mount-point.ts';
 import { Semaphore } from '../../base/async.ts';
 import { digest } from '../layout.ts';
 import { VolumeError } from '../volume-error.ts';
-import { type NodeMount, rootOf, type Source } from './node-mount.ts';
+import type { NodeMount, Source } from './node-mount.ts';
 
 export interface BindFlags {
   readonly ro: boolean;

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { type MountDescription, MountInspector } from '../../../mount/inspection.ts';
-import { findMount, isRingfs, type MountEntry, runCommand } from '../../../mount/mount-point.ts';
+import { findMount, isRingfs, type MountEntry, rootOf, runCommand } from '../../../mount/mount-point.ts';
 import { isServed } from '../../../mount/serving-process.ts';
 import { raceAbort, Semaphore, settlesWithin } from '../../base/async.ts';
 import { linkToMount } from '../../daemon/mount/mount-link.ts';
@@ -45,9 +45,6 @@ const RELEASE_MS_MAX = 10_000;
 const RELEASE_POLL_MS = 1_000;
 
 const timers = new SystemTimers();
-
-/** The kernel marks the root of a bind mount as deleted after any failed lookup of its name. */
-export const rootOf = ({ root }: MountEntry): string => root.replace(/\/\/deleted$/, '');
 
 /** The one mount from which a machine serves all volumes. The methods throw VolumeError. */
 export class NodeMount {

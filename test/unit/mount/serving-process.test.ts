@@ -28,6 +28,19 @@ describe('the process that serves a mount', { skip }, () => {
     assert.deepEqual(readdirSync(folder), []);
   });
 
+  it('hides a file system from earlier releases if they would share it wrongly', async () => {
+    const client = { name: 'eve', keyId: 'k', keyFile: '/k' };
+    for (const shared of [
+      { clusterId: 'c', isNative: true },
+      { clusterId: 'c', client: { ...client, root: { path: '/e', ino: 5 } } },
+    ]) {
+      await recordServing('0:55', { shared }, folder);
+      const [, second, , fourth] = readFileSync(join(folder, '0-55'), 'utf8').split('\n');
+      assert.deepEqual([second, fourth, (await servedMounts(folder))[0]?.shared], ['', '', shared]);
+    }
+    await forgetServing('0:55', folder);
+  });
+
   it('records whether further mounts may share its file system', async () => {
     const shared = { clusterId: 'c', allowOther: true, locks: 'cluster', durable: 'fsync' } as const;
     await recordServing('0:60', { shared }, folder);

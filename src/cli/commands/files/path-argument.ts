@@ -2,6 +2,7 @@ import path from 'node:path';
 import { askInode } from '../../../../mount/keyless/ask.ts';
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { isWithin } from '../../../base/is-within.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { ambiguous, refuseWayOut } from '../../ambiguous-paths.ts';
@@ -26,7 +27,7 @@ export async function treePathOf(session: Session, typed: string): Promise<strin
   const way = path.isAbsolute(typed) ? mountPoint : path.relative('.', mountPoint);
   if (leadsDown(way) && leadsDown(typed)) {
     // The path itself may be deleted, so the place at which it enters the mount counts too.
-    const isDirect = `${path.resolve(typed)}/`.startsWith(`${mountPoint}/`);
+    const isDirect = isWithin(path.resolve(typed), mountPoint);
     const entrance = isDirect ? way : path.dirname(typed);
     const places = path.resolve('/', entrance) === '/' ? [typed] : [entrance, typed];
     for (const each of places) {

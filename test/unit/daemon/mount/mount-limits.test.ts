@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { driverText, FUSE_NATIVE_LOSES, limitsOfMount } from '../../../../src/daemon/mount/mount-limits.ts';
 
-const USER = { driver: 'devfuse', isRoot: false, allowOther: false, separateFrom: undefined } as const;
+const USER = { driver: 'devfuse', isRoot: false, allowOther: false } as const;
 const DEFAULTS = { allowOther: false, noSuid: true, noDev: true };
 
 describe('the limits of a mount', () => {
