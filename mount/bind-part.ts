@@ -26,7 +26,7 @@ export class OutOfReach extends MountError {
   }
 }
 
-/** The file handle of the root of every FUSE file system: node 1, as two halves, and generation 0. */
+/** The handle of the root of each FUSE file system: node 1, in two halves, and generation 0. */
 const ROOT_HANDLE = { type: 0x81, bytes: new Uint8Array(Uint32Array.of(0, 1, 0).buffer) };
 
 /** Mounts a new file system with `attach`, and shows only its `part` at `directory`. */

@@ -8,7 +8,7 @@ import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 const lockFile = (): string => `${ownUid() === 0 ? rootFolder() : userFolder(ownUid())}/mount.lock`;
 
 /**
- * Runs `work` under a lock of this machine, so that simultaneous mounts of one user find each other.
+ * Runs `work` under a lock, so that simultaneous mounts of one user find each other.
  * flock(1) holds the lock until its input closes, which also happens when this process dies. If
  * /run is not writable, there is no lock, but there are no records of mounts to share either.
  */

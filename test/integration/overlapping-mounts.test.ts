@@ -23,7 +23,7 @@ describe('mounts of different directories on one machine', () => {
     rmSync(root, { recursive: true });
   });
 
-  /** Runs a script in a mount namespace without the mount of `up`. `m SOURCE DIR OPTIONS` mounts. */
+  /** Runs a script in a namespace without the mount of `up`. `m SOURCE DIR OPTIONS` mounts. */
   const alone = (script: string): string => {
     const functions = `r() { ${RINGFS_SCRIPT} "$@"; }; S=${cluster.addresses.join()}; umount ${cluster.mount}
       m() { r mount "$S:$1" $2 -o log=$PWD/log,\${3:-rw} >/dev/null; }
