@@ -1,7 +1,13 @@
 import path from 'node:path';
 import type { MountDescription } from '../../../mount/inspection.ts';
 import { setMountFlags } from '../../../mount/mount-flags.ts';
-import { findMount, isRingfs, type MountEntry, resolveMount } from '../../../mount/mount-point.ts';
+import {
+  findMount,
+  isRingfs,
+  type MountEntry,
+  otherMountsOf,
+  resolveMount,
+} from '../../../mount/mount-point.ts';
 import { splitSource } from '../../../mount/source.ts';
 import { squashText } from '../../client/vfs/squash/identity.ts';
 import { squashOf } from '../../daemon/mount/options/parse.ts';
@@ -65,6 +71,7 @@ export async function describeIfRepeated(
   if (options.at !== undefined) return undefined;
   const mounted = await resolveMount(mountPoint);
   if (mounted === undefined || !isRingfs(mounted) || mounted.source === source) return undefined;
+  if (directory === '/' && (await otherMountsOf(mounted)).length === 0) return undefined;
   const told = await describeMount(mounted);
   if (told === undefined) return undefined;
   const known = [...told.addresses, ...splitSource(mounted.source).servers.split(',')];
