@@ -123,7 +123,7 @@ describe('backups of a cluster', () => {
     await succeeds(...args);
   });
 
-  for (const release of ['a24003d2', '1140d1bb'] as const) {
+  for (const release of ['a24003d2', '1140d1bb', '9e3f7e73'] as const) {
     it(`of commit ${release} are read, repaired and pruned`, async (t) => {
       const old = new ReleaseData(release, 'backups');
       t.after(() => old.remove());

@@ -15,16 +15,16 @@ import { WorkerMemory } from '../support/mount/worker-memory.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { ServerHandle } from '../support/processes/server-group.ts';
 import { ringfs } from '../support/processes/test-cluster.ts';
-import { ReleaseData } from '../support/releases/fixtures.ts';
+import { type Release, ReleaseData } from '../support/releases/fixtures.ts';
 
 /** test/fixtures/releases/make-mount.sh says what the archive has. */
-describe('a killed mount of 1140d1bb, and its server', () => {
+function killedMount(release: Release): void {
   let old: ReleaseData;
   let server: ServerHandle;
   let address: string;
 
   before(async () => {
-    old = new ReleaseData('1140d1bb', 'mount');
+    old = new ReleaseData(release, 'mount');
     address = `127.0.0.1:${await freePorts(1)}`;
     const { clusterId } = readNote(old.path('kept'))!;
     const place = ['--listen', address, '--peers', `s1=${address}`, '--data', old.data];
@@ -96,4 +96,7 @@ describe('a killed mount of 1140d1bb, and its server', () => {
     await volumes.trash.undelete(await volumes.trash.find('deleted'));
     assert.equal((await volumes.named('deleted'))?.requestedBytes, 2_000_000);
   });
-});
+}
+
+describe('a killed mount of 1140d1bb, and its server', () => killedMount('1140d1bb'));
+describe('a killed mount of 9e3f7e73, and its server', () => killedMount('9e3f7e73'));

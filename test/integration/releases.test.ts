@@ -1,10 +1,10 @@
 import assert from 'node:assert/strict';
 import { execFileSync, spawnSync } from 'node:child_process';
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { whileLocked } from '../../src/cli/migrate/old-directory.ts';
-import { LEVEL_MAX } from '../../src/core/namespace/level.ts';
+import { LEVEL, LEVEL_MAX } from '../../src/core/namespace/level.ts';
 import { ownClusters, ownKeyFile } from '../../src/io/os/own-clusters.ts';
 import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { connect } from '../../src/library/index.ts';
@@ -70,7 +70,7 @@ function assertMountShowsAll(old: ReleaseData): void {
 }
 
 /** Some fields and metrics appear only with these. */
-async function addHistoryAndStandby(old: ReleaseData): Promise<void> {
+async function addLaterFeatures(old: ReleaseData): Promise<void> {
   const [listen, key] = [`127.0.0.1:${await freePorts(1)}`, ownKeyFile(old.data)];
   const standby = serverWith({
     id: 's1',
@@ -82,6 +82,8 @@ async function addHistoryAndStandby(old: ReleaseData): Promise<void> {
   });
   try {
     json('retention', 'set', '/', '1d', '--data', old.data);
+    json('client', 'home', 'alice', '--owner', '1:1', '--data', old.data);
+    json('backup', 'create', old.path('backup'), '--path', '/home', '--data', old.data);
     await standby.ready();
     json('mirror', '--once', '--data', old.data, '--to', listen, `--to-key=${key}`);
   } finally {
@@ -97,7 +99,7 @@ describe('a cluster that a release has left behind in a crash', () => {
     json('migrate', '--data', old.data);
     const today = fieldsOf('json up ', json('up', '--detach', '--data', old.data, ...flags));
     assertMountShowsAll(old);
-    await addHistoryAndStandby(old);
+    await addLaterFeatures(old);
 
     // The gateway answers with its last report, which can be some seconds old.
     await until('the gateway has seen the standby and a comparison of the replicas', async () => {
@@ -151,6 +153,13 @@ describe('a cluster that a release has left behind in a crash', () => {
   });
 });
 
+/** The content of alice's file. */
+const SHARED = 'by a link\n';
+
+interface Expiring {
+  readonly expiresAt: string;
+}
+
 function serversAfterACrash(release: Release, itsLevel: number): void {
   let old: ReleaseData;
   let source: string;
@@ -201,7 +210,8 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
 
   before(async () => {
     old = new ReleaseData(release);
-    writeFileSync(old.path('key'), ringfs('key', 'new').stdout, { mode: 0o600 });
+    if (existsSync(old.path('key'))) for (const key of ['key', 'alice.key']) chmodSync(old.path(key), 0o600);
+    else writeFileSync(old.path('key'), ringfs('key', 'new').stdout, { mode: 0o600 });
     Object.assign(process.env, { RINGFS_KEY_FILE: old.path('key'), RINGFS_UNSENT_DIR: old.path('unsent') });
     [source, standby] = [await start('data', 4), await start('standby', 1)];
     for (const server of servers) await server.ready();
@@ -221,7 +231,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
     assertWhole();
   });
 
-  it('give a name one key at their level, and say what a second one needs', () => {
+  function hasOneKeyPerName(): void {
     writeFileSync(old.path('alice.key'), ringfs('client', 'add', 'alice', '--servers', source).stdout, {
       mode: 0o600,
     });
@@ -235,7 +245,45 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
       );
     }
     ask('ls', '/', '--key', old.path('alice.key'));
-  });
+  }
+
+  async function hasItsPeople(): Promise<void> {
+    assert.deepEqual(ask('client', 'list', 'alice'), JSON.parse(text('alice.json')));
+    const isOpen = ({ expiresAt }: Expiring): boolean => Date.parse(expiresAt) > Date.now();
+    for (const [command, field] of [
+      ['invite', 'invitations'],
+      ['link', 'links'],
+    ] as const) {
+      const recorded: Expiring[] = JSON.parse(text(`${command}.json`))[field];
+      assert.deepEqual((ask(command, 'list')[field] as Expiring[]).filter(isOpen), recorded.filter(isOpen));
+    }
+    assert.match(ringfs('status', '--servers', source).stdout, /backup.*\/home/);
+    assert.equal(
+      ringfs('cat', '/shared', '--servers', source, '--key', old.path('alice.key')).stdout,
+      SHARED,
+    );
+
+    const listen = `127.0.0.1:${await freePorts(1)}`;
+    const gateway = serverWith({
+      id: 'g1',
+      roles: 'gateway',
+      servers: source,
+      'http-listen': listen,
+      'http-login': 'yes',
+    });
+    servers.push(gateway);
+    await gateway.ready();
+    const headers = { authorization: `Bearer ${text('alice.token')}` };
+    assert.equal(await (await fetch(`http://${listen}/v1/files/shared`, { headers })).text(), SHARED);
+    const link: Expiring & { url: string } = JSON.parse(text('link'));
+    assert.equal((await fetch(`http://${listen}${link.url}`)).status, isOpen(link) ? 200 : 404);
+  }
+
+  if (itsLevel < LEVEL.people) {
+    it('give a name one key at their level, and say what a second one needs', hasOneKeyPerName);
+  } else {
+    it('have their keys, tokens, links, invitations and last backup', hasItsPeople);
+  }
 
   it('have all that at the level of this release too', () => {
     for (const each of [standby, source]) {
@@ -251,3 +299,4 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
 
 describe('the servers of a24003d2 after a crash', () => serversAfterACrash('a24003d2', 4));
 describe('the servers of 1140d1bb after a crash', () => serversAfterACrash('1140d1bb', 5));
+describe('the servers of 9e3f7e73 after a crash', () => serversAfterACrash('9e3f7e73', 6));

@@ -38,6 +38,7 @@ import {
   upgradeFromFirstRelease,
   upgradeFromRelease,
   upgradeFromSecondRelease,
+  upgradeFromThirdRelease,
 } from './upgrade-from-release.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
@@ -61,6 +62,7 @@ export const SCENARIOS: readonly Scenario[] = [
   rollingRestart,
   rollingUpgrade,
   upgradeFromRelease,
+  upgradeFromThirdRelease,
   upgradeFromSecondRelease,
   upgradeFromFirstRelease,
   changeMetas,

@@ -62,6 +62,15 @@ const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenari
   },
 });
 
-export const upgradeFromRelease: Scenario = upgradeFrom('upgrade-from-release', '1140d1bb', LEVEL.safetyNets);
+export const upgradeFromRelease: Scenario = upgradeFrom(
+  'upgrade-from-release',
+  '9e3f7e73',
+  LEVEL.readmission,
+);
+export const upgradeFromThirdRelease: Scenario = upgradeFrom(
+  'upgrade-from-0.3.0',
+  '1140d1bb',
+  LEVEL.safetyNets,
+);
 export const upgradeFromSecondRelease: Scenario = upgradeFrom('upgrade-from-0.2.0', 'a24003d2', LEVEL.tiers);
 export const upgradeFromFirstRelease: Scenario = upgradeFrom('upgrade-from-0.1.0', 'd28b2845', LEVEL.base);

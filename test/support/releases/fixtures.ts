@@ -5,7 +5,7 @@ import path from 'node:path';
 
 /** What each release has written and offered. See test/fixtures/releases/README.md. */
 
-export const RELEASES = ['bfeb8cb6', 'd28b2845', 'a24003d2', '1140d1bb'] as const;
+export const RELEASES = ['bfeb8cb6', 'd28b2845', 'a24003d2', '1140d1bb', '9e3f7e73'] as const;
 export type Release = (typeof RELEASES)[number];
 
 export const REPOSITORY = path.resolve(import.meta.dirname, '../../../..');

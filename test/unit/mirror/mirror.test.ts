@@ -25,6 +25,7 @@ import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { SimSite } from '../../sim/mirror/sim-site.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
+import type { Release } from '../../support/releases/fixtures.ts';
 import { releasedRows } from '../../support/releases/tier-files.ts';
 
 const DAY_MS = 86_400_000;
@@ -447,15 +448,20 @@ describe('a source from an older disk', () => {
   });
 
   it(
-    'is not suspected in a pair of RingFS 0.3.0',
+    'is not suspected in a pair of RingFS 0.3.0 or 0.4.0',
     Pair.test(async (p) => {
       const side = await sideOf(p.source, undefined);
-      const released = async (of: 'source' | 'standby'): Promise<Side> => {
-        const { store } = await releasedRows('1140d1bb', of);
+      const released = async (release: Release, of: 'source' | 'standby'): Promise<Side> => {
+        const { store } = await releasedRows(release, of);
         const { identity } = (await readCluster(store))!;
         return { ...side, state: { ...side.state, row: await readMirror(store), identity: identity! } };
       };
-      assert.equal(relationOf(await released('source'), await released('standby')), 'standby');
+      for (const release of ['1140d1bb', '9e3f7e73'] as const) {
+        assert.equal(
+          relationOf(await released(release, 'source'), await released(release, 'standby')),
+          'standby',
+        );
+      }
     }),
   );
 });

@@ -22,7 +22,8 @@ import { type MigrateOptions, migrateData } from '../../../../src/cli/migrate/mi
 import { migrateDump } from '../../../../src/cli/migrate/migrate-dump.ts';
 import { surveyToFile } from '../../../../src/cli/migrate/survey-directory.ts';
 import { TABLE } from '../../../../src/core/namespace/keys.ts';
-import { ATTR, BLOCK, CLUSTER } from '../../../../src/core/namespace/rows.ts';
+import { EXTENTS_PER_CHUNK_MAX } from '../../../../src/core/namespace/limits.ts';
+import { ATTR, BLOCK, CHUNK, CLUSTER } from '../../../../src/core/namespace/rows.ts';
 import { serversIn } from '../../../../src/daemon/local-cluster/run-state.ts';
 import { kindOf } from '../../../../src/daemon/old-release.ts';
 import { claimDataDirectory, storedIdentity } from '../../../../src/daemon/server/identity.ts';
@@ -240,7 +241,7 @@ describe('data of commit bfeb8cb', () => {
 });
 
 describe('data of later releases', () => {
-  for (const release of ['d28b2845', 'a24003d2', '1140d1bb'] as const) {
+  for (const release of ['d28b2845', 'a24003d2', '1140d1bb', '9e3f7e73'] as const) {
     it(`of ${release} needs no migration, and its directories and dumps are whole`, async (t) => {
       const old = new ReleaseData(release);
       t.after(() => old.remove());
@@ -251,6 +252,9 @@ describe('data of later releases', () => {
         dumped.some(([key, value]) => key[0] === TABLE.block && BLOCK.decode(value).pack),
         'it has packs',
       );
+      const chunks = dumped.filter(([key]) => key[0] === TABLE.chunk).map(([, value]) => CHUNK.decode(value));
+      const hasLongRow = chunks.some(({ extents }) => extents.length > EXTENTS_PER_CHUNK_MAX);
+      assert.equal(hasLongRow, release === '9e3f7e73');
       assert.deepEqual(treeOf(dumped, blocks, old.tree('dump')), old.tree('dump'));
       const trees = await Promise.all(
         old.servers.map(async (dir) => treeOf(await rowsOfServer(dir), blocks, old.tree('data'))),

@@ -142,23 +142,25 @@ it('a node starts with a damaged list of suspects', async () => {
   assert.deepEqual([await site.reads(ONE), site.work.problem], [true, '']);
 });
 
-describe('a bucket of RingFS 0.3.0', () => {
-  it('is read by a copy, and written only by its cluster', async () => {
-    const block = hashBlock(releasedFile('1140d1bb', 'file'));
-    const bucket = releasedBucket('1140d1bb');
-    // The marker names the address of the owner, and simulated nodes have other addresses.
-    const marker = Buffer.from(bucket.objects.get('ringfs-tier.json')!).toString();
-    bucket.objects.set('ringfs-tier.json', Buffer.from(marker.replace('127.0.0.1:17400', 's1:1')));
-    const owner = new TierSite(['s1'], bucket, await releasedRows('1140d1bb', 'source'));
-    for (const [site, forms] of [
-      [owner.copy('spare', 'drill'), 1],
-      [owner, 2],
-    ] as const) {
-      await site.pass(2);
-      await site.put(ONE);
-      assert.deepEqual([await site.reads(block), site.formNames.length], [true, forms]);
-    }
-  });
+describe('a bucket of a release', () => {
+  for (const release of ['1140d1bb', '9e3f7e73'] as const) {
+    it(`of ${release} is read by a copy, and written only by its cluster`, async () => {
+      const block = hashBlock(releasedFile(release, 'file'));
+      const bucket = releasedBucket(release);
+      // The marker names the address of the owner, and simulated nodes have other addresses.
+      const marker = Buffer.from(bucket.objects.get('ringfs-tier.json')!).toString();
+      bucket.objects.set('ringfs-tier.json', Buffer.from(marker.replace('127.0.0.1:17400', 's1:1')));
+      const owner = new TierSite(['s1'], bucket, await releasedRows(release, 'source'));
+      for (const [site, forms] of [
+        [owner.copy('spare', 'drill'), 1],
+        [owner, 2],
+      ] as const) {
+        await site.pass(2);
+        await site.put(ONE);
+        assert.deepEqual([await site.reads(block), site.formNames.length], [true, forms]);
+      }
+    });
+  }
 });
 
 describe('a bucket of RingFS 0.2.0', () => {
