@@ -120,9 +120,14 @@ export interface BlockStore {
   /**
    * Durable (fdatasync) when resolved. Idempotent. `existed`: the block was there already, and its
    * `uploadedAt` was durably raised to the given one. Throws BlockStoreError. After `no-space`, the
-   * store is unchanged and can be read.
+   * store is unchanged and can be read. With `replaces`, the block is written in any case. Its
+   * former copy counts until the new one is durable, and `uploadedAt` does not fall.
    */
-  put(block: HashedBlock | StoredBlock, uploadedAt?: number): Promise<{ existed: boolean }>;
+  put(
+    block: HashedBlock | StoredBlock,
+    uploadedAt?: number,
+    replaces?: boolean,
+  ): Promise<{ existed: boolean }>;
   /**
    * Tells which of the blocks are there, and durably raises their `uploadedAt` to at least the
    * given one.

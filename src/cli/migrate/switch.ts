@@ -82,7 +82,8 @@ export async function unstage(dir: string, onProgress: OnProgress): Promise<void
 }
 
 async function move(name: string, from: string, to: string, onProgress: OnProgress): Promise<void> {
-  if (!existsSync(path.join(from, name))) return;
+  // An error of the disk must not pass for a finished move. The staging folder is deleted next.
+  if (lstatSync(path.join(from, name), { throwIfNoEntry: false }) === undefined) return;
   await rename(path.join(from, name), path.join(to, name));
   await syncDirectory(to);
   await syncDirectory(from);

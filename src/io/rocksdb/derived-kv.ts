@@ -8,6 +8,7 @@ import type { Logger } from '../../ports/logger.ts';
 import { fileSystemSpace } from '../os/disk-usage.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { unlessCode } from '../os/system-errors.ts';
+import { CLOSING, finishInterruptedCloses } from './interrupted-close.ts';
 import { StoreUnusableError } from './rocks-error.ts';
 import { openRocksKv } from './rocks-kv.ts';
 
@@ -51,7 +52,13 @@ export async function openDerivedKv(directory: string, components: DerivedKvComp
   try {
     const budget = diskBudget((await fileSystemSpace(path.dirname(directory))).totalBytes);
     const options = { writeBufferBytes: budget.writeBufferBytes, readsOnLoop: false };
-    const kv = await openRocksKv(directory, options).catch(async (error: unknown) => {
+    const openLatest = async (): Promise<KvStore> => {
+      await finishInterruptedCloses(path.dirname(directory));
+      // What is left is older than the store.
+      await rm(directory + CLOSING, { recursive: true, force: true });
+      return await openRocksKv(directory, options);
+    };
+    const kv = await openLatest().catch(async (error: unknown) => {
       if (!isDamage(error)) throw error;
       logger.error({ err: error, directory }, 'a store is damaged: it is set aside and built again');
       await setAside(directory);
@@ -95,7 +102,7 @@ async function hasMark(directory: string): Promise<boolean> {
 
 async function setAside(directory: string): Promise<void> {
   const damaged = `${directory}.damaged`;
-  await rm(damaged, { recursive: true, force: true });
+  for (const older of [damaged, directory + CLOSING]) await rm(older, { recursive: true, force: true });
   await rename(directory, damaged).catch(unlessCode('ENOENT'));
   await rm(markOf(directory), { force: true });
   await syncDirectory(path.dirname(directory));

@@ -10,6 +10,7 @@ import { fileError, fileSystemSpace, folderBytes } from '../os/disk-usage.ts';
 import { openScratchFile } from '../os/scratch-file.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { LogFolder } from '../wal/log-folder.ts';
+import { finishInterruptedCloses } from './interrupted-close.ts';
 import { MovableLog } from './movable-log.ts';
 import { Reclaimer } from './reclaimer.ts';
 import { openRocksKv, type RocksKvOptions, type RocksStore } from './rocks-kv.ts';
@@ -45,6 +46,7 @@ export async function openMetaStorage(
   try {
     const made = await mkdir(directory, { recursive: true });
     if (made !== undefined) await syncDirectory(dirname(made));
+    await finishInterruptedCloses(directory);
     const { totalBytes } = await fileSystemSpace(directory);
     return new RocksMetaStorage(directory, options, diskBudget(totalBytes).writeBufferBytes);
   } catch (error) {
@@ -187,6 +189,8 @@ class RocksMetaStorage implements MetaStorage {
   async removeState(name: string): Promise<void> {
     assert((await this.current()) !== name, 'the live state is not removed');
     await this.#files(async () => {
+      // After a failed sync, a power failure could bring back the CURRENT that names this state.
+      await syncDirectory(this.location);
       await rm(join(this.location, await this.#folder(name)), { recursive: true, force: true });
     });
   }

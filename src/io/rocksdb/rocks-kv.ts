@@ -1,11 +1,11 @@
 import { mkdir, realpath } from 'node:fs/promises';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { RocksDatabase } from 'rocksdb';
+import type { RocksDatabase as Database } from 'rocksdb';
 import { plainBytes, toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import { KvDamagedError, type KvRange, type KvStore, type KvWrite } from '../../ports/kv-store.ts';
 import { memoryBudget } from '../os/memory-budget.ts';
-import { endFailedClose, noteFailedClose } from './failed-close.ts';
+import { RocksDatabase, releaseFiles } from './binding.ts';
 import { PointReads } from './point-reads.ts';
 import type { CompactedStore, StoreSizes } from './reclaimer.ts';
 import { inUseError, mapRocksError, StoreUnusableError } from './rocks-error.ts';
@@ -82,7 +82,6 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
   if (openDirectories.has(directory)) throw inUseError(path);
   openDirectories.add(directory);
   try {
-    endFailedClose(directory);
     // Memtables are resident, and a server has several stores. They all share one cache.
     const { rocksBytes } = memoryBudget().shares;
     RocksDatabase.config({ blockCacheSize: rocksBytes });
@@ -98,11 +97,7 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
       maxOpenFiles: options.openFilesMax ?? 256,
       parallelismThreads: options.threads ?? 1,
     });
-    return new RocksKv(db, path, options, (failure) => {
-      openDirectories.delete(directory);
-      // A full disk need not be unmounted.
-      if (failure !== undefined) noteFailedClose(directory, db, !isNoSpace(failure));
-    });
+    return new RocksKv(db, path, options, () => void openDirectories.delete(directory));
   } catch (error) {
     openDirectories.delete(directory);
     throw mapRocksError(error, path);
@@ -110,12 +105,12 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
 }
 
 class RocksKv implements RocksStore {
-  readonly #db: RocksDatabase;
+  readonly #db: Database;
   readonly #writer: RocksWriter;
   readonly #reads: PointReads<Uint8Array | number | undefined>;
   readonly #path: string;
   readonly #options: RocksKvOptions;
-  readonly #onClosed: (failure?: Error) => void;
+  readonly #onClosed: () => void;
   readonly #scans = new Set<RocksScan>();
   #inFlight = 0;
   #writes = 0;
@@ -125,7 +120,7 @@ class RocksKv implements RocksStore {
   #onIdle: (() => void) | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(db: RocksDatabase, path: string, options: RocksKvOptions, onClosed: (failure?: Error) => void) {
+  constructor(db: Database, path: string, options: RocksKvOptions, onClosed: () => void) {
     this.#db = db;
     this.#writer = new RocksWriter(db);
     this.#reads = new PointReads(db, () => performance.now());
@@ -277,7 +272,8 @@ class RocksKv implements RocksStore {
     } catch (error) {
       // Closing flushes the memtables. Their content is in RocksDB's log too, so nothing is lost.
       const mapped = mapRocksError(error, this.#path);
-      this.#onClosed(mapped);
+      releaseFiles(this.#db);
+      this.#onClosed();
       if (isNoSpace(mapped)) return;
       throw mapped;
     }

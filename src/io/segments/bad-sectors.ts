@@ -1,9 +1,12 @@
-import type { SegmentFile } from './files.ts';
+import { BlockStoreError } from '../../ports/block-store.ts';
+import type { SegmentFile, SegmentFiles } from './files.ts';
 
 /** The kernel reads a file in pages, so a bad sector makes its whole page unreadable. */
 const PAGE_BYTES = 4096;
 /** With more unreadable pages, the whole disk may be failing. Then a start gives no record up. */
 const BAD_PAGES_MAX = 256;
+/** Reads that confirm the bad pages, at least. A disk that fails at random passes one of them. */
+const CONFIRMATIONS_MIN = 16;
 
 /** Lets a recovery go on behind the pages of segments that give EIO. */
 export class BadSectors {
@@ -13,6 +16,26 @@ export class BadSectors {
 
   has(segment: number): boolean {
     return this.#pages.has(segment);
+  }
+
+  /**
+   * Throws unless each unreadable page fails again, right after its disk has synced a file. So a
+   * short outage does not pass for a bad sector. The index would lack the sound records there, and
+   * their segment would be deleted one day.
+   */
+  async confirm(files: Pick<SegmentFiles, 'open'>): Promise<void> {
+    const rounds = Math.ceil(CONFIRMATIONS_MIN / this.#count);
+    for (const [segment, pages] of this.#pages) {
+      const file = await files.open(segment, 'read');
+      try {
+        for (let round = 0; round < rounds; round++) {
+          await file.sync();
+          for (const page of pages) await assertUnreadable(file, segment, page);
+        }
+      } finally {
+        await file.close();
+      }
+    }
   }
 
   /** The same file, with reads that end before the first unreadable page. */
@@ -49,4 +72,14 @@ export class BadSectors {
     }
     return done;
   }
+}
+
+async function assertUnreadable(file: SegmentFile, segment: number, page: number): Promise<void> {
+  try {
+    await file.read(new Uint8Array(PAGE_BYTES), page * PAGE_BYTES);
+  } catch (error) {
+    if ((error as NodeJS.ErrnoException).code === 'EIO') return;
+    throw error;
+  }
+  throw new BlockStoreError('io', `reads of segment ${segment} fail now and then: check the disk`);
 }

@@ -155,11 +155,13 @@ export class Inspection {
   }
 
   async #setAside(damaged: ReadonlyMap<number, Damage>): Promise<void> {
-    const { files, writer, store, logger } = this.#c;
+    const { files, writer, usage, store, logger } = this.#c;
     const replayFrom = await store.checkpoint();
     for (const [segment, damage] of damaged) {
       // The segment is still written to, or a start would read it. Set it aside later.
       if (writer.inUse(segment) || (damage !== 'missing' && segment >= replayFrom)) continue;
+      // The errors may end, and these may be the only copies. They stay until repair replaces them.
+      if (damage === 'unreadable' && usage.live(segment) > 0) continue;
       await store.retireReaders(segment);
       if (damage !== 'missing') {
         await files.quarantine(segment);

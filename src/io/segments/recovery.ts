@@ -127,6 +127,7 @@ export async function recoverStore(
     checkpoint,
     rebuildVerifyBytes: owner.rebuildVerifyBytes ?? REBUILD_VERIFY_BYTES_DEFAULT,
   });
+  await badSectors.confirm(files);
   const { blocks, storedBytes } = replay;
   if (tail !== undefined) {
     await index.setCheckpoint({ storeId, position: tail, counters: { blocks, storedBytes } });

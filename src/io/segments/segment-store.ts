@@ -237,13 +237,13 @@ class SegmentStore implements BlockStore {
     this.#compaction.start();
   }
 
-  put(block: HashedBlock | StoredBlock, uploadedAt = 0): Promise<{ existed: boolean }> {
+  put(block: HashedBlock | StoredBlock, uploadedAt = 0, replaces = false): Promise<{ existed: boolean }> {
     const stored = storedBlock(block);
     const { id, bytes, length } = stored;
     assert(length <= BLOCK_SIZE_BYTES_MAX, 'block is too large');
     return this.#gate.exclusive(id, async () => {
       const before = await this.#index.get(id);
-      if (before !== undefined && !this.#uncertain.has(id)) {
+      if (before !== undefined && !replaces && !this.#uncertain.has(id)) {
         await this.#raise(id, before, uploadedAt);
         return { existed: true };
       }
@@ -252,6 +252,7 @@ class SegmentStore implements BlockStore {
       await this.#takeSpace(recordSize(RECORD_PUT, size));
       await this.#append({ type: RECORD_PUT, id, ...size, uploadedAt: atLeast, before }, stored);
       this.#uncertain.delete(id);
+      if (before !== undefined) this.#compaction.kick();
       return { existed: false };
     });
   }

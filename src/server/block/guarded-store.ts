@@ -81,9 +81,13 @@ export class GuardedStore implements BlockStore {
     return isFailed ? { ...health, state: DiskState.FAILED, error: problem } : health;
   }
 
-  put(block: HashedBlock | StoredBlock, uploadedAt?: number): Promise<{ existed: boolean }> {
+  put(
+    block: HashedBlock | StoredBlock,
+    uploadedAt?: number,
+    replaces?: boolean,
+  ): Promise<{ existed: boolean }> {
     return this.#abandonable(
-      (store) => store.put(block, uploadedAt),
+      (store) => store.put(block, uploadedAt, replaces),
       ({ existed }) => !existed,
     );
   }

@@ -154,10 +154,7 @@ export class LocalBlocks {
     await this.#putInTurn(block, uploadedAt);
   }
 
-  /**
-   * Puts of one block take turns. A replacement deletes first, so it could otherwise delete the
-   * good copy of another put, or lower its upload index.
-   */
+  /** Puts of one block take turns, so a bad copy is replaced only once. */
   #putInTurn(block: HashedBlock | StoredBlock, uploadedAt: number): Promise<PutOutcome> {
     const { id } = block;
     return this.drops.use([id], async () => {
@@ -173,9 +170,8 @@ export class LocalBlocks {
     const { existed } = await this.#store.put(block, uploadedAt);
     if (existed) {
       if ((await this.verify(id)) === 'good') return 'existed';
-      const [entry] = await this.#store.stat([id]);
-      await this.#store.delete(id);
-      await this.#store.put(block, Math.max(uploadedAt, entry?.uploadedAt ?? 0));
+      // The copy is not deleted first. It may be the only one, and unreadable only for a moment.
+      await this.#store.put(block, uploadedAt, true);
     }
     this.#bad.delete(id);
     return existed ? 'replaced' : 'new';

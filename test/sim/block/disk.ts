@@ -121,14 +121,18 @@ export class DiskStore implements BlockStore {
     this.mount = disk.fault.mount;
   }
 
-  async put(block: HashedBlock | StoredBlock, uploadedAt?: number): Promise<{ existed: boolean }> {
+  async put(
+    block: HashedBlock | StoredBlock,
+    uploadedAt?: number,
+    replaces?: boolean,
+  ): Promise<{ existed: boolean }> {
     this.#disk.heldBytes += storedBlock(block).length;
     try {
       await this.#wait('write');
     } finally {
       this.#disk.heldBytes -= storedBlock(block).length;
     }
-    return this.#content.put(block, uploadedAt);
+    return this.#content.put(block, uploadedAt, replaces);
   }
 
   async touch(ids: readonly BlockId[], uploadedAt: number): Promise<boolean[]> {

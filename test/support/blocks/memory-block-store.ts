@@ -40,13 +40,17 @@ export class MemoryBlockStore implements BlockStore {
     this.files = { directory: name, storeId: Uint8Array.of(1) };
   }
 
-  async put(block: HashedBlock | StoredBlock, uploadedAt = 0): Promise<{ existed: boolean }> {
+  async put(
+    block: HashedBlock | StoredBlock,
+    uploadedAt = 0,
+    replaces = false,
+  ): Promise<{ existed: boolean }> {
     this.#assertOpen();
     await this.beforePut?.(block.id);
     const { id, leafHashes, bytes, length } = storedBlock(block);
     const compressed = bytes.length < length ? bytes : undefined;
     const data = 'data' in block ? block.data : defined(decompressed(block), 'the content of a good block');
-    if (this.blocks.has(id)) {
+    if (this.blocks.has(id) && !replaces) {
       this.#raise(id, uploadedAt);
       return { existed: true };
     }
@@ -55,7 +59,8 @@ export class MemoryBlockStore implements BlockStore {
     }
     this.blocks.set(id, new Uint8Array(data));
     this.move(id);
-    this.uploadedAt.set(id, uploadedAt);
+    this.uploadedAt.set(id, Math.max(uploadedAt, this.uploadedAt.get(id) ?? 0));
+    this.#compressed.delete(id);
     this.#leafHashes.set(id, new Uint8Array(leafHashes));
     if (compressed !== undefined) this.#compressed.set(id, new Uint8Array(compressed));
     return { existed: false };

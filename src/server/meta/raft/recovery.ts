@@ -71,6 +71,7 @@ export async function recover(
       checkRows(storage, cluster);
       const isAudited = await proveRows(storage, state, options, logger);
       const initial = await reconcile(storage, log, state, { ...loaded, snapshot }, logger);
+      await state.removeLeftovers();
       beforeTakingPart?.();
       return { log, state, initial, cluster, admission: loaded.admission, isAudited };
     } catch (error) {

@@ -94,18 +94,15 @@ export class StateStore {
     this.#audit = rows.audit;
   }
 
-  /**
-   * Opens the live state. If the directory has none, creates an empty one with the mark `initial`.
-   * Removes all other states, which are left from interrupted installations.
-   */
+  /** Opens the live state. Without one, it creates an empty one with the mark `initial`. */
   static async open(storage: MetaStorage, initial: LogMark): Promise<StateStore> {
     const current = await storage.current();
     const names = await storage.states();
-    // With a wrong CURRENT, the live state would pass for a leftover.
     if (current !== undefined && !names.includes(current)) {
       throw new StoreDamagedError(storage.location, `CURRENT names ${current}, which is missing`);
     }
-    for (const name of names) if (name !== current) await storage.removeState(name);
+    // The caller knows that no entry was applied, so these are of an interrupted first start.
+    if (current === undefined) for (const name of names) await storage.removeState(name);
     const name = current ?? 'state-1';
     const kv = await storage.openState(name);
     try {
@@ -133,6 +130,16 @@ export class StateStore {
     } catch (error) {
       await kv.close();
       throw error;
+    }
+  }
+
+  /**
+   * Removes all other states, which are left from interrupted installations. Call it only after
+   * this state is proved. With a wrong CURRENT, the sound state would pass for a leftover.
+   */
+  async removeLeftovers(): Promise<void> {
+    for (const name of await this.#storage.states()) {
+      if (name !== this.#name) await this.#storage.removeState(name);
     }
   }
 

@@ -40,7 +40,10 @@ describe('a start of a store with a bad sector', () => {
       const store = await fixture.open(SMALL);
       const first = blocks[4 * (segment - 1)]!;
       assert.deepEqual((await store.inspect(100)).lost, [first.id]);
-      assert.deepEqual([await lostOf(store), (await store.stats()).quarantinedSegments], [[first], 1]);
+      assert.deepEqual([await lostOf(store), (await store.stats()).quarantinedSegments], [[first], 0]);
+      await store.put(first, 0, true);
+      await store.inspect(100);
+      assert.deepEqual([await lostOf(store), (await store.stats()).quarantinedSegments], [[], 1]);
       await store.close();
     });
   }
@@ -80,4 +83,38 @@ describe('a start of a store with a bad sector', () => {
     assert.deepEqual([await lostOf(store), await store.has([large.id])], [[], [true]]);
     await store.close();
   });
+});
+
+describe('a short outage of the disk', () => {
+  /** `count` reads fail after the `first` ones, and syncs meanwhile. Returns whether it began. */
+  function outage(fixture: SegmentFixture, first: number, count: number): () => boolean {
+    let reads = 0;
+    fixture.onSync = () => {
+      if (reads > first && reads < first + count) throw ioError('EIO');
+    };
+    fixture.onRead = () => {
+      if (++reads > first && reads <= first + count) throw ioError('EIO');
+    };
+    return () => reads > first;
+  }
+
+  for (const during of ['a rebuild of the index', 'an inspection']) {
+    it(`loses no block, at whichever read of ${during} it begins`, async (t) => {
+      for (const count of [2, 1000]) {
+        for (let first = 0, hasBegun = (): boolean => true; hasBegun(); first++) {
+          const fixture = await filled(t);
+          let store = during === 'an inspection' ? await fixture.open(SMALL) : undefined;
+          if (store === undefined) fixture.kv.rows.clear();
+          hasBegun = outage(fixture, first, count);
+          if (store === undefined) store = await fixture.open(SMALL).catch(() => undefined);
+          else await store.inspect(100).catch(() => undefined);
+          fixture.onRead = fixture.onSync = undefined;
+          store ??= await fixture.open(SMALL);
+          await store.inspect(100);
+          assert.equal((await lostOf(store)).length, 0, `${count} errors after ${first} reads`);
+          await store.close();
+        }
+      }
+    });
+  }
 });

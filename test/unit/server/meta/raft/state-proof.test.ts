@@ -4,13 +4,17 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { after, describe, it } from 'node:test';
 import { toHex } from '../../../../../src/base/bytes.ts';
+import type { ServerId } from '../../../../../src/base/ids.ts';
 import { type Random, seededRandom } from '../../../../../src/base/random.ts';
 import { addHash, hashChange, NO_ROWS_HASH, rowHash } from '../../../../../src/core/namespace/row-hash.ts';
 import { NO_MEMBERS } from '../../../../../src/core/raft/conf-change.ts';
 import { openMetaStorage } from '../../../../../src/io/rocksdb/meta-storage.ts';
 import type { KvWrite } from '../../../../../src/ports/kv-store.ts';
+import { StoreDamagedError } from '../../../../../src/server/meta/raft/errors.ts';
+import { recover } from '../../../../../src/server/meta/raft/recovery.ts';
 import { auditFinding } from '../../../../../src/server/meta/raft/state-audit.ts';
 import { StateStore } from '../../../../../src/server/meta/raft/state-store.ts';
+import { RecordingLogger } from '../../../../support/output/recording-logger.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 
 const BEGIN = { index: 0, term: 0, confState: NO_MEMBERS };
@@ -109,5 +113,25 @@ describe('the sentinels of a state in RocksDB', () => {
     };
     assert.deepEqual(await opened('crashed'), [state.applied.index, false]);
     assert.deepEqual(await opened('short'), [state.applied.index, true]);
+  });
+});
+
+describe('a start that finds two states', () => {
+  it('removes the other one only after the live one is proved', async () => {
+    const storage = new MemoryMetaStorage();
+    const id = 's1' as ServerId;
+    const start = async (): Promise<void> => {
+      const options = { id, clusterId: 'c', members: [{ id, address: 's1:1' }] };
+      const { log, state } = await recover(storage, options, new RecordingLogger());
+      await Promise.all([state.close(), log.close()]);
+    };
+    await start();
+    await (await storage.openState('state-2')).close();
+    await storage.switchTo('state-2');
+    await assert.rejects(start(), StoreDamagedError);
+    assert.deepEqual(await storage.states(), ['state-1', 'state-2']);
+    await storage.switchTo('state-1');
+    await start();
+    assert.deepEqual(await storage.states(), ['state-1']);
   });
 });
