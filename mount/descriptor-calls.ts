@@ -17,6 +17,10 @@ const POLLIN = 1;
 const F_DUPFD_CLOEXEC = 1030;
 const LOCKS = { shared: 1, exclusive: 2 } as const;
 const LOCK_NB = 4;
+const F_OFD_SETLK = 37;
+const RECORD_LOCKS = { shared: 0, exclusive: 1 } as const;
+/** Of a struct flock. Its type comes first, and zeros in the rest mean the whole file. */
+const FLOCK_SHORTS = 16;
 
 /** A pair of Unix sockets over which another program hands over an open file (unix(7)). */
 export interface DescriptorSocket {
@@ -46,6 +50,8 @@ export interface DescriptorCalls {
   readonly duplicate: (fd: number) => number;
   /** Takes a flock(2), unless that of another open file is in its way. */
   readonly tryLock: (fd: number, kind: keyof typeof LOCKS) => boolean;
+  /** The same with an open file description lock of fcntl(2). It throws other errors. */
+  readonly tryRecordLock: (fd: number, kind: keyof typeof LOCKS) => boolean;
 }
 
 type Bind = (
@@ -75,6 +81,7 @@ function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
   };
   const socketpair = bind('socketpair', ['int', 'int', 'int', 'void *']);
   const fcntl = bind('fcntl', ['int', 'int', 'int']);
+  const fcntlWithStruct = bind('fcntl', ['int', 'int', 'void *']);
   const flock = libc.func('flock', 'int', ['int', 'int']);
   const poll = libc.func('poll', 'int', ['void *', 'unsigned long', 'int']);
   const { send, receive } = passingCalls(koffi, bind);
@@ -97,6 +104,16 @@ function descriptorCalls(koffi: typeof Koffi): DescriptorCalls {
     hasFailed: (fd) => poll(Int32Array.of(fd, 0), 1, 0) === 1,
     duplicate: (fd) => fcntl(fd, F_DUPFD_CLOEXEC, 0),
     tryLock: (fd, kind) => flock(fd, LOCKS[kind] | LOCK_NB) === 0,
+    tryRecordLock(fd, kind) {
+      try {
+        return (
+          fcntlWithStruct(fd, F_OFD_SETLK, new Int16Array(FLOCK_SHORTS).fill(RECORD_LOCKS[kind], 0, 1)) === 0
+        );
+      } catch (error) {
+        if ((error as NodeJS.ErrnoException).code === 'EAGAIN') return false;
+        throw error;
+      }
+    },
   };
 }
 

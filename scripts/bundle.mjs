@@ -58,6 +58,7 @@ await build({
     main: 'src/cli/launcher.ts',
     'health-check': 'src/cli/health-check.ts',
     'exchange-names': 'mount/guard/exchange-names.ts',
+    'lock-volumes-main': 'src/volumes/node/lock-volumes-main.ts',
     'lua-worker': 'src/io/lua/lua-worker.ts',
     'disk-probe-main': 'src/io/disk-probe/disk-probe-main.ts',
     'block-thread-main': 'src/io/threads/block-thread-main.ts',

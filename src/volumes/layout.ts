@@ -8,6 +8,10 @@ import { VolumeError } from './volume-error.ts';
 export const RECORD_FILE = 'volume.json';
 /** Containers get only this directory, so they cannot change the record. */
 export const DATA_FOLDER = 'data';
+/** The node that has a volume for itself locks this file. It lies beside the record. */
+export const LOCK_FILE = 'lock';
+/** Has such files for static volumes. */
+export const STATIC_LOCKS = '.locks';
 export const RECORD_VERSION = 1;
 
 /** With 80 characters, handles and snapshot names stay within 128, the limit of CSI and RingFS. */

@@ -191,18 +191,21 @@ export function blockStoreContract(name: string, makeFixture: () => Promise<Bloc
       await store.close();
     });
 
-    check('replaces a copy by a new one, which counts once and keeps the higher upload index', async (fixture) => {
-      const store = await fixture.open();
-      const block = testBlock(1);
-      await store.put(block, 7);
-      const before = await store.place(block.id);
-      assert.deepEqual(await store.put(block, 3, true), { existed: false });
-      assert.notDeepEqual(await store.place(block.id), before);
-      assert.deepEqual(new Uint8Array((await contentIn(store, block.id))!), block.data);
-      const [[entry], { blocks }] = [await store.stat([block.id]), await store.stats()];
-      assert.deepEqual([entry?.uploadedAt, blocks], [7, 1]);
-      await store.close();
-    });
+    check(
+      'replaces a copy by a new one, which counts once and keeps the higher upload index',
+      async (fixture) => {
+        const store = await fixture.open();
+        const block = testBlock(1);
+        await store.put(block, 7);
+        const before = await store.place(block.id);
+        assert.deepEqual(await store.put(block, 3, true), { existed: false });
+        assert.notDeepEqual(await store.place(block.id), before);
+        assert.deepEqual(new Uint8Array((await contentIn(store, block.id))!), block.data);
+        const [[entry], { blocks }] = [await store.stat([block.id]), await store.stats()];
+        assert.deepEqual([entry?.uploadedAt, blocks], [7, 1]);
+        await store.close();
+      },
+    );
 
     check('keeps the highest index with which a block was put or touched', async (fixture) => {
       const store = await fixture.open();

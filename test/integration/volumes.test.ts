@@ -4,6 +4,7 @@ import { TestCluster } from '../support/processes/test-cluster.ts';
 import { CsiDriver } from '../support/volumes/csi-driver.ts';
 import { csiCalls } from './volumes/csi-calls.ts';
 import { csiFailures } from './volumes/csi-failures.ts';
+import { csiNodes } from './volumes/csi-nodes.ts';
 import { dockerCalls } from './volumes/docker-calls.ts';
 import { storedVolumes } from './volumes/stored-volumes.ts';
 
@@ -23,6 +24,7 @@ describe('volumes', () => {
   describe('in the tree', () => storedVolumes(() => cluster));
   describe('of Docker', () => dockerCalls(() => cluster));
   describe('of CSI', () => csiCalls(() => driver));
+  describe('of CSI for one node', () => csiNodes(() => cluster));
   describe('of CSI under failures', () =>
     csiFailures(
       () => driver,

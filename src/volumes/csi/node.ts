@@ -4,8 +4,10 @@ import { findMount, isRingfs } from '../../../mount/mount-point.ts';
 import type * as csi from '../../gen/ringfs/kubernetes/csi.ts';
 import type { UnaryHandlers } from '../../io/grpc/local-server.ts';
 import { fullness } from '../fullness.ts';
+import { digest, isStatic, LOCK_FILE, STATIC_LOCKS } from '../layout.ts';
 import { BindMounts } from '../node/bind-mounts.ts';
 import type { NodeMount } from '../node/node-mount.ts';
+import type { VolumeLocks } from '../node/volume-locks.ts';
 import { asVolumeError, invalid, VolumeError } from '../volume-error.ts';
 import { featuresOf } from './identity.ts';
 import { parseAccess, required } from './requests.ts';
@@ -19,6 +21,12 @@ const GROUP_BITS = 0o2070;
 
 /** Called when a volume cannot be taken from its pod. */
 type OnHeld = (target: string, reason: string) => void;
+
+interface NodeOptions {
+  readonly nodeId: string;
+  /** The directory of the tree that has the volumes. */
+  readonly root: string;
+}
 
 interface Examination {
   readonly amounts: csi.Amount[];
@@ -50,15 +58,19 @@ async function giveToGroup(mount: NodeMount, directory: string, gid: number): Pr
 export class CsiNode implements UnaryHandlers<csi.NodeService> {
   readonly #mount: NodeMount;
   readonly #binds: BindMounts;
+  readonly #locks: VolumeLocks;
   readonly #nodeId: string;
+  readonly #root: string;
   readonly #onHeld: OnHeld;
   readonly #underWay = new UnderWay();
 
-  constructor(mount: NodeMount, nodeId: string, onHeld: OnHeld) {
+  constructor(mount: NodeMount, locks: VolumeLocks, { nodeId, root }: NodeOptions, onHeld: OnHeld) {
     this.#onHeld = onHeld;
     this.#mount = mount;
     this.#binds = new BindMounts(mount);
+    this.#locks = locks;
     this.#nodeId = nodeId;
+    this.#root = root;
   }
 
   async nodeGetCapabilities(): Promise<csi.Features> {
@@ -71,28 +83,44 @@ export class CsiNode implements UnaryHandlers<csi.NodeService> {
 
   async nodePublishVolume(request: csi.Publication): Promise<csi.Nothing> {
     const id = required('volume_id', request.id);
-    const { gid, ...flags } = parseAccess(required('volume_capability', request.access));
+    const { gid, isForOneNode, ...flags } = parseAccess(required('volume_capability', request.access));
     const ro = flags.ro || request.readOnly;
     const target = await resolved(request.target);
     await this.#underWay.alone(target, async () => {
       using _pin = await this.#mount.pinned();
       const source = await this.#mount.sourceOf(id);
-      if (gid !== undefined && !ro) await giveToGroup(this.#mount, source.directory, gid);
-      const publish = (): Promise<void> => this.#binds.publish(source, target, { ...flags, ro });
-      await (flags.isExclusive ? this.#underWay.alone(source.directory, publish) : publish());
+      const isNew = (await findMount(target))?.device !== source.device;
+      try {
+        if (isNew && (flags.isExclusive || (isForOneNode && !ro))) {
+          await this.#locks.claim(target, { file: this.#lockFileOf(id), device: source.device });
+        }
+        if (gid !== undefined && !ro) await giveToGroup(this.#mount, source.directory, gid);
+        const publish = (): Promise<void> => this.#binds.publish(source, target, { ...flags, ro });
+        await (flags.isExclusive ? this.#underWay.alone(source.directory, publish) : publish());
+      } catch (error) {
+        if ((await findMount(target))?.device !== source.device) this.#locks.release(target);
+        throw error;
+      }
     });
     return {};
+  }
+
+  #lockFileOf(id: string): string {
+    if (!isStatic(id)) return path.join(this.#mount.directoryOf(id), '..', LOCK_FILE);
+    return path.join(this.#mount.directoryOf(this.#root), STATIC_LOCKS, digest(path.resolve(id), 40));
   }
 
   async nodeUnpublishVolume(request: csi.Published): Promise<csi.Nothing> {
     required('volume_id', request.id);
     const target = await resolved(request.target);
-    await this.#underWay.alone(target, () =>
-      this.#binds.unpublish(target).catch((error: unknown) => {
+    await this.#underWay.alone(target, async () => {
+      await this.#binds.unpublish(target).catch((error: unknown) => {
         this.#onHeld(target, asVolumeError(error).message);
         throw error;
-      }),
-    );
+      });
+      // The next node finds all that was written.
+      this.#locks.release(target);
+    });
     return {};
   }
 

@@ -8,6 +8,8 @@ import { invalid, VolumeError } from '../volume-error.ts';
 const MODE_MAX = 7;
 const READER_MODES: readonly number[] = [2, 3];
 const SINGLE_POD_MODE = 6;
+/** ReadWriteOnce, from an older and from a newer kubelet. */
+const SINGLE_NODE_MODES: readonly number[] = [1, 7];
 const FLAGS: readonly string[] = ['ro', 'rw', 'noexec', 'exec', 'nosuid', 'nodev', 'noatime', 'relatime'];
 
 export function required<T>(field: string, value: T | undefined): T {
@@ -16,7 +18,13 @@ export function required<T>(field: string, value: T | undefined): T {
   return value;
 }
 
-export function parseAccess({ mount, mode }: Access): BindFlags & { readonly gid: number | undefined } {
+interface ParsedAccess extends BindFlags {
+  readonly gid: number | undefined;
+  /** Only the pods of one node may write to the volume. */
+  readonly isForOneNode: boolean;
+}
+
+export function parseAccess({ mount, mode }: Access): ParsedAccess {
   if (mount === undefined) throw invalid('RingFS has no block devices', 'use volumeMode: Filesystem');
   if (mode === undefined || mode.value < 1 || mode.value > MODE_MAX) {
     throw invalid('the access mode is unknown');
@@ -36,6 +44,7 @@ export function parseAccess({ mount, mode }: Access): BindFlags & { readonly gid
     ro: flags.includes('ro') || READER_MODES.includes(mode.value),
     noexec: flags.includes('noexec'),
     isExclusive: mode.value === SINGLE_POD_MODE,
+    isForOneNode: SINGLE_NODE_MODES.includes(mode.value),
     gid: mount.group === '' ? undefined : parseNamed('fsGroup', mount.group, parseUserId),
   };
 }

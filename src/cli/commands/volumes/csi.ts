@@ -18,6 +18,7 @@ import { warnWaitingPod } from '../../../volumes/kubernetes/waiting-pods.ts';
 import { MountRunner, mountProblem } from '../../../volumes/node/mount-runner.ts';
 import { NodeMount } from '../../../volumes/node/node-mount.ts';
 import { SpareHolder } from '../../../volumes/node/spare-holder.ts';
+import { VolumeLocks } from '../../../volumes/node/volume-locks.ts';
 import { repeat } from '../../../volumes/repeat.ts';
 import { VolumeClient } from '../../../volumes/volume-client.ts';
 import { type ChosenCluster, chosenCluster } from '../../chosen-cluster.ts';
@@ -84,6 +85,9 @@ function operating(name: string, logger: Logger): Disposable {
   });
 }
 
+const keeping = (locks: VolumeLocks, logger: Logger): Disposable =>
+  repeat({ logger, what: 'locking a volume', intervalMs: HOLDER_INTERVAL_MS }, () => locks.poll());
+
 export async function runNode(directory: string, flags: NodeFlags, stopped: Promise<string>): Promise<void> {
   const { socket, name, root, reach, nodeId, hold } = flags;
   if (path.relative(reach, root).split('/')[0] === '..') {
@@ -110,9 +114,11 @@ export async function runNode(directory: string, flags: NodeFlags, stopped: Prom
   using _holder = repeat({ logger, what: 'holding the mount', intervalMs: HOLDER_INTERVAL_MS }, () =>
     holder.poll(),
   );
+  using locks = new VolumeLocks(mountPoint);
+  using _locks = keeping(locks, logger);
   const refused = deferred<string>();
   const server = csiServer(name, logger)
-    .add(NodeService, new CsiNode(mount, nodeId, onHeld))
+    .add(NodeService, new CsiNode(mount, locks, { nodeId, root }, onHeld))
     .add(RegistrationService, registration(name, refused.resolve));
   using _server = await serving(server, socket);
   // A new socket makes the kubelet try again.
@@ -130,10 +136,13 @@ export async function runKeeper(
   const source = findServers(cluster)
     .map(({ address }) => address)
     .join(',');
-  const runner = new MountRunner(driverLogger(), {
+  const [logger, mountPoint] = [driverLogger(), mountPointOf(directory)];
+  using locks = new VolumeLocks(mountPoint);
+  using _locks = keeping(locks, logger);
+  const runner = new MountRunner(logger, {
     source,
     keyFile: cluster.key,
-    mountPoint: mountPointOf(directory),
+    mountPoint,
     options,
     stateFile,
     lingerMs: linger * 1000,
