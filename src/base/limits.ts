@@ -82,8 +82,13 @@ export const CLIENT_OPERATION_TIMEOUT_MS_DEFAULT = 30_000;
 export const HELLO_TIMEOUT_MS = 2_000;
 
 // Sessions and leases -----------------------------------------------------------------------------
-/** The leader expires a session without a ping for this long. */
+/** After this time without a ping, a mount is absent, and the session of another client expires. */
 export const SESSION_TTL_MS = 30_000;
+/**
+ * Other clients wait this long for the delegations and locks of a silent mount. It is the lease
+ * time of NFS 4, and outlasts the restart of a switch or of a wireless network.
+ */
+export const MOUNT_PATIENCE_MS = 90_000;
 /** Interval of the pings of a client that rests. */
 export const RESTING_PING_INTERVAL_MS = 4_000;
 /**

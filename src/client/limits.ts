@@ -100,11 +100,13 @@ export const PEER_REPORT_INTERVAL_MS = 1_000;
 export const SESSION_CONFIRMED_MS_MAX = 5_000;
 
 // Delegations -------------------------------------------------------------------------------------
-/**
- * A client's changes wait this long for others to travel with them. A commit costs the servers as
- * much as dozens of changes in it.
- */
+/** The longest time for which a change waits for the answer to an earlier batch. */
 export const BATCH_DELAY_MS = 200;
+/**
+ * A client without a change for this long returns all its delegations. If it is cut off later, no
+ * other client waits for it.
+ */
+export const HOLDER_IDLE_MS = 3_000;
 /**
  * With this many delegated directories, a client gives back some that it has used least. The
  * cluster grants no more than DELEGATIONS_PER_SESSION_MAX.

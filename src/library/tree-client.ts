@@ -151,7 +151,7 @@ export class TreeClient {
     return {
       changesLost,
       bytesLost: writeBack.bytesLost,
-      conflicts,
+      conflicts: conflicts + writeBack.conflicts,
       blockReads: gets,
       memoryHits: cacheHits,
       diskHits: disk.hits,

@@ -187,6 +187,8 @@ export interface MetaService {
    * went wrong if some of it was lost.
    */
   durable(signal?: AbortSignal): Promise<void>;
+  /** Names the machine in conflict copies. */
+  readonly host?: string;
   /** False: the cluster decides each change. */
   readonly worksAhead?: boolean;
   /** Whether a change of this inode would probably be answered now without a round trip. */

@@ -39,6 +39,8 @@ import { WriteBehind } from './write-behind/write-behind.ts';
  */
 export class ClientState {
   readonly session: Session;
+  /** See `MetaService.host`. */
+  readonly host: string;
   readonly time: ClusterTime;
   readonly runningTime: RunningTime;
   readonly numbers: Renumbering;
@@ -85,6 +87,7 @@ export class ClientState {
     const { timers, random, logger } = components;
     const { addresses, followers = true } = options;
     this.#c = components;
+    this.host = options.clientName.replace(/[:/].*/s, '');
     this.#timeoutMs = options.operationTimeoutMs ?? CLIENT_OPERATION_TIMEOUT_MS_DEFAULT;
     this.#isHard = options.isHard;
     this.records = components.intents && new MetaRecords(components.intents);
@@ -197,7 +200,8 @@ export class ClientState {
       onAnswer: (body, result, token, abandoned) => this.#answered(body, result, token, abandoned),
       isConfirmed: () => this.#clock.nowMs() - this.#confirmedMs < SESSION_CONFIRMED_MS_MAX,
       hasStranded: () => this.writeBehind?.log.replaying === true,
-      refusal: ({ ops, guard }) => guard?.refusal() ?? this.writeBehind?.log.replays.takeRefusal(ops),
+      refusal: ({ ops, guard, uid }) =>
+        guard?.refusal() ?? this.writeBehind?.log.replays.takeRefusal(ops, uid),
       onNotLeader: (link, hint) => this.leader.lost(link, 'not the leader any more', hint),
       onBroken: (link, reason) => this.leader.lost(link, reason),
       onNumbered: (entry, window) => this.#recordNumber(entry, window),
@@ -240,7 +244,7 @@ export class ClientState {
     });
   }
 
-  #makeWriteBehind({ clientName, keptBytesMax }: MetaClientOptions): WriteBehind {
+  #makeWriteBehind({ keptBytesMax }: MetaClientOptions): WriteBehind {
     const { timers, logger } = this.#c;
     return new WriteBehind(
       { timers, logger, cache: this.cache, credit: this.credit, records: this.records, keptBytesMax },
@@ -268,7 +272,7 @@ export class ClientState {
         onLocksLost: (ino) => this.listeners.lock({ type: 'revoked', ino }),
         onTimeSlice: (directories) => this.listeners.onTurn(directories),
         onForgotten: (inos) => this.listeners.forgotten(inos),
-        replay: this.#replayPort(clientName),
+        replay: this.#replayPort(),
         onReplay: (inos) => {
           this.dropAll();
           this.listeners.forgotten(inos, { replayed: true });
@@ -284,12 +288,12 @@ export class ClientState {
   }
 
   /** A replay goes on while `close` waits for it. */
-  #replayPort(clientName: string): ReplayPort {
+  #replayPort(): ReplayPort {
     const { timers, logger } = this.#c;
     return {
       timers,
       logger,
-      host: clientName.replace(/[:/].*/s, ''),
+      host: this.host,
       ask: (question, value) =>
         this.requests.ask(
           question,

@@ -1,16 +1,16 @@
 import { FsError } from '../../base/errno.ts';
-import { SESSION_TTL_MS } from '../../base/limits.ts';
+import { MOUNT_PATIENCE_MS } from '../../base/limits.ts';
 import type { SetLock } from '../../gen/ringfs/v1/namespace.ts';
 import type { FoundLock, LockPurpose } from '../../ports/meta-service.ts';
 import { SESSION_PING_INTERVAL_MS } from '../limits.ts';
 import type { ClientState } from './client-state.ts';
 
-/** A silent session expires well before, even if the leader changes meanwhile. */
-const QUESTIONS_MAX = (4 * SESSION_TTL_MS) / SESSION_PING_INTERVAL_MS;
+/** The leader evicts a silent holder well before, even if the leader changes meanwhile. */
+const QUESTIONS_MAX = (4 * MOUNT_PATIENCE_MS) / SESSION_PING_INTERVAL_MS;
 
 /**
  * Finds a lock that conflicts with `wanted`, for F_GETLK. It waits while only silent clients have
- * one, until they are back or their sessions have expired. Throws FsError.
+ * one, until they are back or are evicted. Throws FsError.
  *
  * Programs take such a lock as proof that its process lives. SQLite then trusts the index of its
  * write-ahead log, which has died with the mount, and drops transactions that it had synced.

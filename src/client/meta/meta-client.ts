@@ -63,8 +63,8 @@ const LASTING_LEASE_MS_MIN = 250;
  * otherwise by the leader. A commit takes effect at most once. Returned attributes and rows are
  * shared with the cache: do not change them.
  *
- * The cluster ends the session if this client is silent for SESSION_TTL_MS. Commits that were sent
- * and not answered then fail with EIO, because under a new session they could take effect twice.
+ * The cluster may end the session of a silent client. Commits that were sent and not answered then
+ * fail with EIO, because under a new session they could take effect twice.
  * Later commits use the new session. Changes that were answered ahead of the cluster are replayed.
  */
 export class MetaClient extends MetaReads implements MetaService {
@@ -281,6 +281,10 @@ export class MetaClient extends MetaReads implements MetaService {
     return takeover;
   }
 
+  get host(): string {
+    return this.#state.host;
+  }
+
   get worksAhead(): boolean {
     return this.#state.session.worksAhead;
   }
@@ -442,7 +446,7 @@ export class MetaClient extends MetaReads implements MetaService {
     this.#state.runningTime.close();
   }
 
-  /** Ends the session. If that fails, nothing is lost: the session expires after SESSION_TTL_MS. */
+  /** Ends the session. If that fails, nothing is lost: the session expires. */
   async #sayGoodbye(): Promise<void> {
     const { link } = this.#state.leader;
     if (link === undefined) return;

@@ -13,6 +13,8 @@ export interface WriteBackCounters {
   bytesPut: number;
   failures: number;
   bytesLost: number;
+  /** Conflict copies for data that has lost its lock. */
+  conflicts: number;
 }
 
 /** Stores the content of frozen slices in blocks, several blocks of a file at the same time. */

@@ -197,6 +197,19 @@ export class VfsCore {
     }
   }
 
+  /**
+   * The unflushed data has lost its lock, and must not overwrite that of the next holder. The next
+   * flush stores it in a conflict copy. The data of a deleted file is dropped.
+   */
+  displace(state: InodeState, error: FsError): void {
+    if (!state.dirty || state.saved.isDisplaced) return;
+    state.recordError(error);
+    if (state.unnamed) return void this.dropSilently(state);
+    this.losses.dataLost();
+    state.freezeAll();
+    state.saved.isDisplaced = true;
+  }
+
   /** Gives up the unflushed data of a file. The caller records `error` for its handles. */
   dropUnflushed(state: InodeState, error: FsError): number {
     // The loss is recorded before the data goes.

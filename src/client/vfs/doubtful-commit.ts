@@ -3,6 +3,7 @@
  * repeat its appends, and overwrite what other mounts have written since.
  */
 import { totalLength } from '../../base/bytes.ts';
+import type { Ino } from '../../base/ids.ts';
 import { MIB } from '../../base/limits.ts';
 import { fetchExtents } from '../../content/extents.ts';
 import { chunkOf, extentsIn } from '../../core/namespace/extents.ts';
@@ -47,8 +48,9 @@ export async function settleDoubt(core: Components, state: InodeState): Promise<
  * Whether the bytes that the commit appends are in the file, behind its earlier end. Extents would
  * not tell, because any mount may compact them.
  */
-async function hasAppends(core: Components, { ino }: InodeState, doubt: DoubtfulCommit): Promise<boolean> {
+async function hasAppends(core: Components, state: InodeState, doubt: DoubtfulCommit): Promise<boolean> {
   const { group, sizeBefore } = doubt;
+  const ino = (state.saved.copy || state.ino) as Ino;
   const { blockSizeBytes } = core.options;
   const first = group.findIndex(({ kind }) => kind === 'append');
   if (first < 0) return false;

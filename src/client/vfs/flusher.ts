@@ -1,5 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts';
 import { asFsError, type ErrnoName, FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import type { Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Call } from '../../ports/intents.ts';
@@ -22,7 +23,8 @@ import {
   VFS_RUNS_PER_SLICE_MAX,
   VFS_SLICES_PER_COMMIT_MAX,
 } from './limits.ts';
-import { LocksInDoubt, LockTakenOver } from './locks/tenure.ts';
+import { makeConflictCopy } from './locks/conflict-copy.ts';
+import { LocksInDoubt, LockTakenOver, NO_TENURES } from './locks/tenure.ts';
 import { commitSlices, type SliceCommit } from './slice-commit.ts';
 import { earlierCommit } from './takeover/steps.ts';
 import { isStored, type WriteSlice } from './write-slice.ts';
@@ -57,7 +59,7 @@ const RETRYABLE: ReadonlySet<ErrnoName> = new Set([
 ]);
 
 export const isRetryable = (error: FsError): boolean =>
-  (RETRYABLE.has(error.code) && !(error instanceof LockTakenOver)) || error instanceof KeyRefused;
+  RETRYABLE.has(error.code) || error instanceof KeyRefused;
 
 /** The cluster cannot be used for now. The data is kept for as long as that lasts. */
 export const isOutage = (error: FsError): boolean =>
@@ -75,7 +77,14 @@ export interface FlusherHooks {
  * commits of one file happen one after another, in the order of the writes.
  */
 export class Flusher {
-  readonly counters: WriteBackCounters = { commits: 0, blocksPut: 0, bytesPut: 0, failures: 0, bytesLost: 0 };
+  readonly counters: WriteBackCounters = {
+    commits: 0,
+    blocksPut: 0,
+    bytesPut: 0,
+    failures: 0,
+    bytesLost: 0,
+    conflicts: 0,
+  };
   readonly #core: VfsCore;
   readonly #compactor: Compactor;
   readonly #uploads: BlockUploads;
@@ -126,8 +135,13 @@ export class Flusher {
     while (extra.length > 0 || hasSlices(state, through)) {
       if (state.doubt !== undefined) await this.#orFail(state, settleDoubt(this.#core, state));
       const guard = state.tenures.length === 0 ? undefined : await this.#guard(state);
+      if (state.saved.isDisplaced) {
+        await this.#commitDisplaced(state);
+        continue;
+      }
       const truncated = truncatedSlices(state, through, truncateTo);
       const next = await this.#nextGroup(state, through, truncated, request);
+      if (state.saved.isDisplaced) continue;
       // A slice that was dropped during the wait has no bytes any more.
       const group = next.filter((slice) => state.slices.includes(slice));
       const taken = new Set([...group, ...truncated]);
@@ -167,17 +181,63 @@ export class Flusher {
       try {
         last = await this.#commit(state, group, { guard, synced: isLast && request.synced });
       } catch (thrown) {
-        if (!(thrown instanceof BlocksMissing)) throw thrown;
-        uploadAgain(group);
-        if (uploadAttempts++ >= COMMIT_MISSING_TRIES_MAX) throw this.#failed(state, thrown);
+        this.#storeAgain(state, group, thrown, uploadAttempts++);
       }
     }
     return last;
   }
 
-  #guard(state: InodeState): Promise<LockGuard> {
-    const guard = this.#core.tenures.guard(state.tenures);
-    return state.dirty ? this.#orFail(state, guard) : guard;
+  /** Undefined: the data is displaced, and needs no guard. */
+  async #guard(state: InodeState): Promise<LockGuard | undefined> {
+    if (state.saved.isDisplaced) return undefined;
+    try {
+      return await this.#core.tenures.guard(state.tenures);
+    } catch (thrown) {
+      const error = asFsError(thrown);
+      if (!state.dirty) throw error;
+      if (!(error instanceof LockTakenOver)) throw this.#failed(state, error);
+      this.#core.displace(state, error);
+      if (!state.dirty) throw error;
+      return undefined;
+    }
+  }
+
+  /**
+   * Commits all slices to a conflict copy, and then throws EIO, because the file lacks them. It
+   * returns if a reintegration has made the file itself a conflict copy.
+   */
+  async #commitDisplaced(state: InodeState): Promise<void> {
+    const core = this.#core;
+    const { saved } = state;
+    await this.#orFail(state, core.meta.durable());
+    if (!saved.isDisplaced) return;
+    if (state.isCopy && saved.copy === 0) {
+      saved.isDisplaced = false;
+      state.tenures = NO_TENURES;
+      return;
+    }
+    if (saved.copy === 0) {
+      const copy = await this.#orFail(state, makeConflictCopy(core, state));
+      if (saved.isDisplaced) saved.copy = copy;
+      this.counters.conflicts++;
+    }
+    for (let uploadAttempts = 0; saved.isDisplaced; ) {
+      if (state.doubt !== undefined) await this.#orFail(state, settleDoubt(core, state));
+      const next = await this.#nextGroup(state, state.lastSequence, new Set(), {});
+      const group = next.filter((slice) => state.slices.includes(slice));
+      if (group.length === 0) continue;
+      await this.#commit(state, group, { copy: saved.copy as Ino }).catch((thrown: unknown) =>
+        this.#storeAgain(state, group, thrown, uploadAttempts++),
+      );
+    }
+    throw locksLostError();
+  }
+
+  /** Prepares the next attempt if blocks of `group` are missing. Otherwise throws `thrown`. */
+  #storeAgain(state: InodeState, group: readonly WriteSlice[], thrown: unknown, attempts: number): void {
+    if (!(thrown instanceof BlocksMissing)) throw thrown;
+    uploadAgain(group);
+    if (attempts >= COMMIT_MISSING_TRIES_MAX) throw this.#failed(state, thrown);
   }
 
   /** An error of `step` counts as a failed write-back. */
@@ -195,7 +255,7 @@ export class Flusher {
   async #commit(
     state: InodeState,
     group: readonly WriteSlice[],
-    rest: Pick<SliceCommit, 'guard' | 'synced'>,
+    rest: Pick<SliceCommit, 'guard' | 'synced' | 'copy'>,
   ): Promise<Committed | undefined> {
     try {
       return await this.#commitNow(state, group, rest);
@@ -209,7 +269,7 @@ export class Flusher {
       if (error.code !== 'E2BIG' || state.fullChunkAttempts >= VFS_FULL_CHUNK_ATTEMPTS_MAX) {
         throw this.#failed(state, error);
       }
-      await this.#compactFullChunks(state, group);
+      await this.#compactFullChunks(state, group, rest.copy);
       return undefined;
     }
   }
@@ -218,12 +278,12 @@ export class Flusher {
    * A chunk would get too many extents. Compacts it. Later commits have fewer extents, until the
    * file has no unflushed data.
    */
-  async #compactFullChunks(state: InodeState, group: readonly WriteSlice[]): Promise<void> {
+  async #compactFullChunks(state: InodeState, group: readonly WriteSlice[], ino = state.ino): Promise<void> {
     state.fullChunkAttempts++;
     try {
       // Other mounts may have moved the end of the file into another chunk.
       if (group.some(({ kind }) => kind === 'append')) state.adopt(await this.#core.meta.getattr(state.ino));
-      for (const index of chunksOf(state, group)) await this.#compactor.compactChunk(state.ino, index);
+      for (const index of chunksOf(state, group)) await this.#compactor.compactChunk(ino, index);
     } catch (thrown) {
       // Another mount has changed the file each time. It may have made the room itself.
       if (thrown instanceof PreconditionFailed) return;
@@ -258,7 +318,7 @@ export class Flusher {
     this.counters.commits++;
     state.resetAttempts();
     state.fullChunkAttempts = state.dirty ? Math.min(state.fullChunkAttempts, 1) : 0;
-    this.#compactor.wrote(state, group);
+    if (rest.copy === undefined) this.#compactor.wrote(state, group);
     return ok;
   }
 

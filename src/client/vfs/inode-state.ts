@@ -48,11 +48,13 @@ export class InodeState {
   stale = false;
   /**
    * Number of lock owners on this mount with an exclusive lock in this inode. If such a lock is
-   * lost, unflushed writes are dropped.
+   * lost, unflushed writes are displaced.
    */
   exclusiveLocks = 0;
   /** Number of such locks that were lost. */
   lockLosses = 0;
+  /** A reintegration has made this file as a conflict copy. Its data needs no further one. */
+  isCopy = false;
   /** The locks in `directory` under which the unflushed data was written. */
   tenures = NO_TENURES;
   readonly slices: WriteSlice[] = [];
@@ -407,6 +409,7 @@ export class InodeState {
     this.slices.splice(0, this.slices.length, ...kept);
     this.#memory.dirtyBytes -= bytes;
     this.#log?.free([...gone].flatMap(({ records }) => records.splice(0)));
+    if (this.saved.isDisplaced && !this.dirty) this.saved.update({ isDisplaced: false, copy: 0 });
     return bytes;
   }
 

@@ -1,5 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { concatBytes } from '../../base/bytes.ts';
+import type { Ino } from '../../base/ids.ts';
 import { INLINE_BYTES_MAX } from '../../base/limits.ts';
 import { cutIntoBlocks } from '../../content/block-cutter.ts';
 import { keptBlocks } from '../../content/block-upload.ts';
@@ -19,6 +20,8 @@ const NO_SLICES: ReadonlySet<WriteSlice> = new Set();
 
 export interface SliceCommit {
   readonly group: readonly WriteSlice[];
+  /** The conflict copy that gets the slices in place of their file. */
+  readonly copy?: Ino | undefined;
   readonly extra?: readonly Op[] | undefined;
   /** The call that `extra` is for. */
   readonly call?: Call | undefined;
@@ -42,7 +45,10 @@ export async function commitSlices(
 ): Promise<Committed> {
   assert(state.doubt === undefined, 'a slice takes effect once');
   const { group, extra = [], truncated = NO_SLICES } = commit;
-  const ops = [...group.map((slice) => sliceOp(slice, state.ino, core.inodes.memory)), ...extra];
+  const ops = [
+    ...group.map((slice) => sliceOp(slice, commit.copy ?? state.ino, core.inodes.memory)),
+    ...extra,
+  ];
   const sizeBefore = state.attr.size;
   let settle = (): void => undefined;
   if (group.some((slice) => slice.kind === 'append')) {
@@ -103,7 +109,7 @@ function applyAnswer(core: VfsCore, state: InodeState, commit: SliceCommit, ok: 
     size = append ? base + slice.bytes : Math.max(size, slice.buffer.end);
   });
   core.budget.release(state.removeSlices(new Set([...group, ...truncated])));
-  if (moved) core.kernel.dropPages(state.ino);
+  if (moved || commit.copy !== undefined) core.kernel.dropPages(state.ino);
 }
 
 function recordsOf(group: readonly WriteSlice[], truncated: ReadonlySet<WriteSlice>): SliceRecords[] {

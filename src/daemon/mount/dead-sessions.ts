@@ -26,7 +26,7 @@ export function recordingSessions(
     try {
       record.set(ticket, sessionFolder());
     } catch (error) {
-      logger.warn({ err: error }, 'the session is not recorded; if this mount dies, its locks stay for 30 s');
+      logger.warn({ err: error }, 'the session is not recorded; if this mount dies, its locks stay for 90 s');
     }
   };
 }
@@ -51,6 +51,6 @@ export async function endDeadSessions(
       logger.info({ session: ticket.id }, 'the session of a dead mount has ended');
     }
   } catch (error) {
-    components.logger.warn({ err: error }, 'locks of a dead mount may stay for up to 30 s');
+    components.logger.warn({ err: error }, 'locks of a dead mount may stay for up to 90 s');
   }
 }

@@ -46,7 +46,7 @@ export function mountMetrics({
       vfs.operations,
     ),
     ...fileMetrics(vfs),
-    ...metaMetrics(meta),
+    ...metaMetrics(meta, vfs),
     ...blockMetrics(blocks),
   ];
 }
@@ -72,7 +72,7 @@ function fileMetrics(vfs: VfsStats): MetricFamily[] {
   ];
 }
 
-function metaMetrics(meta: MetaClientStats): MetricFamily[] {
+function metaMetrics(meta: MetaClientStats, { writeBack }: VfsStats): MetricFamily[] {
   return [
     gauge(
       'ringfs_mount_has_leader',
@@ -123,8 +123,8 @@ function metaMetrics(meta: MetaClientStats): MetricFamily[] {
     ),
     counter(
       'ringfs_mount_conflicts_total',
-      'Files that a replay kept under another name, and operations that it left out',
-      meta.conflicts,
+      'Files that were kept under another name, and operations that a replay left out',
+      meta.conflicts + writeBack.conflicts,
     ),
     gauge('ringfs_mount_commits_pending', 'Commits without an answer yet', meta.commitsPending),
     counter(

@@ -21,7 +21,7 @@ export const isOfSameCluster = (a: SessionTicket, b: SessionTicket): boolean =>
 
 /**
  * The session under which the cluster remembers the commits of this client. It outlives connections
- * and leaders. The cluster ends it if the client is silent for SESSION_TTL_MS.
+ * and leaders. docs/internals/sessions.md says when the cluster ends it.
  */
 export class Session {
   readonly #random: Random;

@@ -1,13 +1,13 @@
-import { EMPTY_BYTES, totalLength } from '../../../base/bytes.ts';
-import { CHUNKS_PER_REQUEST, READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { S_IFREG } from '../../../base/posix.ts';
+import { totalLength } from '../../../base/bytes.ts';
+import { CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
 import { chunkOf, extentsIn } from '../../../core/namespace/extents.ts';
 import type { Attr, Chunk, Extent, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing } from '../../../ports/meta-service.ts';
 import { BATCH_BYTES_MAX, REPLAY_EXTENTS_PER_COMMIT_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
 import type { Base, TreeChange } from '../write-behind/log/pending-change.ts';
 import { hasVersion } from './cluster-access.ts';
-import { newNode, type ReplayTree, unknownName, untilDone } from './replay-tree.ts';
+import { copyModeOf, listedName, newNode } from './conflict-nodes.ts';
+import { type ReplayTree, untilDone } from './replay-tree.ts';
 import type { InodeStep, OpBody, Place } from './steps.ts';
 
 /** Each takes seconds, in which all later changes wait. Beyond it, the copy gets no more rows. */
@@ -40,12 +40,10 @@ export class ConflictCopies {
     const wanted = name ?? tree.places.get(ino) ?? (await this.#listedName(attr));
     const chunks = base.complete ? base.chunks : (this.#chunks.get(base) ?? (await this.#withUncached(base)));
     this.#chunks.set(base, chunks);
-    // With an access list, the bits of the group are its mask, and may allow more than the list.
-    const mode = S_IFREG | (attr.mode & (attr.hasAccessAcl ? 0o700 : 0o777));
     const time = tree.cluster.port.now();
     await untilDone(async () => {
       const place = await tree.freePlace(wanted, attr, true);
-      if (!(await tree.make(newNode(place, mode, attr), time, ino, true))) return false;
+      if (!(await tree.make(newNode(place, copyModeOf(attr), attr), time, ino, true))) return false;
       tree.settled(ino, wanted, place, true);
       return true;
     });
@@ -57,16 +55,13 @@ export class ConflictCopies {
   }
 
   async #listedName({ ino, parent }: Attr): Promise<Place> {
-    let after = EMPTY_BYTES;
-    for (let end = (await this.#tree.find(parent)) === undefined; !end; ) {
-      const question = { ino: parent, after, limit: READDIR_ENTRIES_MAX, withAttrs: false };
-      const page = await this.#tree.cluster.ask('readDir', question);
-      const entry = page?.entries.find((each) => each.ino === ino);
-      if (entry !== undefined) return { parent, name: entry.name };
-      after = page?.entries.at(-1)?.name ?? after;
-      end = page?.end ?? true;
-    }
-    return { parent, name: unknownName(ino) };
+    const exists = (await this.#tree.find(parent)) !== undefined;
+    const name = await listedName(ino, async (after, limit) =>
+      exists
+        ? await this.#tree.cluster.ask('readDir', { ino: parent, after, limit, withAttrs: false })
+        : undefined,
+    );
+    return { parent, name };
   }
 
   /** Adds the rows of the cluster that have not changed since `base`, and can be read. */

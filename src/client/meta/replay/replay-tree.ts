@@ -1,4 +1,3 @@
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { conflictName } from '../../../base/conflict-name.ts';
 import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
@@ -9,11 +8,14 @@ import type { Attr, MakeNode, Owner, Time } from '../../../gen/ringfs/v1/namespa
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
 import { REPLAY_PATH_DEPTH_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
 import type { ClusterAccess, Outcome, ReplayCommit } from './cluster-access.ts';
+import { newNode, unknownName } from './conflict-nodes.ts';
 import { OwnVersions } from './own-versions.ts';
 import type { Place } from './steps.ts';
 
 const decoder = new TextDecoder();
 const encoder = new TextEncoder();
+/** Stands for the root of an earlier epoch. */
+const RECOVERED = encoder.encode('recovered');
 
 /** Where the replay has put an inode that could not get the name that its program gave it. */
 export interface Home {
@@ -188,18 +190,20 @@ export class ReplayTree {
 
   /**
    * The folder for what belongs into a directory that is gone. It has the path of that directory,
-   * below a new folder in the root. Only the owner may enter it, because the directory or one above
-   * it may have been private.
+   * from the nearest directory that still exists, and begins with a conflict name. Only the owner
+   * may enter it, because the directory or one above it may have been private.
    */
   async #shelter(directory: number, owner: Owner, depth: number): Promise<number> {
-    const isTop = directory === this.#root;
     const key = `${owner.uid}/${directory}`;
     const known = this.#shelters.get(key);
     if (known !== undefined && (await this.find(known)) !== undefined) return known;
-    const { name, parent } = this.#placeOf(directory, depth);
+    const isRoot = directory === this.#root;
+    const { name, parent } = isRoot
+      ? { name: RECOVERED, parent: directory }
+      : this.#placeOf(directory, depth);
     await untilDone(async () => {
-      const above = isTop ? this.#root : await this.#shelter(parent, owner, depth + 1);
-      const wanted = { parent: above, name: isTop ? encoder.encode('recovered') : name };
+      const isTop = isRoot || (await this.find(parent)) !== undefined;
+      const wanted = { parent: isTop ? parent : await this.#shelter(parent, owner, depth + 1), name };
       const place = isTop || (await this.entry(wanted)) ? await this.#conflictPlace(wanted) : wanted;
       const made = await this.make(newNode(place, S_IFDIR | 0o700, owner), this.cluster.port.now());
       if (made !== undefined) this.#shelters.set(key, made.ino);
@@ -218,10 +222,4 @@ export class ReplayTree {
     const above = parent === this.#root ? '' : this.pathOf(this.#placeOf(parent, depth), depth + 1);
     return `${above}/${decoder.decode(name)}`;
   }
-}
-
-export const unknownName = (ino: number): Uint8Array => encoder.encode(`inode ${ino}`);
-
-export function newNode({ parent, name }: Place, mode: number, { uid, gid }: Owner): MakeNode {
-  return { parent, name, mode, uid, gid, rdev: 0, umask: 0, symlinkTarget: EMPTY_BYTES };
 }

@@ -5,9 +5,10 @@ import type { Reach } from '../../../core/pending/states.ts';
 import { hasSameContent, hasSameCtime, isSameFile } from '../../../core/rules/same-file.ts';
 import { netEffectOf, type TreeChange } from '../write-behind/log/pending-change.ts';
 import { type ClusterAccess, EpochEnded } from './cluster-access.ts';
+import { unknownName } from './conflict-nodes.ts';
 import { InodeSteps } from './inode-steps.ts';
 import { replayName } from './name-steps.ts';
-import { ReplayTree, unknownName } from './replay-tree.ts';
+import { ReplayTree } from './replay-tree.ts';
 import { changesContent, type InodeStep, type NameStep, type Place, stepsOf } from './steps.ts';
 
 /** A batch that the cluster has refused, or whose session has ended. */
@@ -18,8 +19,10 @@ export interface StrandedBatch {
 
 /** Something that is not as this client has answered it. */
 export interface Conflict {
-  /** The next change of each of these inodes fails. */
+  /** The next change of each of these inodes by `uid` fails. */
   readonly inos: readonly number[];
+  /** The author of the change. Undefined: not known. */
+  readonly uid?: number | undefined;
   readonly path: string;
   /** The path at which the file or directory is now. Undefined: an operation was left out. */
   readonly keptAs?: string;
@@ -70,7 +73,7 @@ export class Replay {
       for (const step of stepsOf(change)) await this.#step(step, doubtful.has(change));
       this.#left.shift();
     }
-    const conflicts = [...this.#displaced(), ...this.#refused.values()];
+    const conflicts = [...this.#displaced(changes), ...this.#refused.values()];
     return { replayed: changes.length, doubtful: doubtful.size, conflicts, losses: this.#losses };
   }
 
@@ -114,21 +117,24 @@ export class Replay {
 
   #refuse(step: NameStep | InodeStep): void {
     const { ino } = step;
+    const { uid } = step.change;
     const tree = this.#tree;
     if (step.kind === 'inode') {
       const path = tree.pathOf(tree.places.get(ino) ?? { parent: tree.root, name: unknownName(ino) });
-      this.#refused.set(step, { inos: [ino], path, op: step.ops[0]!.$case });
+      this.#refused.set(step, { inos: [ino], uid, path, op: step.ops[0]!.$case });
       return;
     }
     const { op } = step;
     const inos = entriesNamedBy({ body: op }).map(({ parent }) => parent);
-    this.#refused.set(step, { inos, path: tree.pathOf(op.value), op: op.$case });
+    this.#refused.set(step, { inos, uid, path: tree.pathOf(op.value), op: op.$case });
   }
 
-  #displaced(): Conflict[] {
+  #displaced(changes: readonly TreeChange[]): Conflict[] {
     const tree = this.#tree;
+    const authors = new Map(changes.flatMap(({ inos, uid }) => inos.map((ino) => [ino, uid])));
     return [...tree.homes].map(([ino, { wanted, place }]) => ({
       inos: [ino, wanted.parent],
+      uid: authors.get(ino),
       path: tree.pathOf(wanted),
       keptAs: tree.pathOf(place),
     }));

@@ -22,6 +22,9 @@ import type { Place } from './steps.ts';
 const mayBeRefused = ({ body }: Op): boolean =>
   !hasSubject(body, 'locks') && !(body?.$case === 'writeExtents' && body.value.keepTimes);
 
+/** Stands for the author of a change that names none. No user has this number. */
+const ANY_USER = 2 ** 32 - 1;
+
 export interface StrandedChangesHooks {
   readonly replay: ReplayPort;
   /** A reintegration in these inodes begins or ends. Their versions may differ afterwards. */
@@ -35,8 +38,8 @@ export class StrandedChanges {
   readonly #port: ReplayPort;
   readonly #hooks: StrandedChangesHooks;
   readonly #records: MetaRecords | undefined;
-  /** Inodes whose next change fails, and why. */
-  readonly #refusing = new LruMap<number, FsError>(REFUSING_INODES_MAX);
+  /** Inodes whose next change fails, with the reason for each user who is to get the error. */
+  readonly #refusing = new LruMap<number, Map<number, FsError>>(REFUSING_INODES_MAX);
   /** Defined while a replay runs. */
   #cluster: ClusterAccess | undefined;
   #isOldEpoch = false;
@@ -53,10 +56,11 @@ export class StrandedChanges {
     this.#port = records?.transcript.over(hooks.replay) ?? hooks.replay;
     this.#hooks = hooks;
     this.#records = records;
-    const { isOldEpoch = false, places = [], refusing = [] } = records?.stranded ?? {};
+    const { isOldEpoch = false, places = [], refusing = [], refusingUids = [] } = records?.stranded ?? {};
     this.#isOldEpoch = isOldEpoch;
     for (const place of places) this.places.set(place.ino, place);
-    for (const ino of refusing) this.#refusing.set(ino, inheritedError(ERRNO.EIO));
+    for (const [at, ino] of refusing.entries())
+      this.#refuseNext([ino], refusingUids[at], inheritedError(ERRNO.EIO));
   }
 
   /** `places`, as they are stored. */
@@ -66,10 +70,14 @@ export class StrandedChanges {
 
   /** Brings the intent log up to date, as after a change of `places`. */
   save(): void {
+    const refusals = [...this.#refusing.keys()].flatMap((ino) =>
+      Array.from(this.#refusing.peek(ino)!.keys(), (uid) => ({ ino, uid })),
+    );
     this.#records?.stranded.update({
       isOldEpoch: this.#isOldEpoch,
       places: this.names,
-      refusing: [...this.#refusing.keys()],
+      refusing: refusals.map(({ ino }) => ino),
+      refusingUids: refusals.map(({ uid }) => uid),
     });
   }
 
@@ -165,7 +173,8 @@ export class StrandedChanges {
     }
     const error = new FsError('EIO', `a change conflicts with another one: ${conflicts[0]?.path}`);
     const inos = [...new Set(conflicts.flatMap((conflict) => conflict.inos))];
-    this.#refuseNext(inos, error);
+    for (const conflict of conflicts) this.#refuseNext(conflict.inos, conflict.uid, error);
+    this.save();
     this.#hooks.onLost(inos, error);
   }
 
@@ -180,25 +189,32 @@ export class StrandedChanges {
       { err: error, changes: changes.length, inos: inos.slice(0, 20), ops },
       'changes were lost after they had been acknowledged',
     );
-    const read = changes.flatMap(({ attrs }) => attrs.flatMap((attr) => [attr.ino, coveringDirectory(attr)]));
-    this.#refuseNext(read, error);
+    for (const { attrs, uid } of changes) {
+      const read = attrs.flatMap((attr) => [attr.ino, coveringDirectory(attr)]);
+      this.#refuseNext(read, uid, error);
+    }
+    this.save();
     this.#hooks.onLost(inos, error);
     for (const { onLost } of changes) onLost?.();
   }
 
-  /** The next change of each of these inodes fails, so that the program stops. */
-  #refuseNext(inos: readonly number[], error: FsError): void {
-    for (const ino of inos) this.#refusing.set(ino, error);
-    this.save();
+  /** The author's next change of each of these inodes fails, so that the program stops. */
+  #refuseNext(inos: readonly number[], uid: number | undefined, error: FsError): void {
+    for (const ino of inos)
+      this.#refusing.set(ino, (this.#refusing.peek(ino) ?? new Map()).set(uid ?? ANY_USER, error));
   }
 
-  /** The error with which `ops` must fail. It is returned once. */
-  takeRefusal(ops: readonly Op[]): FsError | undefined {
+  /** The error with which `ops` of the user must fail. It is returned once. */
+  takeRefusal(ops: readonly Op[], uid = ANY_USER): FsError | undefined {
     if (this.#refusing.size === 0) return undefined;
     let cause: FsError | undefined;
     for (const ino of inodesOf(ops.filter(mayBeRefused))) {
-      cause ??= this.#refusing.peek(ino);
-      this.#refusing.delete(ino);
+      const byUser = this.#refusing.peek(ino);
+      for (const user of [uid, ANY_USER]) {
+        cause ??= byUser?.get(user);
+        byUser?.delete(user);
+      }
+      if (byUser?.size === 0) this.#refusing.delete(ino);
     }
     if (cause !== undefined) this.save();
     return cause && new FsError('EIO', 'an earlier change here did not take effect as answered', { cause });

@@ -11,6 +11,7 @@ import type { Growth } from '../../../ports/credit.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { type CommitOptions, type MetaService, PreconditionFailed } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
+import { HOLDER_IDLE_MS } from '../../limits.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Credit } from '../quota/credit.ts';
 import { obtainAhead, payAhead } from '../quota/pay-ahead.ts';
@@ -94,7 +95,7 @@ type Outcome =
 const CLUSTER: Outcome = { kind: 'cluster' };
 /** Number of upgrades and quota grants for which a change waits before it goes to the cluster. */
 export const WAITS_PER_CHANGE_MAX = 3;
-/** Interval at which the policy is asked for idle files. */
+/** Interval at which idle delegations are returned. */
 const FILE_IDLE_MS = 1_000;
 
 /** Without the blocks in memory, a change whose blocks are missing would be lost. */
@@ -122,7 +123,9 @@ export class WriteBehind {
   #wasConnected = false;
   /** Number of batches in flight that return all delegations. They may also end a new grant. */
   #returnsOfAll = 0;
-  #idleFilesTimer: TimerHandle | undefined;
+  #idleTimer: TimerHandle | undefined;
+  /** Time since the last commit or grant, in whole intervals of that timer. */
+  #idleMs = 0;
 
   constructor(components: WriteBehindComponents, hooks: WriteBehindHooks, replaced: WriteBehindParts = {}) {
     const { timers, cache } = components;
@@ -153,6 +156,7 @@ export class WriteBehind {
    * all changes that were acknowledged before. Throws FsError.
    */
   async commit(ops: readonly Op[], options: CommitOptions, route: CommitRoute): Promise<CommitResult> {
+    this.#idleMs = 0;
     for (const { body } of options.preconditions ?? []) {
       if (body?.$case !== 'chunk') continue;
       const isConfirmed = await route.deadline().race(this.log.confirmsVersion(body.value.ino));
@@ -191,7 +195,7 @@ export class WriteBehind {
     const wanting = first && this.#moves.want(first);
     if (wanting !== undefined) yield route.deadline().race(wanting);
     while (this.log.full) yield route.deadline().race(this.log.progress());
-    const refusal = this.log.replays.takeRefusal(ops);
+    const refusal = this.log.replays.takeRefusal(ops, options.uid);
     if (refusal !== undefined) throw refusal;
     const preparing = lock && this.locks.prepare(lock);
     if (preparing !== undefined) yield route.deadline().race(preparing);
@@ -338,7 +342,8 @@ export class WriteBehind {
     else unusable.push(...files.map(({ ino }) => ino));
     if (this.#returnsOfAll === 0) explicit.granted('directories', delegations);
     this.locks.recordDelegations();
-    this.#watchIdleFiles();
+    this.#idleMs = 0;
+    this.#watchIdle();
     if (sharedMs !== undefined) {
       for (const ino of named) if (isUsable(explicit.stateOf(ino))) this.slices.granted(ino, sharedMs);
       const directories = named.filter((ino) => explicit.directories.has(ino));
@@ -378,12 +383,14 @@ export class WriteBehind {
     this.downgrades.wake();
   }
 
-  #watchIdleFiles(): void {
-    if (this.delegations.explicit.files.size === 0) return;
-    this.#idleFilesTimer ??= this.#c.timers.after(FILE_IDLE_MS, () => {
-      this.#idleFilesTimer = undefined;
-      this.#returnSurplus('timer');
-      this.#watchIdleFiles();
+  #watchIdle(): void {
+    const { directories, files } = this.delegations.explicit;
+    if (directories.size + files.size === 0) return;
+    this.#idleTimer ??= this.#c.timers.after(FILE_IDLE_MS, () => {
+      this.#idleTimer = undefined;
+      this.#returnSurplus(this.#idleMs < HOLDER_IDLE_MS ? 'timer' : 'idle');
+      this.#idleMs += FILE_IDLE_MS;
+      this.#watchIdle();
     });
   }
 
@@ -394,7 +401,7 @@ export class WriteBehind {
 
   /** The client closes. Its delegations end with its session. */
   close(): void {
-    this.#idleFilesTimer?.cancel();
+    this.#idleTimer?.cancel();
     this.log.seal();
   }
 

@@ -45,9 +45,15 @@ export class LockLosses {
    * mount, and a release would leave the original locked.
    */
   displaced(event: DisplacedLocks, wasLocked: boolean): void {
-    const [ino, original] = [event.ino as Ino, event.original as Ino];
+    const ino = event.ino as Ino;
     const owners = this.#c.owners.ofInode(ino);
-    if (owners.length === 0 && !wasLocked) return;
+    if (owners.length > 0 || wasLocked) this.#leaveOriginal(event, owners);
+    const state = this.#c.core.inodes.get(ino);
+    if (state !== undefined) state.isCopy = true;
+  }
+
+  #leaveOriginal(event: DisplacedLocks, owners: readonly LockOwner[]): void {
+    const [ino, original] = [event.ino as Ino, event.original as Ino];
     const tickets = [
       ...new Set([...this.#c.waiters.endIn(ino), ...owners.flatMap(({ saved }) => saved.tickets)]),
     ];
@@ -71,8 +77,8 @@ export class LockLosses {
   }
 
   /**
-   * Other clients may have had the locks in the meantime. So data written under them must not be
-   * stored, and the programs must get an error. Without `ino`, all locks are lost.
+   * Other clients may have had the locks in the meantime. So data written under them belongs
+   * into a conflict copy, and the programs must get an error. Without `ino`, all locks are lost.
    */
   lose(ino?: Ino, how?: { readonly isTakenOver: boolean }): void {
     const owners = ino === undefined ? this.#c.owners.all() : this.#c.owners.ofInode(ino);
@@ -83,14 +89,14 @@ export class LockLosses {
       if (owner.idle) continue;
       inos.add(owner.ino);
       this.failHandles(owner);
-      if (owner.exclusive) this.#dropUnflushed(owner.state);
+      if (owner.exclusive) this.#displace(owner.state);
       owner.loseLocks();
       this.#c.owners.collect(owner);
     }
     if (inos.size > 0) {
       this.#c.core.logger.error({ inos: [...inos] }, 'locks were lost, because this mount was cut off');
     }
-    this.#flushBeside();
+    this.#flushUnderLostLocks();
   }
 
   /** The handles through which the owner has locked refuse writes and locks from now on. */
@@ -101,10 +107,12 @@ export class LockLosses {
     }
   }
 
-  /** Stores or drops the data that was written beside the files of lost locks. */
-  #flushBeside(): void {
+  /** Stores the data of the files of lost locks, and what was written beside them. */
+  #flushUnderLostLocks(): void {
     const { core, writeBack } = this.#c;
-    const flushes = core.tenures.writtenUnder(isLost).map((state) => writeBack.flush(state));
+    const displaced = core.inodes.dirty().filter(({ saved }) => saved.isDisplaced);
+    const files = new Set([...displaced, ...core.tenures.writtenUnder(isLost)]);
+    const flushes = Array.from(files, (state) => writeBack.tryFlush(state));
     if (flushes.length === 0) return;
     const flushing = Promise.allSettled(flushes).then(() => {
       if (this.#flushing === flushing) this.#flushing = undefined;
@@ -112,10 +120,8 @@ export class LockLosses {
     this.#flushing = flushing;
   }
 
-  #dropUnflushed(state: InodeState): void {
-    if (!state.dirty) return;
-    const error = new FsError('EIO', 'the lock that protected the data was lost');
-    state.recordError(error);
-    this.#c.core.dropUnflushed(state, error);
+  #displace(state: InodeState): void {
+    state.isCopy = false;
+    this.#c.core.displace(state, new FsError('EIO', 'the lock that protected the data was lost'));
   }
 }

@@ -8,6 +8,7 @@ import { locksLostError, staleError } from '../handle-table.ts';
 import { isTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';
 import type { OpenFile } from '../open-file.ts';
 import { recordWrite } from '../takeover/steps.ts';
+import { interruptible } from '../wait.ts';
 import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
 
 /**
@@ -31,6 +32,8 @@ export async function write(
   const append = isAppend(file, options);
   if (options.fromPageCache !== true) reportError(ctx, file);
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
+  // These bytes must not follow the earlier ones into a conflict copy.
+  if (state.saved.isDisplaced) await interruptible(ctx.writeBack.tryFlush(state), ctx.signal);
   await ctx.writeBack.reserve(state, data.length, ctx.signal);
   if (needsCredit(ctx.core)) {
     await payForWrite(ctx, state, append ? undefined : offset, data.length).catch((error: unknown) => {
@@ -39,8 +42,8 @@ export async function write(
     });
   }
   const tenures = tenuresOf(ctx, file, append, ctx.caller.pid);
-  // A recovery or a lost lock drops unflushed data, and so ends the wait for memory.
-  if (state.stale || file.saved.locksLost || tenures.some(isTakenOver)) {
+  // A recovery or a lost lock takes unflushed data away, and so ends the wait for memory.
+  if (state.stale || file.saved.locksLost || state.saved.isDisplaced || tenures.some(isTakenOver)) {
     ctx.core.budget.release(data.length);
     throw state.stale ? staleError() : locksLostError();
   }
@@ -81,7 +84,7 @@ export function tryWrite(
   const { state } = file;
   const append = isAppend(file, options);
   const isValid = data.length > 0 && Number.isSafeInteger(offset) && offset >= 0;
-  if (!isValid || file.saved.locksLost || file.error !== undefined) return false;
+  if (!isValid || file.saved.locksLost || state.saved.isDisplaced || file.error !== undefined) return false;
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) return false;
   if (options.unlessSuidSgid) {
     const mode = ctx.core.meta.cached?.attr(state.ino)?.mode;

@@ -187,6 +187,8 @@ export interface StrandedIntent {
   places: UnsentName[];
   /** the next change of these inodes fails */
   refusing: number[];
+  /** for each of them, if it is one of this user; 2^32 - 1 or absent: any user */
+  refusingUids: number[];
 }
 
 /** One input of a running reintegration, in the order of the record identifiers. */
@@ -250,6 +252,10 @@ export interface InodeIntent {
   ino: number;
   /** that had all its names, before its attributes ceased to name one */
   lastDirectory: number;
+  /** its unflushed data has lost a lock, and belongs into a conflict copy */
+  isDisplaced: boolean;
+  /** that copy; 0 until it is made */
+  copy: number;
 }
 
 /** Pages of memory maps that the mount has accepted beyond a quota. */
@@ -1093,7 +1099,7 @@ export const NumberedBatch: MessageFns<NumberedBatch> = {
 };
 
 function createBaseStrandedIntent(): StrandedIntent {
-  return { isOldEpoch: false, places: [], refusing: [] };
+  return { isOldEpoch: false, places: [], refusing: [], refusingUids: [] };
 }
 
 export const StrandedIntent: MessageFns<StrandedIntent> = {
@@ -1108,6 +1114,13 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
       writer.uint32(26).fork();
       for (const v of message.refusing) {
         writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.refusingUids.length !== 0) {
+      writer.uint32(34).fork();
+      for (const v of message.refusingUids) {
+        writer.uint32(v);
       }
       writer.join();
     }
@@ -1154,6 +1167,24 @@ export const StrandedIntent: MessageFns<StrandedIntent> = {
               const end2 = reader.uint32() + reader.pos;
               while (reader.pos < end2) {
                 message.refusing.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 4: {
+            if (tag === 32) {
+              message.refusingUids.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 34) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.refusingUids.push(reader.uint32());
               }
 
               continue;
@@ -1629,7 +1660,7 @@ export const CarriedIntent: MessageFns<CarriedIntent> = {
 };
 
 function createBaseInodeIntent(): InodeIntent {
-  return { ino: 0, lastDirectory: 0 };
+  return { ino: 0, lastDirectory: 0, isDisplaced: false, copy: 0 };
 }
 
 export const InodeIntent: MessageFns<InodeIntent> = {
@@ -1639,6 +1670,12 @@ export const InodeIntent: MessageFns<InodeIntent> = {
     }
     if (message.lastDirectory !== 0) {
       writer.uint32(16).uint64(message.lastDirectory);
+    }
+    if (message.isDisplaced !== false) {
+      writer.uint32(24).bool(message.isDisplaced);
+    }
+    if (message.copy !== 0) {
+      writer.uint32(32).uint64(message.copy);
     }
     return writer;
   },
@@ -1670,6 +1707,22 @@ export const InodeIntent: MessageFns<InodeIntent> = {
             }
 
             message.lastDirectory = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.isDisplaced = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.copy = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -24,6 +24,7 @@ import type { ReplayReport } from '../../replay/replay.ts';
 import { StrandedChanges, type StrandedChangesHooks } from '../../replay/stranded-changes.ts';
 import { BatchRecords } from '../../takeover/batch-records.ts';
 import type { MetaRecords } from '../../takeover/meta-records.ts';
+import { BatchPace } from './batch-pace.ts';
 import { type Packer, packableBytesOf } from './packer.ts';
 import {
   type BatchEffects,
@@ -51,8 +52,9 @@ export interface Adoption {
 }
 
 /**
- * The changes that this client has acknowledged locally, in order. They are sent in batches, each
- * at the latest BATCH_DELAY_MS after its first change. fsync(2) waits for `flush`.
+ * The changes that this client has acknowledged locally, in order. They are sent in batches: at
+ * once, as far as BatchPace allows. Behind an unanswered batch, a change waits for up to
+ * BATCH_DELAY_MS. fsync(2) waits for `flush`.
  *
  * Batches that are full of small files wait for each other, and share a pack. They are a group.
  *
@@ -68,7 +70,9 @@ export class ChangeLog {
   /** The Open batches, in order. The last one is `#open`. */
   #group: PendingBatch[];
   #lastBatch = 0;
-  #timer: TimerHandle | undefined;
+  readonly #pace = new BatchPace();
+  /** Seals the open batches, at `latestMs` or before. */
+  #timer: { readonly handle: TimerHandle; readonly latestMs: number } | undefined;
   /** Defined while batches are stranded. Never rejects. */
   #reintegration: Promise<ReplayReport> | undefined;
   readonly replays: StrandedChanges;
@@ -208,9 +212,16 @@ export class ChangeLog {
     batch.packableBytes += packableBytesOf(ops);
     batch.ops += ops.length;
     batch.costlyOps += costlyOps;
-    this.#timer ??= this.#timers.after(BATCH_DELAY_MS, () => this.seal());
+    if (this.#timer === undefined) this.#sealBy(this.#timers.nowMs() + BATCH_DELAY_MS);
     if (isComplete(this.#group, this.#keptBytesMax)) this.seal();
     else if (batch.bytes >= BATCH_BYTES_MAX) this.#nextBatch();
+  }
+
+  #sealBy(latestMs: number): void {
+    const dueMs = this.#sealed.size > 0 ? latestMs : Math.min(latestMs, this.#pace.nextMs);
+    this.#timer?.handle.cancel();
+    const handle = this.#timers.after(Math.max(0, dueMs - this.#timers.nowMs()), () => this.seal());
+    this.#timer = { handle, latestMs };
   }
 
   #add(batch: PendingBatch, change: PendingChange, reliesOn: readonly Delegation[] = []): void {
@@ -377,10 +388,11 @@ export class ChangeLog {
 
   /** Sends the collected changes, so that a commit that is submitted next comes after them. */
   seal(): void {
-    this.#timer?.cancel();
+    this.#timer?.handle.cancel();
     this.#timer = undefined;
     const group = this.#open.isEmpty ? this.#group.slice(0, -1) : this.#group;
     if (group.length === 0) return;
+    this.#pace.sent(this.#timers.nowMs());
     this.#beginGroup();
     for (const batch of group) {
       batch.endsGroup = batch === group.at(-1);
@@ -434,6 +446,7 @@ export class ChangeLog {
       assert(counted === 0, 'only pending changes are counted');
       this.replays.idle();
     }
+    if (this.#sealed.size === 0 && this.#timer !== undefined) this.#sealBy(this.#timer.latestMs);
     batch.released.resolve();
   }
 

@@ -76,6 +76,8 @@ export class DefaultHolderPolicy extends WriteThroughPolicy implements HolderPol
       case 'commit':
         // A batch precedes the commit anyway, so the return costs no further batch.
         return files.size < FILES_HELD_MAX ? [] : leastUsed(files, files.size - FILES_HELD_MAX / 2);
+      case 'idle':
+        return [...directories.keys(), ...files.keys()];
       case 'timer': {
         // Once an idle file is returned, its readers never wait for a holder that has died.
         const idle = [...files].filter(([, { usedAt }]) => usedAt <= this.#checkedUse);

@@ -12,8 +12,11 @@ export interface HolderFacts {
   readonly explicit: { readonly directories: LastUses; readonly files: LastUses };
 }
 
-/** A grant has arrived, a commit is about to be queued, or the timer for idle files has fired. */
-export type ReturnOccasion = 'grant' | 'commit' | 'timer';
+/**
+ * A grant has arrived, a commit is about to be queued, the timer for idle files has fired, or the
+ * client has changed nothing for HOLDER_IDLE_MS.
+ */
+export type ReturnOccasion = 'grant' | 'commit' | 'timer' | 'idle';
 
 /**
  * The heuristics of a holder of delegations. Every answer is safe, because the callers in `rights/`

@@ -1,0 +1,37 @@
+/** The names and modes of the inodes that a conflict makes. */
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { S_IFREG } from '../../../base/posix.ts';
+import type { Attr, MakeNode, Owner } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Place } from './steps.ts';
+
+const encoder = new TextEncoder();
+
+interface Page {
+  readonly entries: readonly { readonly ino: number; readonly name: Uint8Array }[];
+  readonly end: boolean;
+}
+
+export const unknownName = (ino: number): Uint8Array => encoder.encode(`inode ${ino}`);
+
+/** Searches a directory for a name of `ino`. `read` gives undefined if the directory is gone. */
+export async function listedName(
+  ino: number,
+  read: (after: Uint8Array, limit: number) => Promise<Page | undefined>,
+): Promise<Uint8Array> {
+  for (let after = EMPTY_BYTES; ; ) {
+    const page = await read(after, READDIR_ENTRIES_MAX);
+    const entry = page?.entries.find((each) => each.ino === ino);
+    if (entry !== undefined) return entry.name;
+    if (page === undefined || page.end) return unknownName(ino);
+    after = page.entries.at(-1)?.name ?? after;
+  }
+}
+
+/** With an access list, the bits of the group are its mask, and may allow more than the list. */
+export const copyModeOf = ({ mode, hasAccessAcl }: Attr): number =>
+  S_IFREG | (mode & (hasAccessAcl ? 0o700 : 0o777));
+
+export function newNode({ parent, name }: Place, mode: number, { uid, gid }: Owner): MakeNode {
+  return { parent, name, mode, uid, gid, rdev: 0, umask: 0, symlinkTarget: EMPTY_BYTES };
+}

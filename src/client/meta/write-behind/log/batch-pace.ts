@@ -1,0 +1,20 @@
+/** Interval of the batches of a steady stream. A commit costs as much as dozens of its changes. */
+export const BATCH_INTERVAL_MS = 100;
+/** Batches that may follow each other at once after a pause. An editor's save needs fewer. */
+export const BATCH_BURST_MAX = 4;
+
+/** A token bucket for batches. So single changes leave at once, and a stream of them is batched. */
+export class BatchPace {
+  /** The time at which the bucket is full again. */
+  #fullMs = Number.NEGATIVE_INFINITY;
+
+  /** The earliest time for a batch that no program waits for. */
+  get nextMs(): number {
+    return this.#fullMs - (BATCH_BURST_MAX - 1) * BATCH_INTERVAL_MS;
+  }
+
+  sent(nowMs: number): void {
+    const emptyMs = nowMs + BATCH_BURST_MAX * BATCH_INTERVAL_MS;
+    this.#fullMs = Math.min(Math.max(this.#fullMs, nowMs) + BATCH_INTERVAL_MS, emptyMs);
+  }
+}
