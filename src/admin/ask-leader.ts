@@ -10,7 +10,7 @@ type Answer<T> =
   | { readonly $case: 'notLeader' }
   | undefined;
 
-/** Sends a request that came with release 0.4.0, until a leader answers. Throws CliError. */
+/** Sends a request that earlier releases may lack, until a leader answers. Throws CliError. */
 export function askLeader<T>(
   cluster: ClusterClient,
   request: (leader: string, timeoutMs: number) => Promise<Answer<T>>,
@@ -19,7 +19,7 @@ export function askLeader<T>(
     const answer = await request(leader, CALL_TIMEOUT_MS).catch((error: unknown) => {
       if (!(error instanceof CallUnknown)) throw error;
       throw new CliError(
-        `the leader at ${leader} is of a release before 0.4.0, and does not know this request`,
+        `the leader at ${leader} is of an earlier release, and does not know this request`,
         'upgrade all servers, and then run: ringfs cluster upgrade',
       );
     });

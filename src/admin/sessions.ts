@@ -2,8 +2,9 @@ import { BYTES_PER_OPERATION } from '../base/limits.ts';
 import { LOCK_END_MAX, rangeOf } from '../core/namespace/locks/ranges.ts';
 import type { HeldItem, SessionState, Sessions, SessionsRequest } from '../gen/ringfs/v1/admin.ts';
 import type { BusiestUser } from '../gen/ringfs/v1/meta.ts';
-import { CallUnknown, requestSessions } from '../io/grpc/admin-client.ts';
+import { CallUnknown, requestEviction, requestSessions } from '../io/grpc/admin-client.ts';
 import { CliError } from '../text/cli-error.ts';
+import { askLeader } from './ask-leader.ts';
 import type { ClusterClient } from './cluster-client.ts';
 import { userNames } from './user-names.ts';
 
@@ -39,6 +40,14 @@ export function busiestFirst(sessions: readonly SessionReport[]): SessionReport[
       : load.operationsPerSecond +
         (load.readBytesPerSecond! + load.writtenBytesPerSecond!) / BYTES_PER_OPERATION;
   return sessions.toSorted((a, b) => weight(b) - weight(a));
+}
+
+/** Ends the session of a silent client. Throws CliError. */
+export async function evictSession(cluster: ClusterClient, id: number): Promise<void> {
+  await askLeader(
+    cluster,
+    async (leader, timeoutMs) => (await requestEviction(leader, id, timeoutMs)).result,
+  );
 }
 
 /** `ofOldLeader` answers for a leader that lacks the call. Throws CliError. */

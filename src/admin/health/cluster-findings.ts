@@ -1,4 +1,4 @@
-import { SESSION_TTL_MS } from '../../base/limits.ts';
+import type { SilentClient } from '../../gen/ringfs/v1/admin.ts';
 import { formatBytes, numbered } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { allDownError } from '../no-servers.ts';
@@ -54,12 +54,21 @@ export function serverFinding({ id, address, health, detail }: ServerReport): Fi
 export function silentClientFindings({
   silentClients = [],
 }: Pick<ServerReport, 'silentClients'>): readonly Finding[] {
-  return silentClients.map(({ name, remote, silentMs }) =>
-    warning(
+  return silentClients.map((client) => {
+    const { name, remote, silentMs } = client;
+    return warning(
       `client ${printable(name)}${remote === '' ? '' : ` at ${remote}`} has been silent for ${Math.floor(silentMs / 1000)} s`,
-      `others may wait for its locks and directories; its session ends after ${SESSION_TTL_MS / 1000} s of silence`,
-    ),
-  );
+      silenceAdvice(client),
+    );
+  });
+}
+
+function silenceAdvice({ session, silentMs, hasLocks, hasDelegations, waitMs }: SilentClient): string {
+  if (waitMs === undefined) return 'others may wait for its locks and directories';
+  if (waitMs === 0) return 'it has no locks and no pending changes, so others do not wait for it';
+  const held = [...(hasDelegations ? ['pending changes'] : []), ...(hasLocks ? ['locks'] : [])].join(' and ');
+  const left = Math.ceil((waitMs - silentMs) / 1000);
+  return `others wait up to ${left} s more for its ${held}; if its machine is off, run: ringfs evict ${session}`;
 }
 
 function versionFinding(servers: readonly ServerReport[], own: string): Finding {

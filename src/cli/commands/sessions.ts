@@ -1,6 +1,7 @@
 import {
   askForSessions,
   busiestFirst,
+  evictSession,
   type ItemReport,
   type SessionReport,
   SILENT_MS_MIN,
@@ -37,6 +38,13 @@ export async function runSessions(id: number | undefined, flags: SessionsFlags):
   if (flags.json === true) printJson({ sessions, incomplete: found.incomplete });
   else await write(`${sessionLines(sessions).join('\n')}\n`);
   if (found.incomplete) warn('there is more than one answer holds; name one session: ringfs sessions ID');
+}
+
+/** Ends the session of a silent client. Throws CliError. */
+export async function runEvict(id: number, flags: ClusterFlags): Promise<void> {
+  await evictSession(clientOf(flags), id);
+  if (flags.json === true) printJson({ evicted: id });
+  else await write(`evicted session ${id}; its locks and directories are free\n`);
 }
 
 /** Reads all metadata: a leader of version 0.1 has no other way to show its sessions. */

@@ -27,7 +27,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
   'Watch and diagnose:': ['status', 'top', 'usage', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
   'Run a cluster:': ['server', 'invite', 'cluster', 'node', 'disk', 'tier', 'key', 'client', 'link', 'quota'],
   'Against disasters:': ['backup', 'mirror'],
-  'Maintain and repair:': ['gc', 'fsck', 'meta', 'migrate'],
+  'Maintain and repair:': ['evict', 'gc', 'fsck', 'meta', 'migrate'],
   'This program:': ['version', 'completion', 'help'],
 };
 

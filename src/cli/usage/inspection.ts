@@ -25,6 +25,15 @@ sessions of that key are shown.
 The second table has the clients that were busy in the last 5 s, each with its busiest user and the
 directory of most of that user's work. A client before version 0.4.0 does not tell its load.`;
 
+const EVICT_HELP = `
+Other clients wait up to 90 s for the locks and pending changes of a silent mount. If its machine is
+off, this command ends the wait. 'ringfs status' and 'ringfs sessions' show the number of the session.
+
+Nothing is deleted. If the mount comes back, it stores its changes, as conflict copies where others have
+written meanwhile. Its programs that had locks get errors. A client that answers cannot be evicted.
+
+  ringfs evict 1742`;
+
 const DEBUG_HELP = `
 The file has versions, the findings of doctor, the status of the cluster, its sessions, the mounts and
 RingFS processes of this machine with their settings, and the ends of their logs. It has no keys,
@@ -39,6 +48,11 @@ export function addInspection(root: Command): void {
     .option('-l, --long', 'each lock and delegation of all sessions')
     .addHelpText('after', SESSIONS_HELP)
     .action(lazily(commands.sessions, (module) => module.runSessions));
+  askingLeader(root.command('evict'), 'give up looking for the leader after this time')
+    .description('stop waiting for a silent mount, and free its locks and directories')
+    .argument('<session>', 'the number of its session', integer(1, Number.MAX_SAFE_INTEGER))
+    .addHelpText('after', EVICT_HELP)
+    .action(lazily(commands.sessions, (module) => module.runEvict));
   root
     .command('profile')
     .description('show which operations of a mount are slow, and whose they are')

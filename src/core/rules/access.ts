@@ -53,6 +53,7 @@ export type AdminCase =
   | 'manageInvitations'
   | 'keepVoters'
   | 'listSessions'
+  | 'evict'
   | 'garbage'
   | 'dump';
 
@@ -151,6 +152,7 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   keepVoters: ADMINS,
   // A client is told only its own.
   listSessions: ALL,
+  evict: ADMINS,
   garbage: ADMINS,
   dump: ADMINS,
 };

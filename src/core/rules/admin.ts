@@ -4,6 +4,7 @@ import type {
   ChangeMembersRequest,
   CheckReplicaRequest,
   ClientsRequest,
+  EvictRequest,
   GarbageRequest,
   InvitationsRequest,
   LinksRequest,
@@ -48,6 +49,7 @@ const SEALED_KEY_BYTES_MAX = 128;
 
 export const statusRequest = nothing;
 export const upgradeRequest: Rule<UpgradeRequest> = message({ dryRun: free, force: free });
+export const evictRequest: Rule<EvictRequest> = message({ session: free });
 export const sessionsRequest: Rule<SessionsRequest> = message({ session: free, withItems: free });
 export const garbageRequest: Rule<GarbageRequest> = message({
   release: free,

@@ -31,6 +31,7 @@ export type AuditAction =
   | 'invite.redeem'
   | 'cluster.upgrade'
   | 'cluster.voters'
+  | 'session.evict'
   | 'member.add'
   | 'member.promote'
   | 'member.demote'

@@ -35,7 +35,7 @@ type Refused = { readonly $case: 'refused'; readonly value: string };
 
 export function enrolmentHandlers(
   components: EnrolmentComponents,
-): Pick<AdminHandlers, 'invitations' | 'links' | 'redeem' | 'revokeOwnKey' | 'keepVoters'> {
+): Pick<AdminHandlers, 'invitations' | 'links' | 'redeem' | 'revokeOwnKey' | 'keepVoters' | 'evict'> {
   const { timers } = components;
   const refusing = <Result>(
     act: (meta: MetaRole) => Promise<Result>,
@@ -80,6 +80,11 @@ export function enrolmentHandlers(
           );
           await server.clientsChanged();
         }
+        return { $case: 'done' as const, value: true };
+      }),
+    evict: ({ session }) =>
+      refusing(async ({ server }) => {
+        await server.evict(session);
         return { $case: 'done' as const, value: true };
       }),
     keepVoters: (value) =>

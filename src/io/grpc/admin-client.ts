@@ -12,6 +12,7 @@ import {
   ClientsRequest,
   DoneReply,
   DumpRequest,
+  EvictRequest,
   GarbageReply,
   GarbageRequest,
   InvitationsReply,
@@ -275,6 +276,16 @@ export function requestVotersGoal(
     requestCodec: SetVotersGoal,
     replyCodec: DoneReply,
     request,
+  });
+}
+
+/** Rejects like `requestClients`. */
+export function requestEviction(address: string, session: number, timeoutMs: number): Promise<DoneReply> {
+  return call(address, timeoutMs, {
+    method: AdminService.evict,
+    requestCodec: EvictRequest,
+    replyCodec: DoneReply,
+    request: { session },
   });
 }
 

@@ -7,6 +7,7 @@ import {
   changeMembersRequest,
   checkReplicaRequest,
   clientsRequest,
+  evictRequest,
   garbageRequest,
   invitationsRequest,
   linksRequest,
@@ -40,6 +41,7 @@ import type {
   ClientsRequest,
   DoneReply,
   DumpRequest,
+  EvictRequest,
   GarbageReply,
   GarbageRequest,
   InvitationsReply,
@@ -113,6 +115,7 @@ export interface AdminHandlers {
   redeem(request: RedeemRequest, guest: Guest): Promise<RedeemReply>;
   keepVoters(request: SetVotersGoal): Promise<DoneReply>;
   sessions(request: SessionsRequest, peer: AuditPeer): Promise<SessionsReply>;
+  evict(request: EvictRequest): Promise<DoneReply>;
   bootstrap(request: BootstrapRequest): Promise<BootstrapReply>;
 }
 
@@ -341,6 +344,16 @@ export class GrpcServer {
         audited(audit, ({ goal }) => ({ action: 'cluster.voters', details: { goal } }), handlers.keepVoters),
       ),
       listSessions: unary(admit, 'listSessions', sessionsRequest, handlers.sessions),
+      evict: unary(
+        admit,
+        'evict',
+        evictRequest,
+        audited(
+          audit,
+          ({ session }) => ({ action: 'session.evict', target: String(session) }),
+          handlers.evict,
+        ),
+      ),
       bootstrap: unary(admit, 'bootstrap', bootstrapRequest, handlers.bootstrap),
     });
   }

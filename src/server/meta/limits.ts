@@ -30,6 +30,15 @@ export const SESSIONS_PER_CLIENT_MAX = SESSIONS_MAX / 2;
 export const SESSION_SILENCE_TOLD_AGE_MS_MAX = 10_000;
 /** After a leader change, each session has at least this long to say hello before it expires. */
 export const SESSION_HELLO_MS = 10_000;
+/**
+ * The session of an absent mount without locks expires after this time. Until then, the mount finds
+ * the answers to its last commits, and its deleted files. A laptop may sleep for a night.
+ */
+export const ABSENCE_MS_MAX = 24 * 3_600_000;
+/** With more sessions, those of overdue mounts expire, so that new clients find room. */
+export const SESSIONS_CROWDED_MIN = (SESSIONS_MAX * 9) / 10;
+/** A client that is silent for this long loses its quota grants, if another client needs the room. */
+export const CREDIT_PATIENCE_MS = 10_000;
 /** Interval at which the leader looks for silent sessions. */
 export const SESSION_SWEEP_INTERVAL_MS = 1_000;
 /** Sessions that one command expires. */
@@ -38,13 +47,6 @@ export const SESSIONS_EXPIRED_PER_COMMAND_MAX = 256;
 export const LEASED_READ_TRIES_MAX = 4;
 
 // Delegations -------------------------------------------------------------------------------------
-/**
- * A session that has something delegated and is silent for this long loses it, if another session
- * needs it.
- */
-export const DELEGATION_PATIENCE_MS = 10_000;
-/** A session that answers, but does not give back, loses its delegations after this long. */
-export const DELEGATION_RECALL_MS_MAX = 20_000;
 /** How often a recall looks whether its holder is still there. */
 export const DELEGATION_CHECK_MS = 250;
 /**

@@ -36,6 +36,7 @@ import { readPoint } from './handlers/read-point.ts';
 import { CoherenceCounters } from './leader/coherence/counters.ts';
 import { flushHolders } from './leader/coherence/flush-holders.ts';
 import { LeaderState, type LeaderStateOptions, servingNodes } from './leader/leader-state.ts';
+import { evictSession } from './leader/sessions/evict.ts';
 import { listSessions } from './list-sessions.ts';
 import { manageBlockNodes } from './manage-block-nodes.ts';
 import { manageClients } from './manage-clients.ts';
@@ -367,6 +368,13 @@ export class MetaServer {
   /** The sessions that `asker` may know of. Rejects only with unexpected errors. */
   async sessions(request: SessionsRequest, asker: Principal | undefined): Promise<SessionsReply> {
     return { result: await listSessions(this.#context, request, asker) };
+  }
+
+  /** Ends the session of a silent client. Throws FsError, and what Replica.propose throws. */
+  async evict(session: number): Promise<void> {
+    const lead = this.#leadership;
+    if (lead === undefined) throw new NotLeaderError(this.#c.replica.leader());
+    await evictSession({ ...this.#context, lead }, session);
   }
 
   #beginLeadership(term: number): void {

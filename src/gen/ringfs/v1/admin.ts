@@ -408,6 +408,16 @@ export interface SilentClient {
   /** empty if it has not connected to this leader */
   remote: string;
   silentMs: number;
+  /** A leader of RingFS 0.4.0 sends none of these. */
+  hasLocks?:
+    | boolean
+    | undefined;
+  /** so it may have pending changes */
+  hasDelegations?:
+    | boolean
+    | undefined;
+  /** the silence after which others get them; 0 if it holds nothing */
+  waitMs?: number | undefined;
 }
 
 /** What the operator has asked of this server. An absent value was left to its default. */
@@ -786,6 +796,11 @@ export interface SessionsReply {
   { $case: "notLeader"; value: ServerAddress } | //
   /** the reason, for people */
   { $case: "refused"; value: string } | undefined;
+}
+
+/** Ends the session of a silent client, so that others need not wait for its locks and delegations. */
+export interface EvictRequest {
+  session: number;
 }
 
 export interface Sessions {
@@ -3251,7 +3266,15 @@ export const SilentClients: MessageFns<SilentClients> = {
 };
 
 function createBaseSilentClient(): SilentClient {
-  return { session: 0, name: "", remote: "", silentMs: 0 };
+  return {
+    session: 0,
+    name: "",
+    remote: "",
+    silentMs: 0,
+    hasLocks: undefined,
+    hasDelegations: undefined,
+    waitMs: undefined,
+  };
 }
 
 export const SilentClient: MessageFns<SilentClient> = {
@@ -3267,6 +3290,15 @@ export const SilentClient: MessageFns<SilentClient> = {
     }
     if (message.silentMs !== 0) {
       writer.uint32(32).uint64(message.silentMs);
+    }
+    if (message.hasLocks !== undefined) {
+      writer.uint32(40).bool(message.hasLocks);
+    }
+    if (message.hasDelegations !== undefined) {
+      writer.uint32(48).bool(message.hasDelegations);
+    }
+    if (message.waitMs !== undefined) {
+      writer.uint32(56).uint64(message.waitMs);
     }
     return writer;
   },
@@ -3314,6 +3346,30 @@ export const SilentClient: MessageFns<SilentClient> = {
             }
 
             message.silentMs = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.hasLocks = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.hasDelegations = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.waitMs = longToNumber(reader.uint64());
             continue;
           }
         }
@@ -6185,6 +6241,52 @@ export const SessionsReply: MessageFns<SessionsReply> = {
             }
 
             message.result = { $case: "refused", value: reader.string() };
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseEvictRequest(): EvictRequest {
+  return { session: 0 };
+}
+
+export const EvictRequest: MessageFns<EvictRequest> = {
+  encode(message: EvictRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.session !== 0) {
+      writer.uint32(8).uint64(message.session);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): EvictRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseEvictRequest();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.session = longToNumber(reader.uint64());
             continue;
           }
         }

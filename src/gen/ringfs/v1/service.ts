@@ -25,6 +25,7 @@ import {
   ClientsRequest,
   DoneReply,
   DumpRequest,
+  EvictRequest,
   GarbageReply,
   GarbageRequest,
   InvitationsReply,
@@ -274,6 +275,15 @@ export const AdminService = {
     responseSerialize: (value: SessionsReply): Buffer => Buffer.from(SessionsReply.encode(value).finish()),
     responseDeserialize: (value: Buffer): SessionsReply => SessionsReply.decode(value),
   },
+  evict: {
+    path: "/ringfs.v1.Admin/Evict" as const,
+    requestStream: false as const,
+    responseStream: false as const,
+    requestSerialize: (value: EvictRequest): Buffer => Buffer.from(EvictRequest.encode(value).finish()),
+    requestDeserialize: (value: Buffer): EvictRequest => EvictRequest.decode(value),
+    responseSerialize: (value: DoneReply): Buffer => Buffer.from(DoneReply.encode(value).finish()),
+    responseDeserialize: (value: Buffer): DoneReply => DoneReply.decode(value),
+  },
   bootstrap: {
     path: "/ringfs.v1.Admin/Bootstrap" as const,
     requestStream: false as const,
@@ -301,5 +311,6 @@ export interface AdminServer extends UntypedServiceImplementation {
   redeem: handleUnaryCall<RedeemRequest, RedeemReply>;
   keepVoters: handleUnaryCall<SetVotersGoal, DoneReply>;
   listSessions: handleUnaryCall<SessionsRequest, SessionsReply>;
+  evict: handleUnaryCall<EvictRequest, DoneReply>;
   bootstrap: handleUnaryCall<BootstrapRequest, BootstrapReply>;
 }

@@ -25,6 +25,7 @@ import {
   type Op,
 } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
+import { evictLockHolders } from '../leader/sessions/evict.ts';
 import { checkImports } from '../mirror/check-imports.ts';
 import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
 import type { Applied } from '../replica.ts';
@@ -102,6 +103,9 @@ async function clearWay(
   const { delegations, slices, returns } = lead.coherence;
   const reach = lead.coherence.reach(session.id);
   const ends = delegations.ends.count;
+  const lock = ops[0] && lockRequestedBy(ops[0]);
+  const mayEvict = lock !== undefined && lead.sessions.hasAbsent;
+  if (mayEvict) await evictLockHolders(ctx, lock);
   if (delegations.ready() !== undefined || delegations.mayAffect(session.id, ends)) {
     await reach.recallImplicit([...inodesOf(ops, preconditions)]);
     lead.check();
@@ -111,7 +115,7 @@ async function clearWay(
   const lockers = await lockersOf(ctx, ops);
   const slice =
     slices.beforeCommit(session.id, units, lockers) ?? reach.recallEntries(ops.flatMap(entriesNamedBy));
-  if (slice === undefined) return delegations.ends.count !== ends;
+  if (slice === undefined) return mayEvict || delegations.ends.count !== ends;
   await slice;
   lead.check();
   return true;

@@ -8,6 +8,7 @@ import type {
   ReleasesFinishedReply,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
+import { evictLockHolders } from '../leader/sessions/evict.ts';
 import { silenceOf } from '../leader/sessions/silent-clients.ts';
 import { plainRead } from '../leased-read.ts';
 
@@ -29,6 +30,7 @@ export async function getLock(ctx: SessionContext, request: GetLockRequest): Pro
   const { ino } = wanted;
   const { id } = ctx.session;
   const read = () => plainRead(ctx, [ino], () => readLocks(ctx.replica.state, ino), { needsRecall: true });
+  if (asksHolders) await evictLockHolders(ctx, wanted);
   const first = await read();
   const inTheWay = asksHolders ? first.held.filter((entry) => conflictingLock([entry], id, wanted)) : [];
   const others = [...new Set(inTheWay.map(({ session }) => session))].filter((session) => session !== id);

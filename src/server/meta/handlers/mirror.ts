@@ -26,7 +26,7 @@ export async function mirror(ctx: SessionContext, request: MirrorRequest): Promi
   const change = request.change?.change;
   if (change !== undefined) await make(ctx, change);
   const holders = change?.$case === 'freeze' ? await endDelegations(ctx, change.value) : [];
-  const silentClients = await silentMounts(ctx);
+  const silentClients = silentMounts(ctx);
   const [row, cluster] = [await lead.mirror.load(), (await ctx.cluster())!];
   const moment =
     request.momentBefore === 0 ? undefined : await momentBefore(replica.state, request.momentBefore);
@@ -89,13 +89,10 @@ function checkWriter({ lead, session }: SessionContext): void {
   throw new FsError('EBUSY', `another process writes to the standby: ${writer.name}`);
 }
 
-/** Only a session that has had delegations can have answered changes that the cluster lacks. */
-async function silentMounts({ lead, replica, timers }: SessionContext): Promise<string[]> {
+/** Only a holder of delegations can have answered changes that the cluster lacks. */
+function silentMounts({ lead, timers }: SessionContext): string[] {
   const silent = lead.sessions.silent.list(timers.nowMs());
-  const grants = silent.length === 0 ? [] : await listGrants(replica.state);
-  return silent
-    .filter(({ session }) => grants.some((row) => row.session === session))
-    .map(({ name }) => name);
+  return silent.filter(({ hasDelegations }) => hasDelegations).map(({ name }) => name);
 }
 
 /**
@@ -105,7 +102,7 @@ async function endDelegations(ctx: SessionContext, { force }: Freeze): Promise<s
   const { sessions } = ctx.lead;
   const { delegations } = ctx.lead.coherence;
   await delegations.ready();
-  if (force || (await silentMounts(ctx)).length === 0) {
+  if (force || silentMounts(ctx).length === 0) {
     delegations.recallAll();
     await briefly(ctx, async () => delegations.isEmpty);
   }

@@ -66,6 +66,8 @@ export interface Resting {
 export interface LeaderStateOptions extends CoherenceOptions {
   readonly term: number;
   readonly resting?: Resting | undefined;
+  /** In place of MOUNT_PATIENCE_MS. */
+  readonly patienceMs?: number | undefined;
   readonly leasesPerSessionMax?: number;
   readonly leasesMax?: number;
 }
@@ -126,7 +128,7 @@ export class LeaderState {
     this.sentRows = new SentRows(components.random);
     this.leases = new LeaseTable({ timers }, options);
     this.lockHolders = new LockHolders(timers);
-    this.sessions = this.#sessionTable();
+    this.sessions = this.#sessionTable(options.patienceMs);
     this.coherence = this.#coherence(options);
     this.space = new SpaceAdmission({
       ...components,
@@ -167,7 +169,7 @@ export class LeaderState {
     });
   }
 
-  #sessionTable(): SessionTable {
+  #sessionTable(patienceMs: number | undefined): SessionTable {
     const list = async (): Promise<number[]> =>
       (await listSessions(this.#c.replica.state)).map((row) => row.session);
     return new SessionTable(
@@ -184,14 +186,19 @@ export class LeaderState {
           this.reaper.onDetached(session);
           this.quotas.holders.detached(session.id);
         },
+        onAbsent: (session) => {
+          this.reaper.onGone(session);
+          this.quotas.holders.expired(session.id);
+        },
         onExpired: (session) => {
           this.gracePeriod.heard(session.id);
           this.coherence.expired(session.id);
-          this.reaper.onExpired(session);
+          this.reaper.onGone(session);
           this.lockHolders.expired(session);
           this.quotas.holders.expired(session.id);
         },
       },
+      patienceMs,
     );
   }
 

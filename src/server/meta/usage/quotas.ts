@@ -9,7 +9,7 @@ import type { CreditReply, WantCredit } from '../../../gen/ringfs/v1/usage.ts';
 import { type FlushComponents, flushHolders } from '../leader/coherence/flush-holders.ts';
 import type { GracePeriod } from '../leader/coherence/leases/grace-period.ts';
 import type { Session } from '../leader/sessions/sessions.ts';
-import { DELEGATION_PATIENCE_MS, ORPHAN_ROUND_INTERVAL_MS } from '../limits.ts';
+import { CREDIT_PATIENCE_MS, ORPHAN_ROUND_INTERVAL_MS } from '../limits.ts';
 import type { Account, Amount, Needs } from './account.ts';
 import { CreditHolders } from './credit-holders.ts';
 import { Overlaps } from './overlaps.ts';
@@ -130,7 +130,7 @@ export class Quotas {
   async #makeRoom(accounts: readonly Account[]): Promise<void> {
     const { timers, lead } = this.#c;
     const isSilent = (id: number): boolean =>
-      timers.nowMs() - (lead.sessions.get(id)?.lastContactMs ?? 0) >= DELEGATION_PATIENCE_MS;
+      timers.nowMs() - (lead.sessions.get(id)?.lastContactMs ?? 0) >= CREDIT_PATIENCE_MS;
     // Its session would outlast the patience of the programs that wait.
     for (const id of this.holders.holding(accounts).filter(isSilent)) this.holders.revoke(id);
     const sessions = this.holders.holding(accounts);

@@ -15,14 +15,7 @@ import {
 import { step } from '../../../../core/coherence/table.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
-import {
-  DELEGATION_CHECK_MS,
-  DELEGATION_MEMORY_MAX,
-  DELEGATION_PATIENCE_MS,
-  DELEGATION_RECALL_MS_MAX,
-  LEASE_MARGIN_MS,
-  LEASE_TTL_MS,
-} from '../../limits.ts';
+import { DELEGATION_CHECK_MS, DELEGATION_MEMORY_MAX, LEASE_MARGIN_MS, LEASE_TTL_MS } from '../../limits.ts';
 import { proposeCommand } from '../../propose.ts';
 import { isTransient, type Replica } from '../../replica.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
@@ -32,7 +25,7 @@ export interface DelegationComponents {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly logger: Logger;
-  readonly sessions: Pick<SessionTable, 'get'>;
+  readonly sessions: Pick<SessionTable, 'get' | 'isOverdue' | 'patienceMs'>;
   readonly policy: Pick<CoherencePolicy, 'observe'>;
   readonly onTransition: (transition: Transition) => void;
 }
@@ -46,8 +39,8 @@ export interface DelegationRecord {
   isFile: boolean;
   readonly announced: Deferred<void>;
   readonly ended: Deferred<void>;
-  /** When the recall was sent. */
-  recalledMs?: number;
+  /** Time since the recall, without the time in which this process did not run. */
+  waitedMs: number;
   timer?: TimerHandle;
 }
 
@@ -209,7 +202,17 @@ export class DelegationTable {
   #recordOf(session: number, ino: number): DelegationRecord {
     const known = this.#records.get(ino);
     assert(known === undefined || known.session === session, 'an inode is delegated to one session');
-    return known ?? { session, ino, state: 'Free', isFile: false, announced: deferred(), ended: deferred() };
+    return (
+      known ?? {
+        session,
+        ino,
+        state: 'Free',
+        isFile: false,
+        waitedMs: 0,
+        announced: deferred(),
+        ended: deferred(),
+      }
+    );
   }
 
   #beginRecall(inos: readonly number[], holdMs?: number): DelegationRecord[] {
@@ -251,8 +254,7 @@ export class DelegationTable {
         record.announced.resolve();
         break;
       case 'watchHolder':
-        record.recalledMs ??= this.#c.timers.nowMs();
-        this.#watchHolder(record, record.recalledMs);
+        this.#watchHolder(record);
         break;
       case 'reportContention':
         this.#c.policy.observe({ kind: 'recalled', ino: record.ino, isFile: record.isFile });
@@ -270,16 +272,18 @@ export class DelegationTable {
     }
   }
 
-  #watchHolder(record: DelegationRecord, recalledMs: number): void {
+  /** A holder that is back just in time gets the same time again, to store its changes. */
+  #watchHolder(record: DelegationRecord): void {
     const { timers, logger, sessions } = this.#c;
     record.timer = timers.after(DELEGATION_CHECK_MS, () => {
-      const holder = sessions.get(record.session);
-      const silent = timers.nowMs() - (holder?.lastContactMs ?? recalledMs) >= DELEGATION_PATIENCE_MS;
-      if (silent || timers.nowMs() - recalledMs >= DELEGATION_RECALL_MS_MAX) {
-        const fields = { session: record.session, client: holder?.name, directory: record.ino, silent };
+      const { session, ino } = record;
+      const silent = sessions.isOverdue(session);
+      record.waitedMs += DELEGATION_CHECK_MS;
+      if (silent || record.waitedMs >= 2 * sessions.patienceMs) {
+        const fields = { session, client: sessions.get(session)?.name, directory: ino, silent };
         logger.warn(fields, 'revoking the delegations of a session');
         this.#fire(record, 'timeout');
-      } else this.#watchHolder(record, recalledMs);
+      } else this.#watchHolder(record);
     });
   }
 

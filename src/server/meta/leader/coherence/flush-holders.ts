@@ -19,6 +19,7 @@ export interface FlushComponents {
 
 /**
  * Has all holders of delegations send their changes. Returns the names of those that have not.
+ * An overdue mount is not waited for, and not named.
  */
 export async function flushHolders(
   { timers, lead, replica }: FlushComponents,
@@ -46,7 +47,8 @@ export async function flushHolders(
     }
     silent.push(name);
   };
-  await Promise.all([...delegations.bySession()].map(([holder, roots]) => flush(holder, [...roots])));
+  const holders = [...delegations.bySession()].filter(([holder]) => !sessions.isOverdue(holder));
+  await Promise.all(holders.map(([holder, roots]) => flush(holder, [...roots])));
   await replica.readBarrier();
   lead.check();
   return silent;

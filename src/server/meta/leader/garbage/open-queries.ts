@@ -1,5 +1,6 @@
 import { assert } from '../../../../base/assert.ts';
 import { type Deferred, deferred, settlesWithin } from '../../../../base/async.ts';
+import { SetMap } from '../../../../base/set-map.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import { ORPHAN_QUERIES_MAX, ORPHAN_QUERY_TIMEOUT_MS } from '../../limits.ts';
 import type { Session } from '../sessions/sessions.ts';
@@ -32,14 +33,25 @@ interface Wait {
 }
 
 /**
+ * A client rests only with nothing open. By its second such ping it has no lease, so it must ask
+ * before it opens a file, and a ping that ends the rest comes first.
+ */
+const mayHaveOpen = ({ restingPings }: Session): boolean => restingPings < 2;
+
+/**
  * Asks all sessions which unlinked inodes they have open. An answer stays true, because an inode
  * without a name cannot be opened. So a query outlasts the absence of a session, and no moment is
  * needed at which all sessions are connected.
+ *
+ * An absent mount is not asked. It keeps the inodes that it had open by its last answers, such as
+ * the temporary files of its programs.
  */
 export class OpenQueries {
   readonly #timers: Timers;
   readonly #queries = new Map<number, Query>();
   readonly #byIno = new Map<number, Query>();
+  /** For each inode, the sessions whose last answer has named it. */
+  readonly #holders = new SetMap<number, Session>();
   #wait: Wait | undefined;
   #nextId = 1;
 
@@ -52,8 +64,9 @@ export class OpenQueries {
   }
 
   /** Resolves when all have answered, but for sessions that are absent or late. */
-  async ask(sessions: readonly Session[], inos: readonly number[]): Promise<void> {
+  async ask(present: Iterable<Session>, inos: readonly number[]): Promise<void> {
     assert(this.#wait === undefined, 'one query is waited for at a time');
+    const sessions = [...present].filter(mayHaveOpen);
     const earlier = [...this.#queries.values()];
     const isPrompt = (session: Session): boolean =>
       session.link !== undefined && !earlier.some(({ missing }) => missing.has(session));
@@ -84,10 +97,25 @@ export class OpenQueries {
     for (const query of this.#queries.values()) {
       if (query.missing.size > 0) continue;
       this.#queries.delete(query.id);
-      for (const ino of query.inos) this.#byIno.delete(ino);
+      for (const ino of query.inos) {
+        this.#byIno.delete(ino);
+        if (this.#isKept(ino)) query.open.add(ino);
+      }
       return query;
     }
     return undefined;
+  }
+
+  /** A mount that has rested is not asked either, and has nothing open. */
+  #isKept(ino: number): boolean {
+    for (const session of this.#holders.get(ino) ?? []) {
+      if (session.expired || !mayHaveOpen(session)) this.#holders.remove(ino, session);
+    }
+    return this.#holders.has(ino);
+  }
+
+  onNamed(ino: number): void {
+    this.#holders.delete(ino);
   }
 
   /** The inode has lost a name. Clients may have opened it by that name after their answers. */
@@ -98,7 +126,12 @@ export class OpenQueries {
   onReply(session: Session, queryId: number, open: readonly number[]): void {
     const query = this.#queries.get(queryId);
     if (query?.missing.delete(session) !== true) return;
-    for (const ino of open) if (this.#byIno.get(ino) === query) query.open.add(ino);
+    if (this.#holders.size > 0) for (const ino of query.inos) this.#holders.remove(ino, session);
+    for (const ino of open) {
+      if (this.#byIno.get(ino) !== query) continue;
+      query.open.add(ino);
+      this.#holders.add(ino, session);
+    }
     if (this.#wait?.query === query) this.onDetached(session);
   }
 
@@ -108,8 +141,8 @@ export class OpenQueries {
     if (wait?.sessions.delete(session) && wait.sessions.size === 0) wait.ended.resolve();
   }
 
-  /** A session has ended, so it has no inode open. */
-  onExpired(session: Session): void {
+  /** The mount is absent, or its session has ended. No query waits for it any more. */
+  onGone(session: Session): void {
     for (const { missing } of this.#queries.values()) missing.delete(session);
     this.onDetached(session);
   }

@@ -89,6 +89,7 @@ export class OrphanReaper {
   named(ino: number): void {
     this.#free.delete(ino);
     this.#queue.done(ino);
+    this.#queries.onNamed(ino);
   }
 
   /** A client has answered a query. `open` are the inodes that it has open. */
@@ -100,8 +101,8 @@ export class OrphanReaper {
     this.#queries.onDetached(session);
   }
 
-  onExpired(session: Session): void {
-    this.#queries.onExpired(session);
+  onGone(session: Session): void {
+    this.#queries.onGone(session);
   }
 
   /** A restore or a build is running. It often follows a large removal, whose inodes can wait. */
@@ -175,7 +176,7 @@ export class OrphanReaper {
       if (batch.length === 0) this.#roundsGivenWay = 0;
       if (batch.length === 0 || this.#queries.full) return;
       for (const ino of batch) this.#queue.setAsked(ino, true);
-      await this.#queries.ask([...this.#c.sessions.values()].filter(mayHaveOpen), batch);
+      await this.#queries.ask(this.#c.sessions.values(), batch);
     }
   }
 
@@ -243,9 +244,3 @@ export class OrphanReaper {
     }
   }
 }
-
-/**
- * A client rests only with nothing open. By its second such ping it has no lease, so it must ask
- * before it opens a file, and a ping that ends the rest comes first.
- */
-const mayHaveOpen = ({ restingPings }: Session): boolean => restingPings < 2;

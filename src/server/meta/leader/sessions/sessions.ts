@@ -1,5 +1,6 @@
 import { FsError } from '../../../../base/errno.ts';
 import {
+  MOUNT_PATIENCE_MS,
   SESSION_SILENCE_REPORT_MS,
   SESSION_TTL_MS,
   SESSIONS_SILENT_REPORTED_MAX,
@@ -23,8 +24,10 @@ import type { RecallCredit } from '../../../../gen/ringfs/v1/usage.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import {
+  ABSENCE_MS_MAX,
   SESSION_HELLO_MS,
   SESSION_SWEEP_INTERVAL_MS,
+  SESSIONS_CROWDED_MIN,
   SESSIONS_EXPIRED_PER_COMMAND_MAX,
   SESSIONS_MAX,
   SESSIONS_PER_CLIENT_MAX,
@@ -34,7 +37,11 @@ import { proposeCommand } from '../../propose.ts';
 import { isTransient, ProposalLostError, type Replica } from '../../replica.ts';
 import type { LeaseHolder } from '../coherence/leases/lease-holder.ts';
 import type { LeaseTable } from '../coherence/leases/leases.ts';
+import { readHoldings } from './holdings.ts';
 import { type NamedSession, SilentClients, sessionFields } from './silent-clients.ts';
+
+/** Four pings are missing by then. */
+const QUIET_MS = 1_000;
 
 /** The stream of a connected session. */
 export interface SessionLink {
@@ -88,6 +95,8 @@ export interface Session extends NamedSession {
   /** Of the last ping. */
   counts?: ClientCounts;
   hasLost?: true;
+  /** Set while the session is that of an absent mount. */
+  absence?: { readonly hasLocks: boolean } | undefined;
   /** The expiry was proposed. The session gets no more leases. */
   expiring: boolean;
   expired: boolean;
@@ -105,6 +114,8 @@ export interface SessionTableHooks {
   /** The session has lost its stream, or has a new one. Open queries on the old stream fail. */
   readonly onDetached: (session: Session) => void;
   readonly onAttached: (session: Session) => void;
+  /** The mount has been silent for SESSION_TTL_MS. No background work waits for it any more. */
+  readonly onAbsent: (session: Session) => void;
   readonly onExpired: (session: Session) => void;
 }
 
@@ -118,8 +129,12 @@ export interface SessionTableComponents {
 }
 
 /**
- * All sessions, for one term: their streams, and the time since their clients were last heard. A
- * session expires after SESSION_TTL_MS of silence.
+ * All sessions, for one term: their streams, and the time since their clients were last heard.
+ * docs/internals/sessions.md has the rules.
+ *
+ * After SESSION_TTL_MS of silence a session expires, unless it is that of a mount. A mount is then
+ * absent: it keeps its session, and only clients that need its locks or delegations wait for it.
+ * After `patienceMs` it is overdue, and loses them to the first client that asks.
  *
  * The former leader may have reported how long a session was silent. The new leader continues from
  * there, and starts at 0 for all other sessions. In any case a session has SESSION_HELLO_MS left,
@@ -127,9 +142,13 @@ export interface SessionTableComponents {
  */
 export class SessionTable {
   readonly silent: SilentClients;
+  readonly patienceMs: number;
   readonly #c: SessionTableComponents;
   readonly #hooks: SessionTableHooks;
   readonly #sessions = new Map<number, Session>();
+  /** The sessions that were silent at the last sweep. All others are far from any limit. */
+  #quiet: readonly Session[] = [];
+  #absent = 0;
   /** For each `load` in progress: the sessions that have ended since it began. */
   readonly #endedDuringLoads = new Set<Set<number>>();
   #timer: TimerHandle | undefined;
@@ -138,14 +157,15 @@ export class SessionTable {
   #loaded = false;
   /** Silence of a session in milliseconds, at the beginning of this term. */
   readonly #silentBefore: ReadonlyMap<number, number>;
-  readonly #startMs: number;
+  #startMs: number;
   #sweepsUntilReload = 0;
   #closed = false;
 
-  constructor(components: SessionTableComponents, hooks: SessionTableHooks) {
+  constructor(components: SessionTableComponents, hooks: SessionTableHooks, patienceMs = MOUNT_PATIENCE_MS) {
+    this.patienceMs = patienceMs;
     this.#c = components;
     this.#hooks = hooks;
-    this.silent = new SilentClients(components.replica.state, components.logger);
+    this.silent = new SilentClients(components.replica.state, components.logger, patienceMs);
     this.#startMs = components.timers.nowMs();
     this.#lastSweepMs = this.#startMs;
     const reported = components.replica.knownSilentSessions();
@@ -156,12 +176,13 @@ export class SessionTable {
   /** The number of sessions that take delegations. */
   get workingAhead(): number {
     let count = 0;
-    for (const { worksAhead } of this.#sessions.values()) if (worksAhead) count++;
+    for (const { worksAhead } of this.values()) if (worksAhead) count++;
     return count;
   }
 
+  /** Without absent mounts. */
   get size(): number {
-    return this.#sessions.size;
+    return this.#sessions.size - this.#absent;
   }
 
   /** False: the state machine may have sessions that are missing here. */
@@ -177,17 +198,34 @@ export class SessionTable {
     return this.#sessions.get(id);
   }
 
-  values(): Iterable<Session> {
-    return this.#sessions.values();
+  /** Without absent mounts. */
+  *values(): Iterable<Session> {
+    for (const session of this.#sessions.values()) if (session.absence === undefined) yield session;
+  }
+
+  /** Whether other clients have waited long enough for this session. */
+  isOverdue(id: number): boolean {
+    const session = this.#sessions.get(id);
+    return session !== undefined && this.#hasBeenSilent(session, this.patienceMs);
+  }
+
+  /** Whether a lock request may have to evict a mount. */
+  get hasAbsent(): boolean {
+    return this.#absent > 0;
+  }
+
+  /** Whether another client gets the locks of this session by asking. */
+  isEvictable(id: number): boolean {
+    return this.#sessions.get(id)?.absence !== undefined && this.isOverdue(id);
   }
 
   /** Throws FsError ENFILE if `principal` may open no further session. */
   checkRoom(principal: Principal | undefined): void {
-    if (this.size >= SESSIONS_MAX) throw new FsError('ENFILE', `${SESSIONS_MAX} sessions are open`);
+    if (this.#sessions.size >= SESSIONS_MAX) throw new FsError('ENFILE', `${SESSIONS_MAX} sessions are open`);
     const client = clientOf(principal);
     if (client === undefined || this.size < SESSIONS_PER_CLIENT_MAX) return;
     let own = 0;
-    for (const session of this.#sessions.values()) if (session.client === client) own++;
+    for (const session of this.values()) if (session.client === client) own++;
     if (own < SESSIONS_PER_CLIENT_MAX) return;
     throw new FsError('ENFILE', `client ${client} has ${own} sessions`);
   }
@@ -261,6 +299,7 @@ export class SessionTable {
     >,
   ): Session {
     const session = this.#ensure(id);
+    this.#setAbsence(session, undefined);
     session.name = client;
     session.remote = link.remote;
     session.root = link.root;
@@ -314,12 +353,23 @@ export class SessionTable {
     for (const id of ids) await this.#expire([this.#ensure(id)]);
   }
 
+  /** Ends sessions whose lease time is over. Throws what propose throws. */
+  async evict(ids: readonly number[], reason: string): Promise<void> {
+    const sessions = ids.slice(0, SESSIONS_EXPIRED_PER_COMMAND_MAX).map((id) => this.#ensure(id));
+    for (const session of sessions) {
+      if (!session.expiring)
+        this.#c.logger.warn({ ...sessionFields(session), reason }, 'evicting a silent client');
+    }
+    if (sessions.length > 0) await this.#expire(sessions);
+  }
+
   close(): void {
     this.#closed = true;
     this.#timer?.cancel();
     const links = [...this.#sessions.values()].map((session) => session.link);
     for (const session of this.#sessions.values()) session.link = undefined;
     this.#sessions.clear();
+    this.#absent = 0;
     for (const link of links) link?.close();
   }
 
@@ -346,7 +396,7 @@ export class SessionTable {
   #firstContactMs(id: number): number {
     const silentMs = this.#silentBefore.get(id);
     if (silentMs === undefined) return this.#c.timers.nowMs();
-    return this.#startMs - Math.min(silentMs, SESSION_TTL_MS - SESSION_HELLO_MS);
+    return this.#startMs - silentMs;
   }
 
   #scheduleSweep(): void {
@@ -375,33 +425,78 @@ export class SessionTable {
       await this.load();
       if (this.#closed) return;
     }
-    const reported = this.#silentFor(SESSION_SILENCE_REPORT_MS, now, SESSIONS_SILENT_REPORTED_MAX);
+    this.#quiet = [...this.#sessions.values()].filter(({ lastContactMs }) => now - lastContactMs >= QUIET_MS);
     this.#c.replica.shareSilentSessions(
-      reported.map(({ id, lastContactMs }) => ({ session: id, silentMs: Math.floor(now - lastContactMs) })),
+      this.#quiet
+        .map(({ id, lastContactMs }) => ({ session: id, silentMs: Math.floor(now - lastContactMs) }))
+        .filter(({ silentMs }) => silentMs >= SESSION_SILENCE_REPORT_MS)
+        .slice(0, SESSIONS_SILENT_REPORTED_MAX),
     );
-    const silent = this.#silentFor(SESSION_TTL_MS, now, SESSIONS_EXPIRED_PER_COMMAND_MAX);
-    if (silent.length > 0) await this.#expire(silent);
-    if (!this.#closed) await this.silent.check(this.values(), now);
+    const ended = await this.#endedBySilence();
+    if (ended.length > 0 && !this.#closed) await this.#expire(ended);
+    if (!this.#closed) await this.silent.check(this.#quiet, now);
   }
 
-  #silentFor(leastMs: number, now: number, most: number): readonly Session[] {
-    const silent: Session[] = [];
-    for (const session of this.#sessions.values()) {
-      if (now - session.lastContactMs < leastMs) continue;
-      silent.push(session);
-      if (silent.length === most) break;
+  /** Finds the mounts that have become absent. Returns the sessions that must expire. */
+  async #endedBySilence(): Promise<Session[]> {
+    const isDue = (session: Session): boolean => this.#hasBeenSilent(session, SESSION_TTL_MS);
+    const due = this.#quiet
+      .filter((session) => session.absence === undefined && isDue(session))
+      .slice(0, SESSIONS_EXPIRED_PER_COMMAND_MAX);
+    const holdings = await Promise.all(due.map(({ id }) => readHoldings(this.#c.replica.state, id)));
+    if (this.#closed) return [];
+    const ended: Session[] = [];
+    for (const [at, session] of due.entries()) {
+      if (!isDue(session)) continue;
+      const held = holdings[at];
+      if (held?.isMount !== true || session.expiring) ended.push(session);
+      else this.#becomeAbsent(session, held.hasLocks);
     }
-    return silent;
+    return [...new Set([...ended, ...this.#givenUp()])].slice(0, SESSIONS_EXPIRED_PER_COMMAND_MAX);
   }
 
-  /**
-   * Does not count time in which this process did not run. Requests of that time may still wait in
-   * the sockets.
-   */
-  #forgiveOwnPause(now: number): void {
+  /** Without its stream, the mount needs a hello, which ends the absence. */
+  #becomeAbsent(session: Session, hasLocks: boolean): void {
+    session.link?.close();
+    this.#setAbsence(session, { hasLocks });
+    this.#hooks.onAbsent(session);
+  }
+
+  #setAbsence(session: Session, absence: Session['absence']): void {
+    this.#absent += Number(absence !== undefined) - Number(session.absence !== undefined);
+    session.absence = absence;
+  }
+
+  /** The absent mounts that keep their sessions no longer. */
+  #givenUp(): Session[] {
+    const overdue = this.#quiet.filter(({ id }) => this.isEvictable(id));
+    const excess = this.#sessions.size - SESSIONS_CROWDED_MIN;
+    if (excess > 0) overdue.sort((a, b) => a.lastContactMs - b.lastContactMs);
+    const isOver = (session: Session): boolean =>
+      session.expiring ||
+      (session.absence?.hasLocks === false && this.#hasBeenSilent(session, ABSENCE_MS_MAX));
+    return overdue.filter((session, at) => at < excess || isOver(session));
+  }
+
+  #hasBeenSilent({ lastContactMs, expired }: Session, leastMs: number): boolean {
+    const now = this.#c.timers.nowMs();
+    const runningMs = now - this.#ownPauseMs(now);
+    const hadTime = runningMs - this.#startMs >= Math.min(leastMs, SESSION_HELLO_MS);
+    return !expired && hadTime && runningMs - lastContactMs >= leastMs;
+  }
+
+  /** The time since the last sweep in which this process did not run. */
+  #ownPauseMs(now: number): number {
     const late = now - this.#lastSweepMs - SESSION_SWEEP_INTERVAL_MS;
+    return late < SESSION_SWEEP_INTERVAL_MS ? 0 : late;
+  }
+
+  /** Does not count a pause of this process. Requests of that time may still wait in the sockets. */
+  #forgiveOwnPause(now: number): void {
+    const late = this.#ownPauseMs(now);
     this.#lastSweepMs = now;
-    if (late < SESSION_SWEEP_INTERVAL_MS) return;
+    if (late === 0) return;
+    this.#startMs += late;
     for (const session of this.#sessions.values()) session.lastContactMs += late;
   }
 
@@ -422,6 +517,7 @@ export class SessionTable {
   }
 
   #remove(session: Session, { keepLink }: { readonly keepLink: boolean }): void {
+    this.#setAbsence(session, undefined);
     this.#sessions.delete(session.id);
     for (const ended of this.#endedDuringLoads) ended.add(session.id);
     session.expired = true;

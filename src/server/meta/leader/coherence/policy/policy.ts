@@ -6,7 +6,7 @@ type Inos = readonly number[];
 
 /**
  * Advises the leader of one term. Any answer is safe, because each grant passes `admitGrant`. A bad
- * answer costs time. Durations are whole milliseconds, and well below DELEGATION_RECALL_MS_MAX.
+ * answer costs time. Durations are whole milliseconds, and well below MOUNT_PATIENCE_MS.
  *
  * A unit is a directory or a file whose delegation may pass from session to session in time slices.
  */
