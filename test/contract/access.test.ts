@@ -123,6 +123,7 @@ const ADMIN: Readonly<Record<AdminCase, readonly [who: string, path: string, req
   revokeOwnKey: ['c', 'Admin/RevokeOwnKey', []],
   manageInvitations: ['a', 'Admin/ManageInvitations', []],
   keepVoters: ['a', 'Admin/KeepVoters', []],
+  evict: ['a', 'Admin/Evict', []],
   listSessions: ['sca', 'Admin/ListSessions', []],
   garbage: ['a', 'Admin/Garbage', []],
   dump: ['a', 'Admin/Dump', []],
@@ -203,6 +204,7 @@ before(async () => {
     invitations: reached,
     redeem: reached,
     keepVoters: reached,
+    evict: reached,
     bootstrap: reached,
   };
   grpc.addAdmin(admin);
@@ -343,7 +345,19 @@ describe('the audit log', () => {
 
 describe('the status of a server', () => {
   it('names silent clients to administrators, but not to a client', async (t) => {
-    const silentClients = { clients: [{ session: 1, name: 'host:7:/mnt', remote: '', silentMs: 5_000 }] };
+    const silentClients = {
+      clients: [
+        {
+          session: 1,
+          name: 'host:7:/mnt',
+          remote: '',
+          silentMs: 5_000,
+          hasLocks: true,
+          hasDelegations: false,
+          waitMs: 90_000,
+        },
+      ],
+    };
     const all = { ...ServerStatus.decode(new Uint8Array(0)), silentClients };
     t.mock.method(admin, 'status', () => Promise.resolve(all));
     t.after(() => setProcessKeys(undefined));

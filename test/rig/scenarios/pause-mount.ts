@@ -1,8 +1,7 @@
 import type { ChildProcess } from 'node:child_process';
 import { once } from 'node:events';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
-import { DELEGATION_PATIENCE_MS } from '../../../src/server/meta/limits.ts';
+import { MOUNT_PATIENCE_MS, SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import type { Scenario, Stage } from '../scenario.ts';
 
 /** A pause lasts this much longer than the cluster waits. `--scale` does not shorten it. */
@@ -39,11 +38,11 @@ async function pause(stage: Stage, mount: string, other: string, pauseMs: number
 
 export const pauseMount: Scenario = {
   name: 'pause-mount',
-  summary: 'a mount is paused (SIGSTOP) until its delegations end, and then until its session ends',
+  summary: 'a mount is paused (SIGSTOP) until it is absent, and then until another mount evicts it',
   async run(stage) {
     const mount = stage.some(stage.rig.mounts);
     const other = stage.some(stage.rig.mounts.filter((name) => name !== mount));
-    await pause(stage, mount, other, DELEGATION_PATIENCE_MS + MARGIN_MS);
-    await stage.losingLocks([mount], () => pause(stage, mount, other, SESSION_TTL_MS + MARGIN_MS));
+    await pause(stage, mount, other, SESSION_TTL_MS + MARGIN_MS);
+    await stage.losingLocks([mount], () => pause(stage, mount, other, MOUNT_PATIENCE_MS + 2 * MARGIN_MS));
   },
 };

@@ -44,6 +44,7 @@ describe('the settings of a run', () => {
     const product = fileURLToPath(new URL('../../../src/', import.meta.url));
     const sources = readdirSync(product, { recursive: true, encoding: 'utf8' })
       .filter((name) => name.endsWith('.js'))
+      .concat('../test/support/meta/patience.js')
       .map((name) => tighten(readFileSync(product + name, 'utf8')));
     for (const [name, value] of Object.entries(TIGHT_LIMITS)) {
       assert.equal(sources.filter((source) => source.includes(`const ${name} = ${value};`)).length, 1, name);

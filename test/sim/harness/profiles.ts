@@ -7,6 +7,7 @@ import { HEALTH } from '../health/simulation.ts';
 import { HOSTILE_COMMITS, HOSTILE_MESSAGES } from '../hostile/simulator.ts';
 import { MIRROR } from '../mirror/simulation.ts';
 import { OPERATOR } from '../operator/simulation.ts';
+import { OUTAGES } from '../outages/simulation.ts';
 import { PACKS } from '../packs/simulation.ts';
 import { PROGRAMS } from '../programs/simulation.ts';
 import { PURGE } from '../purge/simulation.ts';
@@ -33,6 +34,7 @@ export const SIMULATORS: readonly Simulator[] = [
   PROGRAMS,
   TAKEOVER,
   REFUSALS,
+  OUTAGES,
   WATCH,
   MIRROR,
   SPACE,

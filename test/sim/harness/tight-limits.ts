@@ -38,10 +38,11 @@ export const TIGHT_LIMITS: Readonly<Record<string, number>> = {
   ORPHAN_QUEUE_MAX: 4,
   // Waits, and the guesses of the leader. A wrong guess may cost only time.
   BUSY_CHANGES_MIN: 3,
-  DELEGATION_PATIENCE_MS: 2_500,
   DELEGATION_PAUSE_MS_MAX: 800,
   DELEGATION_PAUSE_MS_MIN: 50,
   FILE_IDLE_MS: 100,
+  HOLDER_IDLE_MS: 1_000,
+  PATIENCE_MS: 2_500,
   FILES_PER_UPGRADE: 1,
   LEASED_READ_TRIES_MAX: 2,
   LOCK_REPORT_MS: 250,
@@ -68,10 +69,11 @@ export function tighten(source: string): string {
 }
 
 const PRODUCT = new URL('../../../src/', import.meta.url).href;
+const PATIENCE = new URL('../../support/meta/patience.js', import.meta.url).href;
 
 export const load: LoadHook = async (url, context, next) => {
   const loaded = await next(url, context);
-  if (!url.startsWith(PRODUCT) || loaded.source === undefined) return loaded;
+  if (!(url.startsWith(PRODUCT) || url === PATIENCE) || loaded.source === undefined) return loaded;
   const { source } = loaded;
   return {
     ...loaded,

@@ -84,6 +84,7 @@ export const VFS_FIELDS: Rules = {
     volatile: {
       tenures:
         'Each write records them. A truncation may have set others, and does so again if it is repeated.',
+      isCopy: 'A successor makes a spare conflict copy, and loses nothing.',
       attr: 'A successor reads the attributes before the first call on the file.',
       'open #records #sequence':
         'A successor cuts the writes into other slices. `slices` compares their bytes.',

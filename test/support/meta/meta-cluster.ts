@@ -1,5 +1,6 @@
 import { defined } from '../../../src/base/assert.ts';
 import { EMPTY_BYTES } from '../../../src/base/bytes.ts';
+import { unless } from '../../../src/base/errno.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../../../src/client/meta/options.ts';
@@ -14,6 +15,7 @@ import { NamespaceMachine } from '../namespace/namespace-machine.ts';
 import { MemoryNetwork } from '../net/memory-rpc.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 import { MemoryReplica } from './memory-replica.ts';
+import { PATIENCE_MS } from './patience.ts';
 import { planted } from './planted-parts.ts';
 
 export type ClientChoices = Partial<MetaClientOptions> & Pick<MetaClientComponents, 'parts'>;
@@ -137,6 +139,11 @@ export class MetaCluster {
     return client;
   }
 
+  /** Ends the session of a silent client, as `ringfs evict` does. It may have expired before. */
+  async evict(client: MetaClient): Promise<void> {
+    await this.leader!.server.evict(client.stats().session).catch(unless('ENOENT'));
+  }
+
   /** A block node that only reports to the leader, every two seconds. The test may change it. */
   addBlockNode(details: Partial<BlockNodeReport> = {}): BlockNodeInfo {
     const node = { id: 'ring', address: 'ring:1', capacityBytes: 2 ** 40, usedBytes: 0, virtualNodes: 1 };
@@ -191,7 +198,7 @@ export class MetaCluster {
         random: seededRandom(this.#seed++),
         logger: this.logger,
       },
-      { parts: planted.parts(), ...this.#serverOptions },
+      { parts: planted.parts(), patienceMs: PATIENCE_MS, ...this.#serverOptions },
     );
     server.start();
     const address = `${id}:1`;

@@ -18,8 +18,8 @@ export async function openFile({ vfs, files }: SceneMount, path: string, pid = 1
     tryLock: () => set('write', false),
     unlock: () => set('unlock', false),
     read: () => readAll(vfs, ino, handle).then(text),
-    write: (content: string, options?: WriteOptions) =>
-      vfs.write(ctx, ino, handle, 0, bytes(content), options),
+    write: (content: string, options?: WriteOptions, offset = 0) =>
+      vfs.write(ctx, ino, handle, offset, bytes(content), options),
     flush: () => vfs.flush(ctx, ino, handle),
     close: () => vfs.flush(ctx, ino, handle, owner).finally(() => vfs.release(ino, handle)),
     fsync: () => vfs.fsync(ctx, ino, handle, false),

@@ -264,7 +264,7 @@ export const CASES: [what: string, own: Work, others: Work, tree: Tree, conflict
     'the directory was removed',
     all(save('d/n', 'A'), append('d/f', 'A')),
     removeAll,
-    { 'recovered!/d/n': 'A', 'recovered!/d/f': 'oldA' },
+    { 'd!/n': 'A', 'd!/f': 'oldA' },
     2,
   ],
 ];

@@ -40,7 +40,7 @@ for (const leader of [0, 1]) {
           : [],
       );
     await cluster.leased('busy');
-    await cluster.leased('lid', { clientName: 'lid:7:/mnt\u001b' });
+    const lid = await cluster.leased('lid', { clientName: 'lid:7:/mnt\u001b' });
     await timers.advance(5_000);
     assert.deepEqual(notes(), []);
     network.partition(['lid'], servers);
@@ -54,10 +54,12 @@ for (const leader of [0, 1]) {
     network.partition(['lid'], servers);
     await timers.advance(40_000);
     assert.deepEqual(notes(), []);
+    await timers.resolve(cluster.leader!.server.evict(lid.stats().session));
     assert.deepEqual(logged(), [
       'lid:7:/mn a client is silent',
       'lid:7:/mn a silent client answers again',
       'lid:7:/mn a client is silent',
+      'lid:7:/mn evicting a silent client',
       'lid:7:/mn the session of a silent client has ended',
     ]);
   });

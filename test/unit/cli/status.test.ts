@@ -47,6 +47,7 @@ async function serve(
     invitations: unexpected,
     redeem: unexpected,
     keepVoters: unexpected,
+    evict: unexpected,
     bootstrap: unexpected,
   });
   address = `127.0.0.1:${await server.listen('127.0.0.1:0')}`;

@@ -30,6 +30,7 @@ async function setUp(scene: MountScene) {
   const outage = async (meanwhile?: (mount: SceneMount) => Promise<unknown>) => {
     first.isolate();
     await first.pause(SESSION_TTL_MS + 10_000);
+    await scene.cluster.evict(first.meta);
     await meanwhile?.(other);
     scene.cluster.network.heal();
     await first.pause(10_000);
@@ -111,7 +112,8 @@ describe('a change beside a lost lock', () => {
             await (isWaiting ? s.first.pause(20_000) : outage);
             assert.equal(await errnoOf(call(s)), hasSuccessor ? 'EIO' : undefined);
             await outage;
-            if (hasSuccessor) assert.deepEqual(await s.contents(), START);
+            const copies = name === 'write' && { 'log copy': 'wed!' };
+            if (hasSuccessor) assert.deepEqual(await s.contents(), { ...START, ...copies });
             else assert.notDeepEqual(await s.contents(), START);
           }));
       }
@@ -152,7 +154,7 @@ describe('a change beside a lost lock', () => {
         assert.deepEqual(await contents(), { ...START, 'closed.2': '', ...journals });
       }));
 
-    it(`that is unflushed is ${takeOver ? 'dropped' : 'stored'}, if another mount has ${how} the locked file`, () =>
+    it(`that is unflushed is ${takeOver ? 'kept as a copy' : 'stored'}, if another mount has ${how} the locked file`, () =>
       MountScene.run(async (scene) => {
         const { first, log, outage, contents } = await setUp(scene);
         const ended = outage(takeOver);
@@ -160,8 +162,8 @@ describe('a change beside a lost lock', () => {
         await log.write('we');
         await ended;
         assert.deepEqual(
-          [await errnoOf(log.fsync()), (await contents())['log']],
-          takeOver ? ['EIO', 'old!'] : [undefined, 'wed!'],
+          [await errnoOf(log.fsync()), await contents()],
+          takeOver ? ['EIO', { ...START, 'log copy': 'wed!' }] : [undefined, { ...START, log: 'wed!' }],
         );
       }));
   }

@@ -178,7 +178,8 @@ describe('close(2) under a delegation', () => {
       ['writer'],
       cluster.members.map(({ address }) => address),
     );
-    await timers.advance(2 * SESSION_TTL_MS);
+    await timers.advance(SESSION_TTL_MS);
+    await timers.resolve(cluster.evict(meta));
     cluster.network.heal();
     const durable = timers.sleep(5_000).then(() => meta.durable());
     assert.deepEqual([await isSettled(durable, 10_000), meta.hasUnsent], [false, true]);

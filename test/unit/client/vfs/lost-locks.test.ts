@@ -98,6 +98,7 @@ describe('a call that waits while its lock is lost fails, and changes nothing', 
       const request = setLock({ ...wanted, owner: 99, ticket: 99 });
       const outcome = errnoOf(first.meta.commit([request], { sameSession: true }));
       await first.pause(SESSION_TTL_MS + 10_000);
+      await scene.cluster.evict(first.meta);
       scene.cluster.network.heal();
       assert.deepEqual([await outcome, await other.meta.getLock(wanted)], ['EIO', undefined]);
     }));

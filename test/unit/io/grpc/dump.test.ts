@@ -39,6 +39,7 @@ describe('a dump over gRPC', () => {
       invitations: unused,
       redeem: unused,
       keepVoters: unused,
+      evict: unused,
       bootstrap: unused,
     };
     server.addAdmin({ ...others, dump: () => open() });
