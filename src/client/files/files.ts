@@ -250,14 +250,14 @@ export class Files {
     }
   }
 
-  /** The bytes in [start, end) as a stream. Default: the whole file. */
+  /** The bytes in [start, end) of one version, as a stream. Default: the whole file. */
   async *read(
     path: FilePath,
     { start = 0, end, signal }: CallOptions & { readonly start?: number; readonly end?: number } = {},
   ): AsyncGenerator<Uint8Array, void> {
     await using file = await this.open(path, { signal });
     try {
-      const { size } = await file.attributes();
+      const { size } = await file.hold(end);
       yield* file.stream(start, Math.min(end ?? size, size));
     } catch (thrown) {
       failedAt(path, signal)(thrown);

@@ -3,9 +3,11 @@ import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { Pins } from '../../base/pins.ts';
 import { O_ACCMODE, O_RDONLY, O_WRONLY } from '../../base/posix.ts';
+import { chunkOf, chunkStart } from '../../core/namespace/extents.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { CopyFileEnd, FileHandle, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
 import { type FileInfo, infoOf } from './file-info.ts';
+import { HeldVersion } from './held-version.ts';
 import { STREAM_READ_BYTES } from './limits.ts';
 import type { Tree } from './tree.ts';
 
@@ -16,6 +18,7 @@ export class OpenFile {
   readonly #ino: Ino;
   readonly #handle: FileHandle;
   readonly #writable: boolean;
+  #held: HeldVersion | undefined;
   #reading: Promise<unknown> | undefined;
   #closed: Promise<void> | undefined;
 
@@ -70,11 +73,34 @@ export class OpenFile {
     return await reading;
   }
 
-  /** Streams the bytes in [start, end). Throws EIO if the file has become shorter. */
+  /**
+   * Chooses the present version for all later streams, and returns its attributes. So a size or a
+   * tag that is sent first belongs to the bytes. The streams will stop at `end`.
+   *
+   * @internal
+   */
+  async hold(end?: number): Promise<Attr> {
+    this.#held = await this.#presentVersion(end);
+    return this.#held.attr;
+  }
+
+  #presentVersion(end: number | undefined): Promise<HeldVersion> {
+    return HeldVersion.of({ tree: this.#tree, ctx: this.#ctx, ino: this.#ino, handle: this.#handle }, end);
+  }
+
+  /**
+   * Streams the bytes in [start, end) as they are when the stream begins. Throws EAGAIN if a change
+   * has replaced them for good, and EIO if the file is shorter than `end`.
+   */
   async *stream(start: number, end: number): AsyncGenerator<Uint8Array, void> {
+    if (start >= end) return;
+    const held = this.#held ?? (await this.#presentVersion(end));
     for (let at = start; at < end; ) {
-      const piece = await this.#readCopy(at, Math.min(STREAM_READ_BYTES, end - at));
-      if (piece.length === 0) throw new FsError('EIO', 'the file became shorter while it was read');
+      const to = Math.min(at + STREAM_READ_BYTES, chunkStart(chunkOf(at) + 1), end, held.attr.size);
+      if (to <= at) throw new FsError('EIO', 'the file became shorter while it was read');
+      // An ordinary read also drives the read-ahead, whose blocks an older version mostly shares.
+      const present = await this.#readCopy(at, to - at);
+      const piece = present.length > 0 && (await held.isCurrent()) ? present : await held.read(at, to);
       at += piece.length;
       yield piece;
     }

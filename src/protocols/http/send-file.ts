@@ -9,8 +9,8 @@ import { FileStream } from './file-stream.ts';
 import { GATEWAY_LOOKUPS_MAX } from './limits.ts';
 
 /**
- * Sends a file, or a range of it. `answer` gets the attributes of the open file, which may have
- * changed since its lookup. Throws ESTALE, BUSY.
+ * Sends a file, or a range of it. `answer` gets the attributes of the version that is sent, which
+ * may be newer than its lookup. Throws ESTALE, BUSY.
  */
 export async function sendFile(
   { tree, caller, downloads }: GatewayContext,
@@ -23,7 +23,7 @@ export async function sendFile(
     const file = await OpenFile.open(tree, { caller, signal }, ino);
     let streamed = false;
     try {
-      const { reply, range } = await answer(await file.attributes());
+      const { reply, range } = await answer(await file.hold());
       if (range === undefined) return reply;
       streamed = true;
       return { ...reply, body: new FileStream(file, range, release) };

@@ -1,7 +1,8 @@
+import { buffer } from 'node:stream/consumers';
 import type { McpServer } from '@modelcontextprotocol/server';
 import { z } from 'zod';
-import { concatBytes } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
+import { infoOf } from '../../client/files/file-info.ts';
 import type { Files, NamedFile } from '../../client/files/files.ts';
 import { answering, described } from './answers.ts';
 import {
@@ -192,8 +193,8 @@ async function readRange(
   signal: AbortSignal,
 ): Promise<object> {
   await using file = await files.open(path, { signal });
-  const { size, version } = await file.stat();
-  const bytes = concatBytes(await file.read(offset, length));
+  const { size, version } = infoOf(await file.hold(offset + length));
+  const bytes = await buffer(file.stream(offset, Math.min(offset + length, size)));
   const end = offset + bytes.length;
   const text = encoding === 'base64' ? undefined : textIn(bytes, end < size);
   if (text === undefined && encoding === 'text') {

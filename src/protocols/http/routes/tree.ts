@@ -3,7 +3,7 @@ import { concatBytes } from '../../../base/bytes.ts';
 import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
-import { type FileInfo, nameTest } from '../../../client/files/file-info.ts';
+import { type FileInfo, infoOf, nameTest } from '../../../client/files/file-info.ts';
 import { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { find } from '../../../client/files/resolve.ts';
@@ -142,7 +142,7 @@ async function* archived(
         if (asFsError(thrown).code !== 'ENOENT' || !(await isDeleted(tree, info, signal))) throw thrown;
       });
     if (file === undefined) return;
-    const { size, modified } = await file.stat();
+    const { size, modified } = infoOf(await file.hold());
     yield { name, lastModified: zipTime(modified), size, input: file.stream(0, size) };
   }
   for (const names of asked) {

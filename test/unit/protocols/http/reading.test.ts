@@ -5,6 +5,7 @@ import { text } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import { O_WRONLY } from '../../../../src/base/posix.ts';
 import { answerOf, errorOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
 import { bytes, ROOT, settle } from '../../../support/mount/vfs-fixture.ts';
 
@@ -133,6 +134,28 @@ describe('GET of a file', () => {
     const left = ['etag', 'content-range', 'content-disposition'].filter((name) => name in answer.headers);
     assert.deepEqual(left, []);
   });
+
+  for (const [range, wanted] of [
+    ['bytes=0-', CONTENT],
+    ['bytes=4-8', 'quick'],
+  ] as const) {
+    it(`sends the version of its tag if a mount rewrites the file: ${range}`, async (t) => {
+      const ino = await fixture.otherWrites(`rewritten-${wanted.length}`, CONTENT);
+      const path = `/v1/files/rewritten-${wanted.length}`;
+      const { etag } = (await fixture.ask(path)).headers;
+      const [own, other] = [fixture.own.vfs, fixture.other.vfs];
+      const read = own.read.bind(own);
+      t.mock.method(own, 'read', async (...args: Parameters<typeof read>) => {
+        const { handle } = await other.open(ROOT, ino, O_WRONLY);
+        await other.write(ROOT, ino, handle, 0, bytes(CONTENT.toUpperCase()));
+        await other.release(ino, handle);
+        return await read(...args);
+      });
+      const { headers, body } = await fixture.ask(path, { headers: { range } });
+      assert.deepEqual([headers.etag, body.toString()], [etag, wanted]);
+      assert.equal((await fixture.ask(path)).body.toString(), CONTENT.toUpperCase());
+    });
+  }
 
   it('logs a failure in the middle of the file', async (t) => {
     const { mock } = t.mock.method(fixture.own.vfs, 'read', () => Promise.reject(new FsError('EIO')));
