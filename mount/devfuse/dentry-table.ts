@@ -7,7 +7,7 @@ const DENTRIES_MAX = 500_000;
 
 export const keyOf = ({ parent, name }: Entry): string => `${parent}/${toBinary(name)}`;
 
-function entryOf(key: string): Entry {
+export function entryOf(key: string): Entry {
   const slash = key.indexOf('/');
   return { parent: Number(key.slice(0, slash)) as Ino, name: fromBinary(key.slice(slash + 1)) };
 }

@@ -198,7 +198,10 @@ export class Dispatcher {
     const controller = this.#controllers.pop() ?? newController();
     const isAwaited = !IN_BACKGROUND.has(header.opcode);
     const update = this.#caches.updates.begin(header.pid, isAwaited);
-    if (isAwaited) this.#caches.moved.asked(header.pid, header.nodeId, OF_WALKS.has(header.opcode));
+    if (isAwaited) {
+      this.#caches.moved.asked(header.pid, header.nodeId, OF_WALKS.has(header.opcode));
+      this.#caches.races.asked(header.nodeId, header.opcode, update);
+    }
     this.#profile?.begin(header);
     try {
       const waitsForLock = header.opcode === OPCODE.SETLKW && mayWait(body);

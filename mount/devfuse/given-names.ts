@@ -12,9 +12,15 @@ export interface GivenName {
   readonly ino: number | undefined;
 }
 
+export interface NameValidity {
+  /** The kernel has not used the name without a LOOKUP since then. Undefined: it still may. */
+  readonly expiredMs: number | undefined;
+}
+
 /** The names of one validity that were given between two sweeps. They expire together. */
-class Generation {
+class Generation implements NameValidity {
   readonly validityMs: number;
+  expiredMs: number | undefined;
   readonly directories = new Set<number>();
   /** All names in some of these directories. A directory that has lost its list gets no new one. */
   readonly lists = new Map<number, GivenName[]>();
@@ -81,17 +87,18 @@ export class GivenNames {
    * A name goes to `thread` in this turn of the event loop. `ino` is undefined if it is absent. All
    * names of one reply must have the same validity.
    */
-  add(thread: number, entry: Entry, ino: number | undefined, validityMs: number): void {
+  add(thread: number, entry: Entry, ino: number | undefined, validityMs: number): NameValidity {
     const current = this.#current.get(validityMs) ?? this.#begin(validityMs);
     if (!current.threads.has(thread)) {
       this.#hasRun(thread);
       current.threads.set(thread, undefined);
     }
     current.add(entry, ino);
-    if (ino === undefined) return;
+    if (ino === undefined) return current;
     const parents = current.parents.get(ino);
     if (parents === undefined) current.parents.set(ino, [entry.parent]);
     else if (!parents.includes(entry.parent)) parents.push(entry.parent);
+    return current;
   }
 
   #begin(validityMs: number): Generation {
@@ -202,10 +209,13 @@ export class GivenNames {
       }
     }
     const begunBeforeMs = this.#timers.nowMs() - NAME_VALIDITY_MARGIN_MS;
-    this.#generations = this.#generations.filter(({ threads, begunMs, validityMs, expired }) => {
+    this.#generations = this.#generations.filter((generation) => {
+      const { threads, begunMs, validityMs, expired } = generation;
       const lasts = threads.size > 0 || begunMs + validityMs > begunBeforeMs;
-      if (!lasts) expired.resolve();
-      return lasts;
+      if (lasts) return true;
+      generation.expiredMs = this.#timers.nowMs();
+      expired.resolve();
+      return false;
     });
     this.#hasMarks = this.#generations.some(({ recalled, closed }) => recalled.size + closed.size > 0);
     const delayMs = this.#generations.some(({ closed }) => closed.size > 0) ? NAME_POLL_MS : NAME_SWEEP_MS;

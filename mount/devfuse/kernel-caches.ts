@@ -15,6 +15,7 @@ import { KernelNames } from './kernel-names.ts';
 import { NAMES_FUSE_MINOR_MIN } from './limits.ts';
 import { MovedDirectories } from './moved-directories.ts';
 import { ProvisionalAttributes } from './provisional-attributes.ts';
+import { RenameRaces } from './renames/rename-races.ts';
 import type { InheritedInodes } from './takeover/inherited-inodes.ts';
 
 /** What the mount knows about the caches of the kernel, and the notices that keep them right. */
@@ -25,6 +26,7 @@ export interface KernelCaches {
   readonly grown: GrownFiles;
   readonly names: KernelNames;
   readonly moved: MovedDirectories;
+  readonly races: RenameRaces;
   readonly lookups: FailedLookups;
   readonly pages: AppendedPages;
   readonly inodes: KernelInodes;
@@ -73,6 +75,7 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
     grown: new GrownFiles({ attributes, channel, fileSystem, names, notices }),
     names,
     moved: new MovedDirectories((ino) => recalled(ino, false), intents),
+    races: new RenameRaces(timers),
     lookups: new FailedLookups(),
     pages: new AppendedPages({ channel, timers }),
     inodes,

@@ -4,7 +4,7 @@ import { SetMap } from '../../src/base/set-map.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { Entry } from '../../src/ports/file-system.ts';
 import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
-import { type GivenName, GivenNames } from './given-names.ts';
+import { type GivenName, GivenNames, type NameValidity } from './given-names.ts';
 import {
   LISTING_PAUSE_MS,
   LISTING_THREADS_MAX,
@@ -72,8 +72,8 @@ export class KernelNames {
   }
 
   /** A leased name goes to `thread` in this turn of the event loop. Without `ino`, it is absent. */
-  give(thread: number, entry: Entry, ino: number | undefined, validityMs = NAME_VALIDITY_MS): void {
-    this.#given.add(thread, entry, ino, validityMs);
+  give(thread: number, entry: Entry, ino: number | undefined, validityMs = NAME_VALIDITY_MS): NameValidity {
+    return this.#given.add(thread, entry, ino, validityMs);
   }
 
   /** `thread` gets a reply with so many names. Returns their validity. */

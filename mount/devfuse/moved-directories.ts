@@ -75,7 +75,15 @@ export class MovedDirectories {
 
   /** The node id for a LOOKUP of a directory that is not in place. The reply has no validity. */
   nodeFor(place: Place, thread: number): number {
-    const node = this.#nodeAt(place) ?? this.#move(place, thread);
+    return this.#lookedUp(this.#nodeAt(place) ?? this.#move(place, thread));
+  }
+
+  /** A node id for a LOOKUP of any inode, which the kernel does not have yet. See RenameRaces. */
+  newAlias(place: Place): number {
+    return this.#lookedUp(this.#addAlias(place));
+  }
+
+  #lookedUp(node: number): number {
     const alias = this.#aliases.get(node);
     if (alias !== undefined) alias.lookups++;
     return node;

@@ -16,6 +16,7 @@ import {
 } from 'node:fs/promises';
 import { join } from 'node:path';
 import { defined } from '../../src/base/assert.ts';
+import { CLAIMED_JOBS, PASSED_TOKENS, USED_AFTER_RENAME } from './contested-names.ts';
 import {
   HANDLES,
   KEPT_NAMES_END,
@@ -44,6 +45,10 @@ export interface CrossMountCase {
 
 async function pythonOn(dirs: readonly string[], program: string, ...args: string[]): Promise<void> {
   await python(withPrelude(program), '/', [...dirs.slice(0, 2), ...args]);
+}
+
+async function pythonOnAll(dirs: readonly string[], program: string, ...args: string[]): Promise<void> {
+  await python(withPrelude(program), '/', [...dirs, ...args]);
 }
 
 /** The directory of mount `i`, modulo the number of mounts. */
@@ -335,6 +340,21 @@ export function crossMountCases(
       name: 'a moved directory can be read while another program renames',
       needs: ['rename-flags'],
       run: (dirs) => pythonOn(dirs, MOVED_BESIDE_RENAMES, String(80 * scale)),
+    },
+    {
+      name: 'each job of a queue is claimed once',
+      needs: ['rename-flags'],
+      run: (dirs) => pythonOnAll(dirs, CLAIMED_JOBS, String(16 * scale)),
+    },
+    {
+      name: 'each successful rename of a contested name has its effect',
+      needs: ['rename-flags'],
+      run: (dirs) => pythonOnAll(dirs, PASSED_TOKENS, String(32 * scale)),
+    },
+    {
+      name: 'a name that another mount has just renamed serves every call',
+      needs: ['rename-flags'],
+      run: (dirs) => pythonOn(dirs, USED_AFTER_RENAME, String(12 * scale)),
     },
     {
       name: 'a file that was filled through a map is whole when it is announced',

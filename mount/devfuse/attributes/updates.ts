@@ -43,8 +43,7 @@ export class ReplyUpdate implements Update {
   isDone = false;
   readonly #observer: Observer;
   #isSent = false;
-  /** Only for thread 0. */
-  #sentMs = 0;
+  sentMs = 0;
   /** Progress of the thread at the first probe after the reply. */
   #progress: number | undefined;
   #done: Deferred<void> | undefined;
@@ -56,7 +55,7 @@ export class ReplyUpdate implements Update {
 
   sent(): void {
     this.#isSent = true;
-    if (this.thread === 0) this.#sentMs = this.#observer.timers.nowMs();
+    this.sentMs = this.#observer.timers.nowMs();
     if (this.#done !== undefined) this.#poll();
   }
 
@@ -85,7 +84,7 @@ export class ReplyUpdate implements Update {
   }
 
   #hasRun(): boolean {
-    if (this.thread === 0) return this.#observer.timers.nowMs() >= this.#sentMs + UNKNOWN_THREAD_MS;
+    if (this.thread === 0) return this.#observer.timers.nowMs() >= this.sentMs + UNKNOWN_THREAD_MS;
     const progress = this.#observer.progress(this.thread);
     this.#progress ??= progress;
     return hasRunSince(this.#progress, progress);

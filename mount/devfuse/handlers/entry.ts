@@ -12,6 +12,7 @@ import {
   encodeAbsentEntry,
   encodeEntry,
 } from '../protocol/entries.ts';
+import type { Lookup } from '../renames/rename-races.ts';
 import {
   type Answer,
   type Handler,
@@ -20,6 +21,7 @@ import {
   type Request,
   withUmask,
 } from './handler.ts';
+import { aliasReply, checkLinks, hasLinks, outdatedSources } from './rename-targets.ts';
 import { attrValidities, entryValidities, NOT_KEPT } from './validities.ts';
 
 /**
@@ -39,49 +41,66 @@ function entryReply(attr: Attr, request: Request, context: HandlerContext, name:
   };
 }
 
+/** A LOOKUP of a name. After each wait it is looked up again, since other replies may be newer. */
+interface Search {
+  readonly request: Request;
+  readonly context: HandlerContext;
+  readonly name: Uint8Array;
+  readonly lookup: Lookup;
+  hasCheckedLinks: boolean;
+  hasAwaitedRivals: boolean;
+}
+
 export const lookup: Handler = (request, context) => {
   const name = decodeLookup(request.body);
   if (typeof name === 'string') return lookupInode(request, context, name);
+  const begun = context.races.begin({ parent: request.ino, name }, request.update);
+  const search = { request, context, name, lookup: begun, hasCheckedLinks: false, hasAwaitedRivals: false };
   const found = context.fileSystem.tryLookup(request.ino, name, request.ctx.caller);
-  if (found === undefined) return lookupName(request, context, name);
-  const rivals = found === null ? undefined : context.attributes.beforeLookup(found, request.update);
-  if (found === null || rivals === undefined) return lookupAnswer(request, context, name, found);
-  context.fileSystem.forget(found.ino as Ino, 1);
-  return lookupName(request, context, name, rivals);
+  if (found === undefined) return lookupName(search);
+  return found === null ? absent(search) : present(search, found);
 };
 
-/** After the wait for `rivals`, the name is looked up again. Other replies may be newer by then. */
-async function lookupName(
-  request: Request,
-  context: HandlerContext,
-  name: Uint8Array,
-  rivals?: Promise<unknown>,
-): Promise<Answer> {
-  const { attributes, fileSystem, lookups } = context;
-  if (rivals !== undefined) await rivals;
+async function lookupName(search: Search): Promise<Answer> {
+  const { request, context, name } = search;
   let found: Attr;
   try {
-    found = await fileSystem.lookup(request.ctx, request.ino, name);
+    found = await context.fileSystem.lookup(request.ctx, request.ino, name);
   } catch (error) {
     if (!(error instanceof FsError)) throw error;
-    if (error.code === 'ENOENT') return lookupAnswer(request, context, name, null);
-    const substitute = lookups.substitute({ parent: request.ino, name }, error.code);
+    if (error.code === 'ENOENT') return absent(search);
+    const substitute = context.lookups.substitute({ parent: request.ino, name }, error.code);
     if (substitute === undefined) throw error;
     return substitute;
   }
-  const wait = rivals === undefined ? attributes.beforeLookup(found, request.update) : undefined;
-  if (wait === undefined) return lookupAnswer(request, context, name, found);
-  fileSystem.forget(found.ino as Ino, 1);
-  return await lookupName(request, context, name, wait);
+  return present(search, found);
 }
 
-function lookupAnswer(
-  request: Request,
-  context: HandlerContext,
-  name: Uint8Array,
-  found: Attr | null,
-): Answer {
-  if (found !== null) return entryReply(found, request, context, name);
+function present(search: Search, found: Attr): Answer | Promise<Answer> {
+  const { request, context, name } = search;
+  const sources = outdatedSources(request, context, search.lookup, found);
+  let wait: Promise<unknown> | undefined;
+  if (sources.length > 0 && hasLinks(found) && !search.hasCheckedLinks) {
+    search.hasCheckedLinks = true;
+    wait = checkLinks(request, context, sources);
+  } else if (sources.length === 0 && !search.hasAwaitedRivals) {
+    wait = context.attributes.beforeLookup(found, request.update);
+    search.hasAwaitedRivals = wait !== undefined;
+  }
+  if (wait !== undefined) {
+    context.fileSystem.forget(found.ino as Ino, 1);
+    return wait.then(() => lookupName(search));
+  }
+  const isInherited =
+    context.inherited?.has(found.ino) === true && context.races.mayFollowInherited(search.lookup, found);
+  if (sources.length > 0 || isInherited) return aliasReply(request, context, search.lookup, found, sources);
+  const reply = entryReply(found, request, context, name);
+  context.races.answered(search.lookup, true, request.update);
+  return reply;
+}
+
+function absent({ request, context, name, lookup }: Search): Answer {
+  context.races.answered(lookup, false, request.update);
   const { entry } = entryValidities({ parent: request.ino, name }, null, request, context);
   return entry.sec === 0 && entry.nsec === 0 ? 'ENOENT' : { message: encodeAbsentEntry(entry) };
 }
@@ -126,6 +145,7 @@ export const symlink: Handler = async (request, context) => {
 export const link: Handler = async (request, context) => {
   const { ctx, ino, body, update } = request;
   const { oldNodeId, name } = decodeLink(body);
-  context.attributes.changes(oldNodeId, update, 0);
-  return entryReply(await context.fileSystem.link(ctx, oldNodeId as Ino, ino, name), request, context, name);
+  const linked = context.moved.inoOf(oldNodeId);
+  context.attributes.changes(linked, update, 0);
+  return entryReply(await context.fileSystem.link(ctx, linked, ino, name), request, context, name);
 };

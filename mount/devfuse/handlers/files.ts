@@ -87,6 +87,12 @@ export function abandon(
 export const open: Handler = async (request, context) => {
   const { ctx, ino, body } = request;
   const { flags, killSuidSgid } = decodeOpen(body);
+  // No notice reaches the pages of an alias, so its descriptors bypass them. See RenameRaces.
+  const isAlias = request.nodeId !== ino;
+  if (isAlias && context.races.refusesOpen(request.nodeId)) {
+    await context.names.withdraw(ino);
+    return 'ESTALE';
+  }
   const rights = changedRights(request, context);
   if (rights !== undefined) await rights.open(ino, flags);
   const revalidation = context.attributes.revalidationOf(ino);
@@ -94,7 +100,8 @@ export const open: Handler = async (request, context) => {
   const lacksSize = revalidation?.state === 'changing' && revalidation.isContended;
   if ((flags & O_TRUNC) !== 0) context.attributes.changes(ino, request.update);
   const plain = await context.fileSystem.open(ctx, ino, flags & ~(O_CREAT | O_EXCL));
-  const opened = lacksSize ? { ...plain, directIo: true } : plain;
+  const keepCache = plain.keepCache && !isAlias;
+  const opened = lacksSize || isAlias ? { ...plain, directIo: true, keepCache } : plain;
   const stored = addWriter(ino, opened, flags, context);
   if (stored !== undefined) await stored;
   try {

@@ -9,6 +9,7 @@ import { changing } from './validities.ts';
 export const unlink: Handler = async ({ ctx, ino, body }, context) => {
   const name = decodeName(body);
   await changing([ino], ctx, context, () => context.fileSystem.unlink(ctx, ino, name));
+  context.races.removed({ parent: ino, name });
   context.inodes.told({ parent: ino, name }, null);
   return { message: encodeEmpty() };
 };
@@ -16,6 +17,7 @@ export const unlink: Handler = async ({ ctx, ino, body }, context) => {
 export const rmdir: Handler = async ({ ctx, ino, body }, context) => {
   const name = decodeName(body);
   await changing([ino], ctx, context, () => context.fileSystem.rmdir(ctx, ino, name));
+  context.races.removed({ parent: ino, name });
   context.inodes.told({ parent: ino, name }, null);
   return { message: encodeEmpty() };
 };
@@ -23,7 +25,7 @@ export const rmdir: Handler = async ({ ctx, ino, body }, context) => {
 async function renameAs(request: Request, context: HandlerContext, message: RenameMessage): Promise<Reply> {
   const { ctx, ino, nodeId } = request;
   const { name, newParent, newName, flags } = message;
-  const { fileSystem, inodes, lookups, moved, names } = context;
+  const { fileSystem, inodes, lookups, moved, names, races } = context;
   const target = moved.inoOf(newParent);
   const run = (): Promise<void> => fileSystem.rename(ctx, ino, name, target, newName, flags);
   await changing([ino, target], ctx, context, () => names.moving(ino, target, run));
@@ -34,6 +36,7 @@ async function renameAs(request: Request, context: HandlerContext, message: Rena
   if (forth !== undefined) moved.renamed({ ino: forth, parent: nodeId }, newParent);
   if (back !== undefined) moved.renamed({ ino: back, parent: newParent }, nodeId);
   inodes.renamed(from, to, exchanges);
+  races.renamed(from, to, exchanges);
   lookups.told(to);
   return { message: encodeEmpty() };
 }

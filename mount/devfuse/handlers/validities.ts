@@ -1,6 +1,7 @@
 import { fromBinary } from '../../../src/base/bytes.ts';
 import { asFsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
+import { isDirectory } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { Entry, OpContext } from '../../../src/ports/file-system.ts';
 import { type Validities, validityOf } from '../protocol/attributes.ts';
@@ -43,24 +44,29 @@ export function listingValidities(
   asker: Asker,
   context: HandlerContext,
 ): (name: Uint8Array, attr: Attr | null) => Validities {
-  const { fileSystem, validities, names, inodes, lookups, moved } = context;
+  const { fileSystem, validities, names, inodes, lookups, moved, races } = context;
   const { caller } = asker.ctx;
   let isOwn: boolean | undefined;
   const validityMs = names.validityMs(caller.pid, entries);
   const kept = { entry: validityOf(validityMs), attr: validities.attr };
   return (name, attr) => {
+    // The kernel moves the one dentry of a directory, unless this reply only rejects another one.
+    const movesDentry =
+      attr !== null && isDirectory(attr) && (inodes.inoAt({ parent, name }) ?? attr.ino) === attr.ino;
+    const told = attr === null ? null : races.told({ parent, name }, attr, movesDentry);
     inodes.told({ parent, name }, attr);
     // This counts as a use of a turn. A worker that polls an empty queue must not keep it.
     isOwn ??= fileSystem.mayKeepNames(parent);
     if (attr !== null) lookups.told({ parent, name });
     if (attr !== null && !tell(attr.ino, attr, asker, context)) return NOT_KEPT;
-    if (moved.hasAlias(parent)) return validities;
+    if (told === undefined || moved.hasAlias(parent)) return validities;
     // An absent name is mostly about to be made, here or by another mount.
     if (attr === null && !isOwn) return validities;
     if (!names.offers(caller.pid, parent, isOwn) || !fileSystem.isLeased({ parent, name }, attr)) {
       return validities;
     }
-    names.give(caller.pid, { parent, name }, attr?.ino, validityMs);
+    const validity = names.give(caller.pid, { parent, name }, attr?.ino, validityMs);
+    if (told !== null) told.validity = validity;
     return kept;
   };
 }

@@ -12,9 +12,10 @@ const AS_ROOT = { caller: { uid: 0, gid: 0, pid: 0 } };
  * No lock may be granted before the result is done.
  */
 export function resumeKernelCaches(caches: KernelCaches, fileSystem: Pick<FileSystem, 'getattr'>): Update {
-  const { attributes, grown, inherited, lookups, notices, pages, provisional } = caches;
+  const { attributes, grown, inherited, lookups, notices, pages, provisional, races } = caches;
   const files = inherited?.files ?? [];
   lookups.inherit();
+  races.inherit();
   notices.dropAttributes(ROOT_INO);
   for (const { ino, handle, isWritable } of files) {
     attributes.adopt(ino);

@@ -11,7 +11,7 @@ import type { InodeKernel } from './inode-kernel.ts';
 const INIT = { maxWriteBytes: 4096, maxReadaheadBytes: 0, maxBackground: 8, congestionThreshold: 8 };
 
 export interface WorkerParts {
-  readonly kernel: InodeKernel;
+  readonly kernel: Pick<InodeKernel, 'notify' | 'reply' | 'progress' | 'receive'>;
   readonly fileSystem: FileSystem;
   readonly timers: Timers;
   readonly logger: Logger;

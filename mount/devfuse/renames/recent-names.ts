@@ -1,0 +1,136 @@
+import type { Ino } from '../../../src/base/ids.ts';
+import type { Timers } from '../../../src/ports/clock.ts';
+import type { Update } from '../attributes/updates.ts';
+import type { NameValidity } from '../given-names.ts';
+
+/**
+ * A name stays for one to two periods. A rename needs far less from the use of its source to the
+ * LOOKUP of its target. A timer ends the period, so a pause of the mount counts as only one.
+ */
+const PERIOD_MS = 2_000;
+/** Bounds the memory. A period ends early with so many names. */
+const PERIOD_NAMES_MAX = 32_768;
+/** Hard links of one file that are remembered in a period, and targets that each one has passed. */
+const LINKS_MAX = 8;
+
+/** A name that the kernel was told, and that a rename may therefore hold as its source. */
+export class ToldName {
+  /** See `keyOf`. */
+  readonly key: string;
+  readonly ino: Ino;
+  /** The last version of the inode at which the name led to it. Each rename makes a new one. */
+  version: number;
+  /** A program here has renamed or removed it, under the lock of its directory. */
+  isGone = false;
+  /** The kernel was told another name of this directory, and moves the dentry there. */
+  isDisplaced = false;
+  /** The last reply to a LOOKUP that has found it. */
+  reply: Update | undefined;
+  /** Undefined: the kernel was never allowed to use the name without a LOOKUP. */
+  validity: NameValidity | undefined;
+  /** The keys of names to which no rename can take this source any more. */
+  #passed: readonly string[] | undefined;
+
+  constructor(key: string, ino: Ino, version: number) {
+    this.key = key;
+    this.ino = ino;
+    this.version = version;
+  }
+
+  /** Whether a rename of this name may be waiting for the LOOKUP of `target`. */
+  mayMoveTo(target: string): boolean {
+    return !this.isGone && this.key !== target && this.#passed?.includes(target) !== true;
+  }
+
+  /** Whether the kernel may have used the name without a LOOKUP at this time, or later. */
+  wasKeptAt(ms: number): boolean {
+    return this.validity !== undefined && (this.validity.expiredMs ?? Number.POSITIVE_INFINITY) > ms;
+  }
+
+  pass(target: string): void {
+    this.#passed = [...(this.#passed ?? []).slice(1 - LINKS_MAX), target];
+  }
+
+  /** Whether it can stand for a new reply with this inode and version. */
+  repeats(ino: Ino, version: number): boolean {
+    const isPlain = !this.isGone && !this.isDisplaced && this.#passed === undefined;
+    return isPlain && this.ino === ino && this.version === version;
+  }
+}
+
+export interface Period {
+  readonly byKey: Map<string, ToldName>;
+  readonly byInode: Map<number, readonly ToldName[]>;
+}
+
+const NONE: readonly never[] = [];
+
+/**
+ * The names that the kernel was told in the last seconds. Unlike `DentryTable`, it keeps a name that
+ * a later LOOKUP has found changed, because a running rename still holds the old dentry.
+ */
+export class RecentNames {
+  /** Newest first. The list is replaced, so a slow LOOKUP can keep the one of its arrival. */
+  periods: readonly Period[] = NONE;
+  readonly #timers: Pick<Timers, 'after'>;
+
+  constructor(timers: Pick<Timers, 'after'>) {
+    this.#timers = timers;
+  }
+
+  add(key: string, ino: Ino, version: number): ToldName {
+    const known = this.get(key);
+    if (known?.repeats(ino, version) === true) return known;
+    const name = new ToldName(key, ino, version);
+    if (known?.ino === ino && !known.isGone) name.validity = known.validity;
+    return this.keep(name);
+  }
+
+  get(key: string): ToldName | undefined {
+    return this.periods[0]?.byKey.get(key);
+  }
+
+  /** Puts the name into the newest period. */
+  keep(name: ToldName): ToldName {
+    if (this.periods.length === 0) this.#awaitEnd();
+    if ((this.periods[0]?.byInode.size ?? PERIOD_NAMES_MAX) >= PERIOD_NAMES_MAX) this.#begin();
+    const { byKey, byInode } = this.periods[0]!;
+    const others = byInode.get(name.ino)?.filter(({ key }) => key !== name.key) ?? NONE;
+    if (others.length === LINKS_MAX && byKey.get(others[0]!.key) === others[0]) byKey.delete(others[0]!.key);
+    byInode.set(name.ino, [...others.slice(1 - LINKS_MAX), name]);
+    byKey.set(name.key, name);
+    return name;
+  }
+
+  /** The names of an inode, also those in the `earlier` periods. */
+  of(ino: number, earlier: readonly Period[] = this.periods): readonly ToldName[] {
+    let names: readonly ToldName[] = NONE;
+    for (const { byInode } of earlier === this.periods ? earlier : new Set([...this.periods, ...earlier])) {
+      const more = byInode.get(ino);
+      if (more !== undefined) names = names === NONE ? more : [...names, ...more];
+    }
+    return names;
+  }
+
+  /** The kernel moves or removes its dentry of this name. Returns what it was told last. */
+  take(key: string): ToldName | undefined {
+    const names = this.periods.flatMap(({ byKey }) => byKey.get(key) ?? NONE);
+    const last = names[0]?.isGone === false ? names[0] : undefined;
+    for (const name of names) name.isGone = true;
+    return last;
+  }
+
+  #begin(): void {
+    this.periods = [{ byKey: new Map(), byInode: new Map() }, ...this.periods.slice(0, 1)];
+  }
+
+  #awaitEnd(): void {
+    this.#timers.after(PERIOD_MS, () => {
+      if (this.periods[0]?.byKey.size === 0) this.periods = NONE;
+      else {
+        this.#begin();
+        this.#awaitEnd();
+      }
+    });
+  }
+}
