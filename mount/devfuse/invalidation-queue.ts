@@ -9,6 +9,8 @@ import { encodeInvalInode } from './protocol/notices.ts';
 interface InvalidationComponents {
   readonly channel: Pick<Channel, 'notify' | 'reply' | 'ended'>;
   readonly timers: Pick<Timers, 'sleep'>;
+  /** Called before the notice about the pages of a file is sent. Its result is called afterwards. */
+  readonly onDropping?: (ino: number) => () => void;
 }
 
 /**
@@ -73,7 +75,9 @@ export class InvalidationQueue implements Notices {
     // One iterator, which also finds later entries. Each new one would pass all deleted ones.
     for (const [ino, sent] of this.#pending) {
       this.#pending.delete(ino);
+      const dropped = this.#c.onDropping?.(ino);
       await this.#c.channel.notify(encodeInvalInode({ ino: ino as Ino, data: true }));
+      dropped?.();
       sent.resolve();
     }
     this.#isRunning = false;

@@ -48,8 +48,12 @@ interface KernelCachesComponents {
 /** Makes the caches, and lets them follow the changes of other mounts. */
 export function kernelCaches(components: KernelCachesComponents): KernelCaches {
   const { channel, fileSystem, timers, intents, inherited, progress = threadProgress } = components;
-  const notices = new InvalidationQueue({ channel, timers });
-  const attributes = new KernelAttributes({ timers, notices }, inherited);
+  const notices = new InvalidationQueue({
+    channel,
+    timers,
+    onDropping: (ino) => attributes.shortPages.dropping(ino),
+  });
+  const attributes: KernelAttributes = new KernelAttributes({ timers, notices }, inherited);
   const names = new KernelNames(timers, progress);
   const onForgotten = (ino: number): void => attributes.forgotten(ino);
   const inodes = new KernelInodes({ channel, timers, notices, inherited, onForgotten });

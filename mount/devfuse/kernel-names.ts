@@ -104,6 +104,11 @@ export class KernelNames {
     this.#closeUnchecked(parents);
   }
 
+  /** Whether the kernel may reach the inode without a LOOKUP. */
+  leadsTo(ino: number): boolean {
+    return this.#given.parentsOf(ino).length > 0;
+  }
+
   /** Resolves when the names that lead to the inode have expired. */
   async withdraw(ino: number): Promise<void> {
     const parents = this.#given.parentsOf(ino);

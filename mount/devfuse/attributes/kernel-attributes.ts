@@ -6,6 +6,7 @@ import type { InheritedInodes } from '../takeover/inherited-inodes.ts';
 import { CachedInode, UNKNOWN } from './cached-inode.ts';
 import type { NoticeComponents } from './page-notices.ts';
 import { Revalidation } from './revalidation.ts';
+import { ShortPages } from './short-pages.ts';
 import { type ReplyUpdate, updateBy } from './updates.ts';
 
 /** Inodes whose values are remembered. It is more than a session has leases. */
@@ -25,6 +26,7 @@ const UNSEEN_WRITE_MS_MAX = 1_000;
  * the rules.
  */
 export class KernelAttributes {
+  readonly shortPages: ShortPages = new ShortPages();
   readonly #c: NoticeComponents;
   readonly #inodes = new LruMap<number, CachedInode>(INODES_MAX);
   readonly #busy = new LruMap<number, CachedInode>(BUSY_FILES_MAX);
@@ -79,6 +81,7 @@ export class KernelAttributes {
     if (!isCertain || ino === ROOT_INO) return;
     this.#inodes.delete(ino);
     this.#busy.delete(ino);
+    this.shortPages.forget(ino);
   }
 
   /** All leases have ended. `sweep` must follow for each inode. */
@@ -152,6 +155,7 @@ export class KernelAttributes {
    * `end`, it may get any size.
    */
   changes(ino: number, change: ReplyUpdate, end?: number): void {
+    this.shortPages.changed(ino, end);
     this.#inodes.peek(ino)?.revalidation?.doubtProof(change.thread);
     const inode = this.#find(ino);
     if (inode === undefined) return;
@@ -173,7 +177,8 @@ export class KernelAttributes {
     this.#expect(inode, revalidation, attr);
     if (revalidation.state === 'dropped') return undefined;
     if (!this.isLockedSince(attr.ino)) revalidation.pages.release();
-    return revalidation.admit(request);
+    const released = this.withinPages(attr) === attr ? undefined : revalidation.pages.released();
+    return released?.then(() => revalidation.admit(request)) ?? revalidation.admit(request);
   }
 
   /** Whether a lock was granted since the kernel last had the current values for certain. */
@@ -191,6 +196,25 @@ export class KernelAttributes {
     if (mayBeOvertaken && !this.isLockedSince(attr.ino)) revalidation.pages.release();
     const notice = mayBeOvertaken ? revalidation.pages.due : revalidation.pages.sent;
     return notice?.isDone === false ? revalidation.drained([notice]) : undefined;
+  }
+
+  /** Resolves when the last page is dropped. An early notice could overtake the holder of a lock. */
+  async afterPages(ino: number): Promise<void> {
+    const revalidation = this.revalidationOf(ino);
+    if (!this.isLockedSince(ino)) revalidation?.pages.release();
+    await revalidation?.pages.released();
+    if (revalidation?.pages.due !== undefined) await revalidation.drained([revalidation.pages.due]);
+  }
+
+  /**
+   * `attr` with a size that shows no zeros: the one at which the cached last page was filled. The
+   * notice about that page is still to come. No lease has the version, so the reply has no validity.
+   */
+  withinPages(attr: Attr): Attr {
+    const size = this.shortPages.limitOf(attr);
+    const pages = size === undefined ? undefined : this.revalidationOf(attr.ino)?.pages;
+    const awaitsNotice = pages?.isWithheld === true || pages?.due?.isDone === false;
+    return size !== undefined && awaitsNotice ? { ...attr, size, version: 0 } : attr;
   }
 
   /**

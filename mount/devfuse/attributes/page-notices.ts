@@ -1,3 +1,4 @@
+import { type Deferred, deferred } from '../../../src/base/async.ts';
 import type { TimerHandle, Timers } from '../../../src/ports/clock.ts';
 import { type Update, updateBy } from './updates.ts';
 
@@ -37,6 +38,7 @@ export class PageNotices {
   readonly #file: PagedFile;
   readonly #rivals: Rivals;
   #timer: TimerHandle | undefined;
+  #released: Deferred<void> | undefined;
 
   constructor(components: NoticeComponents, file: PagedFile, rivals: Rivals) {
     this.#c = components;
@@ -50,6 +52,12 @@ export class PageNotices {
 
   withhold(): void {
     this.#timer ??= this.#c.timers.after(DELAY_MS, () => this.release());
+  }
+
+  /** Resolves when the withheld notice is due. Undefined: there is none. */
+  released(): Promise<void> | undefined {
+    if (this.isWithheld) this.#released ??= deferred();
+    return this.#released?.promise;
   }
 
   /** Makes a withheld notice due. It is sent between the path walks. */
@@ -70,6 +78,8 @@ export class PageNotices {
     this.#timer?.cancel();
     this.#timer = undefined;
     this.#file.hasPages = false;
+    this.#released?.resolve();
+    this.#released = undefined;
   }
 
   #send(): Update {

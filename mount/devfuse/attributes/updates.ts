@@ -44,6 +44,9 @@ export class ReplyUpdate implements Update {
   readonly #observer: Observer;
   #isSent = false;
   sentMs = 0;
+  /** The inode that this LOOKUP has found, and the same of the thread's preceding request. */
+  found: number | undefined;
+  foundBefore: number | undefined;
   /** Progress of the thread at the first probe after the reply. */
   #progress: number | undefined;
   #done: Deferred<void> | undefined;
@@ -104,7 +107,9 @@ export class ReplyUpdates {
   begin(thread: number, isAwaited: boolean): ReplyUpdate {
     const update = new ReplyUpdate(this.#observer, thread);
     if (!isAwaited || thread === 0) return update;
-    this.#last.get(thread)?.resumed();
+    const last = this.#last.get(thread);
+    last?.resumed();
+    update.foundBefore = last?.found;
     if (this.#last.size === THREADS_MAX) this.#last.clear();
     this.#last.set(thread, update);
     return update;

@@ -1,8 +1,9 @@
-import { raceAbort } from '../../../src/base/async.ts';
+import { deferred, raceAbort } from '../../../src/base/async.ts';
 import { FsError } from '../../../src/base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { updateBy } from '../attributes/updates.ts';
 import {
   decodeGetattr,
   decodeSetattr,
@@ -15,6 +16,9 @@ import { recheckChange } from './changed-rights.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { isUmountCommand } from './sync.ts';
 import { attrValidities, changing, NOT_KEPT, passageOf } from './validities.ts';
+
+const mayBeWalk = ({ ctx, ino, update }: Request, { names }: HandlerContext): boolean =>
+  update.foundBefore === ino || ctx.caller.pid === 0 || names.leadsTo(ino);
 
 /** The attributes of a directory are the gate to its names: see KernelNames. */
 function answer(
@@ -30,15 +34,26 @@ function answer(
   const mayBeOvertaken = handle !== undefined && !attributes.isLockedSince(ino);
   const pagesOf = (attr: Attr): Promise<unknown> | undefined => attributes.beforeGrowth(attr, mayBeOvertaken);
   const known = passage === undefined ? fileSystem.tryGetattr?.(ino, ctx.caller) : undefined;
-  if (known !== undefined && pagesOf(known) === undefined) {
+  if (known !== undefined && pagesOf(known) === undefined && attributes.withinPages(known) === known) {
     return { message: encode(known, attrValidities(ino, known, request, context)) };
   }
-  if (!mayBeOvertaken) attributes.revalidationOf(ino)?.addRequest(request.update);
+  // A walk needs no newer size than the pages have. fstat(2) does, and a notice may overtake it.
+  const isFstat = handle === undefined && attributes.shortPages.has(ino) && !mayBeWalk(request, context);
+  const yielded = isFstat ? deferred() : undefined;
+  if (!mayBeOvertaken) {
+    const { update } = request;
+    attributes
+      .revalidationOf(ino)
+      ?.addRequest(yielded ? updateBy(Promise.race([update.done(), yielded.promise])) : update);
+  }
   return (async () => {
     if (passage !== undefined) await raceAbort(passage, ctx.signal, () => new FsError('EINTR'));
     let attr = await fileSystem.getattr(ctx, ino, handle);
-    const pages = pagesOf(attr);
+    const isOvertaken = isFstat && attributes.withinPages(attr) !== attr;
+    if (isOvertaken) yielded?.resolve();
+    const pages = isOvertaken ? attributes.afterPages(ino) : pagesOf(attr);
     if (pages !== undefined) attr = await pages.then(() => fileSystem.getattr(ctx, ino, handle));
+    attr = attributes.withinPages(attr);
     return { message: encode(attr, attrValidities(ino, attr, request, context)) };
   })();
 }
@@ -64,7 +79,9 @@ export const setattr: Handler = async (asked, context) => {
     request.mode === undefined &&
     !isDirectory(await fileSystem.getattr(ctx, ino, handle));
   const wanted = clears ? { ...request, clearSuidSgid: true } : request;
-  const attr = await changing([ino], ctx, context, () => fileSystem.setattr(ctx, ino, wanted, handle));
+  const changed = await changing([ino], ctx, context, () => fileSystem.setattr(ctx, ino, wanted, handle));
+  if (request.size !== undefined) context.attributes.shortPages.forget(ino);
+  const attr = context.attributes.withinPages(changed);
   const validities = attrValidities(ino, attr, asked, context);
   // Some kernels keep this reply even if a notice has overtaken it. That would open the gate.
   return { message: encodeAttr(attr, isDirectory(attr) ? NOT_KEPT : validities) };

@@ -48,13 +48,15 @@ async function list(request: Request, context: HandlerContext, plus: boolean): P
 
 /**
  * Leaves a moved directory to its LOOKUP. So it does with attributes without a lease, if they could
- * replace newer ones in the kernel.
+ * replace newer ones in the kernel, and with a size that would show zeros.
  */
 function offered(entry: DirectoryEntry, { nodeId }: Request, context: HandlerContext): DirectoryEntry {
   const { attributes, fileSystem, moved } = context;
   const { attr, name, ino, type, cookie } = entry;
   if (attr === undefined) return entry;
-  const mayBeOld = attributes.revalidationOf(attr.ino) !== undefined && !fileSystem.isWatched(attr);
+  const mayBeOld =
+    attributes.revalidationOf(attr.ino) !== undefined &&
+    (!fileSystem.isWatched(attr) || attributes.withinPages(attr) !== attr);
   if (!mayBeOld && (!isDirectory(attr) || moved.isInPlace({ ino: attr.ino as Ino, parent: nodeId }))) {
     return entry;
   }

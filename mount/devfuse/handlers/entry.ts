@@ -29,8 +29,10 @@ import { attrValidities, entryValidities, NOT_KEPT } from './validities.ts';
  * references.
  */
 
-function entryReply(attr: Attr, request: Request, context: HandlerContext, name: Uint8Array): Reply {
-  const { fileSystem, moved } = context;
+function entryReply(found: Attr, request: Request, context: HandlerContext, name: Uint8Array): Reply {
+  const { attributes, fileSystem, moved } = context;
+  const attr = attributes.withinPages(found);
+  request.update.found = attr.ino;
   const validities = entryValidities({ parent: request.ino, name }, attr, request, context);
   const place = { ino: attr.ino as Ino, parent: request.nodeId };
   const isMoved = isDirectory(attr) && !moved.isInPlace(place);
@@ -48,6 +50,7 @@ interface Search {
   readonly name: Uint8Array;
   readonly lookup: Lookup;
   hasCheckedLinks: boolean;
+  hasAwaitedPages: boolean;
   hasAwaitedRivals: boolean;
 }
 
@@ -55,7 +58,15 @@ export const lookup: Handler = (request, context) => {
   const name = decodeLookup(request.body);
   if (typeof name === 'string') return lookupInode(request, context, name);
   const begun = context.races.begin({ parent: request.ino, name }, request.update);
-  const search = { request, context, name, lookup: begun, hasCheckedLinks: false, hasAwaitedRivals: false };
+  const search = {
+    request,
+    context,
+    name,
+    lookup: begun,
+    hasCheckedLinks: false,
+    hasAwaitedPages: false,
+    hasAwaitedRivals: false,
+  };
   const found = context.fileSystem.tryLookup(request.ino, name, request.ctx.caller);
   if (found === undefined) return lookupName(search);
   return found === null ? absent(search) : present(search, found);
@@ -85,7 +96,10 @@ function present(search: Search, found: Attr): Answer | Promise<Answer> {
     wait = checkLinks(request, context, sources);
   } else if (sources.length === 0 && !search.hasAwaitedRivals) {
     wait = context.attributes.beforeLookup(found, request.update);
-    search.hasAwaitedRivals = wait !== undefined;
+    // Until a page with zeros is dropped, other replies have the old size. They become rivals too.
+    const awaitsPages = !search.hasAwaitedPages && context.attributes.withinPages(found) !== found;
+    search.hasAwaitedPages = true;
+    search.hasAwaitedRivals = wait !== undefined && !awaitsPages;
   }
   if (wait !== undefined) {
     context.fileSystem.forget(found.ino as Ino, 1);

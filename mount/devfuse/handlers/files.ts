@@ -14,7 +14,7 @@ import {
 import type { FileHandle, OpenResult } from '../../../src/ports/file-system.ts';
 import type { WriteRoute } from '../appended-pages.ts';
 import { MAX_WRITE_BYTES } from '../limits.ts';
-import { FOPEN } from '../protocol/constants.ts';
+import { FOPEN, PAGE_BYTES } from '../protocol/constants.ts';
 import {
   decodeFlush,
   decodeFsync,
@@ -116,6 +116,7 @@ export const open: Handler = async (request, context) => {
   if (content !== undefined) {
     context.pages.reading(ino, FILE_SIZE_BYTES_MAX);
     context.attributes.filled(ino);
+    context.attributes.shortPages.filling(ino).endsAt(bytesOf(content));
   }
   const result = content === undefined ? opened : { ...opened, keepCache: context.storePages(ino, content) };
   return {
@@ -131,11 +132,14 @@ export const read: Handler = async ({ ctx, ino, body }, { attributes, fileSystem
   if (size > MAX_WRITE_BYTES) throw new MalformedRequest(`a read of ${size} bytes`);
   if (offset >= FILE_SIZE_BYTES_MAX) return { message: encodeEmpty() };
   if (!directHandles.has(handle)) pages.reading(ino, offset + size);
+  // A direct descriptor fills pages too, if it is mapped.
+  const filled = offset % PAGE_BYTES === 0 ? attributes.shortPages.filling(ino) : undefined;
   const pins = new Pins();
   attributes.filled(ino);
   const data = await fileSystem.read(ctx, ino, handle, offset, size, pins);
   const bytes = bytesOf(data);
   if (bytes < size) attributes.endsAt(ino, offset + bytes);
+  if (bytes < size && bytes > 0) filled?.endsAt(offset + bytes);
   attributes.leased(ino, () => fileSystem.tryGetattr?.(ino));
   return { message: encodeEmpty(), data, pins };
 };
@@ -171,6 +175,7 @@ function writeNow(request: Request, context: HandlerContext, message: WriteMessa
   };
   const route = fromPageCache ? 'cached' : routeOf(handle, context);
   if (route === 'cached') attributes.filled(ino);
+  if (append) attributes.shortPages.forget(ino);
   if (!fromPageCache) attributes.changes(ino, request.update, offset + data.length);
   const mayHaveCapability = route !== 'cached' && !lacksCapability(request, context);
   // fcntl(2) has cleared O_APPEND.

@@ -22,7 +22,7 @@ const ROOT = { ...EMPTY, ino: 1, mode: S_IFDIR };
 /**
  * Programs use a file through a model of the kernel and the real dispatcher, while another mount
  * changes it. Size, owner and content only count upwards. After a path walk or a lock, the kernel
- * must act on no lower number than the file had before.
+ * must act on no lower number than the file had before. Its size must never exceed its cached page.
  */
 export class AttributesSimulation {
   readonly violations: string[] = [];
@@ -117,6 +117,7 @@ export class AttributesSimulation {
     await this.#timers.resolve(Promise.all(programs));
     await this.#timers.advance(1000);
     this.#check('a later read', await this.#timers.resolve(kernel.readPage(12)), this.#file.size);
+    this.violations.push(...kernel.zeros);
   }
 
   async #open(thread: number): Promise<void> {
@@ -199,9 +200,10 @@ export class AttributesSimulation {
         this.#memory?.intents.table('HANDLE').add(record);
         return { handle, keepCache: true, directIo: false, lockable: true };
       },
-      read: async (_ctx, _ino, _handle, _offset, length) => [
-        u32s((await this.#fetch()).size).subarray(0, length),
-      ],
+      read: async (_ctx, _ino, _handle, _offset, length) => {
+        const { size } = await this.#fetch();
+        return [Buffer.concat([u32s(size)], Math.min(size, length))];
+      },
       tryWrite: () => true,
       setlk: async () => await this.#invalidated?.(),
       isWatched: (attr) => attr === ROOT || attr === cached(),

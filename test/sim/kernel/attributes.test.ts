@@ -33,13 +33,16 @@ const MISTAKES: Readonly<Record<string, (simulation: AttributesSimulation) => vo
   'a read fills no page': ({ caches }) => {
     caches.attributes.filled = () => {};
   },
+  'a reply has a larger size than the cached page': ({ caches }) => {
+    caches.attributes.withinPages = (attr) => attr;
+  },
   'a lock does not tell the new size': ({ caches }) => {
     caches.grown.locked = async () => {};
   },
 };
 
 describe('attributes in the kernel', () => {
-  it('are current after a path walk and under a lock', async () => {
+  it('are current after a path walk and under a lock, and show no zeros', async () => {
     const counts = { discarded: 0, hits: 0 };
     for (let seed = 1; seed <= SEEDS; seed++) {
       const simulation = new AttributesSimulation(seed);

@@ -24,6 +24,8 @@ interface Inode {
 export class InodeKernel {
   /** Replies whose attributes were discarded, and uses of attributes without a request. */
   readonly counts = { discarded: 0, hits: 0 };
+  /** Moments at which the size reached into the zeros of the cached page. */
+  readonly zeros: string[] = [];
   readonly ended = false;
   receive: (request: Buffer) => void = () => {};
   readonly #timers: Timers;
@@ -36,7 +38,7 @@ export class InodeKernel {
   /** d_alloc_parallel(): the first lookup of a name runs alone. */
   #firstLookup: Promise<void> | undefined;
   #nameUntilMs = 0;
-  /** The content of the first page. */
+  /** The content of the only page. It tells the size at which the page was filled. */
   #page: number | undefined;
   #attrVersion = 1;
   #unique = 10;
@@ -89,11 +91,11 @@ export class InodeKernel {
   }
 
   /** fuse_update_get_attr(). It does not ask again after a discarded reply. */
-  async refresh(thread: number, ino: number): Promise<Inode> {
+  async refresh(thread: number, ino: number, hasHandle = false): Promise<Inode> {
     if (this.#inodes.get(ino)!.untilMs > this.#timers.nowMs()) this.counts.hits++;
     else {
       const asked = this.#attrVersion;
-      const body = await this.#ask(thread, OPCODE.GETATTR, ino, u64s(0, 0));
+      const body = await this.#ask(thread, OPCODE.GETATTR, ino, hasHandle ? u64s(1, thread) : u64s(0, 0));
       this.#apply(ino, body.subarray(16), this.#until(body, 0, 8), asked);
     }
     return this.#inodes.get(ino)!;
@@ -109,13 +111,15 @@ export class InodeKernel {
   }
 
   seekEnd(thread: number): Promise<number> {
-    return this.#inodeLock.run(async () => (await this.refresh(thread, FILE)).size);
+    return this.#inodeLock.run(async () => (await this.refresh(thread, FILE, true)).size);
   }
 
   /** A read before the end of the file asks for no attributes. */
   readPage(thread: number): Promise<number> {
     return this.#pageLock.run(async () => {
-      this.#page ??= (await this.#ask(thread, OPCODE.READ, FILE, u64s(thread, 0), u32s(4))).readUInt32LE(0);
+      this.#page ??= (await this.#ask(thread, OPCODE.READ, FILE, u64s(thread, 0), u32s(4096))).readUInt32LE(
+        0,
+      );
       return this.#page;
     });
   }
@@ -146,8 +150,15 @@ export class InodeKernel {
   /** fuse_change_attributes(). */
   #apply(ino: number, attr: Buffer, untilMs: number, asked: number): void {
     const values = { size: Number(attr.readBigUInt64LE(8)), uid: attr.readUInt32LE(68) };
-    if ((this.#inodes.get(ino)?.attrVersion ?? 0) > asked) this.counts.discarded++;
-    else this.#inodes.set(ino, { ...values, untilMs, attrVersion: ++this.#attrVersion });
+    const before = this.#inodes.get(ino);
+    if ((before?.attrVersion ?? 0) > asked) {
+      this.counts.discarded++;
+      return;
+    }
+    this.#inodes.set(ino, { ...values, untilMs, attrVersion: ++this.#attrVersion });
+    if (ino === FILE && values.size > Math.max(before?.size ?? 0, this.#page ?? values.size)) {
+      this.zeros.push(`${this.#timers.nowMs()} ms: size ${values.size}, with a page of ${this.#page} bytes`);
+    }
   }
 
   #invalidate(ino: number): boolean {

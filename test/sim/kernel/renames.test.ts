@@ -16,7 +16,9 @@ const MISTAKES: Readonly<Record<string, (caches: KernelCaches) => void>> = {
   'a source in the cache of the kernel is overlooked': ({ races }) => {
     const sourcesOf = races.sourcesOf.bind(races);
     races.sourcesOf = (lookup, found) =>
-      sourcesOf(lookup, found).filter(({ key }) => key === (lookup.before?.found?.key ?? key));
+      sourcesOf(lookup, found).filter(
+        ({ key }) => lookup.before === undefined || key === lookup.before.found?.key,
+      );
   },
   'the lookup after a revalidation counts as a new call': ({ races }) => {
     const begin = races.begin.bind(races);
