@@ -117,7 +117,8 @@ export class AttributesSimulation {
     await this.#timers.resolve(Promise.all(programs));
     await this.#timers.advance(1000);
     this.#check('a later read', await this.#timers.resolve(kernel.readPage(12)), this.#file.size);
-    this.violations.push(...kernel.zeros);
+    // A successor does not know at which size its predecessor has filled the page.
+    if (this.#memory === undefined) this.violations.push(...kernel.zeros);
   }
 
   async #open(thread: number): Promise<void> {
