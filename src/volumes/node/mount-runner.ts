@@ -36,8 +36,8 @@ const PAUSE = { minMs: 500, maxMs: 8_000 };
 /** The least time to store data at a stop. It is short, because a node may soon lose its power. */
 const STORE_MS = 5_000;
 const POLL_MS = 250;
-/** The first thread of a killed process ends at once. */
-const DEATH_MS_MAX = 2_000;
+/** A killed keeper and the first thread of its worker end sooner, also on an overloaded node. */
+const DEATH_MS_MAX = 10_000;
 /** The data is stored before. A copy of the mount in any container keeps the keeper alive. */
 const UNMOUNT_MS_MAX = 5_000;
 const OWN_OPTIONS = 'hold,nosharecache,fuseblk=off';
@@ -211,16 +211,19 @@ export class MountRunner {
     const wasServing = this.#isServing;
     const entry = await findMount(mountPoint);
     const kept = entry && (await keptMount(entry));
+    const keeper = this.#keeper;
     this.#kill();
-    if (wasServing && kept !== undefined) await untilDead(kept);
+    if (kept !== undefined && keeper?.pid === kept.state.keeper.pid) await untilDead(keeper, kept);
     await saveIfLast(mountPoint, this.#logger);
     return isStored || !wasServing;
   }
 }
 
-async function untilDead({ state: { keeper, worker } }: KeptMount): Promise<void> {
+/** The keeper counts as a holder until its last thread has ended, which only its parent learns. */
+async function untilDead(keeper: ChildProcess, { state: { worker } }: KeptMount): Promise<void> {
+  const hasEnded = (): boolean => keeper.exitCode !== null || keeper.signalCode !== null;
   const endMs = timers.nowMs() + DEATH_MS_MAX;
-  while ((isAlive(keeper) || isAlive(worker)) && timers.nowMs() < endMs) await sleep(10);
+  while ((!hasEnded() || isAlive(worker)) && timers.nowMs() < endMs) await sleep(10);
 }
 
 /** The options for the next keeper, and the names of those that the live mount cannot take. */

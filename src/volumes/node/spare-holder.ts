@@ -65,6 +65,9 @@ export class SpareHolder {
   async #keeps(held: Held): Promise<boolean> {
     const state = readKept(held.folder)?.state;
     if (state === undefined || held.holder.hasEnded()) return false;
+    // A copy of an old mount in any container keeps its connection open. The new one comes first.
+    const device = (await findMount(this.#mountPoint))?.device;
+    if (device !== undefined && device !== held.device) return false;
     if (isAlive(state.keeper) || isAlive(state.worker)) held.servedMs = performance.now();
     if (performance.now() - held.servedMs < this.#holdMsMax) return true;
     this.#logger.error({}, 'the mount has not come back; pods get ENOTCONN until they are made again');

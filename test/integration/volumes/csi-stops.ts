@@ -11,6 +11,9 @@ import { listUnsent, unsentFolder } from '../../../src/io/os/unsent-folder.ts';
 import { shAsync, type TestCluster, until } from '../../support/processes/test-cluster.ts';
 import type { CsiDriver } from '../../support/volumes/csi-driver.ts';
 
+/** The default of `--hold`. After it, the plugin lets go of any mount without a process. */
+const HOLD_MS = 120_000;
+
 export function csiStops(driver: () => CsiDriver, cluster: () => TestCluster): void {
   async function optionsInForce(): Promise<string> {
     const entry = await findMount(driver().mountPoint);
@@ -37,6 +40,9 @@ export function csiStops(driver: () => CsiDriver, cluster: () => TestCluster): v
     await until('the volume is back', () => d.publish(id, 'options').catch(() => undefined));
     assert.equal(await shAsync(`cat ${target}/file`), 'kept\n');
     await until('the option is in force', async () => (await optionsInForce()).includes('locks=local'));
+    const { device } = (await findMount(d.mountPoint))!;
+    const holds = (): boolean => d.nodeProcess.output.includes(`"${device}"`);
+    await until('the plugin holds the new mount, although the old one has a copy', holds, HOLD_MS / 2);
     assert.equal(await old.stop(), 0);
   });
 
@@ -70,7 +76,10 @@ export function csiStops(driver: () => CsiDriver, cluster: () => TestCluster): v
         `n=0; while n=$((n + 1)); [ $n != 50 ] || kill -STOP ${server}; echo $n | cat >"$0/$n"; do echo $n; done`,
         target,
       ]);
-      const ended = once(writer, 'close');
+      let hasEnded = false;
+      writer.once('close', () => {
+        hasEnded = true;
+      });
       let closed = '';
       writer.stdout.on('data', (text: Buffer) => {
         closed += text.toString();
@@ -82,8 +91,9 @@ export function csiStops(driver: () => CsiDriver, cluster: () => TestCluster): v
         // The plugin holds the mount for a successor.
         if (last === 'plugin') assert.deepEqual([writer.exitCode, listUnsent(unsentFolder())], [null, []]);
         await d.nodeProcess.stop();
-        await ended;
+        await until('the last pod has ended the mount, and so the writer', () => hasEnded);
       } finally {
+        writer.kill('SIGKILL');
         process.kill(server, 'SIGCONT');
       }
       assert.equal(listUnsent(unsentFolder()).length, 1);
