@@ -106,6 +106,8 @@ describe('a short outage of the disk', () => {
           let store = during === 'an inspection' ? await fixture.open(SMALL) : undefined;
           if (store === undefined) fixture.kv.rows.clear();
           hasBegun = outage(fixture, first, count);
+          // An inspection must also survive a disk that fails only reads.
+          if (store !== undefined) fixture.onSync = undefined;
           if (store === undefined) store = await fixture.open(SMALL).catch(() => undefined);
           else await store.inspect(100).catch(() => undefined);
           fixture.onRead = fixture.onSync = undefined;
