@@ -1,6 +1,6 @@
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { LEASE_TTL_MS } from '../../../src/server/meta/limits.ts';
-import { PATIENCE_MS } from '../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { Violation } from '../harness/world.ts';
 import type { SimWorld } from './world.ts';
 
@@ -45,7 +45,7 @@ export class CacheCheck {
   /** The same for an answer ahead of the cluster. It counts only while it cannot be lost yet. */
   changedAhead(inodes: Changed): void {
     if (this.#world.options.lateEnds === 0) return;
-    const untilMs = this.#world.nowMs + PATIENCE_MS / 2;
+    const untilMs = this.#world.nowMs + SHORT_PATIENCE_MS / 2;
     for (const { attr } of inodes) {
       if (attr !== undefined) this.#ahead.set(attr.ino, { version: attr.version, untilMs });
     }

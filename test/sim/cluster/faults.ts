@@ -1,6 +1,6 @@
 import type { Random } from '../../../src/base/random.ts';
 import type { MemberChange } from '../../../src/server/meta/raft/membership.ts';
-import { PATIENCE_MS } from '../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { pick } from '../harness/pick.ts';
 import type { SimProcess } from '../harness/world.ts';
 import type { OptionName } from './options.ts';
@@ -222,7 +222,7 @@ export class Faults {
     const holders = running.filter((name) => target.hasPendingChanges(name));
     if (running.length <= 2 || holders.length === 0) return;
     const name = holders[random.below(holders.length)]!;
-    const pauseMs = PATIENCE_MS + 1_000 + random.below(34_000);
+    const pauseMs = SHORT_PATIENCE_MS + 1_000 + random.below(34_000);
     const deafMs = random.below(2) * (1 + random.below(900));
     if (deafMs > 0) for (const { address } of target.servers()) target.cutRpc(address, name, false);
     this.#later(deafMs, () => {
@@ -259,7 +259,7 @@ export class Faults {
     for (const { address } of this.#target.servers()) this.#target.cutRpc(name, address, true);
     this.#isHolderCut = true;
     this.#target.world.trace(`${name} is cut off with pending changes`);
-    this.#later(PATIENCE_MS + random.below(4_000), () => {
+    this.#later(SHORT_PATIENCE_MS + random.below(4_000), () => {
       this.#isHolderCut = false;
       this.#target.healRpc();
     });

@@ -8,7 +8,7 @@ import { OwnerNumbers } from '../../../src/client/vfs/locks/owner-numbers.ts';
 import { cancelLock } from '../../../src/client/vfs/op.ts';
 import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ranges.ts';
 import { LockOutcome, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { PATIENCE_MS } from '../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { SimLogger, type SimProcess } from '../harness/world.ts';
 import type { ClusterChecks } from './checks.ts';
 import type { Histories, OpenOperation } from './histories.ts';
@@ -80,7 +80,7 @@ export class LockUser {
   /** After a revocation or a withdrawal, other clients have met the locks that the cluster knew. */
   #cameBack(): void {
     const { nowMs, options } = this.#c.world;
-    const longAgoMs = options.refusals > 0 ? nowMs : nowMs - PATIENCE_MS / 2;
+    const longAgoMs = options.refusals > 0 ? nowMs : nowMs - SHORT_PATIENCE_MS / 2;
     const old = this.#releases.filter(({ atMs }) => atMs < longAgoMs);
     for (const takeBack of old.flatMap(({ takeBacks }) => takeBacks)) takeBack?.();
     this.#releases = this.#releases.filter(({ atMs }) => atMs >= longAgoMs);

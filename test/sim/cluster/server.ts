@@ -14,7 +14,7 @@ import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
 import type { Replica } from '../../../src/server/meta/replica.ts';
 import { watchedReplica } from '../../../src/server/meta/watched-replica.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
-import { PATIENCE_MS } from '../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { planted } from '../../support/meta/planted-parts.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import { drawPolicy, withEagerGrants } from '../harness/leader-policies.ts';
@@ -135,7 +135,7 @@ export class SimServer {
       {
         recalledFilesMax: world.options.cachedNames > 0 ? 1 : undefined,
         parts: planted.parts(),
-        patienceMs: PATIENCE_MS,
+        patienceMs: SHORT_PATIENCE_MS,
         idleRootMs: world.options.loanIdleMs || undefined,
         policy: drawPolicy(world, world.options.foolishLeaders, (view) =>
           withEagerGrants(

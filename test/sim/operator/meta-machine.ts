@@ -6,7 +6,7 @@ import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../../src/s
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/server/meta/raft/errors.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
-import { PATIENCE_MS } from '../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { addressOf } from '../cluster/server.ts';
 import { SimLogger, type SimProcess } from '../harness/world.ts';
 import type { LogChecks } from './log-checks.ts';
@@ -129,7 +129,7 @@ export class MetaMachine {
         blocks: ring.client(process, () => replica.appliedIndex()),
         garbage: { graceMs: GRACE_MS, deleteCopies: ring.deletesOf(process, disk) },
       },
-      { patienceMs: PATIENCE_MS },
+      { patienceMs: SHORT_PATIENCE_MS },
     );
     server.start();
     await replica.start();

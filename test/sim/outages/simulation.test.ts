@@ -2,11 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import type { FsError } from '../../../src/base/errno.ts';
 import { Lease } from '../../../src/client/meta/connection/lease.ts';
-import { BatchPace } from '../../../src/client/meta/write-behind/log/batch-pace.ts';
 import { DefaultHolderPolicy } from '../../../src/client/meta/write-behind/policy/default-policy.ts';
 import { VfsCore } from '../../../src/client/vfs/core.ts';
 import type { InodeState } from '../../../src/client/vfs/inode-state.ts';
 import { SessionTable } from '../../../src/server/meta/leader/sessions/sessions.ts';
+import { slowBatches } from '../../support/meta/slow-batches.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import { OUTAGES } from './simulation.ts';
@@ -19,10 +19,7 @@ function isAbsent(this: SessionTable, id: number) {
 
 /** Each with the check that must notice it. */
 const MISTAKES: Readonly<Record<string, [string, (t: TestContext) => unknown]>> = {
-  'a single change waits for others': [
-    'at-once',
-    (t) => t.mock.getter(BatchPace.prototype, 'nextMs', () => Number.POSITIVE_INFINITY),
-  ],
+  'a single change waits for others': ['at-once', slowBatches],
   'a mount without a leader goes on acknowledging': [
     'acknowledged',
     (t) => {

@@ -51,7 +51,7 @@ const MISTAKES = [
     check: 'exclusion',
     plant: (t: TestContext) => {
       noTenures(t);
-      t.mock.method(VfsCore.prototype, 'dropUnflushed', () => undefined);
+      t.mock.method(VfsCore.prototype, 'displace', () => undefined);
     },
   },
   {

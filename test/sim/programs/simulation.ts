@@ -32,6 +32,8 @@ export const DEFAULTS = {
   cuts: 0.08,
   elections: 0.01,
   breaks: 0.01,
+  /** Probability that an operator evicts a mount in a long outage. */
+  evictions: 0.75,
   /** Probability that a step gets a signal. */
   signals: 0.05,
   /** Probability that a block cannot be stored or read. */
@@ -41,6 +43,7 @@ type ProgramsOptions = Readonly<typeof DEFAULTS>;
 
 /** An outage can outlast a lease, a delegation or a session. */
 const OUTAGES_MS = [1_500, 8_000, 25_000, 70_000];
+const EVICTION_MS = 25_000;
 const TIMEOUTS_MS = [1_000, 5_000, 30_000, 120_000];
 
 /** Processes on several mounts run one program through outages that fail their calls. */
@@ -179,7 +182,14 @@ export class ProgramsRun {
     this.trace(name);
     this.counts.outages++;
     begin();
+    const { cluster } = this.scene;
+    const evicts = this.#random.next() < this.#options.evictions;
+    const operator = cluster.timers.after(
+      EVICTION_MS,
+      () => evicts && void cluster.evictSilent(EVICTION_MS / 2),
+    );
     await this.#sleep(pick(this.#random, OUTAGES_MS));
+    operator.cancel();
     this.trace('the outage ends');
     end();
     this.#cutOff = undefined;
@@ -231,7 +241,7 @@ export const PROGRAMS: Simulator = {
   description: 'programs of several mounts in the same files, through long outages',
   defaults: DEFAULTS,
   profiles: { programs: {} },
-  faults: ['quotas', 'cuts', 'elections', 'breaks', 'signals', 'blockErrors'],
+  faults: ['quotas', 'cuts', 'evictions', 'elections', 'breaks', 'signals', 'blockErrors'],
   sizes: [
     ['processes', [1, 2, 3]],
     ['steps', [5, 10, 20]],

@@ -239,12 +239,13 @@ class QuotaRun {
     }
   }
 
-  /** Orphans count for their owners. A dead mount keeps them until its session expires. */
+  /** Orphans count for their owners. A dead mount keeps them until it is evicted. */
   async #untilReaped(): Promise<void> {
     const { machine, timers } = this.scene.cluster;
     const endMs = timers.nowMs() + 2 * SESSION_TTL_MS;
     while ([...machine.store.scanSync(tableRange(TABLE.orphan))].length > 0) {
       if (timers.nowMs() > endMs) throw new Violation('fill', 'removed files keep their room');
+      await this.scene.cluster.evictSilent(SESSION_TTL_MS / 2);
       await timers.sleep(500);
     }
   }

@@ -15,7 +15,7 @@ import { NamespaceMachine } from '../namespace/namespace-machine.ts';
 import { MemoryNetwork } from '../net/memory-rpc.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 import { MemoryReplica } from './memory-replica.ts';
-import { PATIENCE_MS } from './patience.ts';
+import { SHORT_PATIENCE_MS } from './patience.ts';
 import { planted } from './planted-parts.ts';
 
 export type ClientChoices = Partial<MetaClientOptions> & Pick<MetaClientComponents, 'parts'>;
@@ -144,6 +144,13 @@ export class MetaCluster {
     await this.leader!.server.evict(client.stats().session).catch(unless('ENOENT'));
   }
 
+  /** Evicts each client that the status has named for this long. Never rejects. */
+  async evictSilent(leastMs: number): Promise<void> {
+    const server = this.leader?.server;
+    const silent = server?.silentClients()?.clients.filter(({ silentMs }) => silentMs >= leastMs) ?? [];
+    await Promise.allSettled(silent.map(({ session }) => server!.evict(session)));
+  }
+
   /** A block node that only reports to the leader, every two seconds. The test may change it. */
   addBlockNode(details: Partial<BlockNodeReport> = {}): BlockNodeInfo {
     const node = { id: 'ring', address: 'ring:1', capacityBytes: 2 ** 40, usedBytes: 0, virtualNodes: 1 };
@@ -198,7 +205,7 @@ export class MetaCluster {
         random: seededRandom(this.#seed++),
         logger: this.logger,
       },
-      { parts: planted.parts(), patienceMs: PATIENCE_MS, ...this.#serverOptions },
+      { parts: planted.parts(), patienceMs: SHORT_PATIENCE_MS, ...this.#serverOptions },
     );
     server.start();
     const address = `${id}:1`;

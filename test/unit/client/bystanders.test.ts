@@ -10,7 +10,7 @@ import { listGrants } from '../../../src/core/namespace/read.ts';
 import { IDLE_ROOT_MS } from '../../../src/server/meta/leader/coherence/idle-roots.ts';
 import { BUSY_ELSEWHERE } from '../../support/meta/busy-holder.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
-import { PATIENCE_MS } from '../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { PathUser } from '../../support/mount/path-user.ts';
 import { bytes, ROOT } from '../../support/mount/vfs-fixture.ts';
 import { rename } from '../../support/namespace/namespace-ops.ts';
@@ -18,7 +18,7 @@ import { rename } from '../../support/namespace/namespace-ops.ts';
 const HELD = 'top/m';
 const OTHERS = [...'abcdefghijklnopqrstuvwxyz'].map((name) => `top/${name}`);
 /** A program may wait for the holder's lease, but not for the revocation of its delegations. */
-const PROMPT_MS = PATIENCE_MS / 3;
+const PROMPT_MS = SHORT_PATIENCE_MS / 3;
 
 type Visit = (user: PathUser, path: string, isFile: boolean) => unknown;
 

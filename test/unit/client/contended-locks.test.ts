@@ -20,7 +20,7 @@ import { readLocks } from '../../../src/core/namespace/read.ts';
 import { LockOutcome, type Op, type SetLock } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { RIVAL_MS } from '../../../src/server/meta/leader/coherence/policy/lock-rivals.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
-import { PATIENCE_MS } from '../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { append, inline, mkfile, unlink } from '../../support/namespace/namespace-ops.ts';
 
 const MARGIN_MS = 4_000;
@@ -159,7 +159,7 @@ for (const withJournal of [false, true]) {
 describe('a lock that a mount takes ahead after the turns', () => {
   for (const [when, pauseMs, lastsMs] of [
     ['lately', RIVAL_MS / 2, SESSION_TTL_MS],
-    ['long ago', RIVAL_MS + MARGIN_MS, PATIENCE_MS],
+    ['long ago', RIVAL_MS + MARGIN_MS, SHORT_PATIENCE_MS],
   ] as const) {
     it(`lasts ${lastsMs} ms in a stall, if another mount has locked the file ${when}`, async () => {
       const { timers, cutOff, rivalWaits } = await rivals(false);
@@ -221,7 +221,7 @@ async function stalls(seed: number): Promise<number> {
       await timers.sleep(300 + random.below(200));
       isCut = true;
       cluster.network.partition([name], servers);
-      await timers.sleep(PATIENCE_MS + MARGIN_MS);
+      await timers.sleep(SHORT_PATIENCE_MS + MARGIN_MS);
       // The other mount gets the directory.
       const other = clients[name === 'm0' ? 1 : 0]!;
       for (let i = 0; i < 20 * (seed % 2); i++) await other.commit([mkfile(todo, `${name} ${i}`)]);

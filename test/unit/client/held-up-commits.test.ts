@@ -4,7 +4,7 @@ import { SESSION_WINDOW_MAX } from '../../../src/base/limits.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { WRITER_MS } from '../../../src/server/meta/leader/coherence/policy/units.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
-import { PATIENCE_MS } from '../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { mkfile } from '../../support/namespace/namespace-ops.ts';
 
 /** Far less than the wait for a revocation. */
@@ -48,7 +48,7 @@ describe('a commit that waits for a stalled mount', () => {
     await assert.rejects(waiting, { code: 'EINTR' });
     const waitMs = await workElsewhere(3);
     assert.ok(waitMs < WAIT_MS_MAX, `${waitMs} ms`);
-    await timers.advance(2 * PATIENCE_MS);
+    await timers.advance(2 * SHORT_PATIENCE_MS);
     assert.deepEqual(await names(todo), ['first']);
   });
 });

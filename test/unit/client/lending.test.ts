@@ -9,6 +9,7 @@ import { LOCK_END_MAX, rangeMessage } from '../../../src/core/namespace/locks/ra
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import { CONSECUTIVE_UPGRADES_MAX } from '../../../src/server/meta/leader/coherence/policy/downgrade-pace.ts';
 import { LendingScene } from '../../support/meta/lending-scene.ts';
+import { slowBatches } from '../../support/meta/slow-batches.ts';
 import {
   bytes,
   inline,
@@ -46,7 +47,8 @@ test('a directory and its files are exclusive to their holder while they are not
   assert.deepEqual(exclusive(scene.writer), [true, true]);
 });
 
-test('a directory is lent too if its writer has ended just before the look', async () => {
+test('a directory is lent too if its writer has ended just before the look', async (t) => {
+  slowBatches(t);
   const scene = await LendingScene.start();
   const [directory] = await scene.tree(1);
   scene.latencyMs = BUSY_MS / 3;
@@ -177,7 +179,8 @@ test('a reader does not wait for the turn of a writer that has ended', async () 
       ]),
     );
     const waitMs = reads.find((ms) => ms > endMs)! - endMs;
-    assert.ok(waitMs < 20, `the reader has waited for ${waitMs} ms after a writer of ${writesMs} ms`);
+    // It takes 15 ms, and one more pause of 8 ms if the writer's last batch is under way.
+    assert.ok(waitMs < 24, `the reader has waited for ${waitMs} ms after a writer of ${writesMs} ms`);
   }
 });
 

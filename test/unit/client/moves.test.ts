@@ -11,6 +11,7 @@ import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { HOLDER_MISTAKES } from '../../support/meta/holder-mistakes.ts';
 import { type ClientChoices, MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { plantParts, UNNOTICED_MOVES } from '../../support/meta/planted-parts.ts';
+import { slowBatches } from '../../support/meta/slow-batches.ts';
 import {
   bytes,
   link,
@@ -238,12 +239,14 @@ describe('moves of directories', () => {
     await assert.rejects(readMovedByPath(HOLDER_MISTAKES['covers-apart']), { message: /^stale/ });
   });
 
-  it('are applied after another mount has got an ancestor of the target', async () => {
+  it('are applied after another mount has got an ancestor of the target', async (t) => {
+    slowBatches(t);
     const { scene, other } = await moveBelowAnother();
     await scene.close(other);
   });
 
-  it('of two mounts make no cycle', async () => {
+  it('of two mounts make no cycle', async (t) => {
+    slowBatches(t);
     const { scene, other, top, inner } = await moveBelowAnother();
     await scene.earn((await scene.wait(other.lookup(top, bytes('middle'))))!.ino as Ino, other);
     await assert.rejects(scene.move(top, 'middle', inner, other), { code: 'EINVAL' });

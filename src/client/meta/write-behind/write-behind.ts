@@ -239,6 +239,7 @@ export class WriteBehind {
     this.locks.moving(changes);
     delegations.explicit.named(changes.edits.entries);
     delegations.numbered(pending.ops);
+    if (reliesOn.some(({ ino }) => this.slices.isContended(ino))) this.log.gather();
     this.log.append(pending, reliesOn, options.purpose);
     const crowded = delegations.crowded();
     if (crowded.length > 0) void this.#giveBack(crowded);

@@ -1,5 +1,5 @@
 import { SESSION_TTL_MS } from '../../../../src/base/limits.ts';
-import { PATIENCE_MS } from '../../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../../support/meta/patience.ts';
 import type { Site } from '../site.ts';
 
 /**
@@ -10,7 +10,7 @@ export async function pause(site: Site): Promise<void> {
   const { world, users } = site;
   await site.work(200, 1_500);
   const sleeper = site.pick(users);
-  const limitMs = site.chance(0.3) ? SESSION_TTL_MS : PATIENCE_MS;
+  const limitMs = site.chance(0.3) ? SESSION_TTL_MS : SHORT_PATIENCE_MS;
   const ms = limitMs + site.between(-1_000, 4_000);
   await site.pause(sleeper, ms);
   const awake = site.sleep(ms);

@@ -281,14 +281,17 @@ describe('locks of a mount', () => {
 
   it('that are lost fail a write that waits for memory', async () => {
     const { cluster, a, b } = await twoMounts(SMALL);
-    a.mount.blocks.hooks.beforePut = gate().wait;
+    const upload = gate();
+    a.mount.blocks.hooks.beforePut = upload.wait;
     await set(a, request('write'));
     await write(a, 'x'.repeat(SMALL.dirtyBytesMax!));
     const waiting = write(a, 'late');
     await turn();
     cluster.meta.expire(a.mount.meta);
     a.mount.meta.noticeSessionLost();
+    upload.open();
     await assert.rejects(waiting, { code: 'EIO' });
+    await a.mount.vfs.quiesce();
     assert.equal(a.mount.vfs.stats().dirtyBytes, 0);
     assert.equal(await read(b), '');
   });

@@ -18,7 +18,7 @@ import { OverloadedError } from '../../../../src/server/meta/replica.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import { isSettled } from '../../../support/meta/meta-server-fixture.ts';
-import { PATIENCE_MS } from '../../../support/meta/patience.ts';
+import { SHORT_PATIENCE_MS } from '../../../support/meta/patience.ts';
 import { policyWith } from '../../../support/meta/policies.ts';
 import { mkdir, mkfile } from '../../../support/namespace/namespace-ops.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
@@ -61,8 +61,8 @@ async function leader(abilities: Partial<Session> = {}, conditions: Partial<Cohe
     gracePeriod: { wait: () => undefined },
     sessions: {
       get: () => session,
-      patienceMs: PATIENCE_MS,
-      isOverdue: () => timers.nowMs() - (session.lastContactMs ?? 0) >= PATIENCE_MS,
+      patienceMs: SHORT_PATIENCE_MS,
+      isOverdue: () => timers.nowMs() - (session.lastContactMs ?? 0) >= SHORT_PATIENCE_MS,
     },
     leases: {
       directoryOf: () => undefined,
@@ -183,11 +183,11 @@ test('a revocation that has failed is repeated, and one that the holder overtake
   const { coherence, timers, grant, end, messages, proposals } = await leader();
   grant(OLD);
   coherence.delegations.recallAll();
-  await timers.until(() => proposals.length === 1, 2 * PATIENCE_MS, 'a revocation');
+  await timers.until(() => proposals.length === 1, 2 * SHORT_PATIENCE_MS, 'a revocation');
   proposals[0]!.applied.reject(new OverloadedError());
-  await timers.until(() => messages.length === 3, PATIENCE_MS, 'a second try');
+  await timers.until(() => messages.length === 3, SHORT_PATIENCE_MS, 'a second try');
   end(OLD);
-  await timers.advance(PATIENCE_MS);
+  await timers.advance(SHORT_PATIENCE_MS);
   assert.deepEqual([messages, proposals.length], [['recall', 'close', 'close'], 1]);
 });
 
@@ -263,7 +263,7 @@ test('no order of late, repeated or wrong messages trips an assertion, or leaves
     const waits = [];
     for (let step = 0; step < 400; step++) {
       waits.push(events[random.below(events.length)]!(MOUNT + random.below(2), any()));
-      if (random.below(3) === 0) await timers.advance(random.below(50) === 0 ? PATIENCE_MS : 5);
+      if (random.below(3) === 0) await timers.advance(random.below(50) === 0 ? SHORT_PATIENCE_MS : 5);
     }
     for (const ino of ALL) end(ino);
     for (const { applied } of proposals) applied.resolve();

@@ -18,6 +18,7 @@ import {
   SNAPSHOTS_PER_REPLY_MAX,
   SWEEP_CHECK_MS,
 } from '../../../../src/server/meta/limits.ts';
+import { BUSY_ELSEWHERE } from '../../../support/meta/busy-holder.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
 import { inoOf } from '../../../support/meta/stub-meta-client.ts';
@@ -45,7 +46,7 @@ async function listing(client: MetaClient, snapshot: Snapshot): Promise<string[]
 
 /** A mount with a change in /d that the cluster does not have. */
 async function mountAhead(cluster: MetaCluster): Promise<MetaClient> {
-  const mount = cluster.client('mount', { worksAhead: true });
+  const mount = cluster.client('mount', { worksAhead: true, ...BUSY_ELSEWHERE });
   await mount.commit([op.mkfile(ROOT_INO, 'first')]);
   await cluster.timers.sleep(3_000);
   await mount.readdir(ROOT_INO, EMPTY_BYTES, 100, true);

@@ -217,6 +217,11 @@ export class ChangeLog {
     else if (batch.bytes >= BATCH_BYTES_MAX) this.#nextBatch();
   }
 
+  /** The next changes are part of a stream. In a time slice, they leave with its end. */
+  gather(): void {
+    this.#pace.drain(this.#timers.nowMs());
+  }
+
   #sealBy(latestMs: number): void {
     const dueMs = this.#sealed.size > 0 ? latestMs : Math.min(latestMs, this.#pace.nextMs);
     this.#timer?.handle.cancel();

@@ -135,7 +135,7 @@ describe('a new cluster from a dump', () => {
     await assert.rejects(
       loadDump(parts, new MemoryMetaStorage(), { id: members[0]!.id, members }),
       (error: unknown) =>
-        error instanceof MaintenanceError && /namespace in the dump has format version 8/.test(error.message),
+        error instanceof MaintenanceError && /namespace in the dump has format version 9/.test(error.message),
     );
   });
 });
