@@ -128,6 +128,7 @@ export class ClientState {
         onDown: () => this.#down(),
         onPing: (link, reply, sentMs, receivedMs) => {
           this.session.sawIndex(reply.appliedIndex);
+          this.session.sawLevel(reply.level);
           this.sparesMetadata = reply.spareMetadata === true;
           this.isReadOnly = reply.readOnly === true;
           this.peers?.follow(reply.verdict);
@@ -403,6 +404,9 @@ export class ClientState {
       this.cache.recall(inodes);
       this.listeners.changed(inodes.map((i) => ({ ...i, ino: i.ino as Ino })));
       connection.send({ $case: 'recallAck', value: { recallId } });
+    } else if (body.$case === 'readsNoted') {
+      this.cache.readsNoted(body.value.reads);
+      this.listeners.onReads(body.value.reads.map(({ ino }) => ino as Ino));
     } else if (body.$case === 'openInodesQuery') {
       const { queryId, inos } = body.value;
       void this.listeners.openAmong(inos as Ino[]).then((open) => {

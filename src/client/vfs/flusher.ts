@@ -170,7 +170,8 @@ export class Flusher {
             if (await this.#makeRoomForHole(state, extra, error)) continue;
             throw error;
           }
-          if (isRetryable(error)) throw this.#failed(state, error);
+          // The data has paid for its room, so a quota has refused `extra`.
+          if (isRetryable(error) && error.code !== 'EDQUOT') throw this.#failed(state, error);
           // Either the data or `extra` may have caused the error. If they are committed separately,
           // the data may succeed, and the caller gets the error of `extra`.
           separately = true;
