@@ -67,6 +67,7 @@ export class Dispatcher {
   readonly #logger: Logger;
   readonly #caches: KernelCaches;
   readonly #interrupts: InterruptPolicy;
+  readonly #syncPatience: ContextComponents['syncPatience'];
   readonly #options: DispatcherOptions;
   readonly #pending = new Map<number, OpenRequest>();
   readonly #profile: RequestProfile | undefined;
@@ -86,6 +87,7 @@ export class Dispatcher {
     this.#profile =
       components.profiler && new RequestProfile(components.profiler, () => this.#pending.values());
     this.#caches = components.caches;
+    this.#syncPatience = components.syncPatience;
     this.#options = options;
     // The rejection must not count as unhandled, even if the caller does not wait for it any more.
     this.initialized.catch(() => {});
@@ -98,7 +100,8 @@ export class Dispatcher {
 
   #start(features: Features): HandlerContext {
     const components = { channel: this.#channel, fileSystem: this.#fileSystem, caches: this.#caches };
-    return startHandlers(components, features, this.#options.attrTimeoutMs);
+    const syncPatience = this.#syncPatience;
+    return startHandlers({ ...components, syncPatience }, features, this.#options.attrTimeoutMs);
   }
 
   /** Interrupts all pending requests, since no caller waits for them any more. */
@@ -236,6 +239,8 @@ export class Dispatcher {
     this.#pending.set(unique, request);
     if (OF_CONTENT.has(header.opcode)) {
       this.#interrupts.watch?.(request, () => this.#pending.has(unique), header.opcode === OPCODE.FLUSH);
+    } else if (header.opcode === OPCODE.GETATTR || header.opcode === OPCODE.STATX) {
+      this.#interrupts.watchStat?.(request, () => this.#pending.has(unique));
     }
     try {
       this.#deliver(header, await answer);

@@ -69,7 +69,7 @@ describe('a mount in an outage', () => {
     const hasEnded = (name: string): string => `await "ended ${pidOf(name)}"`;
 
     it(`of ${who} with hard lets calls wait, also over a takeover, until a signal ends them`, async () => {
-      await run(`${mount('hard', 'hard,timeout=2,durable=always')}; ${mount('soft', 'timeout=5')}
+      await run(`${mount('hard', `hard,timeout=2${who === 'root' ? ',durable=always' : ''}`)}; ${mount('soft', 'timeout=5')}
         mkdir soft/${who}; head -c 200000 /dev/urandom >soft/${who}/direct; sync soft/${who}/direct
         ${job('synced', "os.write(fd, b'x' * 100000); os.fsync(fd)")}
         ${job('named', `os.mkdir('hard/${who}/made')`)}
@@ -97,9 +97,10 @@ describe('a mount in an outage', () => {
       await run(`ringfs umount soft; ${mount('soft', 'hard,timeout=2')}; ${mount('hard', 'hard,timeout=2')}
         rm go synced.out; ${job('synced', "os.write(fd, b'y'); print('wrote', flush=True); os.fsync(fd)")}`);
       await frozen(() =>
-        run(`touch go; await 'grep -q wrote synced.out'; ringfs umount soft
+        run(`touch go; await 'grep -q wrote synced.out'
           fails ringfs umount --force hard 2>force.out; ${hasEnded('synced')}
           grep -q 'not all data' force.out; fails findmnt "$PWD/hard"; grep -q Error synced.out
+          ${who === 'root' ? 'timeout -s KILL 60 umount "$PWD/soft"' : 'ringfs umount soft'}
           for pid in $(workers soft.log hard.log); do await "ended $pid"; done`),
       );
     });

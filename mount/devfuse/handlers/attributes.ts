@@ -87,9 +87,20 @@ export const setattr: Handler = async (asked, context) => {
   return { message: encodeAttr(attr, isDirectory(attr) ? NOT_KEPT : validities) };
 };
 
+/** umount(8) wants only the type, which the kernel adds. So it needs no server. */
+const FOR_UMOUNT = {
+  blockSizeBytes: 4096,
+  totalBytes: 0,
+  availableBytes: 0,
+  files: 0,
+  filesFree: 0,
+  nameBytesMax: 0,
+};
+
 export const statfs: Handler = async ({ ctx, ino }, { fileSystem }) => {
-  if (isUmountCommand(ctx.caller.pid)) await fileSystem.syncfs(ctx);
-  return { message: encodeStatfs(await fileSystem.statfs(ctx, ino)) };
+  if (!isUmountCommand(ctx.caller.pid)) return { message: encodeStatfs(await fileSystem.statfs(ctx, ino)) };
+  await fileSystem.syncfs(ctx);
+  return { message: encodeStatfs(FOR_UMOUNT) };
 };
 
 /** It comes only without default_permissions. struct fuse_access_in begins with the mask. */
