@@ -7,6 +7,8 @@ export interface MountFlags {
   readonly noDev?: boolean;
   /** Programs cannot be executed. */
   readonly noExec?: boolean;
+  /** Reads move no access time. The kernel only shows the flag; see `sparesAccessTimes`. */
+  readonly noAtime?: boolean;
 }
 
 /**

@@ -15,6 +15,7 @@ export async function setMountFlags(directory: string, flags: MountFlags): Promi
     flags.noSuid === true ? 'nosuid' : 'suid',
     flags.noDev === true ? 'nodev' : 'dev',
     flags.noExec === true ? 'noexec' : 'exec',
+    flags.noAtime === true ? 'noatime' : 'atime,relatime',
     ...umountHelperOptions(),
   ];
   // With a source argument, mount(8) takes no further options from fstab(5).

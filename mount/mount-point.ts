@@ -154,11 +154,21 @@ export async function otherMountsOf({ device, mountPoint }: MountEntry): Promise
   return (await readMounts()).filter((entry) => entry.device === device && entry.mountPoint !== mountPoint);
 }
 
+const mountsOf = (device: string): MountEntry[] =>
+  parseMountInfo(readFileSync('/proc/self/mountinfo', 'utf8')).filter((entry) => entry.device === device);
+
 /** Whether a mount of the device honours setuid bits or device files. Throws as node:fs does. */
 export function honoursPrivileges(device: string): boolean {
-  return parseMountInfo(readFileSync('/proc/self/mountinfo', 'utf8'))
-    .filter((entry) => entry.device === device)
-    .some(({ flags }) => !(flags.includes('nosuid') && flags.includes('nodev')));
+  return mountsOf(device).some(({ flags }) => !(flags.includes('nosuid') && flags.includes('nodev')));
+}
+
+/**
+ * Whether all mounts of the device have `noatime`. FUSE does not tell through which of them a
+ * program reads. Undefined if it is not mounted. Throws as node:fs does.
+ */
+export function sparesAccessTimes(device: string): boolean | undefined {
+  const mounts = mountsOf(device);
+  return mounts.length === 0 ? undefined : mounts.every(({ flags }) => flags.includes('noatime'));
 }
 
 /** True for a RingFS of either front end. */

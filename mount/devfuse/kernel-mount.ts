@@ -34,6 +34,7 @@ export function kernelMountOptions(options: KernelMountOptions): string {
   if (options.noSuid === true) list.push('nosuid');
   if (options.noDev === true) list.push('nodev');
   if (options.noExec === true) list.push('noexec');
+  if (options.noAtime === true) list.push('noatime');
   return list.join(',');
 }
 

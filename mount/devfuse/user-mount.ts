@@ -46,6 +46,7 @@ export function userMountOptions(options: KernelMountOptions): string {
   if (options.allowOther) list.push('allow_other');
   if (options.readOnly === true) list.push('ro');
   if (options.noExec === true) list.push('noexec');
+  if (options.noAtime === true) list.push('noatime');
   return list.join(',');
 }
 

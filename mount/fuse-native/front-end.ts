@@ -211,5 +211,6 @@ export function nativeMountOptions(
     ...(user.isRoot && options.noSuid !== true ? ['suid'] : []),
     ...(user.isRoot && options.noDev !== true ? ['dev'] : []),
     ...(options.noExec === true ? ['noexec'] : []),
+    ...(options.noAtime === true ? ['noatime'] : []),
   ].join(',');
 }

@@ -64,6 +64,20 @@ describe('several mounts of a cluster on one machine', () => {
     unmounted('a');
   });
 
+  it('move access times, unless all have noatime', () => {
+    const isMovedByRead = (): boolean =>
+      sh(`cd ${at('a')}; touch -d @5 used; cat used; sync -f .; stat -c %X used`).trim() !== '5';
+    mounted('a', 'noatime');
+    assert.equal(isMovedByRead(), true);
+    const remount = (options: string): void =>
+      assert.equal(ringfs('mount', 'x:1', cluster.mount, '-o', `remount,${options}`).status, 0);
+    remount('noatime');
+    assert.equal(isMovedByRead(), false);
+    remount('rw');
+    assert.equal(isMovedByRead(), true);
+    unmounted('a');
+  });
+
   it('may differ in options of the mount point, and are refused for other differences', async () => {
     mounted('a', 'ro,suid');
     assert.throws(() => writeFileSync(at('a', 'new'), ''), { code: 'EROFS' });

@@ -23,6 +23,7 @@ import {
   LOCK_FILE,
   MAPPED,
   OPEN_FILE_IS_CURRENT,
+  READS_COUNT_AS_USE,
   SMALL_FILES_ARE_CURRENT,
   VISIBLE_AT_ONCE,
 } from './cross-mount-programs.ts';
@@ -327,6 +328,10 @@ export function crossMountCases(
     {
       name: 'each mount sees changes of names and attributes of the others at once',
       run: (dirs) => pythonOn(dirs, VISIBLE_AT_ONCE, String(4 * scale)),
+    },
+    {
+      name: 'a read on one mount moves the access time on all',
+      run: (dirs) => pythonOn(dirs, READS_COUNT_AS_USE),
     },
     {
       name: 'a path that one mount has just used shows the change of another at once',

@@ -209,3 +209,30 @@ for dir in dirs * 2:
         os._exit(status)
 assert [os.waitpid(child, 0)[1] for child in children] == [0] * len(children)
 `;
+
+/** Each file is in the kernel's cache before its use. */
+export const READS_COUNT_AS_USE = `
+import mmap, subprocess
+a, b = sys.argv[1], sys.argv[2]
+os.mkdir(a + "/listed")
+names = ["unread", "spared", "mapped", "program", "cached"]
+for n in names: write_file(a + "/" + n, read_file("/bin/true"))
+os.chmod(a + "/program", 0o755)
+for n in names:
+    with open(os.open(b + "/" + n, os.O_RDONLY | os.O_NOATIME), "rb") as f: f.read()
+names.append("listed")
+for n in names: os.utime(a + "/" + n, (5, 6))
+watcher = os.open(a + "/cached", os.O_RDONLY | os.O_NOATIME)
+before = os.fstat(watcher)
+with open(os.open(b + "/spared", os.O_RDONLY | os.O_NOATIME), "rb") as f: f.read()
+with open(b + "/mapped", "rb") as f: mmap.mmap(f.fileno(), 0, prot=mmap.PROT_READ)[0]
+subprocess.run([b + "/program"], check=True)
+os.listdir(b + "/listed")
+read_file(b + "/cached")
+while os.fstat(watcher).st_atime == 5: time.sleep(0.05)
+assert os.fstat(watcher).st_ctime_ns == before.st_ctime_ns
+for top in (a, b):
+    used = lambda: [n for n in names if os.stat(top + "/" + n).st_atime != 5]
+    while len(used()) < 4: time.sleep(0.05)
+    assert used() == names[2:], used()
+`;

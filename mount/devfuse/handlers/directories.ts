@@ -3,7 +3,7 @@ import { READDIR_ENTRIES_MAX } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import type { DirectoryEntry } from '../../../src/ports/file-system.ts';
 import { DirectoryPacker, entriesPerReply } from '../protocol/directories.ts';
-import { decodeFsync, decodeHandle, decodeRead, encodeOpen } from '../protocol/files.ts';
+import { decodeFsync, decodeHandle, decodeOpen, decodeRead, encodeOpen } from '../protocol/files.ts';
 import { encodeEmpty } from '../protocol/plain.ts';
 import { MalformedRequest } from '../protocol/wire.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
@@ -12,8 +12,8 @@ import { listingValidities } from './validities.ts';
 /** The kernel asks for a few pages. This limits the reply to a hostile request. */
 const READDIR_REPLY_BYTES_MAX = 1024 * 1024;
 
-export const opendir: Handler = async ({ ctx, ino }, { fileSystem }) => {
-  const handle = await fileSystem.opendir(ctx, ino);
+export const opendir: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
+  const handle = await fileSystem.opendir(ctx, ino, decodeOpen(body).flags);
   return {
     message: encodeOpen(handle, 0),
     undelivered: () => {

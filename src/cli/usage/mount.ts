@@ -14,7 +14,7 @@ function optionHelp({ forms, help, shown }: (typeof MOUNT_OPTIONS)[number]): str
 const moreHelp = (): string => `
 Mount options, which docs/start/mounting.md explains:
 ${MOUNT_OPTIONS.map(optionHelp).join('\n')}
-  Other options of fstab(5), such as noatime, are accepted and have no effect.
+  Other options of fstab(5), such as nofail, are accepted and have no effect.
 
 Examples:
   ringfs mount 10.0.0.1:7400,10.0.0.2:7400 /mnt/ring -o cache=1G

@@ -14,7 +14,7 @@ import type { FrontEnd, MountFlags } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
 import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
 import { inspection, type WriteMode } from '../../../mount/inspection.ts';
-import { findMount, readMounts } from '../../../mount/mount-point.ts';
+import { findMount, readMounts, sparesAccessTimes } from '../../../mount/mount-point.ts';
 import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedRecord } from '../../../mount/serving-process.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
@@ -116,6 +116,7 @@ export async function serveMount(
   client.patience.isHard = hard;
   void frontEnd.unmounted.then(() => Object.assign(client.patience, { isHard: false }));
   if (mounted !== undefined) void directories?.follow(mounted.device, frontEnd.unmounted, components);
+  client.notesReads = () => !((mounted && sparesAccessTimes(mounted.device)) ?? options.noAtime);
   raisePriority(logger);
   const { mountPoint } = options;
   const converse = (): Conversation => inspection(profiler, describe, (path) => hasUnstored(client, path));
@@ -231,8 +232,8 @@ function makeFrontEnd(
   options: ServedOptions & { readonly inherited: KernelConnection | undefined },
 ): FrontEnd {
   const { mountPoint: directory, allowOther, readOnly, served, fuseblk, source: fsName } = options;
-  const { noSuid, noDev, noExec } = options;
-  const flags: MountFlags = { readOnly, noSuid, noDev, noExec };
+  const { noSuid, noDev, noExec, noAtime } = options;
+  const flags: MountFlags = { readOnly, noSuid, noDev, noExec, noAtime };
   if (driver === 'devfuse') {
     return new DevfuseFrontEnd(components, {
       inboxBytes: memoryBudget().shares.inboxBytes,

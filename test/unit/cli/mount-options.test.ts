@@ -34,6 +34,7 @@ const DEFAULTS = {
   noSuid: true,
   noDev: true,
   noExec: false,
+  noAtime: false,
   shareCache: true,
   remount: false,
   hold: false,
@@ -75,7 +76,7 @@ describe('mount options', () => {
 
   it('are all read', () => {
     const text =
-      'hard,bg,driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,block-threads=0,timeout=5,noallow_other,ro,suid,dev,noexec,nosharecache,handoff=off,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'hard,bg,driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,block-threads=0,timeout=5,noallow_other,ro,suid,dev,noexec,noatime,nosharecache,handoff=off,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
       ...DEFAULTS,
       hard: true,
@@ -91,6 +92,7 @@ describe('mount options', () => {
       noSuid: false,
       noDev: false,
       noExec: true,
+      noAtime: true,
       shareCache: false,
       remount: true,
       hold: true,

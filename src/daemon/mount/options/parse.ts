@@ -6,9 +6,10 @@ import { parseNamed } from '../../../text/values.ts';
 import { MOUNT_OPTIONS, type OptionKey, type ParsedOptions } from './table.ts';
 
 /** Options of fstab(5) that every file system must accept. The first ones also exist with `no`. */
-const NEGATABLE = ['atime', 'diratime', 'relatime', 'strictatime', 'lazytime', 'iversion', 'auto'];
+const NEGATABLE = ['diratime', 'lazytime', 'iversion', 'auto'];
 const GENERIC = new Set([
   ...NEGATABLE.flatMap((word) => [word, `no${word}`]),
+  ...['norelatime', 'nostrictatime'],
   ...['_netdev', 'nofail', 'nouser', 'nousers', 'noowner', 'nogroup', 'dirsync', 'silent', 'loud'],
 ]);
 /** Options for mount(8) itself and for other readers of fstab(5). */

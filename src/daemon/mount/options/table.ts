@@ -77,6 +77,10 @@ const allowOther = { ...flag('allow_other', 'noallow_other', ownUid() === 0), sh
 /** Undefined if the user has not chosen. See isHard(). */
 const hard: Syntax<boolean | undefined> = { ...flag('hard', 'soft', true), default: undefined };
 const durable = { ...choice('durable', 'auto', 'fsync', 'always'), words: { async: 'fsync' as const } };
+const noAtime: Syntax<boolean> = {
+  ...flag('noatime', 'relatime'),
+  words: { noatime: true, relatime: false, atime: false, strictatime: false },
+};
 const snapdir = { ...value('snapdir=NAME', entryName, '.snapshots'), words: { nosnapdir: undefined } };
 
 /** Keep the keys of paths and of `refused` options: files that other releases read have them. */
@@ -111,7 +115,8 @@ const TABLE = {
   noSuid: [flag('nosuid', 'suid', true), FLAG, 'whether setuid bits count; for mount(8), write allow_suid'],
   noDev: [flag('nodev', 'dev', true), FLAG, 'whether devices work; for mount(8), write allow_dev'],
   noExec: [flag('noexec', 'exec'), FLAG, 'whether programs can be run'],
-  remount: [flag('remount'), COMMAND, 'change ro, suid, dev and exec of a mounted directory'],
+  noAtime: [noAtime, FLAG, 'whether reads move the access time; all but noatime mean relatime'],
+  remount: [flag('remount'), COMMAND, 'change ro, suid, dev, exec and atime of a mounted directory'],
   allowOther: [allowOther, SESSION, 'whether other users have access'],
   rootSquash: [squash('root_squash'), IDENTITY, 'root has the rights of the anonymous user'],
   allSquash: [squash('all_squash'), IDENTITY, 'every user has the rights of the anonymous user'],
