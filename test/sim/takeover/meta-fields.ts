@@ -42,7 +42,7 @@ export const META_FIELDS: Rules = {
     volatile: { 'hits misses #commitCount': COUNTS, 'cached counts': PORT, '#closed': ENDING },
   },
   ClientState: {
-    same: 'root hasPath stale writeBehind #timeoutMs #isHard',
+    same: 'host root hasPath stale writeBehind #timeoutMs #isHard',
     volatile: {
       'blockCredit sparesMetadata isReadOnly connectedOnce #confirmedMs #firstLink': LINK,
       peers: PORT,
@@ -103,7 +103,7 @@ export const META_FIELDS: Rules = {
       '#effects': PORT,
       sharesPacks: LINK,
       'batches changes': COUNTS,
-      answerMs: SPEED,
+      'answerMs #pace': SPEED,
     },
   },
   PendingBatch: {
@@ -127,7 +127,8 @@ export const META_FIELDS: Rules = {
     same: '#isOldEpoch',
     sameAs: {
       places: ({ names }: StrandedChanges) => names,
-      '#refusing': (_, refusing: LruMap<number, unknown>) => [...refusing.keys()],
+      '#refusing': (_, refusing: LruMap<number, Map<number, unknown>>) =>
+        [...refusing.keys()].map((ino) => [ino, ...refusing.peek(ino)!.keys()]),
     },
     volatile: {
       '#port #hooks': PORT,
@@ -147,7 +148,7 @@ export const META_FIELDS: Rules = {
       '#tree': PORT,
       '#policy': SPEED,
       '#wasConnected': LINK,
-      '#returnsOfAll #idleFilesTimer': RIGHTS,
+      '#returnsOfAll #idleTimer #idleMs': RIGHTS,
     },
   },
   HeldDelegations: {

@@ -18,7 +18,7 @@ export async function play(story: Story, killAt: number, survival?: Survival): P
     };
     await story.play(stage);
     await stage.mount.pause(500);
-    return { killAt, seen: stage.seen, files: await stage.files() };
+    return { killAt, seen: stage.seen, files: await stage.files(killAt === 0 ? [] : story.spareCopies) };
   };
   timers.skipTurns();
   assert.deepEqual(await timers.resolve(run()), {

@@ -93,18 +93,21 @@ export class Stage {
     this.mount.isolate();
     await work();
     await this.mount.pause(ms);
+    if (ms > 0) await this.scene.cluster.evictSilent(ms / 2);
     this.scene.cluster.network.heal();
     this.isMortal = true;
     await this.mount.pause(5_000);
   }
 
   /** The files as the other mount finds them. */
-  async files(): Promise<Record<string, string>> {
+  async files(spareCopies: readonly string[] = []): Promise<Record<string, string>> {
     const files: Record<string, string> = {};
     for await (const { name } of this.other.files.list('/d')) {
       let key = name.replace(/ \(conflict.*\)/, '~');
+      const content = text(await readPath(this.other.vfs, `d/${name}`));
+      if (key !== name && spareCopies.includes(content)) continue;
       while (key in files) key += '~';
-      files[key] = text(await readPath(this.other.vfs, `d/${name}`));
+      files[key] = content;
     }
     return files;
   }
@@ -118,6 +121,8 @@ export interface Story {
   readonly seen: readonly string[];
   /** Beside `log` and `old`, if those are unchanged. */
   readonly files: Readonly<Record<string, string>>;
+  /** The contents of conflict copies that a kill may leave unfinished, beside the whole ones. */
+  readonly spareCopies?: readonly string[];
 }
 
 const LARGE = 'large content '.repeat(10);
@@ -229,7 +234,8 @@ export const STORIES = {
       await s.see(s.rename('old', 'new'));
     },
     seen: ['EIO', 'EIO', 'EIO'],
-    files: {},
+    files: { 'log~': 'late', 'old~': 'late' },
+    spareCopies: ['', 'log', 'old'],
   },
   'a failed write-back': {
     async play(s) {
@@ -303,7 +309,7 @@ export const STORIES = {
     files: {},
   },
   'a reintegration': reintegration(0),
-  'a reintegration in a new session': reintegration(30_000),
+  'a reintegration in a new session': reintegration(10_000),
   'writers whose log cannot grow': {
     vfs: { blockSizeBytes: 4_096, inlineBytesMax: 24 },
     stride: 7,

@@ -6,6 +6,7 @@ import { F_RDLCK, F_UNLCK, S_IFDIR } from '../../../src/base/posix.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { DIRECTORIES_PER_MISS, RUN_PAUSE_MS } from '../../../src/client/meta/read-ahead/changed-trees.ts';
+import { BATCH_BURST_MAX } from '../../../src/client/meta/write-behind/log/batch-pace.ts';
 import type { ListedEntry } from '../../../src/client/vfs/listing.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { ColdTree, subdirectories, waitsOf } from '../../support/meta/cold-tree.ts';
@@ -101,7 +102,8 @@ describe('many subdirectories of one directory', () => {
       await tree.run(writer.statfs());
       await tree.run(writer.commit([rmdir(top, `d${i}`)]));
     }
-    assert.ok(writer.stats().batches - batches <= 5, `${writer.stats().batches - batches} batches`);
+    const sent = writer.stats().batches - batches;
+    assert.ok(sent <= 5 + BATCH_BURST_MAX, `${sent} batches`);
   });
 
   for (const [pauseMs, delegationsMax] of [
