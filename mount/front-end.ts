@@ -1,3 +1,12 @@
+/** Whether a mount acknowledges changes before the cluster has them. */
+export interface WriteMode {
+  readonly name: 'write-behind' | 'synchronous';
+  /** A clause for people. */
+  readonly reason: string;
+  /** The kernel passes sync(2) and syncfs(2) on to the mount. */
+  readonly hearsSync: boolean;
+}
+
 /** Flags that mount(8) has for every file system. */
 export interface MountFlags {
   readonly readOnly?: boolean;

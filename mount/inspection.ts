@@ -2,6 +2,7 @@ import { unescape as unescapeUrl } from 'node:querystring';
 import type { MemoryStatus } from '../src/gen/ringfs/v1/admin.ts';
 import type { Timers } from '../src/ports/clock.ts';
 import { ControlClient, type Conversation, type Place } from './control-socket.ts';
+import type { WriteMode } from './front-end.ts';
 import type { Profiler, Watch } from './profile/profiler.ts';
 import type { ProfileFilter, ProfileWindow } from './profile/tally.ts';
 
@@ -14,15 +15,6 @@ import type { ProfileFilter, ProfileWindow } from './profile/tally.ts';
  * `unstored PATH` tells whether a directory may have changes that the servers lack. PATH is
  * relative to the root of the file system, and is encoded as in a URL.
  */
-
-/** Whether a mount acknowledges changes before the cluster has them. */
-export interface WriteMode {
-  readonly name: 'write-behind' | 'synchronous';
-  /** A clause for people. */
-  readonly reason: string;
-  /** The kernel passes sync(2) and syncfs(2) on to the mount. */
-  readonly hearsSync: boolean;
-}
 
 export interface MountDescription {
   readonly version: string;

@@ -4,7 +4,7 @@ import type { PathStep } from '../src/client/files/subdirectory.ts';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
 import { rewriteFile } from '../src/io/os/rewrite-file.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
-import type { WriteMode } from './inspection.ts';
+import type { WriteMode } from './front-end.ts';
 import { isAlive, type KeptMount, readKept } from './keeper/kept-mount.ts';
 import { ownUid, rootFolder, userFolder } from './user-folder.ts';
 

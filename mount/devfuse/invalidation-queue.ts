@@ -9,7 +9,7 @@ import { encodeInvalInode } from './protocol/notices.ts';
 interface InvalidationComponents {
   readonly channel: Pick<Channel, 'notify' | 'reply' | 'ended'>;
   readonly timers: Pick<Timers, 'sleep'>;
-  /** Called before the notice about the pages of a file is sent. Its result is called afterwards. */
+  /** Called before the notice about a file's pages is sent. Its result is called afterwards. */
   readonly onDropping?: (ino: number) => () => void;
 }
 

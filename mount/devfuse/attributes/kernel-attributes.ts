@@ -198,7 +198,7 @@ export class KernelAttributes {
     return notice?.isDone === false ? revalidation.drained([notice]) : undefined;
   }
 
-  /** Resolves when the last page is dropped. An early notice could overtake the holder of a lock. */
+  /** Resolves when the last page is dropped. An early notice could overtake a lock's holder. */
   async afterPages(ino: number): Promise<void> {
     const revalidation = this.revalidationOf(ino);
     if (!this.isLockedSince(ino)) revalidation?.pages.release();
@@ -208,7 +208,7 @@ export class KernelAttributes {
 
   /**
    * `attr` with a size that shows no zeros: the one at which the cached last page was filled. The
-   * notice about that page is still to come. No lease has the version, so the reply has no validity.
+   * notice about that page is still to come. No lease has the version, so the reply is not cached.
    */
   withinPages(attr: Attr): Attr {
     const size = this.shortPages.limitOf(attr);

@@ -58,7 +58,7 @@ export class ShortPages {
     if (end === undefined || end > this.#endOf(ino)) this.forget(ino);
   }
 
-  /** The size that the file had when its last page was filled. Undefined: it has not grown since. */
+  /** The size of the file when its last page was filled. Undefined: it has not grown since. */
   limitOf({ ino, size }: Attr): number | undefined {
     const end = this.#endOf(ino);
     return end < size ? end : undefined;

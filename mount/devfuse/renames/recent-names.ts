@@ -66,7 +66,7 @@ export interface Period {
 const NONE: readonly never[] = [];
 
 /**
- * The names that the kernel was told in the last seconds. Unlike `DentryTable`, it keeps a name that
+ * The names that the kernel got in the last seconds. Unlike `DentryTable`, it keeps a name that
  * a later LOOKUP has found changed, because a running rename still holds the old dentry.
  */
 export class RecentNames {

@@ -117,7 +117,7 @@ export class RenameRaces {
     });
   }
 
-  /** Whether the thread may have got its source from the predecessor, before a rename of `found`. */
+  /** Whether the thread may have its source from the predecessor, before a rename of `found`. */
   mayFollowInherited({ before, followsTakeover }: Lookup, found: Attr): boolean {
     if (!followsTakeover || before?.repliedMs !== NEVER || isDirectory(found)) return false;
     const isWritten = found.ctimeSec === found.mtimeSec && found.ctimeNsec === found.mtimeNsec;
@@ -179,8 +179,9 @@ export class RenameRaces {
     const [source, target] = [keyOf(from), keyOf(to)];
     const [forth, back] = [this.#recent.take(source), this.#recent.take(target)];
     if (forth !== undefined) this.#recent.add(target, forth.ino, forth.version).validity = forth.validity;
-    if (back !== undefined && exchanges)
+    if (back !== undefined && exchanges) {
       this.#recent.add(source, back.ino, back.version).validity = back.validity;
+    }
   }
 }
 

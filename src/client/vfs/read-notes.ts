@@ -5,8 +5,11 @@ import { movesAtime, readOf } from '../../core/namespace/access-times.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { Attr, InodeRead } from '../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
-import type { VfsCore } from './core.ts';
+import type { VfsComponents } from './components.ts';
+import type { InodeState } from './inode-state.ts';
+import type { InodeTable } from './inode-table.ts';
 import { OpenFile } from './open-file.ts';
+import type { VfsOptions } from './options.ts';
 
 /** Reads wait so long for others, so that a client logs few commands. */
 export const READ_NOTE_DELAY_MS = 2_000;
@@ -17,9 +20,15 @@ export const READ_NOTE_WAIT_MS = 2_000;
 /** Files that stay open count as read so often. The kernel does not tell of reads of its pages. */
 export const OPEN_FILES_SWEEP_MS = 3_600_000;
 
+interface Core extends Pick<VfsComponents, 'meta' | 'timers' | 'logger'> {
+  readonly options: VfsOptions;
+  readonly inodes: InodeTable;
+  freshAttr(state: InodeState, signal?: AbortSignal): Promise<Attr>;
+}
+
 /** Collects and sends the reads that move an access time. See docs/internals/access-times.md. */
 export class ReadNotes {
-  readonly #core: VfsCore;
+  readonly #core: Core;
   /** The last read of each inode. It stays until the leader has answered. */
   readonly #unsent = new Map<number, InodeRead>();
   readonly #closed = new AbortController();
@@ -27,7 +36,7 @@ export class ReadNotes {
   #timer: TimerHandle | undefined;
   #sweepTimer: TimerHandle | undefined;
 
-  constructor(core: VfsCore) {
+  constructor(core: Core) {
     this.#core = core;
     if (core.options.notesReads !== undefined) this.#sweepLater();
   }

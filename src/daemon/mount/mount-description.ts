@@ -1,5 +1,6 @@
 import path from 'node:path';
-import type { MountDescription, WriteMode } from '../../../mount/inspection.ts';
+import type { WriteMode } from '../../../mount/front-end.ts';
+import type { MountDescription } from '../../../mount/inspection.ts';
 import { VERSION } from '../../base/version.ts';
 import { pathOfSteps } from '../../client/files/subdirectory.ts';
 import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';

@@ -10,10 +10,10 @@ import {
   DevfuseFrontEnd,
   type KernelConnection,
 } from '../../../mount/devfuse/front-end.ts';
-import type { FrontEnd, MountFlags } from '../../../mount/front-end.ts';
+import type { FrontEnd, MountFlags, WriteMode } from '../../../mount/front-end.ts';
 import { FuseNativeFrontEnd } from '../../../mount/fuse-native/front-end.ts';
 import { holdMountPoint } from '../../../mount/guard/mount-on.ts';
-import { inspection, type WriteMode } from '../../../mount/inspection.ts';
+import { inspection } from '../../../mount/inspection.ts';
 import { findMount, readMounts, sparesAccessTimes } from '../../../mount/mount-point.ts';
 import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedRecord } from '../../../mount/serving-process.ts';

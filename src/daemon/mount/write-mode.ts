@@ -6,8 +6,7 @@ import {
   ownMachine,
 } from '../../../mount/devfuse/fuseblk.ts';
 import { sourceName } from '../../../mount/devfuse/loop-device.ts';
-import type { FrontEnd } from '../../../mount/front-end.ts';
-import type { WriteMode } from '../../../mount/inspection.ts';
+import type { FrontEnd, WriteMode } from '../../../mount/front-end.ts';
 import { readMounts } from '../../../mount/mount-point.ts';
 import { recordServing, type ServedRecord } from '../../../mount/serving-process.ts';
 import type { TreeClient } from '../../library/tree-client.ts';

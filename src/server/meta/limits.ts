@@ -37,7 +37,7 @@ export const SESSION_HELLO_MS = 10_000;
 export const ABSENCE_MS_MAX = 24 * 3_600_000;
 /** With more sessions, those of overdue mounts expire, so that new clients find room. */
 export const SESSIONS_CROWDED_MIN = (SESSIONS_MAX * 9) / 10;
-/** A client that is silent for this long loses its quota grants, if another client needs the room. */
+/** After this silence, a client loses its quota grants, if another client needs the room. */
 export const CREDIT_PATIENCE_MS = 10_000;
 /** Interval at which the leader looks for silent sessions. */
 export const SESSION_SWEEP_INTERVAL_MS = 1_000;

@@ -40,7 +40,7 @@ type Found = Dentry | number;
 const keyOf = (path: Path): string => path.join('/');
 
 /**
- * The lookups and renames of Linux (do_renameat2 and do_filp_open in fs/namei.c, and fs/fuse/dir.c).
+ * The lookups and renames of Linux (do_renameat2 and do_filp_open in fs/namei.c; fs/fuse/dir.c).
  * It speaks the wire protocol. A thread can lose its processor at each step.
  */
 export class RenameKernel {
@@ -146,7 +146,7 @@ export class RenameKernel {
     if (exchanged !== undefined) this.#dentries.set(keyOf(from), exchanged);
   }
 
-  /** fuse_dentry_revalidate() takes ESTALE for an outdated dentry, and fuse_lookup() passes it on. */
+  /** fuse_dentry_revalidate() takes ESTALE for an outdated dentry. fuse_lookup() passes it on. */
   async #find(
     thread: number,
     path: Path,

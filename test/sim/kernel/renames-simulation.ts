@@ -99,7 +99,7 @@ export class RenamesSimulation {
     const { timers } = this.#scene.cluster;
     const losses: number[] = flags === RENAME_EXCHANGE ? [] : [ERRNO.ENOENT];
     const pauseMsMax = 2 ** this.#random.below(8);
-    // At first all look at the name, as at a job. So their kernels have it cached when they claim it.
+    // At first all look at the name, as at a job. So their kernels have cached it for the claim.
     await kernel.use(thread, paths[0], false);
     for (let call = 0; call < CALLS; call++) {
       if (call > 0) await timers.sleep(this.#random.next() * pauseMsMax);
@@ -118,8 +118,9 @@ export class RenamesSimulation {
       if (errno === 0 && !isSent) this.violations.push('a rename succeeded, and did nothing');
       // The kernel itself reports that the target exists by now.
       const isTaken = flags === RENAME_NOREPLACE && errno === ERRNO.EEXIST;
-      if (errno !== 0 && !isTaken && !losses.includes(errno))
+      if (errno !== 0 && !isTaken && !losses.includes(errno)) {
         this.violations.push(`a rename failed with ${errno}`);
+      }
     }
   }
 

@@ -139,7 +139,10 @@ describe('busy mounts in one directory', () => {
     };
     await all([repeat(200, step), repeat(100, (i) => create(b, `b${i}`))]);
     assert.deepEqual([...kept], [false]);
-    await timers.advance(5 * WRITER_MS);
+    for (let i = 0; i < 5; i++) {
+      await timers.advance(WRITER_MS);
+      await all([create(a, `alone${i}`)]);
+    }
     assert.equal(a.mayKeepNames(todo), true);
   });
 

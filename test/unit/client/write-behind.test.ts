@@ -475,7 +475,10 @@ test('directories that are built in one place and moved to another end delegatio
     await cluster.timers.advance(STAGING_MS / 4);
   }
   assert.equal(ends, 1);
-  await cluster.timers.advance(STAGING_MS);
+  for (let i = 0; i < 4; i++) {
+    await cluster.timers.advance(STAGING_MS / 4);
+    await inoOf(cluster, client, mkfile(ROOT_INO, `busy${i}`));
+  }
   const { changesAhead } = client.stats();
   await inoOf(cluster, client, mkdir(ROOT_INO, 'stays'));
   assert.equal(client.stats().changesAhead, changesAhead + 1);

@@ -1,12 +1,12 @@
 import { totalLength } from '../../../base/bytes.ts';
 import { CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
+import { copyModeOf, listedName, newNode } from '../../../core/namespace/conflict-nodes.ts';
 import { chunkOf, extentsIn } from '../../../core/namespace/extents.ts';
 import type { Attr, Chunk, Extent, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import { BlocksMissing } from '../../../ports/meta-service.ts';
 import { BATCH_BYTES_MAX, REPLAY_EXTENTS_PER_COMMIT_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
 import type { Base, TreeChange } from '../write-behind/log/pending-change.ts';
 import { hasVersion } from './cluster-access.ts';
-import { copyModeOf, listedName, newNode } from './conflict-nodes.ts';
 import { type ReplayTree, untilDone } from './replay-tree.ts';
 import type { InodeStep, OpBody, Place } from './steps.ts';
 

@@ -3,12 +3,12 @@ import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { S_IFDIR, S_IFMT } from '../../../base/posix.ts';
+import { newNode, unknownName } from '../../../core/namespace/conflict-nodes.ts';
 import { wholeFileRequests } from '../../../core/namespace/locks/releases.ts';
 import type { Attr, MakeNode, Owner, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
 import { REPLAY_PATH_DEPTH_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
 import type { ClusterAccess, Outcome, ReplayCommit } from './cluster-access.ts';
-import { newNode, unknownName } from './conflict-nodes.ts';
 import { OwnVersions } from './own-versions.ts';
 import type { Place } from './steps.ts';
 

@@ -1,11 +1,11 @@
 import { assert } from '../../../base/assert.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
+import { unknownName } from '../../../core/namespace/conflict-nodes.ts';
 import { entriesNamedBy, nodeMadeBy } from '../../../core/namespace/operations.ts';
 import type { Reach } from '../../../core/pending/states.ts';
 import { hasSameContent, hasSameCtime, isSameFile } from '../../../core/rules/same-file.ts';
 import { netEffectOf, type TreeChange } from '../write-behind/log/pending-change.ts';
 import { type ClusterAccess, EpochEnded } from './cluster-access.ts';
-import { unknownName } from './conflict-nodes.ts';
 import { InodeSteps } from './inode-steps.ts';
 import { replayName } from './name-steps.ts';
 import { ReplayTree } from './replay-tree.ts';

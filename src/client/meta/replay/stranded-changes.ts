@@ -59,8 +59,9 @@ export class StrandedChanges {
     const { isOldEpoch = false, places = [], refusing = [], refusingUids = [] } = records?.stranded ?? {};
     this.#isOldEpoch = isOldEpoch;
     for (const place of places) this.places.set(place.ino, place);
-    for (const [at, ino] of refusing.entries())
+    for (const [at, ino] of refusing.entries()) {
       this.#refuseNext([ino], refusingUids[at], inheritedError(ERRNO.EIO));
+    }
   }
 
   /** `places`, as they are stored. */
@@ -200,8 +201,9 @@ export class StrandedChanges {
 
   /** The author's next change of each of these inodes fails, so that the program stops. */
   #refuseNext(inos: readonly number[], uid: number | undefined, error: FsError): void {
-    for (const ino of inos)
+    for (const ino of inos) {
       this.#refusing.set(ino, (this.#refusing.peek(ino) ?? new Map()).set(uid ?? ANY_USER, error));
+    }
   }
 
   /** The error with which `ops` of the user must fail. It is returned once. */

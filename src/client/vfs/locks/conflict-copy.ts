@@ -2,10 +2,9 @@ import { conflictName } from '../../../base/conflict-name.ts';
 import { unless } from '../../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../base/ids.ts';
 import { dateOf } from '../../../base/instant.ts';
+import { copyModeOf, listedName, newNode } from '../../../core/namespace/conflict-nodes.ts';
 import { coveringDirectory } from '../../../core/namespace/delegations.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import { copyModeOf, listedName, newNode } from '../../meta/replay/conflict-nodes.ts';
-import type { Place } from '../../meta/replay/steps.ts';
+import type { Attr, MakeNode } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsCore } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
@@ -43,7 +42,7 @@ async function findNamed({ meta }: VfsCore, ino: number): Promise<Attr | undefin
 
 async function makeBeside(
   core: VfsCore,
-  { parent, name }: Place,
+  { parent, name }: Pick<MakeNode, 'parent' | 'name'>,
   mode: number,
   owner: Attr,
 ): Promise<{ ino: Ino; keptAs: string }> {

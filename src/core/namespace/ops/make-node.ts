@@ -150,6 +150,7 @@ function newInode(ctx: CommitContext, op: MakeNode, parent: Attr, ino: number): 
     hasAccessAcl: false,
     hasDefaultAcl: false,
     names: undefined,
+    reserved: undefined,
   };
 }
 

@@ -1,4 +1,4 @@
-/** What a silent mount keeps, and what an operator sees and can do. `sim/outages` has the rivals. */
+/** What a silent mount keeps, and what an operator sees and does. `sim/outages` has the rivals. */
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { silentClientFindings } from '../../../../src/admin/health/cluster-findings.ts';

@@ -8,8 +8,8 @@ import type { LeaderContext, SessionContext } from '../../context.ts';
 import { SILENT_MS_MIN, silenceOf } from './silent-clients.ts';
 
 /**
- * Evicts the overdue mounts that hold or await a lock in the way of `wanted`. Throws FsError EINVAL,
- * and what Replica.propose throws.
+ * Evicts the overdue mounts that hold or await a lock in the way of `wanted`. Throws FsError
+ * EINVAL, and what Replica.propose throws.
  */
 export async function evictLockHolders(
   { lead, replica, session }: SessionContext,

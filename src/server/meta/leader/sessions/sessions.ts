@@ -357,8 +357,9 @@ export class SessionTable {
   async evict(ids: readonly number[], reason: string): Promise<void> {
     const sessions = ids.slice(0, SESSIONS_EXPIRED_PER_COMMAND_MAX).map((id) => this.#ensure(id));
     for (const session of sessions) {
-      if (!session.expiring)
+      if (!session.expiring) {
         this.#c.logger.warn({ ...sessionFields(session), reason }, 'evicting a silent client');
+      }
     }
     if (sessions.length > 0) await this.#expire(sessions);
   }
@@ -491,7 +492,7 @@ export class SessionTable {
     return late < SESSION_SWEEP_INTERVAL_MS ? 0 : late;
   }
 
-  /** Does not count a pause of this process. Requests of that time may still wait in the sockets. */
+  /** Does not count a pause of this process. Requests of that time may wait in the sockets. */
   #forgiveOwnPause(now: number): void {
     const late = this.#ownPauseMs(now);
     this.#lastSweepMs = now;

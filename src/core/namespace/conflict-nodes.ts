@@ -1,9 +1,8 @@
 /** The names and modes of the inodes that a conflict makes. */
-import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
-import { S_IFREG } from '../../../base/posix.ts';
-import type { Attr, MakeNode, Owner } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Place } from './steps.ts';
+import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
+import { S_IFREG } from '../../base/posix.ts';
+import type { Attr, MakeNode, Owner } from '../../gen/ringfs/v1/namespace.ts';
 
 const encoder = new TextEncoder();
 
@@ -32,6 +31,10 @@ export async function listedName(
 export const copyModeOf = ({ mode, hasAccessAcl }: Attr): number =>
   S_IFREG | (mode & (hasAccessAcl ? 0o700 : 0o777));
 
-export function newNode({ parent, name }: Place, mode: number, { uid, gid }: Owner): MakeNode {
+export function newNode(
+  { parent, name }: Pick<MakeNode, 'parent' | 'name'>,
+  mode: number,
+  { uid, gid }: Owner,
+): MakeNode {
   return { parent, name, mode, uid, gid, rdev: 0, umask: 0, symlinkTarget: EMPTY_BYTES };
 }
