@@ -1,4 +1,5 @@
 import { FsError } from '../../src/base/errno.ts';
+import { MOUNT_PATIENCE_MS } from '../../src/base/limits.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import { type CallerSignals, signalsOf } from '../caller-signals.ts';
 import { isUmountCommand } from './handlers/sync.ts';
@@ -28,7 +29,7 @@ const WATCH_INTERVAL_MS = 500;
 /** The stat(2) of umount(8) waits for one or two of these intervals. */
 const STAT_INTERVAL_MS = 1_000;
 /** Longest wait after an unknown signal. It outlasts an election and a dead mount's delegations. */
-const UNKNOWN_SIGNAL_MS_MAX = 30_000;
+const UNKNOWN_SIGNAL_MS_MAX = MOUNT_PATIENCE_MS + 30_000;
 
 /** Ends the request at once. */
 export const immediateInterrupts: InterruptPolicy = {

@@ -11,7 +11,7 @@ describe('three synchronous mounts of a server', () => {
   });
   after(() => mounted.remove());
 
-  crossMountCases(orLong(0.1, 1), { wholeReads: true }).forEach(({ name, run }, index) => {
+  crossMountCases(orLong(0.5, 1), { wholeReads: true }).forEach(({ name, run }, index) => {
     it(name, () => mounted.inDirectory(`case-${index}`, run));
   });
 });

@@ -405,6 +405,7 @@ assert open("b", "rb").read() == y
 a = os.open("a", os.O_RDWR | os.O_CREAT)
 b = os.open("b", os.O_RDWR | os.O_CREAT)
 os.write(a, fill(10000, 1))
+os.fsync(a)  # The commit of a write moves the ctime once more.
 os.utime("a", (10**9, 10**9)); os.utime("b", (10**9, 10**9))
 x, y = os.stat("a"), os.stat("b")
 assert os.copy_file_range(a, b, 5000, 0, 0) == 5000

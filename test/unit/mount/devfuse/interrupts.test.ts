@@ -117,7 +117,7 @@ describe('interrupts', () => {
 
   for (const [when, leaderlessMs, endMs] of [
     ['soon in an outage', 60_000, 5_000],
-    ['late after an election', 3_000, 30_000],
+    ['late after an election', 3_000, 120_000],
   ] as const) {
     it(`end the request of a hidden caller ${when}`, async () => {
       const timers = new VirtualTimers();

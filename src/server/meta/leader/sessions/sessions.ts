@@ -25,7 +25,6 @@ import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import {
   ABSENCE_MS_MAX,
-  SESSION_HELLO_MS,
   SESSION_SWEEP_INTERVAL_MS,
   SESSIONS_CROWDED_MIN,
   SESSIONS_EXPIRED_PER_COMMAND_MAX,
@@ -38,6 +37,7 @@ import { isTransient, ProposalLostError, type Replica } from '../../replica.ts';
 import type { LeaseHolder } from '../coherence/leases/lease-holder.ts';
 import type { LeaseTable } from '../coherence/leases/leases.ts';
 import { readHoldings } from './holdings.ts';
+import { SilenceClock } from './silence-clock.ts';
 import { type NamedSession, SilentClients, sessionFields } from './silent-clients.ts';
 
 /** Four pings are missing by then. */
@@ -135,10 +135,6 @@ export interface SessionTableComponents {
  * After SESSION_TTL_MS of silence a session expires, unless it is that of a mount. A mount is then
  * absent: it keeps its session, and only clients that need its locks or delegations wait for it.
  * After `patienceMs` it is overdue, and loses them to the first client that asks.
- *
- * The former leader may have reported how long a session was silent. The new leader continues from
- * there, and starts at 0 for all other sessions. In any case a session has SESSION_HELLO_MS left,
- * so a failover alone expires none.
  */
 export class SessionTable {
   readonly silent: SilentClients;
@@ -152,12 +148,9 @@ export class SessionTable {
   /** For each `load` in progress: the sessions that have ended since it began. */
   readonly #endedDuringLoads = new Set<Set<number>>();
   #timer: TimerHandle | undefined;
-  #lastSweepMs: number;
+  readonly #clock: SilenceClock;
   #expiries = 0;
   #loaded = false;
-  /** Silence of a session in milliseconds, at the beginning of this term. */
-  readonly #silentBefore: ReadonlyMap<number, number>;
-  #startMs: number;
   #sweepsUntilReload = 0;
   #closed = false;
 
@@ -166,10 +159,7 @@ export class SessionTable {
     this.#c = components;
     this.#hooks = hooks;
     this.silent = new SilentClients(components.replica.state, components.logger, patienceMs);
-    this.#startMs = components.timers.nowMs();
-    this.#lastSweepMs = this.#startMs;
-    const reported = components.replica.knownSilentSessions();
-    this.#silentBefore = new Map(reported.map(({ session, silentMs }) => [session, silentMs]));
+    this.#clock = new SilenceClock(components.timers, components.replica.knownSilentSessions());
     this.#scheduleSweep();
   }
 
@@ -382,7 +372,7 @@ export class SessionTable {
       name: undefined,
       remote: undefined,
       client: undefined,
-      lastContactMs: this.#firstContactMs(id),
+      lastContactMs: this.#clock.firstContactMs(id),
       restingPings: 0,
       link: undefined,
       holder: undefined,
@@ -392,12 +382,6 @@ export class SessionTable {
     };
     this.#sessions.set(id, session);
     return session;
-  }
-
-  #firstContactMs(id: number): number {
-    const silentMs = this.#silentBefore.get(id);
-    if (silentMs === undefined) return this.#c.timers.nowMs();
-    return this.#startMs - silentMs;
   }
 
   #scheduleSweep(): void {
@@ -418,7 +402,7 @@ export class SessionTable {
 
   async #sweep(): Promise<void> {
     const now = this.#c.timers.nowMs();
-    this.#forgiveOwnPause(now);
+    this.#clock.sweep(this.#sessions.values());
     this.#c.leases.prune();
     // If a stream ends during its first hello, the session has a row but is missing here.
     if (this.#sweepsUntilReload-- <= 0) {
@@ -479,26 +463,8 @@ export class SessionTable {
     return overdue.filter((session, at) => at < excess || isOver(session));
   }
 
-  #hasBeenSilent({ lastContactMs, expired }: Session, leastMs: number): boolean {
-    const now = this.#c.timers.nowMs();
-    const runningMs = now - this.#ownPauseMs(now);
-    const hadTime = runningMs - this.#startMs >= Math.min(leastMs, SESSION_HELLO_MS);
-    return !expired && hadTime && runningMs - lastContactMs >= leastMs;
-  }
-
-  /** The time since the last sweep in which this process did not run. */
-  #ownPauseMs(now: number): number {
-    const late = now - this.#lastSweepMs - SESSION_SWEEP_INTERVAL_MS;
-    return late < SESSION_SWEEP_INTERVAL_MS ? 0 : late;
-  }
-
-  /** Does not count a pause of this process. Requests of that time may wait in the sockets. */
-  #forgiveOwnPause(now: number): void {
-    const late = this.#ownPauseMs(now);
-    this.#lastSweepMs = now;
-    if (late === 0) return;
-    this.#startMs += late;
-    for (const session of this.#sessions.values()) session.lastContactMs += late;
+  #hasBeenSilent(session: Session, leastMs: number): boolean {
+    return !session.expired && this.#clock.hasBeenSilent(session, leastMs);
   }
 
   async #expire(silent: readonly Session[], options = { keepLink: false }): Promise<void> {
