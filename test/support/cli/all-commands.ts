@@ -20,6 +20,7 @@ export function requiredWords(command: Command, word = 'x'): string[] {
     name: 'x',
     owner: '0',
     mode: '644',
+    session: '1',
     time: '1h',
   };
   const ofOptions: Readonly<Record<string, string>> = {
