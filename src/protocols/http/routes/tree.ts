@@ -1,6 +1,6 @@
 import { makeZip } from 'client-zip';
 import { concatBytes } from '../../../base/bytes.ts';
-import { asFsError } from '../../../base/errno.ts';
+import { asFsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { type FileInfo, infoOf, nameTest } from '../../../client/files/file-info.ts';
@@ -78,7 +78,7 @@ async function* found(
 
 /**
  * GET /v1/archive/PATH: a directory as a ZIP file. `path` may be repeated, and then only these
- * entries below the directory are in it. Symbolic links and special files are left out.
+ * entries below the directory are in it. Special files are left out.
  */
 export async function archiveTree(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { signal, search } = request;
@@ -133,6 +133,12 @@ async function* archived(
     const name = path.subarray(root.length + 1);
     if (info.type === 'directory') {
       yield { name: concatBytes([name, SLASH]), lastModified: zipTime(info.modified) };
+    }
+    // A shared link shows no symbolic link.
+    if (info.type === 'symlink' && tree.followLinks !== false) {
+      const attr = await tree.meta.getattr(info.ino as Ino, signal).catch(unless('ESTALE'));
+      const lastModified = zipTime(info.modified);
+      if (attr !== undefined) yield { name, lastModified, mode: attr.mode, input: attr.symlinkTarget };
     }
     if (info.type !== 'file') return;
     // client-zip asks for the next member when it has read this one.

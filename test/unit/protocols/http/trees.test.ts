@@ -4,9 +4,13 @@ import { once } from 'node:events';
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
+import { buffer } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import type { HttpRequest, HttpStream } from '../../../../src/ports/http.ts';
+import { archiveTree } from '../../../../src/protocols/http/routes/tree.ts';
 import { GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
-import { settle } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, ROOT, settle } from '../../../support/mount/vfs-fixture.ts';
 
 let fixture: GatewayFixture;
 before(async () => {
@@ -72,6 +76,25 @@ describe('GET /v1/archive', () => {
     const read = await unpacked('docs');
     assert.equal(read('Report.txt'), 'content of docs/Report.txt');
     assert.equal(read('old/café'), 'content of docs/old/caf%C3%A9');
+  });
+
+  it('has a symbolic link as a link, but not for a shared link', async () => {
+    await fixture.put('linked/file?parents', 'x');
+    const { vfs, meta } = fixture.own;
+    const directory = (await meta.lookup(ROOT_INO, bytes('linked')))!.ino as Ino;
+    await vfs.symlink(ROOT, directory, bytes('latest'), bytes('../elsewhere'));
+    const list = `import io, sys, zipfile
+z = zipfile.ZipFile(io.BytesIO(sys.stdin.buffer.read()))
+print(*((i.filename, i.external_attr >> 28 == 10, z.read(i)) for i in z.infolist()))`;
+    const members = (input: Buffer) => execFileSync('python3', ['-c', list], { input }).toString().trim();
+    const file = "('file', False, b'x')";
+    const { body } = await fixture.ask('/v1/archive/linked');
+    assert.equal(members(body), `${file} ('latest', True, b'../elsewhere')`);
+    const { context } = fixture.gateway;
+    const request = { rest: '', search: '', signal: new AbortController().signal } as HttpRequest;
+    const shared = await archiveTree(context.ofLink(directory, [], context.downloads), request);
+    const stream = shared.body as HttpStream;
+    assert.equal(members(await buffer(stream).finally(() => stream.close())), file);
   });
 
   it('closes its file if the client disconnects', async () => {
