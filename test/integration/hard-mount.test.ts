@@ -73,7 +73,7 @@ describe('a mount in an outage', () => {
         mkdir soft/${who}; head -c 200000 /dev/urandom >soft/${who}/direct; sync soft/${who}/direct
         ${job('synced', "os.write(fd, b'x' * 100000); os.fsync(fd)")}
         ${job('named', `os.mkdir('hard/${who}/made')`)}
-        ${job('killed', "os.write(fd, b'kept'); os.fsync(fd)")}
+        ${job('killed', "os.write(fd, b'kept'); os.mkdir('wrote'); os.fsync(fd)")}
         ${job('exits', "os.write(fd, b'kept'); os._exit(0)")}
         ${job('direct', 'os.readv(fd, [mmap.mmap(-1, 4096)])', 'os.O_DIRECT')}`);
       await frozen(async () => {
@@ -89,8 +89,10 @@ describe('a mount in an outage', () => {
         );
       });
       await run(`await 'grep -q done synced.out'; await 'grep -q done named.out'; ringfs umount hard`);
-      const seen = await run(`cd soft/${who}; cat killed exits; wc -c <synced; ls -d made`);
-      assert.equal(seen, 'keptkept100000\nmade\n');
+      // A first write waits for the leader if the lease has ended before it, as under load.
+      const killed = await run('test -d wrote && printf kept || true');
+      const seen = await run(`cd soft/${who}; cat killed; printf ,; cat exits; wc -c <synced; ls -d made`);
+      assert.equal(seen, `${killed},kept100000\nmade\n`);
     });
 
     it(`of ${who} with hard can be unmounted, by force if a program waits`, async () => {
