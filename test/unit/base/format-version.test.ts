@@ -83,9 +83,9 @@ describe('what a newer RingFS has stored is refused, and left as it is', () => {
     const storage = await stoppedServer();
     const state = await storage.openState('state-1');
     const row = CLUSTER.decode((await state.get(CLUSTER_KEY))!);
-    const value = CLUSTER.encode({ ...row, formatVersion: 8 });
+    const value = CLUSTER.encode({ ...row, formatVersion: 9 });
     await state.write([{ type: 'put', key: CLUSTER_KEY, value }], { sync: true });
-    await assert.rejects(start(storage), newerThan(/^the namespace in memory has/, 7, 'versions 2 to 7'));
+    await assert.rejects(start(storage), newerThan(/^the namespace in memory has/, 8, 'versions 2 to 8'));
     await state.write([{ type: 'put', key: CLUSTER_KEY, value: CLUSTER.encode(row) }], { sync: true });
     await start(storage);
   });
