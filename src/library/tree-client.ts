@@ -29,6 +29,7 @@ import type { LeafCache } from '../ports/leaf-cache.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { ContentKey, TransportKeys } from '../ports/transport-keys.ts';
 import { FirstContact } from './first-contact.ts';
+import { Patience } from './patience.ts';
 
 export interface TreeClientOptions {
   /** host:port of meta servers. */
@@ -46,6 +47,8 @@ export interface TreeClientOptions {
   readonly worksAhead: boolean;
   /** For mounts. While they do not work ahead, they also flush written data promptly. */
   readonly mayWorkAhead?: boolean | undefined;
+  /** See `Patience.starting`. */
+  readonly outlastsSilentMounts?: boolean | undefined;
   readonly without?: MetaClientOptions['without'];
   /** As in MetaClientOptions. */
   readonly staleMsMax?: number | undefined;
@@ -116,8 +119,7 @@ export class TreeClient {
   restarts: number | undefined;
   /** As in VfsOptions. A mount sets this, for `noatime`. */
   notesReads = (): boolean => true;
-  /** While `isHard` is set, no operation times out. */
-  readonly patience: { isHard: boolean };
+  readonly patience: Patience;
 
   private constructor(
     { clusterId, rights }: ClientIntent,
@@ -185,8 +187,8 @@ export class TreeClient {
     const { addresses, clientName, timeoutMs, followers, worksAhead, mayWorkAhead, staleMsMax = 0 } = options;
     const { without, memory = memoryBudget().shares } = options;
     const cacheBytes = Math.min(memory.cacheBytes, options.cacheBytesMax ?? memory.cacheBytes);
-    const patience = { isHard: false };
-    const waits = { operationTimeoutMs: timeoutMs, isHard: (): boolean => patience.isHard };
+    const patience = new Patience(timers);
+    const waits = { operationTimeoutMs: timeoutMs, isHard: patience.isHard };
     const contact = new FirstContact(metaConnector(keys), addresses);
     const meta = new MetaClient(
       { connector: contact.connector, timers, random: systemRandom, logger, onSession, intents },
@@ -203,6 +205,9 @@ export class TreeClient {
         keptBytesMax: memory.keptBytes,
       },
     );
+    if (options.outlastsSilentMounts === true) {
+      patience.starting(timeoutMs, () => meta.stats().leader !== undefined);
+    }
     const saved = durableCell(intents, 'CLIENT');
     let cluster: ClientIntent;
     let cipher: ContentCipher | undefined;
@@ -265,7 +270,7 @@ export class TreeClient {
 
   /** Flushes written data, and closes. */
   async close(): Promise<void> {
-    this.patience.isHard = false;
+    this.patience.set(false);
     await this.files.close();
     await this.blocks.close();
     await this.leafCache?.flush();

@@ -12,6 +12,7 @@ import { Volumes } from '../../src/volumes/volumes.ts';
 import { VirtualTimers } from '../support/clock/virtual-timers.ts';
 import { HeapMemory } from '../support/mount/heap-memory.ts';
 import { WorkerMemory } from '../support/mount/worker-memory.ts';
+import { evictAll } from '../support/processes/evict.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { ServerHandle } from '../support/processes/server-group.ts';
 import { ringfs } from '../support/processes/test-cluster.ts';
@@ -58,7 +59,8 @@ function killedMount(release: Release): void {
     assert.match(requests.at(-1)!.bytes.toString('latin1'), /awaited\0$/);
   });
 
-  it('bring the closed files to the next mount', (t) => {
+  it('bring the closed files to the next mount', async (t) => {
+    await evictAll(address);
     const root = path.join(process.env['RINGFS_RUN_DIR']!, 'ringfs/kept');
     mkdirSync(root, { recursive: true, mode: 0o700 });
     renameSync(old.path('kept'), path.join(root, 'released'));

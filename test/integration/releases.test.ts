@@ -10,6 +10,7 @@ import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { connect } from '../../src/library/index.ts';
 import { cliError } from '../support/cli/cli-errors.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
+import { evictAll } from '../support/processes/evict.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { withWorkers } from '../support/processes/mount-processes.ts';
 import { ServerHandle } from '../support/processes/server-group.ts';
@@ -215,6 +216,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
     Object.assign(process.env, { RINGFS_KEY_FILE: old.path('key'), RINGFS_UNSENT_DIR: old.path('unsent') });
     [source, standby] = [await start('data', 4), await start('standby', 1)];
     for (const server of servers) await server.ready();
+    await evictAll(source);
     mkdirSync(old.path('mnt'));
     assert.equal(readdirSync(old.path('unsent')).length, 1);
     ask('mount', old.path('mnt'), '-o', `nosuid,nodev,log=${old.path('log')}`);

@@ -222,7 +222,7 @@ describe('ringfs install', () => {
     const output = await laptop.run(`exec 3>'${ODD}/open'; archive/ringfs install; echo kept >&3`);
     assert.ok(output.includes(`upgraded the mount on ${ODD}`) && output.includes(`delete: ${old}`), output);
     await laptop.run(`rm -r ${old} archive; grep newer /etc/systemd/system/ringfs-mount@.service
-      mkdir /mnt/table; mount -t ringfs -o key=/etc/ringfs/client.key ${at1}:/ /mnt/table; grep kept /mnt/table/open`);
+      mkdir /mnt/table; mount -t ringfs -o soft,key=/etc/ringfs/client.key ${at1}:/ /mnt/table; grep kept /mnt/table/open`);
     await refuses(laptop, 'ringfs leave', /first run: ringfs umount \/mnt\/table/);
     await laptop.run('umount /mnt/table');
   });

@@ -69,6 +69,7 @@ export async function connect(
     followers: followers === 'on',
     worksAhead: durable === 'fsync' && mount.at === undefined,
     mayWorkAhead: mount.at === undefined,
+    outlastsSilentMounts: true,
     without: switchedOff(mount),
     at: mount.at,
     directory: splitSource(mount.source).directory,

@@ -123,7 +123,6 @@ async function settleEarlierMounts(
     signal,
   );
   if (options.readOnly !== true) {
-    // The replay waits until the delegations of the earlier mount have ended.
     const timeoutMs = Math.max(options.timeoutMs, CLIENT_OPERATION_TIMEOUT_MS_DEFAULT);
     const courier = (): Promise<TreeClient> =>
       connect({ ...options, timeoutMs, durable: 'fsync' }, clientName, { timers, logger }, signal);

@@ -113,8 +113,8 @@ export async function serveMount(
   logger.info({ mode: mode.name, reason: mode.reason }, 'the mode of the mount');
   const describe = describer(client, driver, { ...options, hard, mode }, survival);
   // Only programs wait without a limit. The start and the end of the mount keep theirs.
-  client.patience.isHard = hard;
-  void frontEnd.unmounted.then(() => Object.assign(client.patience, { isHard: false }));
+  client.patience.set(hard);
+  void frontEnd.unmounted.then(() => client.patience.set(false));
   if (mounted !== undefined) void directories?.follow(mounted.device, frontEnd.unmounted, components);
   client.notesReads = () => !((mounted && sparesAccessTimes(mounted.device)) ?? options.noAtime);
   raisePriority(logger);
