@@ -84,7 +84,8 @@ smoke_replicated() {
   [ "$(on s1 'ringfs --version')" = "$version" ] || { echo "ringfs in the image is not version $version"; return 1; }
   on_mount 'cd /mnt/ringfs && cp -a /opt/ringfs/dist copy && diff -r /opt/ringfs/dist copy && dd if=/dev/urandom of=big bs=1M count=32 conv=fsync 2>/dev/null && sha256sum big > big.sha'
   hardened s1
-  on_mount "set -- 'ringfs mount s1:7400' /tmp/cut /mnt/ringfs 'sync -f' 'umount -ic'
+  # The container's own mount has the port for metrics.
+  on_mount "unset RINGFS_METRICS_LISTEN; set -- 'ringfs mount s1:7400' /tmp/cut /mnt/ringfs 'sync -f' 'umount -ic'
     $(cat test/posix/programs/sync-and-unmount.sh)"
   first=$(leader s1)
   echo "leader $first; killing it"
