@@ -1,6 +1,6 @@
 import { ringfs, until } from './test-cluster.ts';
 
-/** Evicts the clients that servers with old data remember, so that a test need not wait for them. */
+/** Evicts the clients that servers with old data remember, so a test need not wait for them. */
 export async function evictAll(servers: string): Promise<void> {
   await until('no session is left', () => {
     const { status, stdout } = ringfs('sessions', '--json', '--servers', servers);
