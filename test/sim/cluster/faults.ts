@@ -12,6 +12,7 @@ const STEP_MS = 50;
 const SERVERS_MAX = 5;
 const FAILPOINT_PASSES_MAX = 60;
 const RETIRE_MS = 1_000;
+const EVICTION_MS = 20_000;
 
 /** The parts of the simulation that faults act on. */
 export interface Breakable {
@@ -233,6 +234,10 @@ export class Faults {
       target.breakStreams(name);
       target.healRpc();
     });
+    // An evicted client cannot ask which of its batches the cluster has.
+    if (target.world.options.evicting > 0) {
+      this.#later(deafMs + EVICTION_MS, () => target.leader()?.evictSilent(EVICTION_MS - 1_000));
+    }
     // The next pause may hit the replay.
     this.#later(deafMs + pauseMs + random.below(150), () => {
       if (!target.world.healing && random.below(2) === 0) this.#pauseHolder(random);

@@ -50,6 +50,8 @@ export const DEFAULTS = {
   lockHoldMs: 300,
   /** Share of operations in nested directories, which are made, moved and removed. */
   nesting: 0,
+  /** 1: an operator evicts a client that stands still for 20 s. */
+  evicting: 0,
   /** Share of those that walk through the whole tree. */
   walking: 0,
   operationTimeoutMs: 3_000,

@@ -128,6 +128,7 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   paused: {
     ...NO_FAULTS,
     holderPauses: 1,
+    evicting: 1,
     clientCrashes: 0.01,
     kills: 0.02,
     drift: 0.015,

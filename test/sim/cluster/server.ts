@@ -14,6 +14,7 @@ import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
 import type { Replica } from '../../../src/server/meta/replica.ts';
 import { watchedReplica } from '../../../src/server/meta/watched-replica.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
+import { evictSilent } from '../../support/meta/evict-silent.ts';
 import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { planted } from '../../support/meta/planted-parts.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
@@ -101,6 +102,10 @@ export class SimServer {
 
   get isRecalling(): boolean {
     return (this.#server?.stats().delegationRecallsPending ?? 0) > 0;
+  }
+
+  evictSilent(leastMs: number): void {
+    void evictSilent(this.#server, leastMs);
   }
 
   start(): void {

@@ -14,6 +14,7 @@ import { VirtualTimers } from '../clock/virtual-timers.ts';
 import { NamespaceMachine } from '../namespace/namespace-machine.ts';
 import { MemoryNetwork } from '../net/memory-rpc.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
+import { evictSilent } from './evict-silent.ts';
 import { MemoryReplica } from './memory-replica.ts';
 import { SHORT_PATIENCE_MS } from './patience.ts';
 import { planted } from './planted-parts.ts';
@@ -146,9 +147,7 @@ export class MetaCluster {
 
   /** Evicts each client that the status has named for this long. Never rejects. */
   async evictSilent(leastMs: number): Promise<void> {
-    const server = this.leader?.server;
-    const silent = server?.silentClients()?.clients.filter(({ silentMs }) => silentMs >= leastMs) ?? [];
-    await Promise.allSettled(silent.map(({ session }) => server!.evict(session)));
+    await evictSilent(this.leader?.server, leastMs);
   }
 
   /** A block node that only reports to the leader, every two seconds. The test may change it. */
