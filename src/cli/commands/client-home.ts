@@ -4,7 +4,7 @@ import { unless } from '../../base/errno.ts';
 import type { FileInfo } from '../../client/files/file-info.ts';
 import { Files } from '../../client/files/files.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
-import { LEVEL } from '../../core/namespace/level.ts';
+import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import type { Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { Quotas } from '../../library/quotas.ts';
@@ -54,7 +54,7 @@ export async function runClientHome(name: string, flags: HomeFlags): Promise<voi
   const home = { name, path, owner };
   let quota: number | null = null;
   await withHints(flags, { EDQUOT: 'choose a higher --quota' }, async (session) => {
-    if ((session.client.meta.stamp?.level ?? LEVEL.base) < LEVEL.people) {
+    if (knownLevel(session.client.meta.stamp) < LEVEL.people) {
       throw new CliError(`a home needs cluster level ${LEVEL.people}`, 'run: ringfs cluster upgrade');
     }
     const found = await directoryAt(session, path);

@@ -2,7 +2,7 @@ import { settlesWithin } from '../../base/async.ts';
 import { asFsError } from '../../base/errno.ts';
 import { READS_PER_NOTE_MAX } from '../../base/limits.ts';
 import { movesAtime, readOf } from '../../core/namespace/access-times.ts';
-import { LEVEL } from '../../core/namespace/level.ts';
+import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
 import type { Attr, InodeRead } from '../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../ports/clock.ts';
 import type { VfsComponents } from './components.ts';
@@ -46,7 +46,7 @@ export class ReadNotes {
     const { meta, options } = this.#core;
     if (options.notesReads === undefined || this.#closed.signal.aborted) return;
     const time = meta.now();
-    if (!movesAtime(attr, time) || (meta.stamp?.level ?? LEVEL.base) < LEVEL.accessTimes) return;
+    if (!movesAtime(attr, time) || knownLevel(meta.stamp) < LEVEL.accessTimes) return;
     if (meta.isReadOnly === true || this.#unsent.size === READ_NOTES_MAX) return;
     this.#unsent.set(attr.ino, readOf(attr, time));
     if (this.#unsent.size === READS_PER_NOTE_MAX) void this.#send();

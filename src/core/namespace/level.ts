@@ -53,6 +53,10 @@ export const rowsVersionOf = (level: number): number => level + 1;
 export const levelOf = (cluster: Pick<ClusterRow, 'formatVersion'> | undefined): number =>
   cluster === undefined ? LEVEL.base : cluster.formatVersion - 1;
 
+/** The level that a client has last seen. Servers of RingFS 0.1.0 tell none. */
+export const knownLevel = (stamp: { readonly level: number } | undefined): number =>
+  stamp?.level ?? LEVEL.base;
+
 export const NAMESPACE_VERSIONS: ReadableVersions = {
   oldest: rowsVersionOf(LEVEL.base),
   newest: rowsVersionOf(LEVEL_MAX),

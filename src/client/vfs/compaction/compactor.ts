@@ -4,7 +4,7 @@ import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { chunkOf } from '../../../core/namespace/extents.ts';
-import { extentsPerChunkMax, LEVEL } from '../../../core/namespace/level.ts';
+import { extentsPerChunkMax, knownLevel } from '../../../core/namespace/level.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
 import { PreconditionFailed } from '../../../ports/meta-service.ts';
@@ -198,7 +198,7 @@ export class Compactor {
   /** The windows with the most extents, as many as bring the row to `spare` below its limit. */
   async #windowsToJoin(ino: Ino, chunk: number, spare = 0): Promise<Part[]> {
     const { meta, options } = this.#core;
-    const allowed = extentsPerChunkMax(meta.stamp?.level ?? LEVEL.base);
+    const allowed = extentsPerChunkMax(knownLevel(meta.stamp));
     const { blockSizeBytes, extentsPerRowMax = allowed - VFS_ROW_SPARE_EXTENTS } = options;
     const extents = (await meta.getChunks(ino, chunk, 1)).chunks[0]?.extents ?? [];
     const indices = fullestWindows(extents, blockSizeBytes, extents.length + spare - extentsPerRowMax);

@@ -1,7 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
+import { knownLevel, LEVEL } from '../../../core/namespace/level.ts';
 import { lengthOf, outside } from '../../../core/namespace/reservations.ts';
 import type { Attr, Fallocate } from '../../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from '../context.ts';
@@ -50,8 +50,7 @@ export async function fallocate(
   if (offset + length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   const { state } = file;
   const punch = (mode & (FALLOC_PUNCH_HOLE | FALLOC_ZERO_RANGE)) !== 0;
-  const reserve =
-    (mode & FALLOC_PUNCH_HOLE) === 0 && (core.meta.stamp?.level ?? LEVEL.base) >= LEVEL.reservations;
+  const reserve = (mode & FALLOC_PUNCH_HOLE) === 0 && knownLevel(core.meta.stamp) >= LEVEL.reservations;
   if (reserve || !punch) {
     await core.freshAttr(state, signal);
     const bytes = newBytesAtLeast(state.view(), offset, offset + length);
