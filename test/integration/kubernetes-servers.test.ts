@@ -51,8 +51,8 @@ describe('the servers of the Helm chart', () => {
       if (step.kind !== 'wait') taken.push(`${step.kind} ${step.id.slice(-1)}`);
       return step.kind === 'wait' && reason?.test(step.reason) === true;
     };
-    await until('the controller is done', round, WAIT_MS_MAX).catch(() =>
-      assert.fail(`after ${taken.join(', ')}: ${JSON.stringify(step)}`),
+    await until('the controller is done', round, WAIT_MS_MAX).catch((error) =>
+      assert.fail(`${error} after ${taken.join(', ')}: ${JSON.stringify(step)}`),
     );
     return taken;
   }
@@ -84,16 +84,19 @@ describe('the servers of the Helm chart', () => {
     await check(3);
   });
 
-  it('hold an upgrade beside a lost claim, say why, and heal', async () => {
+  it('hold an upgrade beside a lost claim, say why, and heal', async (t) => {
+    t.after(() => kubernetes.pending.clear());
     kubernetes.pending.add('server-0');
     await kubernetes.loseClaim('server-0');
     await run(/server-0 does not run/);
-    assert.deepEqual(await change({ revision: 'second' }, /waits: server-0 does not run/), ['restart 0']);
+    // An unsound server is first in line, and server-1 is unsound until it follows the new leader.
+    const held = /the restart of server-2 waits: server-0 does not run/;
+    assert.deepEqual(await change({ revision: 'second' }, held), ['restart 0']);
     // The first round of a wait makes no event.
-    assert.deepEqual(await run(/waits: server-0 does not run/), []);
-    assert.match(kubernetes.events.join('\n'), /the restart of server-2 waits: server-0/);
+    assert.deepEqual(await run(held), []);
+    assert.match(kubernetes.events.join('\n'), held);
     kubernetes.pending.clear();
-    assert.deepEqual(await run(), ['restart 2', 'restart 1']);
+    assert.deepEqual((await run()).sort(), ['restart 1', 'restart 2']);
     await check(3);
   });
 

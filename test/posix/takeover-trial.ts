@@ -106,12 +106,12 @@ class Trial {
     const folders = [this.#mount, this.#other].map((at) => path.join(at, path.basename(this.#root)));
     mkdirSync(folders[0]!);
     const env = { ...process.env, PACE: String(pace) };
-    const load = spawn('python3', [LOAD, ...folders], {
-      stdio: ['pipe', 'pipe', 'inherit'],
-      detached: true,
-      env,
-    });
-    const failed = once(load, 'exit').then(([status]) => assert.equal(status, 0, 'a program has failed'));
+    const load = spawn('python3', [LOAD, ...folders], { detached: true, env });
+    let errors = '';
+    load.stderr.on('data', (bytes) => (errors += bytes));
+    const failed = once(load, 'exit').then(([status]) =>
+      assert.equal(status, 0, `a program has failed\n${errors}`),
+    );
     const lines = createInterface({ input: load.stdout })[Symbol.asyncIterator]();
     load.stdin.on('error', () => {});
     const ask = async (line?: string): Promise<string> => {
@@ -121,7 +121,7 @@ class Trial {
         lines.next(),
         sleep(ANSWER_MS_MAX * pace, undefined, { ref: false }),
       ]);
-      return (answer?.value as string | undefined) ?? assert.fail('a program hangs or has failed');
+      return (answer?.value as string | undefined) ?? assert.fail(`a program hangs or has failed\n${errors}`);
     };
     const work = async (): Promise<string> => {
       await ask('rounds');
