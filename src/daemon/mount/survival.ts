@@ -48,6 +48,7 @@ export class Survival {
   #keyProof: KeyProof | undefined;
   #holder: Holder | undefined;
   #attachment: Attachment | undefined;
+  #isRemoved = false;
   counts: Pick<Succession, 'restarts' | 'upgrades'> = { restarts: 0, upgrades: 0 };
   /** The connection of the predecessor. */
   inherited: KernelConnection | undefined;
@@ -190,6 +191,7 @@ export class Survival {
   #logLimits(logger: Logger, last: string | undefined): void {
     const look = async (): Promise<void> => {
       const limit = await this.limit();
+      if (this.#isRemoved) return;
       if (limit !== last && limit !== undefined) logger.error({ limit }, 'the mount survives no crash');
       if (limit !== last && limit === undefined) logger.info({}, 'the mount survives a crash again');
       this.#logLimits(logger, limit);
@@ -211,6 +213,7 @@ export class Survival {
   }
 
   #remove(): void {
+    this.#isRemoved = true;
     this.#holder?.release();
     if (this.#kept !== undefined) removeKept(this.#kept.folder);
   }
