@@ -320,8 +320,8 @@ export class Files {
   }
 
   /**
-   * Copies a file. The copy shares the stored blocks, so its size does not matter. With `preserve`,
-   * it also has the mode and the modification time of the source.
+   * Copies one version of a file. The copy shares the stored blocks, so its size does not matter.
+   * With `preserve`, it also has the mode and the modification time of the source.
    */
   async copy(
     from: FilePath,
@@ -329,12 +329,13 @@ export class Files {
     { preserve, ...options }: Omit<WriteFileOptions, 'prepare'> & { readonly preserve?: boolean } = {},
   ): Promise<FileInfo> {
     await using source = await this.open(from, options);
-    const { size, mode, mtimeSec, mtimeNsec } = await source.attributes();
-    const same = { mode: mode & 0o7777, mtime: { sec: mtimeSec, nsec: mtimeNsec } };
     const prepare = async (file: OpenFile): Promise<void> => {
-      await file.copyFrom(source, 0, size, 0);
+      const { mode, mtimeSec, mtimeNsec } = await file.copyVersionOf(source);
+      const same = { mode: mode & 0o7777, mtime: { sec: mtimeSec, nsec: mtimeNsec } };
+      if (preserve === true) await file.setAttributes({ ...same, ...options.attributes });
     };
-    const attributes = preserve === true ? { ...same, ...options.attributes } : options.attributes;
+    const { mode } = await source.attributes();
+    const attributes = preserve === true ? undefined : options.attributes;
     return await this.write(to, [], { mode: mode & 0o777, ...options, attributes, prepare });
   }
 

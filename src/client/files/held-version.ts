@@ -1,6 +1,6 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import { chunkOf, extentsIn } from '../../core/namespace/extents.ts';
+import { chunkOf, chunkStart, extentsIn } from '../../core/namespace/extents.ts';
 import type { Attr, Chunk } from '../../gen/ringfs/v1/namespace.ts';
 import type { FileHandle, OpContext } from '../../ports/file-system.ts';
 import { REPLACE_TRIES_MAX } from './limits.ts';
@@ -88,12 +88,28 @@ export class HeldVersion {
     }
   }
 
+  /** The length of the start of the file that no change has touched since `of`. */
+  async untouchedBytes(): Promise<number> {
+    if (await this.isCurrent()) return this.attr.size;
+    // The rows lack the unflushed writes of this process.
+    const { tree, ctx, ino, handle } = this.#file;
+    await tree.files.fsync(ctx, ino, handle, true);
+    let index = 0;
+    while (chunkStart(index) < this.attr.size && (await this.#untouchedRow(index)) !== undefined) index++;
+    return Math.min(chunkStart(index), this.attr.size);
+  }
+
   async #chunk(index: number): Promise<Chunk | undefined> {
     if (this.#chunks.has(index)) return this.#chunks.get(index);
+    const row = await this.#untouchedRow(index);
+    if (row === undefined) throw changed();
+    return row;
+  }
+
+  /** Undefined also for a hole, because nothing tells since when a row is missing. */
+  async #untouchedRow(index: number): Promise<Chunk | undefined> {
     const { tree, ctx, ino } = this.#file;
     const [row] = (await tree.meta.getChunks(ino, index, 1, ctx.signal)).chunks;
-    // Nothing tells since when a row is missing.
-    if (row === undefined || row.version > this.attr.version) throw changed();
-    return row;
+    return row !== undefined && row.version <= this.attr.version ? row : undefined;
   }
 }

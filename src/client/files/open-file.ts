@@ -8,7 +8,7 @@ import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { CopyFileEnd, FileHandle, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
 import { type FileInfo, infoOf } from './file-info.ts';
 import { HeldVersion } from './held-version.ts';
-import { STREAM_READ_BYTES } from './limits.ts';
+import { REPLACE_TRIES_MAX, STREAM_READ_BYTES } from './limits.ts';
 import type { Tree } from './tree.ts';
 
 /** An open file. It stays readable if its name is removed or replaced. Close it after use. */
@@ -93,8 +93,10 @@ export class OpenFile {
    * has replaced them for good, and EIO if the file is shorter than `end`.
    */
   async *stream(start: number, end: number): AsyncGenerator<Uint8Array, void> {
-    if (start >= end) return;
-    const held = this.#held ?? (await this.#presentVersion(end));
+    if (start < end) yield* this.#pieces(this.#held ?? (await this.#presentVersion(end)), start, end);
+  }
+
+  async *#pieces(held: HeldVersion, start: number, end: number): AsyncGenerator<Uint8Array, void> {
     for (let at = start; at < end; ) {
       const to = Math.min(at + STREAM_READ_BYTES, chunkStart(chunkOf(at) + 1), end, held.attr.size);
       if (to <= at) throw new FsError('EIO', 'the file became shorter while it was read');
@@ -138,6 +140,41 @@ export class OpenFile {
       copied += count;
     }
     return copied;
+  }
+
+  /**
+   * Gives this empty file the content of one version of `source`, and returns the attributes of
+   * that version. Throws EAGAIN if changes keep replacing it.
+   *
+   * @internal
+   */
+  async copyVersionOf(source: OpenFile): Promise<Attr> {
+    for (let tries = 1; ; tries++) {
+      try {
+        const held = await source.#presentVersion(undefined);
+        await this.#copyHeld(source, held);
+        return held.attr;
+      } catch (thrown) {
+        const isChanged = thrown instanceof FsError && thrown.code === 'EAGAIN';
+        if (!isChanged || tries === REPLACE_TRIES_MAX) throw thrown;
+      }
+      await this.truncate(0);
+    }
+  }
+
+  /** A copy by reference takes the present blocks. So what has changed is copied again as bytes. */
+  async #copyHeld(source: OpenFile, held: HeldVersion): Promise<void> {
+    const { size } = held.attr;
+    const copied = await this.copyFrom(source, 0, size, 0);
+    let at = await held.untouchedBytes();
+    if (at === size && copied === size) return;
+    await this.truncate(at);
+    for await (const piece of source.#pieces(held, at, size)) {
+      // Holes stay holes.
+      if (piece.some((byte) => byte !== 0)) await this.write(at, piece);
+      at += piece.length;
+    }
+    await this.truncate(size);
   }
 
   async #copyRange(source: OpenFile, from: CopyFileEnd, to: CopyFileEnd, length: number): Promise<number> {

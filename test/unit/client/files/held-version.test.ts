@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
+import { buffer } from 'node:stream/consumers';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { CHUNK_SIZE_BYTES, MIB } from '../../../../src/base/limits.ts';
@@ -106,5 +108,47 @@ describe('a file that changes while it is streamed', () => {
     await using file = await reader.open();
     await file.write(0, NEW);
     assert.ok(NEW.equals(await reader.files.readFile('f')));
+  });
+});
+
+describe('a file that changes while it is copied', () => {
+  const GROWS: typeof CHANGES = {
+    ...CHANGES,
+    appends: async (file) => file.write((await file.stat()).size, bytes('more')),
+  };
+  for (const [name, change] of Object.entries(GROWS)) {
+    for (const size of [SIZE, LARGE]) {
+      it(`is copied in one version if a client ${name} its ${size} bytes`, async (t) => {
+        const { reader, writer } = await scene(size);
+        await using file = await writer.open();
+        const versionAt = async (path: string) => {
+          const { size, modified } = await reader.files.stat(path);
+          const start = await buffer(reader.files.read(path, { end: SIZE }));
+          return { size, modified, start: hash('sha1', start) };
+        };
+        const first = await versionAt('f');
+        const { copyFrom } = OpenFile.prototype;
+        const { mock } = t.mock.method(OpenFile.prototype, 'copyFrom');
+        mock.mockImplementationOnce(async function (this: OpenFile, source, _start, end) {
+          const before = await copyFrom.call(this, source, 0, MIB, 0);
+          await change(file).then(() => file.sync());
+          return before + (await copyFrom.call(this, source, MIB, end, MIB));
+        });
+        await reader.files.copy('f', 'copy', { preserve: true });
+        // The first version of a large file is gone, so the copy begins again.
+        assert.deepEqual(await versionAt('copy'), size === SIZE ? first : await versionAt('f'));
+      });
+    }
+  }
+
+  it('leaves the target alone if each version is gone too soon', async (t) => {
+    const { reader, writer } = await scene(LARGE);
+    await using file = await writer.open();
+    t.mock.method(OpenFile.prototype, 'copyFrom', async () => {
+      await file.write(0, bytes('new')).then(() => file.sync());
+      return 0;
+    });
+    await assert.rejects(reader.files.copy('f', 'copy'), { code: 'EAGAIN' });
+    assert.equal(await reader.files.exists('copy'), false);
   });
 });
