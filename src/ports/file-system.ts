@@ -91,6 +91,8 @@ export interface SetXattrOptions {
    * set-group-ID bit (posix_acl.c in Linux).
    */
   readonly clearSgid?: boolean;
+  /** The call throws EAGAIN and changes nothing, unless the inode has this `version`. */
+  readonly ifVersion?: number;
 }
 
 /** A request for a lock, in the kernel's terms. */
@@ -382,7 +384,8 @@ export interface FileSystem {
     value: Uint8Array,
     options: SetXattrOptions,
   ): Promise<void>;
-  removexattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<void>;
+  /** `ifVersion`: as in SetXattrOptions. */
+  removexattr(ctx: OpContext, ino: Ino, name: Uint8Array, ifVersion?: number): Promise<void>;
 
   /** Whether only this client uses the directory now, so that its names will probably last. */
   mayKeepNames(directory: Ino): boolean;

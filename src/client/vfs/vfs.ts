@@ -533,8 +533,8 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     return this.#run(ctx, 'setxattr', ino, (ctx, ino) => setxattr(ctx, ino, name, value, options));
   }
 
-  removexattr(ctx: OpContext, ino: Ino, name: Uint8Array): Promise<void> {
-    return this.#run(ctx, 'removexattr', ino, (ctx, ino) => removexattr(ctx, ino, name));
+  removexattr(ctx: OpContext, ino: Ino, name: Uint8Array, ifVersion?: number): Promise<void> {
+    return this.#run(ctx, 'removexattr', ino, (ctx, ino) => removexattr(ctx, ino, name, ifVersion));
   }
 
   mayKeepNames(directory: Ino): boolean {

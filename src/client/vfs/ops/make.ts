@@ -118,16 +118,19 @@ async function linked({ core, signal }: VfsContext, ino: Ino, ok: Committed): Pr
   return attr;
 }
 
-/** Commits `ops` only if all names are as expected. Throws FileChanged otherwise. */
+/** Commits `ops` only if all names and files are as expected. Throws FileChanged otherwise. */
 export async function commitExpected(
   ctx: VfsContext,
   ops: readonly Op[],
-  expected: readonly Expectation[],
+  expected: readonly (Expectation | ExpectedFile)[],
   uploads: Pick<CommitOptions, 'uploadedAt'> = {},
 ): Promise<Committed> {
   const preconditions: Precondition[] = [];
-  for (const { parent, name, ino, version } of expected) {
-    preconditions.push({ body: { $case: 'dentry', value: { parent, name, ino } } });
+  for (const each of expected) {
+    const { ino, version } = each;
+    if ('name' in each) {
+      preconditions.push({ body: { $case: 'dentry', value: { parent: each.parent, name: each.name, ino } } });
+    }
     if (version !== undefined) preconditions.push({ body: { $case: 'inode', value: { ino, version } } });
   }
   try {

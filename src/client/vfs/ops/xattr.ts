@@ -2,11 +2,13 @@ import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { XATTR_NAME_BYTES_MAX, XATTR_VALUE_BYTES_MAX } from '../../../base/limits.ts';
 import { aclKindOf, hasAcl } from '../../../core/namespace/posix-acl.ts';
+import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SetXattrOptions } from '../../../ports/file-system.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
 import * as op from '../op.ts';
 import { commitCall } from './commit-call.ts';
+import { commitExpected } from './make.ts';
 
 const NAMESPACES = ['user.', 'trusted.', 'security.'].map((prefix) => new TextEncoder().encode(prefix));
 
@@ -54,18 +56,26 @@ export async function setxattr(
   ino: Ino,
   name: Uint8Array,
   value: Uint8Array,
-  { flags, clearSgid = false }: SetXattrOptions,
+  { flags, clearSgid = false, ifVersion }: SetXattrOptions,
 ): Promise<void> {
   checkName(name);
   if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('E2BIG', 'attribute value');
-  await commitCall(ctx, [op.setXattr({ ino, name, value, flags, clearSgid })]);
+  await commitIf(ctx, op.setXattr({ ino, name, value, flags, clearSgid }), ino, ifVersion);
 }
 
-export async function removexattr(ctx: VfsContext, ino: Ino, name: Uint8Array): Promise<void> {
+export async function removexattr(
+  ctx: VfsContext,
+  ino: Ino,
+  name: Uint8Array,
+  ifVersion?: number,
+): Promise<void> {
   checkName(name);
   const acl = aclKindOf(name);
   // For every file of a tree, setfacl(1) also removes access lists that do not exist. That needs no
   // commit.
   if (acl !== undefined && !hasAcl(await ctx.core.meta.getattr(ino, ctx.signal), acl)) return;
-  await commitCall(ctx, [op.removeXattr(ino, name)]);
+  await commitIf(ctx, op.removeXattr(ino, name), ino, ifVersion);
 }
+
+const commitIf = (ctx: VfsContext, change: Op, ino: Ino, version: number | undefined): Promise<unknown> =>
+  version === undefined ? commitCall(ctx, [change]) : commitExpected(ctx, [change], [{ ino, version }]);

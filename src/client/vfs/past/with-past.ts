@@ -201,7 +201,8 @@ function changes(present: FileSystem, lists: RealLists): Pick<Whole, Changes | W
         : present.copyFileRange(ctx, from, to, length),
     setxattr: (ctx, ino, name, value, options) =>
       lists.making(ctx, ino, (real) => present.setxattr(ctx, real, name, value, options)),
-    removexattr: (ctx, ino, name) => lists.existing(ctx, ino, (real) => present.removexattr(ctx, real, name)),
+    removexattr: (ctx, ino, name, ifVersion) =>
+      lists.existing(ctx, ino, (real) => present.removexattr(ctx, real, name, ifVersion)),
   };
 }
 

@@ -198,9 +198,9 @@ function inodes({ files, checked }: Parts): Pick<WholeFileSystem, Inodes> {
         rights === undefined ? options : { ...options, clearSgid: await rights.setxattr(ino, name) };
       await files.setxattr(ctx, ino, name, value, allowed);
     }),
-    removexattr: checked(async (ctx, rights, ino, name) => {
+    removexattr: checked(async (ctx, rights, ino, name, ifVersion) => {
       await rights?.removexattr(ino, name);
-      await files.removexattr(ctx, ino, name);
+      await files.removexattr(ctx, ino, name, ifVersion);
     }),
   };
 }

@@ -1,7 +1,9 @@
 import { isUtf8 } from 'node:buffer';
+import { equalBytes } from '../../../base/bytes.ts';
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { NAME_BYTES_MAX } from '../../../base/limits.ts';
+import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isSymlink } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { Names } from '../../../client/files/history/past.ts';
@@ -21,6 +23,8 @@ export interface Resource extends Place {
   readonly asked: Names;
   /** The path in the tree of the client, without symbolic links. */
   readonly names: Names;
+  /** The path has led through a symbolic link. */
+  readonly isLinked: boolean;
 }
 
 export interface Existing extends Resource {
@@ -64,7 +68,8 @@ export async function locate(call: Call, asked: Names, followLast: boolean): Pro
   const place = await resolve(call.tree, path, { followLast, names }, call.ctx.signal).catch(
     unless('ENOENT', 'ENOTDIR'),
   );
-  return { asked, names, entry: place?.entry, attr: place?.attr };
+  const isLinked = !equalBytes(bytesOfNames(names), bytesOfNames(path.names));
+  return { asked, names, isLinked, entry: place?.entry, attr: place?.attr };
 }
 
 /** What the URL of the request names. */

@@ -9,8 +9,7 @@ import type { Clock } from '../../../ports/clock.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import type { Work } from '../parts.ts';
 import { DAV_SAVE_SECONDS_MAX, DAV_VACATED_BYTES_MAX } from './limits.ts';
-import { decodeProperties, PROPERTIES, readProperties, writeProperties } from './properties/dead.ts';
-import { keyOf } from './xml.ts';
+import { decodeProperties, PROPERTIES, updateProperties } from './properties/dead.ts';
 
 interface Xattr {
   readonly name: Uint8Array;
@@ -67,11 +66,7 @@ export async function giveTraits(work: Work, ino: Ino, { uid, gid, mode, xattrs 
   const others = xattrs.filter((xattr) => xattr !== properties);
   await setXattrs(work, ino, others);
   if (properties === undefined) return;
-  const both = [
-    ...decodeProperties(properties.value),
-    ...(attr.hasXattrs ? await readProperties(work, ino) : []),
-  ];
-  await writeProperties(work, ino, [...new Map(both.map((one) => [keyOf(one), one])).values()]);
+  await updateProperties(work, ino, (own) => [...decodeProperties(properties.value), ...own]);
 }
 
 interface Vacated {

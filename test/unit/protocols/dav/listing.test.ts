@@ -1,11 +1,12 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
-import { ROOT_INO } from '../../../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { S_IFIFO } from '../../../../src/base/posix.ts';
+import { updateProperties } from '../../../../src/protocols/http/dav/properties/dead.ts';
 import { textIn, xmlText } from '../../../../src/protocols/http/dav/xml.ts';
 import { encodeName } from '../../../../src/protocols/http/path.ts';
-import { multistatus } from '../../../support/mount/dav-client.ts';
+import { multistatus, setBody } from '../../../support/mount/dav-client.ts';
 import { DavFixture } from '../../../support/mount/dav-fixture.ts';
 import { bytes, ROOT } from '../../../support/mount/vfs-fixture.ts';
 
@@ -114,6 +115,29 @@ describe('properties of WebDAV', () => {
     await Promise.all(names.map((name) => site.alice.set('home', `<x:${name}>${name}</x:${name}>`)));
     assert.deepEqual(await Promise.all(names.map((name) => site.alice.property('home', `x:${name}`))), names);
   });
+
+  for (const [step, call] of [
+    ['set', 'setxattr'],
+    ['remove', 'removexattr'],
+  ] as const) {
+    it(`keeps what another gateway sets during a request to ${step} one`, async (t) => {
+      // The gateways of one process take turns, so the other one is only its client.
+      const { meta, vfs: files } = site.gateway.other;
+      const other = { tree: { meta, files }, ctx: ROOT };
+      const added = { ns: 'urn:x', name: 'b', attributes: [], children: ['other'] };
+      await site.alice.set('home', '<x:a>old</x:a>');
+      const { vfs } = site.gateway.own;
+      const { mock } = t.mock.method(vfs, call);
+      mock.mockImplementationOnce(async (...args: unknown[]) => {
+        await updateProperties(other, args[1] as Ino, (old) => [...old, added]);
+        await Reflect.apply(vfs[call], vfs, args);
+      });
+      const body = setBody('<x:a>new</x:a>').replaceAll('D:set', `D:${step}`);
+      multistatus(await site.alice.ask('PROPPATCH', 'home', {}, body));
+      const values = [await site.alice.property('home', 'x:a'), await site.alice.property('home', 'x:b')];
+      assert.deepEqual(values, [step === 'set' ? 'new' : undefined, 'other']);
+    });
+  }
 
   it('ignores what a mount has written into the attribute, unless it is a list of elements', async () => {
     const element = { ns: 'DAV:', name: 'getetag', attributes: [], children: ['forged'] };

@@ -233,6 +233,23 @@ describe('COPY and MOVE of WebDAV', () => {
     );
   });
 
+  it('leave the real files to a client that deletes a linked folder file by file', async () => {
+    await trees();
+    await site.files.symlink('../from', '/to/link');
+    for (const path of ['a', 'd/b', 'd/']) {
+      const { status, body } = await site.alice.ask('DELETE', `to/link/${path}`);
+      assert.deepEqual([status, body.includes(`at /dav/from/${path[0]}`)], [403, true], path);
+    }
+    await site.files.mkdir('/from/a.sb-0123abcd-Xy12Zw');
+    for (const name of ['~$a.docx', 'A9A97EC7.tmp', '.~lock.a%23', '._a', 'a.sb-0123abcd-Xy12Zw/a']) {
+      await site.alice.put(`to/link/${name}`, '');
+      assert.equal(await site.alice.status('DELETE', `to/link/${name}`), 204, name);
+    }
+    assert.equal(await site.alice.status('DELETE', 'to/link/'), 204);
+    assert.equal(await site.alice.text('from/d/b'), '/from/d/b');
+    assert.equal(await site.alice.status('DELETE', 'from/a'), 204);
+  });
+
   it('refuse to copy a tree that is too deep, and leave nothing', async () => {
     await site.files.mkdir('/d'.repeat(131), { parents: true });
     assert.deepEqual([await site.alice.copy('d', 'e'), await site.names()], [403, ['d', 'home']]);

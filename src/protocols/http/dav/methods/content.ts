@@ -2,6 +2,7 @@ import { asFsError, FsError } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
+import { textOf } from '../../../../client/files/file-info.ts';
 import { makeDirectory } from '../../../../client/files/make-directory.ts';
 import type { OpenFile } from '../../../../client/files/open-file.ts';
 import { removeChecked } from '../../../../client/files/remove-file.ts';
@@ -16,7 +17,7 @@ import { getFile } from '../../routes/read.ts';
 import { checkedBody } from '../../upload.ts';
 import type { Call } from '../call.ts';
 import { permit } from '../locks/permit.ts';
-import { depthOf, entryOf, existing, locateTarget, shownAs } from '../resource.ts';
+import { depthOf, entryOf, existing, hrefOf, locateTarget, type Resource, shownAs } from '../resource.ts';
 import { ownerAt, save, UMASK } from '../save.ts';
 import { traitsOf } from '../traits.ts';
 
@@ -97,11 +98,25 @@ export async function mkcol(call: Call): Promise<HttpReply> {
   return empty(201);
 }
 
+/** The paths of the locks and temporary files that Office, LibreOffice and macOS make for a save. */
+const SCRATCH = /\/(~\$|\.~lock\.|\._)[^/]*$|\/(\.DS_Store|[^/]*\.tmp)$|\.sb-[0-9a-f]{8}-\w{6}(\/|$)/;
+
+/**
+ * A client takes a link for a folder, and may delete that file by file. Its requests are the same
+ * as those for a single file. Throws FORBIDDEN.
+ */
+function refuseLinked({ isLinked, names }: Resource): void {
+  if (!isLinked || SCRATCH.test(`/${names.map(textOf).join('/')}`)) return;
+  const reason = `this path leads through a symbolic link; delete the real file at ${hrefOf(names, false)}`;
+  throw new GatewayError('FORBIDDEN', reason);
+}
+
 /** DELETE: removes a file, a symbolic link, or a folder with all that is in it. */
 export async function remove(call: Call): Promise<HttpReply> {
   const { ctx, tree, locks } = call;
   const resource = existing(await locateTarget(call, false));
   const entry = entryOf(resource);
+  refuseLinked(resource);
   if (isDirectory(resource.attr)) {
     depthOf(call, 'infinity');
     await permit(call, resource, [{ resource, kind: 'remove' }]);

@@ -9,7 +9,7 @@ import { repeatingStale } from '../../send-file.ts';
 import type { Call } from '../call.ts';
 import { DAV_PROPERTIES_MAX } from '../limits.ts';
 import { permit } from '../locks/permit.ts';
-import { readProperties, writeProperties } from '../properties/dead.ts';
+import { updateProperties } from '../properties/dead.ts';
 import { bare, LIVE_PROPERTIES } from '../properties/live.ts';
 import { response, xmlReply } from '../replies.ts';
 import { existing, hrefOf, locateTarget } from '../resource.ts';
@@ -20,7 +20,7 @@ interface Update {
   readonly removes: boolean;
 }
 
-/** One attribute has all properties of an inode, so the changes of an inode take turns. */
+/** The changes of an inode take turns, so that only those of other gateways make them repeat. */
 const TURNS = Array.from({ length: 64 }, () => new Semaphore(1));
 
 /** PROPPATCH: makes all changes of properties, or none. */
@@ -100,13 +100,11 @@ async function updateDead(call: Call, ino: Ino, updates: readonly Update[]): Pro
   const turn = TURNS[ino % TURNS.length]!;
   await turn.acquire();
   try {
-    const properties = new Map((await readProperties(call, ino)).map((one) => [keyOf(one), one]));
-    for (const { property, removes } of updates) {
-      if (removes) properties.delete(keyOf(property));
-      else properties.set(keyOf(property), property);
-    }
-    await writeProperties(call, ino, [...properties.values()]);
+    await updateProperties(call, ino, (old) => updates.reduce(updated, old));
   } finally {
     turn.release();
   }
 }
+
+const updated = (old: readonly XmlElement[], { property, removes }: Update): readonly XmlElement[] =>
+  removes ? old.filter((one) => keyOf(one) !== keyOf(property)) : [...old, property];

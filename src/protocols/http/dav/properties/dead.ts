@@ -3,7 +3,9 @@ import { FsError, unless } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { XATTR_VALUE_BYTES_MAX } from '../../../../base/limits.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
+import { REPLACE_TRIES_MAX } from '../../../../client/files/limits.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
+import { FileChanged } from '../../../../ports/whole-files.ts';
 import type { Work } from '../../parts.ts';
 import { DAV_XML_DEPTH_MAX } from '../limits.ts';
 import { keyOf, LOCAL_NAME, XMLNS_NAMESPACE, type XmlElement } from '../xml.ts';
@@ -61,14 +63,29 @@ export async function readAllProperties(
   return new Map(await Promise.all(read));
 }
 
-/** Throws ENOSPC if they are too large. */
-export async function writeProperties(
-  { tree: { files }, ctx }: Work,
-  ino: number,
-  properties: readonly XmlElement[],
+/**
+ * Stores what `change` makes of the properties; the last one of a name counts. It runs again if
+ * another client has changed the inode meanwhile. Throws ENOSPC if they are too large, and EAGAIN.
+ */
+export async function updateProperties(
+  work: Work,
+  ino: Ino,
+  change: (old: readonly XmlElement[]) => readonly XmlElement[],
 ): Promise<void> {
-  const value = encodeProperties(properties);
-  if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('ENOSPC', 'the properties are too large');
-  if (properties.length > 0) await files.setxattr(ctx, ino as Ino, NAME, value, { flags: 0 });
-  else await files.removexattr(ctx, ino as Ino, NAME).catch(unless('ENODATA'));
+  const { tree, ctx } = work;
+  for (let tries = 1; ; tries++) {
+    const { version } = await tree.meta.getattr(ino, ctx.signal);
+    const changed = change(await readProperties(work, ino));
+    const properties = [...new Map(changed.map((one) => [keyOf(one), one])).values()];
+    const value = encodeProperties(properties);
+    if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('ENOSPC', 'the properties are too large');
+    try {
+      if (properties.length > 0)
+        await tree.files.setxattr(ctx, ino, NAME, value, { flags: 0, ifVersion: version });
+      else await tree.files.removexattr(ctx, ino, NAME, version).catch(unless('ENODATA'));
+      return;
+    } catch (thrown) {
+      if (!(thrown instanceof FileChanged) || tries === REPLACE_TRIES_MAX) throw thrown;
+    }
+  }
 }
