@@ -50,7 +50,8 @@ services:
     cap_add: [SYS_ADMIN]
     devices: ["/dev/fuse:/dev/fuse"]
     security_opt: ["apparmor:unconfined", "no-new-privileges:true"]
-    tmpfs: ["/tmp:size=16m", "/run:size=1m"]
+    # /run has the intent log, with which the mount outlives its worker. It takes only what it uses.
+    tmpfs: ["/tmp:size=16m", "/run:size=256m"]
     # Gives programs that use the mount time to end.
     stop_grace_period: 60s
     depends_on:
