@@ -47,7 +47,7 @@ export function addVolume(root: Command): void {
     .option('--deleted', 'show those that can be brought back')
     .action(lazily(commands.volume, (module) => module.runList));
   add('delete')
-    .description('delete a volume that Kubernetes has retained; it can be brought back for a day')
+    .description('delete a volume that Kubernetes or Docker keeps; it can be brought back for a day')
     .argument('<handle>', 'as ringfs volume list shows it')
     .addOption(dryRun())
     .action(lazily(commands.volume, (module) => module.runDelete));

@@ -1,3 +1,4 @@
+import { unless } from '../../base/errno.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { parseNamed, parseSize } from '../../text/values.ts';
 import { noVolume } from '../layout.ts';
@@ -6,6 +7,7 @@ import { parseOptions } from '../options.ts';
 import type { VolumeClient } from '../volume-client.ts';
 import { invalid, VolumeError } from '../volume-error.ts';
 import type { Volume } from '../volumes.ts';
+import { endUse, noteUse } from './machines.ts';
 
 export interface DockerRequest {
   readonly name: string;
@@ -44,7 +46,7 @@ async function create(client: VolumeClient, { name, options: texts }: DockerRequ
   throw new VolumeError('ALREADY_EXISTS', `the volume ${name} exists with another size`, advice);
 }
 
-/** The calls of Docker's protocol for volume plugins, by path. They keep no state and no counts. */
+/** The calls of Docker's protocol for volume plugins, by path. Each can be repeated. */
 export function dockerCalls(client: VolumeClient, mount: NodeMount, logger: Logger): DockerCalls {
   const describe = ({ name, handle, created, path, bytes, files, usedBytes, usedFiles }: Volume): object => ({
     Name: name,
@@ -55,14 +57,22 @@ export function dockerCalls(client: VolumeClient, mount: NodeMount, logger: Logg
   const locate = async ({ name }: DockerRequest): Promise<object> => ({
     Mountpoint: (await mount.sourceOf((await existing(client, name)).handle)).directory,
   });
+  const use = async (request: DockerRequest): Promise<object> => {
+    const volume = await existing(client, request.name);
+    // A container must also start on a cluster that is full or read-only.
+    await client.use((_, tree) => noteUse(tree, volume).catch(unless('ENOSPC', 'EDQUOT', 'EROFS')));
+    return await locate(request);
+  };
   const list = async (): Promise<object> => {
     const all = await client.use((volumes) => volumes.list(({ message }) => logger.warn({}, message)));
     return { Volumes: all.map(describe) };
   };
   const remove = ({ name }: DockerRequest): Promise<object> =>
-    client.use(async (volumes) => {
+    client.use(async (volumes, tree) => {
       const volume = await volumes.named(name);
-      if (volume !== undefined) await volumes.delete(volume.handle);
+      if (volume === undefined) return {};
+      await endUse(tree, volume);
+      await volumes.delete(volume.handle);
       return {};
     });
   return new Map<string, (request: DockerRequest) => Promise<object>>([
@@ -72,7 +82,7 @@ export function dockerCalls(client: VolumeClient, mount: NodeMount, logger: Logg
     ['/VolumeDriver.Get', async ({ name }) => ({ Volume: describe(await existing(client, name)) })],
     ['/VolumeDriver.List', list],
     ['/VolumeDriver.Path', locate],
-    ['/VolumeDriver.Mount', locate],
+    ['/VolumeDriver.Mount', use],
     ['/VolumeDriver.Unmount', () => mount.store().then(() => ({}))],
     ['/VolumeDriver.Remove', remove],
   ]);

@@ -1,8 +1,9 @@
 import assert from 'node:assert/strict';
 import { once } from 'node:events';
-import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 'node:fs';
+import { mkdtempSync, readdirSync, readFileSync, renameSync, statSync, writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import { tmpdir } from 'node:os';
+import { dirname } from 'node:path';
 import { json } from 'node:stream/consumers';
 import { it } from 'node:test';
 import { fails, succeeds } from '../../support/processes/run-ringfs.ts';
@@ -75,6 +76,18 @@ export function dockerCalls(cluster: () => TestCluster): void {
       (await call('List')).Volumes.map(({ Name }) => Name),
       ['v'],
     );
+
+    // This machine's note gets the name of another machine, which then removes the volume too.
+    const machines = `${dirname(Mountpoint)}/machines`;
+    const [own] = readdirSync(machines);
+    renameSync(`${machines}/${own}`, `${machines}/web2+0`);
+    await call('Mount', 'v');
+    await assert.rejects(call('Remove', 'v'), /also used by web2; .*ringfs volume delete v\+/);
+    assert.equal(readFileSync(`${Mountpoint}/file`, 'utf8'), 'content');
+    assert.deepEqual(readdirSync(machines), ['web2+0']);
+    renameSync(`${machines}/web2+0`, `${machines}/${own}`);
+    await call('Remove', 'v');
+    await assert.rejects(call('Get', 'v'), /there is no volume v/);
   });
 
   it('are neither made on the local disk nor denied while the mount is missing', async () => {
