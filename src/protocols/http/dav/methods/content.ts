@@ -98,7 +98,7 @@ export async function mkcol(call: Call): Promise<HttpReply> {
   return empty(201);
 }
 
-/** The paths of the locks and temporary files that Office, LibreOffice and macOS make for a save. */
+/** The lock files and temporary files that Office, LibreOffice and macOS make for a save. */
 const SCRATCH = /\/(~\$|\.~lock\.|\._)[^/]*$|\/(\.DS_Store|[^/]*\.tmp)$|\.sb-[0-9a-f]{8}-\w{6}(\/|$)/;
 
 /**

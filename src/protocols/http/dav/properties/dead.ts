@@ -74,15 +74,14 @@ export async function updateProperties(
 ): Promise<void> {
   const { tree, ctx } = work;
   for (let tries = 1; ; tries++) {
-    const { version } = await tree.meta.getattr(ino, ctx.signal);
+    const { version: ifVersion } = await tree.meta.getattr(ino, ctx.signal);
     const changed = change(await readProperties(work, ino));
     const properties = [...new Map(changed.map((one) => [keyOf(one), one])).values()];
     const value = encodeProperties(properties);
     if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('ENOSPC', 'the properties are too large');
     try {
-      if (properties.length > 0)
-        await tree.files.setxattr(ctx, ino, NAME, value, { flags: 0, ifVersion: version });
-      else await tree.files.removexattr(ctx, ino, NAME, version).catch(unless('ENODATA'));
+      if (properties.length > 0) await tree.files.setxattr(ctx, ino, NAME, value, { flags: 0, ifVersion });
+      else await tree.files.removexattr(ctx, ino, NAME, ifVersion).catch(unless('ENODATA'));
       return;
     } catch (thrown) {
       if (!(thrown instanceof FileChanged) || tries === REPLACE_TRIES_MAX) throw thrown;
