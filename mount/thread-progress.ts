@@ -9,13 +9,16 @@ const RUN_NS_MIN = 200_000;
 
 /**
  * The processor time of a thread that runs or waits for a processor, in nanoseconds. Undefined: the
- * thread sleeps or has ended, so it has run since it was last woken.
+ * thread sleeps or has ended, so it has run since it was last woken. With `blocked`, a thread in an
+ * uninterruptible sleep has a time too. It may wait for the lock of a page.
  */
-export type ThreadProgress = (thread: number) => number | undefined;
+export type ThreadProgress = (thread: number, also?: 'blocked') => number | undefined;
 
 /** Reads /proc, which has an entry for every thread (proc_pid_schedstat(5)). */
-export const threadProgress: ThreadProgress = (thread) => {
-  const schedstat = threadStatus(thread)?.state === 'R' ? readProc(`${thread}/schedstat`) : undefined;
+export const threadProgress: ThreadProgress = (thread, also) => {
+  const state = threadStatus(thread)?.state;
+  const counts = state === 'R' || (state === 'D' && also === 'blocked');
+  const schedstat = counts ? readProc(`${thread}/schedstat`) : undefined;
   return schedstat ? Number.parseInt(schedstat, 10) : undefined;
 };
 

@@ -6,6 +6,7 @@ import { type ThreadProgress, threadProgress } from '../thread-progress.ts';
 import { AppendedPages } from './appended-pages.ts';
 import { GrownFiles } from './attributes/grown-files.ts';
 import { KernelAttributes } from './attributes/kernel-attributes.ts';
+import { ToldSizes } from './attributes/told-sizes.ts';
 import { ReplyUpdates } from './attributes/updates.ts';
 import type { Channel } from './channel.ts';
 import { FailedLookups } from './failed-lookups.ts';
@@ -22,6 +23,7 @@ import type { InheritedInodes } from './takeover/inherited-inodes.ts';
 export interface KernelCaches {
   readonly attributes: KernelAttributes;
   readonly updates: ReplyUpdates;
+  readonly sizes: ToldSizes;
   readonly provisional: ProvisionalAttributes;
   readonly grown: GrownFiles;
   readonly names: KernelNames;
@@ -54,6 +56,7 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
     onDropping: (ino) => attributes.shortPages.dropping(ino),
   });
   const attributes: KernelAttributes = new KernelAttributes({ timers, notices }, inherited);
+  const sizes = new ToldSizes({ timers, progress });
   const names = new KernelNames(timers, progress);
   const onForgotten = (ino: number): void => attributes.forgotten(ino);
   const inodes = new KernelInodes({ channel, timers, notices, inherited, onForgotten });
@@ -75,8 +78,9 @@ export function kernelCaches(components: KernelCachesComponents): KernelCaches {
   return {
     attributes,
     updates: new ReplyUpdates({ timers, progress }),
+    sizes,
     provisional: new ProvisionalAttributes((ino) => attributes.expire(ino)),
-    grown: new GrownFiles({ attributes, channel, fileSystem, names, notices }),
+    grown: new GrownFiles({ attributes, channel, fileSystem, names, notices, sizes }),
     names,
     moved: new MovedDirectories((ino) => recalled(ino, false), intents),
     races: new RenameRaces(timers),

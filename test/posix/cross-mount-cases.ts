@@ -29,6 +29,7 @@ import {
 } from './cross-mount-programs.ts';
 import { EXTREME_VALUES } from './extreme-values.ts';
 import { COUNTER_IN_A_MAP, FOLLOWED_LOG, HELD_WITHOUT_NAME, PUBLISHED_MAPS } from './finished-work.ts';
+import { FOLLOWED_BY_MANY } from './growing-files.ts';
 import { MOVED_BESIDE_RENAMES, MOVED_DIRECTORIES } from './moved-directories.ts';
 import { type Capability, pattern, python, sameBytes } from './posix-case.ts';
 import { withPrelude } from './python-case.ts';
@@ -44,7 +45,7 @@ export interface CrossMountCase {
   run(dirs: readonly string[]): Promise<void>;
 }
 
-export async function pythonOn(dirs: readonly string[], program: string, ...args: string[]): Promise<void> {
+async function pythonOn(dirs: readonly string[], program: string, ...args: string[]): Promise<void> {
   await python(withPrelude(program), '/', [...dirs.slice(0, 2), ...args]);
 }
 
@@ -360,6 +361,11 @@ export function crossMountCases(
       name: 'a name that another mount has just renamed serves every call',
       needs: ['rename-flags'],
       run: (dirs) => pythonOn(dirs, USED_AFTER_RENAME, String(12 * scale)),
+    },
+    {
+      name: 'no reader of a growing file gets zeros',
+      needs: ['whole-appends'],
+      run: (dirs) => pythonOn(dirs, FOLLOWED_BY_MANY, String(2 * scale)),
     },
     {
       name: 'a file that was filled through a map is whole when it is announced',

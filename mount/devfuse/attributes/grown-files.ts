@@ -6,6 +6,7 @@ import type { KernelNames } from '../kernel-names.ts';
 import { encodeStore } from '../protocol/notices.ts';
 import type { KernelAttributes } from './kernel-attributes.ts';
 import type { Notices } from './page-notices.ts';
+import type { ToldSizes } from './told-sizes.ts';
 
 interface GrownFilesComponents {
   readonly attributes: KernelAttributes;
@@ -13,6 +14,7 @@ interface GrownFilesComponents {
   readonly fileSystem: Pick<FileSystem, 'getattr' | 'read'>;
   readonly names: Pick<KernelNames, 'withdraw'>;
   readonly notices: Notices;
+  readonly sizes: Pick<ToldSizes, 'before'>;
 }
 
 /**
@@ -58,7 +60,7 @@ export class GrownFiles {
   }
 
   async #store(ctx: OpContext, ino: Ino, handle: FileHandle): Promise<void> {
-    const { attributes, channel, fileSystem, names, notices } = this.#c;
+    const { attributes, channel, fileSystem, names, notices, sizes } = this.#c;
     const attr = await fileSystem.getattr(ctx, ino, handle);
     if (!attributes.mayBeShorter(attr)) return;
     const last = Buffer.concat(await fileSystem.read(ctx, ino, handle, attr.size - 1, 1));
@@ -68,6 +70,7 @@ export class GrownFiles {
     await attributes.lengthen(attr, async () => {
       // A page from before has zeros behind the old end.
       await notices.dropPages(ino);
+      await sizes.before(attr);
       await channel.notify(Buffer.concat([encodeStore(ino, 1, attr.size - 1), last]));
       // The byte may be old by now.
       await notices.dropPages(ino);

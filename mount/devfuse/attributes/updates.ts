@@ -5,9 +5,9 @@ import { hasRunSince, type ThreadProgress } from '../../thread-progress.ts';
 /** Threads whose last reply is remembered. /proc tells about the others. */
 const THREADS_MAX = 4096;
 /** Interval at which /proc is read for a thread that has a reply to apply. */
-const POLL_MS = 1;
+export const POLL_MS = 1;
 /** A thread of another PID namespace cannot be observed. It is taken to run within this time. */
-const UNKNOWN_THREAD_MS = 10;
+export const UNKNOWN_THREAD_MS = 10;
 
 /** A reply or a notice, from its making until the kernel has applied or discarded it. */
 export interface Update {
@@ -31,7 +31,7 @@ export function updateBy(work: Promise<unknown>): Update {
 export const allDone = (updates: readonly Update[]): Promise<unknown> =>
   Promise.all(updates.map((update) => update.done()));
 
-interface Observer {
+export interface Observer {
   readonly timers: Timers;
   readonly progress: ThreadProgress;
 }
@@ -42,7 +42,9 @@ export class ReplyUpdate implements Update {
   readonly thread: number;
   isDone = false;
   readonly #observer: Observer;
-  #isSent = false;
+  isSent = false;
+  /** The thread has sent its next request. */
+  isFollowed = false;
   sentMs = 0;
   /** The inode that this LOOKUP has found, and the same of the thread's preceding request. */
   found: number | undefined;
@@ -57,25 +59,25 @@ export class ReplyUpdate implements Update {
   }
 
   sent(): void {
-    this.#isSent = true;
+    this.isSent = true;
     this.sentMs = this.#observer.timers.nowMs();
     if (this.#done !== undefined) this.#poll();
   }
 
   /** The thread is known to run. */
   resumed(): void {
-    this.isDone = this.#isSent;
+    this.isDone = this.isSent;
     if (this.isDone) this.#done?.resolve();
   }
 
   probe(): boolean {
-    if (!this.isDone && this.#isSent && this.#hasRun()) this.resumed();
+    if (!this.isDone && this.isSent && this.#hasRun()) this.resumed();
     return this.isDone;
   }
 
   done(): Promise<void> {
     if (this.probe()) return Promise.resolve();
-    if (this.#done === undefined && this.#isSent) this.#poll();
+    if (this.#done === undefined && this.isSent) this.#poll();
     this.#done ??= deferred();
     return this.#done.promise;
   }
@@ -109,6 +111,7 @@ export class ReplyUpdates {
     if (!isAwaited || thread === 0) return update;
     const last = this.#last.get(thread);
     last?.resumed();
+    if (last !== undefined) last.isFollowed = last.isSent;
     update.foundBefore = last?.found;
     if (this.#last.size === THREADS_MAX) this.#last.clear();
     this.#last.set(thread, update);

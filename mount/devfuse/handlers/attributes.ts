@@ -15,7 +15,7 @@ import { encodeEmpty } from '../protocol/plain.ts';
 import { recheckChange } from './changed-rights.ts';
 import type { Handler, HandlerContext, Reply, Request } from './handler.ts';
 import { isUmountCommand } from './sync.ts';
-import { attrValidities, changing, NOT_KEPT, passageOf } from './validities.ts';
+import { attrValidities, changing, NOT_KEPT, passageOf, withSafeSize } from './validities.ts';
 
 const mayBeWalk = ({ ctx, ino, update }: Request, { names }: HandlerContext): boolean =>
   update.foundBefore === ino || ctx.caller.pid === 0 || names.leadsTo(ino);
@@ -29,14 +29,16 @@ function answer(
   const { ctx, ino, body } = request;
   const handle = decodeGetattr(body);
   const passage = passageOf(ino, ctx, context);
-  const { attributes, fileSystem } = context;
+  const { attributes, fileSystem, sizes } = context;
   // Only read(2) and lseek(2) send a handle. Without a lock, they may see an append a moment later.
   const mayBeOvertaken = handle !== undefined && !attributes.isLockedSince(ino);
   const pagesOf = (attr: Attr): Promise<unknown> | undefined => attributes.beforeGrowth(attr, mayBeOvertaken);
   const known = passage === undefined ? fileSystem.tryGetattr?.(ino, ctx.caller) : undefined;
-  if (known !== undefined && pagesOf(known) === undefined && attributes.withinPages(known) === known) {
-    return { message: encode(known, attrValidities(ino, known, request, context)) };
-  }
+  const reply = (attr: Attr): Reply => ({
+    message: encode(attr, attrValidities(ino, attr, request, context)),
+  });
+  const isSafe = (attr: Attr): boolean => attributes.withinPages(attr) === attr && sizes.admits(attr);
+  if (known !== undefined && pagesOf(known) === undefined && isSafe(known)) return reply(known);
   // A walk needs no newer size than the pages have. fstat(2) does, and a notice may overtake it.
   const isFstat = handle === undefined && attributes.shortPages.has(ino) && !mayBeWalk(request, context);
   const yielded = isFstat ? deferred() : undefined;
@@ -48,13 +50,12 @@ function answer(
   }
   return (async () => {
     if (passage !== undefined) await raceAbort(passage, ctx.signal, () => new FsError('EINTR'));
-    let attr = await fileSystem.getattr(ctx, ino, handle);
-    const isOvertaken = isFstat && attributes.withinPages(attr) !== attr;
-    if (isOvertaken) yielded?.resolve();
-    const pages = isOvertaken ? attributes.afterPages(ino) : pagesOf(attr);
-    if (pages !== undefined) attr = await pages.then(() => fileSystem.getattr(ctx, ino, handle));
-    attr = attributes.withinPages(attr);
-    return { message: encode(attr, attrValidities(ino, attr, request, context)) };
+    const found = await fileSystem.getattr(ctx, ino, handle);
+    return await withSafeSize(found, { ctx, ino, handle }, context, reply, (attr) => {
+      if (!isFstat || attributes.withinPages(attr) === attr) return pagesOf(attr);
+      yielded?.resolve();
+      return attributes.afterPages(ino);
+    });
   })();
 }
 
@@ -81,10 +82,14 @@ export const setattr: Handler = async (asked, context) => {
   const wanted = clears ? { ...request, clearSuidSgid: true } : request;
   const changed = await changing([ino], ctx, context, () => fileSystem.setattr(ctx, ino, wanted, handle));
   if (request.size !== undefined) context.attributes.shortPages.forget(ino);
-  const attr = context.attributes.withinPages(changed);
-  const validities = attrValidities(ino, attr, asked, context);
-  // Some kernels keep this reply even if a notice has overtaken it. That would open the gate.
-  return { message: encodeAttr(attr, isDirectory(attr) ? NOT_KEPT : validities) };
+  context.sizes.lengthened(ino, request.size ?? 0);
+  return await withSafeSize(changed, { ctx, ino, handle }, context, (attr) => {
+    const validities = attrValidities(ino, attr, asked, context);
+    // The kernel applies this size however late, so the reply counts even with a validity.
+    if (validities !== NOT_KEPT) context.sizes.told(attr, asked.update);
+    // Some kernels keep this reply even if a notice has overtaken it. That would open the gate.
+    return { message: encodeAttr(attr, isDirectory(attr) ? NOT_KEPT : validities) };
+  });
 };
 
 /** umount(8) wants only the type, which the kernel adds. So it needs no server. */

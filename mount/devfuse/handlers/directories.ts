@@ -51,12 +51,12 @@ async function list(request: Request, context: HandlerContext, plus: boolean): P
  * replace newer ones in the kernel, and with a size that would show zeros.
  */
 function offered(entry: DirectoryEntry, { nodeId }: Request, context: HandlerContext): DirectoryEntry {
-  const { attributes, fileSystem, moved } = context;
+  const { attributes, fileSystem, moved, sizes } = context;
   const { attr, name, ino, type, cookie } = entry;
   if (attr === undefined) return entry;
   const mayBeOld =
     attributes.revalidationOf(attr.ino) !== undefined &&
-    (!fileSystem.isWatched(attr) || attributes.withinPages(attr) !== attr);
+    (!fileSystem.isWatched(attr) || attributes.withinPages(attr) !== attr || !sizes.admits(attr));
   if (!mayBeOld && (!isDirectory(attr) || moved.isInPlace({ ino: attr.ino as Ino, parent: nodeId }))) {
     return entry;
   }

@@ -22,7 +22,7 @@ import {
   withUmask,
 } from './handler.ts';
 import { aliasReply, checkLinks, hasLinks, outdatedSources } from './rename-targets.ts';
-import { attrValidities, entryValidities, NOT_KEPT } from './validities.ts';
+import { attrValidities, entryValidities, NOT_KEPT, SIZE_WAITS_MAX, withSafeSize } from './validities.ts';
 
 /**
  * LOOKUP, and requests that create an entry. Each reply has an inode, which the kernel then
@@ -52,6 +52,7 @@ interface Search {
   hasCheckedLinks: boolean;
   hasAwaitedPages: boolean;
   hasAwaitedRivals: boolean;
+  sizeWaits: number;
 }
 
 export const lookup: Handler = (request, context) => {
@@ -66,6 +67,7 @@ export const lookup: Handler = (request, context) => {
     hasCheckedLinks: false,
     hasAwaitedPages: false,
     hasAwaitedRivals: false,
+    sizeWaits: 0,
   };
   const found = context.fileSystem.tryLookup(request.ino, name, request.ctx.caller);
   if (found === undefined) return lookupName(search);
@@ -87,6 +89,21 @@ async function lookupName(search: Search): Promise<Answer> {
   return present(search, found);
 }
 
+/** Resolves when the name must be looked up again. Undefined: `found` may be told now. */
+function beforeAttributes(search: Search, found: Attr): Promise<unknown> | undefined {
+  const { attributes, sizes } = search.context;
+  // An older READ can bring a page with zeros during any other wait.
+  const awaitsPages = !search.hasAwaitedPages && attributes.withinPages(found) !== found;
+  if (awaitsPages || !search.hasAwaitedRivals) {
+    const wait = attributes.beforeLookup(found, search.request.update);
+    search.hasAwaitedPages ||= awaitsPages;
+    // Until that page is dropped, other replies have the old size. They become rivals too.
+    search.hasAwaitedRivals = wait !== undefined && !awaitsPages;
+    if (wait !== undefined) return wait;
+  }
+  return search.sizeWaits++ < SIZE_WAITS_MAX ? sizes.before(attributes.withinPages(found)) : undefined;
+}
+
 function present(search: Search, found: Attr): Answer | Promise<Answer> {
   const { request, context, name } = search;
   const sources = outdatedSources(request, context, search.lookup, found);
@@ -94,13 +111,7 @@ function present(search: Search, found: Attr): Answer | Promise<Answer> {
   if (sources.length > 0 && hasLinks(found) && !search.hasCheckedLinks) {
     search.hasCheckedLinks = true;
     wait = checkLinks(request, context, sources);
-  } else if (sources.length === 0 && !search.hasAwaitedRivals) {
-    wait = context.attributes.beforeLookup(found, request.update);
-    // Until a page with zeros is dropped, other replies have the old size. They become rivals too.
-    const awaitsPages = !search.hasAwaitedPages && context.attributes.withinPages(found) !== found;
-    search.hasAwaitedPages = true;
-    search.hasAwaitedRivals = wait !== undefined && !awaitsPages;
-  }
+  } else if (sources.length === 0) wait = beforeAttributes(search, found);
   if (wait !== undefined) {
     context.fileSystem.forget(found.ino as Ino, 1);
     return wait.then(() => lookupName(search));
@@ -123,11 +134,15 @@ async function lookupInode(request: Request, context: HandlerContext, name: stri
   const { ctx, ino } = request;
   const { fileSystem } = context;
   const nodeId = name === 'self' ? ino : await parentOf(ino, ctx, context);
-  const attr = await fileSystem.lookupInode(ctx, nodeId);
-  return {
-    message: encodeEntry(attr, attrValidities(nodeId, attr, request, context), nodeId),
-    undelivered: () => fileSystem.forget(nodeId, 1),
-  };
+  return await withSafeSize(
+    await fileSystem.lookupInode(ctx, nodeId),
+    { ctx, ino: nodeId },
+    context,
+    (attr) => ({
+      message: encodeEntry(attr, attrValidities(nodeId, attr, request, context), nodeId),
+      undelivered: () => fileSystem.forget(nodeId, 1),
+    }),
+  );
 }
 
 /** The node id of the parent. That of the root is 1, also if the key of the mount has a path. */
@@ -161,5 +176,8 @@ export const link: Handler = async (request, context) => {
   const { oldNodeId, name } = decodeLink(body);
   const linked = context.moved.inoOf(oldNodeId);
   context.attributes.changes(linked, update, 0);
-  return entryReply(await context.fileSystem.link(ctx, linked, ino, name), request, context, name);
+  const attr = await context.fileSystem.link(ctx, linked, ino, name);
+  return await withSafeSize(attr, { ctx, ino: linked }, context, (safe) =>
+    entryReply(safe, request, context, name),
+  );
 };

@@ -125,7 +125,11 @@ export const open: Handler = async (request, context) => {
   };
 };
 
-export const read: Handler = async ({ ctx, ino, body }, { attributes, fileSystem, directHandles, pages }) => {
+/** Data is read again if the file has grown meanwhile. Its locked page soon stops further sizes. */
+const READ_ATTEMPTS_MAX = 8;
+
+export const read: Handler = async ({ ctx, ino, body }, context) => {
+  const { attributes, fileSystem, directHandles, pages, sizes } = context;
   const { handle, offset, size } = decodeRead(body);
   // A correct kernel never reads more than max_write. A hostile read of a hole would fill the
   // memory with zeros.
@@ -136,7 +140,21 @@ export const read: Handler = async ({ ctx, ino, body }, { attributes, fileSystem
   const filled = offset % PAGE_BYTES === 0 ? attributes.shortPages.filling(ino) : undefined;
   const pins = new Pins();
   attributes.filled(ino);
-  const data = await fileSystem.read(ctx, ino, handle, offset, size, pins);
+  const pending = sizes.reading(ino, offset + size, directHandles.has(handle));
+  let data: readonly Uint8Array[];
+  let attempts = 0;
+  try {
+    // The kernel would show zeros between the end of the data and its own size.
+    do {
+      pending.toldSize = 0;
+      data = await fileSystem.read(ctx, ino, handle, offset, size, pins);
+    } while (
+      offset + bytesOf(data) < Math.min(pending.end, pending.toldSize) &&
+      ++attempts < READ_ATTEMPTS_MAX
+    );
+  } finally {
+    sizes.answered(ino, pending);
+  }
   const bytes = bytesOf(data);
   if (bytes < size) attributes.endsAt(ino, offset + bytes);
   if (bytes < size && bytes > 0) filled?.endsAt(offset + bytes);
@@ -177,6 +195,7 @@ function writeNow(request: Request, context: HandlerContext, message: WriteMessa
   if (route === 'cached') attributes.filled(ino);
   if (append) attributes.shortPages.forget(ino);
   if (!fromPageCache) attributes.changes(ino, request.update, offset + data.length);
+  if (!fromPageCache) context.sizes.lengthened(ino, offset + data.length);
   const mayHaveCapability = route !== 'cached' && !lacksCapability(request, context);
   // fcntl(2) has cleared O_APPEND.
   const overwritesPages = route === 'unnoticed' && !append;

@@ -25,10 +25,11 @@ export const lseek: Handler = async ({ ctx, ino, body }, { fileSystem }) => {
   return { message: encodeLseek(await fileSystem.seek(ctx, ino, handle, offset, whence)) };
 };
 
-export const fallocate: Handler = async ({ ctx, ino, body, update }, { attributes, fileSystem }) => {
+export const fallocate: Handler = async ({ ctx, ino, body, update }, { attributes, fileSystem, sizes }) => {
   const { handle, mode, offset, length } = decodeFallocate(body);
   if (offset + length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   attributes.changes(ino, update);
+  sizes.lengthened(ino, offset + length);
   await fileSystem.fallocate(ctx, ino, handle, mode, offset, length);
   return { message: encodeEmpty() };
 };
@@ -46,6 +47,7 @@ async function copy(
   const from = { ino, handle, offset };
   const to = { ino: targetNodeId as Ino, handle: targetHandle, offset: targetOffset };
   context.attributes.changes(to.ino, request.update);
+  context.sizes.lengthened(to.ino, targetOffset + length);
   return context.fileSystem.copyFileRange(ctx, from, to, Math.min(length, FILE_SIZE_BYTES_MAX));
 }
 

@@ -3,23 +3,58 @@ import { asFsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import type { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { Entry, OpContext } from '../../../src/ports/file-system.ts';
+import type { Entry, FileHandle, OpContext } from '../../../src/ports/file-system.ts';
 import { type Validities, validityOf } from '../protocol/attributes.ts';
-import type { HandlerContext, Request } from './handler.ts';
+import type { HandlerContext, Reply, Request } from './handler.ts';
 
 /** How long the kernel may keep a reply. It must be sent in this turn of the event loop. */
 
 export const NOT_KEPT: Validities = { entry: validityOf(0), attr: validityOf(0) };
 
+/** A reply waits again if another one has had its turn with a smaller size. */
+export const SIZE_WAITS_MAX = 32;
+
 type Asker = Pick<Request, 'ctx' | 'update'>;
 
 /** Records that the reply has `attr`. Returns whether the kernel may keep it. */
 function tell(ino: number, attr: Attr, { update }: Asker, context: HandlerContext): boolean {
-  const { attributes, fileSystem, moved, names, provisional } = context;
+  const { attributes, fileSystem, moved, names, provisional, sizes } = context;
   context.inherited?.told(ino);
   provisional.told(ino);
   const isCurrent = attributes.told(ino, attr, update, fileSystem.isWatched(attr));
+  if (!isCurrent) sizes.told(attr, update);
   return isCurrent && names.keepsAttributes(ino) && !moved.hasAlias(ino);
+}
+
+/**
+ * Makes the reply when the kernel may be told the size: see ToldSizes and ShortPages. After each
+ * wait the attributes are read again. `pagesOf` may add one wait for a notice.
+ */
+export async function withSafeSize(
+  first: Attr,
+  {
+    ctx,
+    ino,
+    handle,
+  }: { readonly ctx: OpContext; readonly ino: Ino; readonly handle?: FileHandle | undefined },
+  { attributes, fileSystem, sizes }: HandlerContext,
+  reply: (attr: Attr) => Reply,
+  pagesOf?: (attr: Attr) => Promise<unknown> | undefined,
+): Promise<Reply> {
+  let attr = first;
+  let hasAwaitedPages = false;
+  for (let waits = 0; waits < SIZE_WAITS_MAX; waits++) {
+    const pages: Promise<unknown> | undefined = hasAwaitedPages ? undefined : pagesOf?.(attr);
+    hasAwaitedPages ||= pages !== undefined;
+    const wait = pages ?? sizes.before(attributes.withinPages(attr));
+    if (wait === undefined) break;
+    await wait;
+    // A change has succeeded by now, and must not be reported as failed.
+    const newer = await fileSystem.getattr(ctx, ino, handle).catch(() => undefined);
+    if (newer === undefined) break;
+    attr = newer;
+  }
+  return reply(attributes.withinPages(attr));
 }
 
 /** For attributes to which no name has led. `ino` differs from `attr.ino` for the root. */

@@ -203,6 +203,8 @@ export class AttributesSimulation {
       },
       read: async (_ctx, _ino, _handle, _offset, length) => {
         const { size } = await this.#fetch();
+        // The block comes from another machine.
+        if (this.#random.below(2) === 0) await this.#timers.sleep(this.#random.next() * 40);
         return [Buffer.concat([u32s(size)], Math.min(size, length))];
       },
       tryWrite: () => true,

@@ -36,6 +36,18 @@ const MISTAKES: Readonly<Record<string, (simulation: AttributesSimulation) => vo
   'a reply has a larger size than the cached page': ({ caches }) => {
     caches.attributes.withinPages = (attr) => attr;
   },
+  'a larger size waits for no thread with a smaller one': ({ caches }) => {
+    caches.sizes.admits = () => true;
+  },
+  'a thread that waits for a page counts as done': ({ kernel }) => {
+    const progress = kernel.progress.bind(kernel);
+    kernel.progress = (thread) => progress(thread);
+  },
+  'a READ may end before a size that was told meanwhile': ({ caches }) => {
+    const reading = caches.sizes.reading.bind(caches.sizes);
+    caches.sizes.reading = (...read) =>
+      Object.defineProperty(reading(...read), 'toldSize', { get: () => 0, set: () => {} });
+  },
   'a lock does not tell the new size': ({ caches }) => {
     caches.grown.locked = async () => {};
   },

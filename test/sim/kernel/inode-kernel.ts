@@ -33,6 +33,8 @@ export class InodeKernel {
   readonly #inodes = new Map<number, Inode>([[ROOT, { size: 0, uid: 0, untilMs: 0, attrVersion: 0 }]]);
   readonly #waiting = new Map<number, (body: Buffer) => void>();
   readonly #runnable = new Map<number, number>();
+  /** Threads that sleep until the page is unlocked. */
+  readonly #blocked = new Set<number>();
   readonly #inodeLock = new Semaphore(1);
   readonly #pageLock = new Semaphore(1);
   /** d_alloc_parallel(): the first lookup of a name runs alone. */
@@ -53,7 +55,8 @@ export class InodeKernel {
     return this.#inodes.get(FILE)!.size;
   }
 
-  progress(thread: number): number | undefined {
+  progress(thread: number, also?: 'blocked'): number | undefined {
+    if (this.#blocked.has(thread)) return also === 'blocked' ? 0 : undefined;
     return this.#runnable.get(thread);
   }
 
@@ -96,7 +99,7 @@ export class InodeKernel {
     else {
       const asked = this.#attrVersion;
       const body = await this.#ask(thread, OPCODE.GETATTR, ino, hasHandle ? u64s(1, thread) : u64s(0, 0));
-      this.#apply(ino, body.subarray(16), this.#until(body, 0, 8), asked);
+      await this.#apply(thread, ino, body.subarray(16), this.#until(body, 0, 8), asked);
     }
     return this.#inodes.get(ino)!;
   }
@@ -117,9 +120,11 @@ export class InodeKernel {
   /** A read before the end of the file asks for no attributes. */
   readPage(thread: number): Promise<number> {
     return this.#pageLock.run(async () => {
-      this.#page ??= (await this.#ask(thread, OPCODE.READ, FILE, u64s(thread, 0), u32s(4096))).readUInt32LE(
-        0,
-      );
+      if (this.#page !== undefined) return this.#page;
+      // The reply unlocks the page, whether or not the reader runs.
+      const body = await this.#request(thread, OPCODE.READ, FILE, [u64s(thread, 0), u32s(4096)]);
+      this.#page = body.readUInt32LE(0);
+      this.#checkPage();
       return this.#page;
     });
   }
@@ -128,7 +133,7 @@ export class InodeKernel {
   touch(thread: number): Promise<void> {
     return this.#inodeLock.run(async () => {
       const body = await this.#ask(thread, OPCODE.SETATTR, FILE, u32s(FATTR.MTIME), Buffer.alloc(84));
-      this.#apply(FILE, body.subarray(16), this.#until(body, 0, 8), Number.POSITIVE_INFINITY);
+      await this.#apply(thread, FILE, body.subarray(16), this.#until(body, 0, 8), Number.POSITIVE_INFINITY);
     });
   }
 
@@ -143,12 +148,12 @@ export class InodeKernel {
   async #lookup(thread: number): Promise<void> {
     const asked = this.#attrVersion;
     const body = await this.#ask(thread, OPCODE.LOOKUP, ROOT, cstrings('f'));
-    this.#apply(FILE, body.subarray(40), this.#until(body, 24, 36), asked);
+    await this.#apply(thread, FILE, body.subarray(40), this.#until(body, 24, 36), asked);
     this.#nameUntilMs = this.#until(body, 16, 32);
   }
 
   /** fuse_change_attributes(). */
-  #apply(ino: number, attr: Buffer, untilMs: number, asked: number): void {
+  async #apply(thread: number, ino: number, attr: Buffer, untilMs: number, asked: number): Promise<void> {
     const values = { size: Number(attr.readBigUInt64LE(8)), uid: attr.readUInt32LE(68) };
     const before = this.#inodes.get(ino);
     if ((before?.attrVersion ?? 0) > asked) {
@@ -156,9 +161,28 @@ export class InodeKernel {
       return;
     }
     this.#inodes.set(ino, { ...values, untilMs, attrVersion: ++this.#attrVersion });
-    if (ino === FILE && values.size > Math.max(before?.size ?? 0, this.#page ?? values.size)) {
-      this.zeros.push(`${this.#timers.nowMs()} ms: size ${values.size}, with a page of ${this.#page} bytes`);
-    }
+    if (ino !== FILE || before === undefined || values.size === before.size) return;
+    this.#checkPage();
+    await this.#truncatePage(thread, values.size);
+  }
+
+  /** truncate_pagecache() zeroes the page from `size` on. The page is dropped only afterwards. */
+  async #truncatePage(thread: number, size: number): Promise<void> {
+    await this.#stall(thread);
+    this.#blocked.add(thread);
+    await this.#pageLock.run(async () => {
+      this.#blocked.delete(thread);
+      if (this.#page === undefined || this.#page <= size) return;
+      await this.#stall(thread);
+      this.#page = size;
+      this.#checkPage();
+      this.#page = undefined;
+    });
+  }
+
+  #checkPage(): void {
+    if (this.#page === undefined || this.size <= this.#page) return;
+    this.zeros.push(`${this.#timers.nowMs()} ms: size ${this.size}, with a page of ${this.#page} bytes`);
   }
 
   #invalidate(ino: number): boolean {
@@ -168,17 +192,32 @@ export class InodeKernel {
   }
 
   async #ask(pid: number, opcode: number, nodeId: number, ...body: Buffer[]): Promise<Buffer> {
+    const reply = await this.#request(pid, opcode, nodeId, body, () => this.#runnable.set(pid, 0));
+    await this.#stall(pid);
+    return reply;
+  }
+
+  async #request(
+    pid: number,
+    opcode: number,
+    nodeId: number,
+    body: Buffer[],
+    wake?: () => void,
+  ): Promise<Buffer> {
     // The request waits in the queue of the device, where the mount cannot see it.
     await this.#timers.sleep(this.#random.next() / 2);
     const unique = this.#unique++;
     return await new Promise((resolve) => {
-      this.#waiting.set(unique, (reply) => resolve(this.#stall(pid).then(() => reply)));
+      this.#waiting.set(unique, (reply) => {
+        wake?.();
+        resolve(reply);
+      });
       this.receive(fuseRequest(opcode, Buffer.concat(body), { unique, nodeId, pid }));
     });
   }
 
   async #stall(thread: number): Promise<void> {
-    this.#runnable.set(thread, this.#random.next());
+    this.#runnable.set(thread, 0);
     await this.#timers.sleep(this.#random.next() * (this.#random.below(6) === 0 ? 20 : 0.5));
     this.#runnable.delete(thread);
   }

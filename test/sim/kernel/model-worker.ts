@@ -39,7 +39,7 @@ export class ModelWorker {
       channel,
       fileSystem,
       timers,
-      progress: (id) => kernel.progress(id),
+      progress: (id, also) => kernel.progress(id, also),
       ...kept,
     });
     this.caches = caches;
