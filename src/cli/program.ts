@@ -125,6 +125,9 @@ function explained(thrown: unknown): unknown {
   if (thrown instanceof MountError || thrown instanceof KeyError || thrown instanceof UnknownSwitchError) {
     return new CliError(thrown.message);
   }
+  if ((thrown as NodeJS.ErrnoException | undefined)?.syscall === 'uv_cwd') {
+    return new CliError('the working directory does not exist any more', 'change to another one');
+  }
   if (!(thrown instanceof Error) || !thrown.message.includes('locate rocksdb-js native binding')) {
     return thrown;
   }
