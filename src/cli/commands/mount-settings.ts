@@ -131,6 +131,11 @@ export function printReady(
     return;
   }
   for (const warning of Array.isArray(warnings) ? warnings : []) warn(String(warning));
+  if (sharedWith !== undefined && mode === undefined) {
+    warn(
+      `an earlier release serves ${String(sharedWith)}, and ${mountPoint} has its settings: calls may time out, and sync may not wait\n  run: ringfs mount --replace ${String(sharedWith)}`,
+    );
+  }
   const how =
     sharedWith === undefined
       ? `${driverText(driver, limits)}${log === undefined ? '' : `, log ${String(log)}`}`
