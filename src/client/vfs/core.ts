@@ -145,11 +145,11 @@ export class VfsCore {
     const ok = await this.meta.commit(ops, request);
     request.applied?.(ok);
     this.changeCount++;
-    for (const { attr, previousDataVersion } of ok.touched) {
+    for (const { attr } of ok.touched) {
       if (attr === undefined) continue;
       if (attr.nlink === 0) this.opening.removed(attr.ino);
       const state = this.inodes.get(attr.ino);
-      this.tenures.committed(attr, previousDataVersion);
+      this.tenures.committed(attr);
       this.onCommitted(ops, state?.attr, attr);
       // `applied` has taken slices out of the overlay. Only the new attributes show their bytes.
       if (state && (request.applied !== undefined || !isAmbiguous(state, attr))) state.adopt(attr);

@@ -24,7 +24,7 @@ import {
   VFS_SLICES_PER_COMMIT_MAX,
 } from './limits.ts';
 import { makeConflictCopy } from './locks/conflict-copy.ts';
-import { LocksInDoubt, LockTakenOver, NO_TENURES } from './locks/tenure.ts';
+import { isLost, LockLost, NO_TENURES } from './locks/tenure.ts';
 import { commitSlices, type SliceCommit } from './slice-commit.ts';
 import { earlierCommit } from './takeover/steps.ts';
 import { isStored, type WriteSlice } from './write-slice.ts';
@@ -134,7 +134,7 @@ export class Flusher {
     let uploadAttempts = 0;
     while (extra.length > 0 || hasSlices(state, through)) {
       if (state.doubt !== undefined) await this.#orFail(state, settleDoubt(this.#core, state));
-      const guard = state.tenures.length === 0 ? undefined : await this.#guard(state);
+      const guard = state.tenures.length === 0 ? undefined : this.#guard(state);
       if (state.saved.isDisplaced) {
         await this.#commitDisplaced(state);
         continue;
@@ -161,7 +161,7 @@ export class Flusher {
           });
         } catch (thrown) {
           const error = asFsError(thrown);
-          if (error instanceof LocksInDoubt) continue;
+          if (error instanceof LockLost) continue;
           if (error instanceof BlocksMissing && uploadAttempts++ < COMMIT_MISSING_TRIES_MAX) {
             uploadAgain(group);
             continue;
@@ -189,18 +189,13 @@ export class Flusher {
   }
 
   /** Undefined: the data is displaced, and needs no guard. */
-  async #guard(state: InodeState): Promise<LockGuard | undefined> {
+  #guard(state: InodeState): LockGuard | undefined {
     if (state.saved.isDisplaced) return undefined;
-    try {
-      return await this.#core.tenures.guard(state.tenures);
-    } catch (thrown) {
-      const error = asFsError(thrown);
-      if (!state.dirty) throw error;
-      if (!(error instanceof LockTakenOver)) throw this.#failed(state, error);
-      this.#core.displace(state, error);
-      if (!state.dirty) throw error;
-      return undefined;
-    }
+    if (!state.tenures.some(isLost)) return this.#core.tenures.guard(state.tenures);
+    const error = new LockLost();
+    this.#core.displace(state, error);
+    if (!state.dirty) throw error;
+    return undefined;
   }
 
   /**
@@ -262,7 +257,7 @@ export class Flusher {
       return await this.#commitNow(state, group, rest);
     } catch (thrown) {
       const error = asFsError(thrown);
-      if (error instanceof LocksInDoubt) return undefined;
+      if (error instanceof LockLost) return undefined;
       if (error instanceof BlocksMissing) throw error;
       // The session has ended in an outage. A hard mount settles the doubt without an error.
       const triesAgain = error.code === 'EIO' && state.doubt && this.#core.options.isHard?.();

@@ -7,7 +7,7 @@ import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import type { VfsContext } from './context.ts';
 import type { VfsCore } from './core.ts';
 import { cachedLayout, type Layout, loadLayout } from './fetch.ts';
-import { staleError } from './handle-table.ts';
+import { locksLostError, staleError } from './handle-table.ts';
 import type { InodeState } from './inode-state.ts';
 import { VFS_READ_ATTEMPTS_MAX } from './limits.ts';
 import type { OpenFile } from './open-file.ts';
@@ -51,6 +51,8 @@ export async function readFile(
   for (let round = 0; ; round++) {
     if (offset + length > placedEnd(state)) await placeAppends(ctx, state);
     const pieces = await readPlaced(ctx, file, { offset, length, ahead }, pins);
+    // Another program may have written since. The read itself may have shown the loss.
+    if (file.saved.locksLost) throw locksLostError();
     // The kernel fills a short read up with zeros. They show if it has learned a larger size since.
     const end = pieces.reduce((sum, piece) => sum + piece.length, offset);
     if (end === offset + length || end >= state.size() || round === GROWTH_ROUNDS_MAX) {

@@ -42,9 +42,6 @@ const holder = ({ file, directory, pid, ...rest }: Tenure): unknown => ({
   directory,
   pid,
   owner: undefined,
-  atLoss: rest.atLoss !== undefined,
-  // The log does not tell how the file was before the loss. So a successor assumes the worst.
-  isTakenOver: rest.atLoss !== undefined,
 });
 
 const isRecorded = ({ saved }: LockOwner): boolean => saved.recorded !== undefined && saved.key !== '';
@@ -193,7 +190,6 @@ export const VFS_FIELDS: Rules = {
     volatile: {
       '#saved.tenures': 'It is the record of `#lost`.',
       '#byDirectory #written #dirtyFiles': 'They index the tenures of the owners and inodes, and `#lost`.',
-      '#losses': CALLS,
     },
   },
   KernelCache: 'A successor assumes that the kernel has every inode, with old pages. See takeover.md.',

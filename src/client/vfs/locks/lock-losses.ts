@@ -34,7 +34,7 @@ export class LockLosses {
 
   /**
    * The work that must end before a new lock: releases in the original of a conflict copy, and
-   * flushes under lost locks. Those would take a new holder for a successor.
+   * flushes under lost locks. Those would take the new holder's data into their conflict copies.
    */
   pending(ino: Ino): Promise<unknown>[] {
     return [this.#freeing.get(ino), this.#flushing].filter((work) => work !== undefined);
@@ -65,7 +65,7 @@ export class LockLosses {
       durable(this.#c.core.intents, 'LOCK_OWNER').update({ ino: original, owner, flock, tickets }),
     );
     for (const file of this.#c.core.inodes.get(ino)?.files ?? []) file.saved.locksLost = true;
-    this.lose(ino, { isTakenOver: true });
+    this.lose(ino);
     const free = async (): Promise<void> => {
       for (const request of [...cancels, ...releases]) await this.#c.sendUntilAnswered(request);
       for (const record of records) record.free();
@@ -80,9 +80,9 @@ export class LockLosses {
    * Other clients may have had the locks in the meantime. So data written under them belongs
    * into a conflict copy, and the programs must get an error. Without `ino`, all locks are lost.
    */
-  lose(ino?: Ino, how?: { readonly isTakenOver: boolean }): void {
+  lose(ino?: Ino): void {
     const owners = ino === undefined ? this.#c.owners.all() : this.#c.owners.ofInode(ino);
-    this.#c.core.tenures.lose(ino, how);
+    this.#c.core.tenures.lose(ino);
     this.#c.owners.numbers.retire();
     const inos = new Set<Ino>();
     for (const owner of owners) {
@@ -99,7 +99,7 @@ export class LockLosses {
     this.#flushUnderLostLocks();
   }
 
-  /** The handles through which the owner has locked refuse writes and locks from now on. */
+  /** The handles through which the owner has locked refuse reads, writes and locks from now on. */
   failHandles({ saved }: LockOwner): void {
     for (const handle of saved.handles) {
       const file = this.#c.core.handles.openFile(handle);

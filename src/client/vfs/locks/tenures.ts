@@ -9,22 +9,14 @@ import type { InodeState } from '../inode-state.ts';
 import type { InodeTable } from '../inode-table.ts';
 import { TENURES_PER_DIRECTORY_MAX } from '../limits.ts';
 import type { LockOwner } from './lock-owner.ts';
-import {
-  hasSuccessor,
-  isLost,
-  LocksInDoubt,
-  LockTakenOver,
-  NO_TENURES,
-  recordOf,
-  type Tenure,
-} from './tenure.ts';
+import { isLost, LockLost, NO_TENURES, recordOf, type Tenure } from './tenure.ts';
 
 type Components = VfsComponents & { readonly handles: HandleTable; readonly inodes: InodeTable };
 
 /**
  * A lock often protects other files in its directory, such as the journal of a database. So each
  * change remembers the exclusive locks that its process had there. It is not stored if one of them
- * was lost, and another program has taken over. See docs/internals/coherence.md#lost-locks.
+ * was lost, because another program may have had it since. See docs/internals/coherence.md#lost-locks.
  */
 export class Tenures {
   readonly #c: Components;
@@ -34,7 +26,6 @@ export class Tenures {
   readonly #written = new Set<InodeState>();
   /** The size of `#written` after the last call of `#dirty`. */
   #dirtyFiles = 0;
-  #losses = 0;
   /** The lost ones of `#all`. */
   #lost = NO_TENURES;
   readonly #saved: Durable<'LOST_TENURES'>;
@@ -44,14 +35,11 @@ export class Tenures {
     this.#saved = durableCell(components.intents, 'LOST_TENURES');
   }
 
-  /**
-   * Restores the lost tenures of an earlier worker. Nothing tells how their files were at the loss,
-   * so they count as taken over. `closed` must follow once the unflushed data has its tenures.
-   */
+  /** Restores the lost tenures of an earlier worker. `closed` must follow once writes have theirs. */
   takeOver(stateOf: (ino: number, directory: number) => InodeState): void {
     for (const { ino, directory, pid, handles } of this.#saved.tenures) {
       const file = stateOf(ino, directory);
-      const tenure = { file, directory, pid, owner: { handles }, atLoss: file.attr, isTakenOver: true };
+      const tenure = { file, directory, pid, owner: { handles }, isLost: true };
       this.#byDirectory.set(directory, [tenure, ...(this.#byDirectory.get(directory) ?? [])]);
     }
   }
@@ -59,7 +47,7 @@ export class Tenures {
   /** The tenure of an inherited write. Its lock may have been released since. */
   inherit({ ino, directory, pid }: RecordedTenure, file: InodeState): Tenure {
     const known = this.#byDirectory.get(directory)?.find((each) => each.file.ino === ino && each.pid === pid);
-    return known ?? { file, directory, pid, owner: { handles: [] }, isTakenOver: false };
+    return known ?? { file, directory, pid, owner: { handles: [] }, isLost: false };
   }
 
   #noteLost(): void {
@@ -75,17 +63,28 @@ export class Tenures {
   /** The owner has got its first exclusive lock, or has no such lock any more. */
   changed(owner: LockOwner): void {
     const { state, saved, tenure } = owner;
-    const pid = owner.held.find(({ exclusive }) => exclusive)?.pid ?? 0;
+    const pid = this.#holderOf(owner);
     if (tenure !== undefined && !isLost(tenure)) this.#keep(tenure.directory, (each) => each !== tenure);
     owner.tenure = undefined;
     const { ino, directory } = state;
     if (pid === 0 || directory === 0) return;
-    const isEarlier = (each: Tenure): boolean => isLost(each) && each.file.ino === ino;
-    const others = this.#keep(directory, (each) => !(isEarlier(each) && each.pid === pid));
-    for (const earlier of others.filter(isEarlier)) this.#takeOver(earlier);
-    owner.tenure = { file: state, directory, pid, owner: saved, isTakenOver: false };
+    const isEarlier = (each: Tenure): boolean => isLost(each) && each.file.ino === ino && each.pid === pid;
+    const others = this.#keep(directory, (each) => !isEarlier(each));
+    owner.tenure = { file: state, directory, pid, owner: saved, isLost: false };
     this.#byDirectory.set(directory, [...others, owner.tenure].slice(-TENURES_PER_DIRECTORY_MAX));
     if (this.#lost.length > 0) this.#noteLost();
+  }
+
+  /**
+   * The process that relies on the owner's exclusive lock, or 0. A flock belongs to the process that
+   * has opened the descriptor. After `exec 9>lock; flock 9`, the caller of flock(2) is gone.
+   */
+  #holderOf({ held, flock, saved }: LockOwner): number {
+    const pid = held.find(({ exclusive }) => exclusive)?.pid ?? 0;
+    const [handle] = saved.handles;
+    if (pid === 0 || !flock || handle === undefined) return pid;
+    const opener = this.#c.handles.openFile(handle)?.saved.opener ?? pid;
+    return opener === pid ? pid : (this.#c.lineageOf?.(opener)[0] ?? pid);
   }
 
   /** A descriptor with lost locks was closed. */
@@ -96,12 +95,9 @@ export class Tenures {
     this.#noteLost();
   }
 
-  /** This mount has changed an inode. A holder may touch or remove the file of its lock. */
-  committed(attr: Attr, previousDataVersion: number): void {
+  /** This mount has changed an inode. A holder may remove the file of its lock. */
+  committed(attr: Attr): void {
     const { ino } = attr;
-    for (const tenure of this.#lost) {
-      if (tenure.file.ino === ino && tenure.atLoss?.dataVersion === previousDataVersion) tenure.atLoss = attr;
-    }
     if (attr.nlink > 0 || this.#written.size === 0 || this.#c.inodes.get(ino) !== undefined) return;
     // The file of a released lock may be closed, and then adopts no attributes.
     for (const tenure of this.#dirty().flatMap(({ tenures }) => tenures)) {
@@ -153,45 +149,26 @@ export class Tenures {
     return this.#dirty().filter(({ tenures }) => tenures.some(isMeant));
   }
 
-  /**
-   * The locks in `ino`, or all locks, are lost. That includes released ones with unflushed data.
-   * `isTakenOver`: a conflict has shown the successor already.
-   */
-  lose(ino?: Ino, { isTakenOver = false } = {}): void {
-    this.#losses++;
+  /** The locks in `ino`, or all locks, are lost. That includes released ones with unflushed data. */
+  lose(ino?: Ino): void {
     for (const tenure of this.#all()) {
-      if (ino !== undefined && tenure.file.ino !== ino) continue;
-      tenure.atLoss ??= this.#lastSeen(tenure);
-      if (isTakenOver) this.#takeOver(tenure);
+      if (tenure.isLost || (ino !== undefined && tenure.file.ino !== ino)) continue;
+      tenure.isLost = true;
+      const { file, directory, pid } = tenure;
+      this.#c.logger.error(
+        { ino: file.ino, directory, holder: pid },
+        'a process has lost a lock, and cannot change that directory until it closes the file',
+      );
     }
     this.closed();
   }
 
-  /** Checks the tenures for one attempt of a commit. Throws LockTakenOver, and errors of reads. */
-  async guard(tenures: readonly Tenure[], signal?: AbortSignal): Promise<LockGuard> {
-    const losses = this.#losses;
-    for (const tenure of tenures.filter(isLost)) {
-      if (!tenure.isTakenOver && (await hasSuccessor(this.#c.meta, tenure, signal))) this.#takeOver(tenure);
-      if (tenure.isTakenOver) throw new LockTakenOver();
-    }
+  /** For a commit that relies on `tenures`. */
+  guard(tenures: readonly Tenure[]): LockGuard {
     return {
-      lockedFiles: tenures.map((tenure) => this.#lastSeen(tenure)),
-      refusal: () => (losses === this.#losses ? undefined : new LocksInDoubt()),
+      // The locked file may have been closed, and opened again.
+      lockedFiles: tenures.map(({ file }) => (this.#c.inodes.get(file.ino) ?? file).attr),
+      refusal: () => (tenures.some(isLost) ? new LockLost() : undefined),
     };
-  }
-
-  /** The locked file may have been closed, and opened again. */
-  #lastSeen({ file }: Tenure): Attr {
-    return (this.#c.inodes.get(file.ino) ?? file).attr;
-  }
-
-  #takeOver(tenure: Tenure): void {
-    if (tenure.isTakenOver) return;
-    tenure.isTakenOver = true;
-    const { file, directory, pid } = tenure;
-    this.#c.logger.error(
-      { ino: file.ino, directory, holder: pid },
-      'another program has taken over a lost lock; its old holder cannot change that directory',
-    );
   }
 }

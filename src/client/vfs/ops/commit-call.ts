@@ -4,7 +4,7 @@ import type { CommitOptions } from '../../../ports/meta-service.ts';
 import type { VfsContext } from '../context.ts';
 import type { Committed } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
-import { isTakenOver, LocksInDoubt, LockTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';
+import { isLost, LockLost, NO_TENURES, type Tenure } from '../locks/tenure.ts';
 import { earlierCommit, purposeOf } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
 
@@ -37,14 +37,8 @@ function commitGuarded(
     ...options,
   };
   if (tenures.length === 0) return core.commit(ops, request);
-  return core.tenures
-    .guard(tenures, signal)
-    .then((guard) => core.commit(ops, { ...request, guard }))
-    .catch((error: unknown) => {
-      // A second attempt could be in another session.
-      if (!(error instanceof LocksInDoubt) || options.sameSession === true) throw error;
-      return commitGuarded(ctx, ops, options, tenures);
-    });
+  if (tenures.some(isLost)) return Promise.reject(new LockLost());
+  return core.commit(ops, { ...request, guard: core.tenures.guard(tenures) });
 }
 
 function tenuresOfNames({ core: { tenures }, caller }: VfsContext, ops: readonly Op[]): readonly Tenure[] {
@@ -53,10 +47,10 @@ function tenuresOfNames({ core: { tenures }, caller }: VfsContext, ops: readonly
   return [...directories].flatMap((directory) => tenures.of(caller.pid, directory));
 }
 
-/** Notes the calling process as the author of the file's next commit. Throws LockTakenOver. */
+/** Notes the calling process as the author of the file's next commit. Throws LockLost. */
 export function noteWriter({ core: { tenures }, caller }: VfsContext, state: InodeState): void {
   const own = tenures.of(caller.pid, state.directory);
-  if (own.some(isTakenOver)) throw new LockTakenOver();
+  if (own.some(isLost)) throw new LockLost();
   tenures.writing(state, own);
   state.writer = caller.uid;
 }

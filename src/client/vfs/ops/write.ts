@@ -5,7 +5,7 @@ import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.t
 import { atomically } from '../../state/intent-log.ts';
 import type { VfsContext } from '../context.ts';
 import { locksLostError, staleError } from '../handle-table.ts';
-import { isTakenOver, NO_TENURES, type Tenure } from '../locks/tenure.ts';
+import { isLost, NO_TENURES, type Tenure } from '../locks/tenure.ts';
 import type { OpenFile } from '../open-file.ts';
 import { recordWrite } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
@@ -28,7 +28,10 @@ export async function write(
   const { state } = file;
   if (data.length === 0) return 0;
   if (!Number.isSafeInteger(offset) || offset < 0) throw new FsError('EINVAL', 'invalid offset');
-  if (file.saved.locksLost) throw locksLostError();
+  if (file.saved.locksLost) {
+    if (options.fromPageCache === true) return await keepPages(ctx, file, offset, data);
+    throw locksLostError();
+  }
   const append = isAppend(file, options);
   if (options.fromPageCache !== true) reportError(ctx, file);
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
@@ -43,12 +46,34 @@ export async function write(
   }
   const tenures = tenuresOf(ctx, file, append, ctx.caller.pid);
   // A recovery or a lost lock takes unflushed data away, and so ends the wait for memory.
-  if (state.stale || file.saved.locksLost || state.saved.isDisplaced || tenures.some(isTakenOver)) {
+  if (state.stale || file.saved.locksLost || state.saved.isDisplaced || tenures.some(isLost)) {
     ctx.core.budget.release(data.length);
+    if (file.saved.locksLost && options.fromPageCache === true)
+      return await keepPages(ctx, file, offset, data);
     throw state.stale ? staleError() : locksLostError();
   }
   ctx.core.tenures.writing(state, tenures);
   return copyIn(ctx, file, offset, data, append);
+}
+
+/** Takes pages of a map whose lock is lost into a conflict copy. The next fsync gives EIO. */
+async function keepPages(ctx: VfsContext, file: OpenFile, offset: number, data: Uint8Array): Promise<number> {
+  const { core, writeBack, signal } = ctx;
+  const { state } = file;
+  const hasOtherData = (): boolean => state.dirty && !state.saved.isDisplaced;
+  if (hasOtherData()) await interruptible(writeBack.tryFlush(state), signal);
+  await writeBack.reserve(state, data.length, signal);
+  if (state.stale || hasOtherData()) {
+    core.budget.release(data.length);
+    throw state.stale ? staleError() : locksLostError();
+  }
+  return atomically(core.intents, () => {
+    const written = copyIn(ctx, file, offset, data, false);
+    core.displace(state, locksLostError());
+    // Earlier pages may have displaced the file, and only frozen data goes into the copy.
+    state.freezeAll();
+    return written;
+  });
 }
 
 /** Reserves memory for pages that have got no credit, or throws. No program waits for them. */
@@ -91,7 +116,7 @@ export function tryWrite(
     if (mode === undefined || withoutSuidSgid(mode) !== mode) return false;
   }
   const tenures = tenuresOf(ctx, file, append, options.pid);
-  if (tenures.some(isTakenOver) || !ctx.core.budget.tryReserve(state, data.length)) return false;
+  if (tenures.some(isLost) || !ctx.core.budget.tryReserve(state, data.length)) return false;
   if (needsCredit(ctx.core) && !tryPayForWrite(ctx.core, state, append ? undefined : offset, data.length)) {
     ctx.core.budget.release(data.length);
     return false;

@@ -281,7 +281,7 @@ export interface HandleIntent {
     | undefined;
   /** not reported yet; 0: none */
   errno: number;
-  /** its locks have ended without a release, so writes through it fail */
+  /** its locks have ended without a release, so reads and writes fail */
   locksLost: boolean;
   isStale: boolean;
   /** it can be mapped for writing, and none of its descriptors was closed yet */

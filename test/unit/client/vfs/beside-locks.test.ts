@@ -85,9 +85,11 @@ const NAME_CHANGES: Record<string, [Call, Record<string, string>]> = {
 
 const takeLock = async (mount: SceneMount) => (await openFile(mount, '/d/lock', STRANGER)).lock();
 
-async function toucher({ vfs, files }: SceneMount): Promise<() => Promise<unknown>> {
-  const ino = (await files.stat('/d/lock')).ino as Ino;
-  return () => vfs.setattr(by(HOLDER), ino, { mtime: 'now' });
+/** As flock(1) does with an empty file. */
+async function borrowLock(mount: SceneMount) {
+  const file = await openFile(mount, '/d/lock', STRANGER);
+  await file.lock();
+  await file.close();
 }
 
 async function syncDirectory({ vfs, directory }: Scene) {
@@ -104,19 +106,16 @@ const TAKEOVERS = {
 describe('a change beside a lost lock', () => {
   for (const [name, call] of Object.entries(CALLS)) {
     for (const isWaiting of [true, false]) {
-      for (const hasSuccessor of [true, false]) {
-        it(`${name} ${isWaiting ? 'in' : 'after'} the outage ${hasSuccessor ? 'fails after a' : 'works without a'} takeover`, () =>
-          MountScene.run(async (scene) => {
-            const s = await setUp(scene);
-            const outage = s.outage(hasSuccessor ? takeLock : undefined);
-            await (isWaiting ? s.first.pause(20_000) : outage);
-            assert.equal(await errnoOf(call(s)), hasSuccessor ? 'EIO' : undefined);
-            await outage;
-            const copies = name === 'write' && { 'log copy': 'wed!' };
-            if (hasSuccessor) assert.deepEqual(await s.contents(), { ...START, ...copies });
-            else assert.notDeepEqual(await s.contents(), START);
-          }));
-      }
+      it(`${name} ${isWaiting ? 'in' : 'after'} the outage fails, also if the successor has left no trace`, () =>
+        MountScene.run(async (scene) => {
+          const s = await setUp(scene);
+          const outage = s.outage(borrowLock);
+          await (isWaiting ? s.first.pause(20_000) : outage);
+          assert.equal(await errnoOf(call(s)), 'EIO');
+          await outage;
+          const copies = name === 'write' && isWaiting && { 'log copy': 'wed!' };
+          assert.deepEqual(await s.contents(), { ...START, ...copies });
+        }));
     }
   }
 
@@ -152,19 +151,6 @@ describe('a change beside a lost lock', () => {
         await ended;
         const journals = takeOver === undefined ? { journal: 'new' } : { journal: '', 'journal copy': 'new' };
         assert.deepEqual(await contents(), { ...START, 'closed.2': '', ...journals });
-      }));
-
-    it(`that is unflushed is ${takeOver ? 'kept as a copy' : 'stored'}, if another mount has ${how} the locked file`, () =>
-      MountScene.run(async (scene) => {
-        const { first, log, outage, contents } = await setUp(scene);
-        const ended = outage(takeOver);
-        await first.pause(20_000);
-        await log.write('we');
-        await ended;
-        assert.deepEqual(
-          [await errnoOf(log.fsync()), await contents()],
-          takeOver ? ['EIO', { ...START, 'log copy': 'wed!' }] : [undefined, { ...START, log: 'wed!' }],
-        );
       }));
   }
 
@@ -208,79 +194,56 @@ describe('a change beside a lost lock', () => {
       assert.deepEqual(await contents(), START);
     }));
 
-  for (const when of ['before', 'after'] as const) {
-    for (const how of ['written', 'removed'] as const) {
-      it(`works if its own mount has ${how} the locked file ${when} the outage`, () =>
-        MountScene.run(async (scene) => {
-          const s = await setUp(scene);
-          if (when === 'before') await TAKEOVERS[how](s.first);
-          const ended = s.outage();
-          await s.first.put(s.directory, 'journal', 1, by(HOLDER));
-          await ended;
-          if (when === 'after') await TAKEOVERS[how](s.first);
-          await CALLS['write']!(s);
-          assert.deepEqual(await s.contents(), { ...START, log: 'wed!', journal: '\x01' });
-        }));
-    }
-  }
-
-  for (const how of ['held', 'released'] as const) {
-    it(`that is unflushed is stored if its mount touches the file of the ${how} lock in the outage`, () =>
+  for (const how of ['written', 'removed'] as const) {
+    it(`that was answered takes effect if its own mount has ${how} the locked file`, () =>
       MountScene.run(async (scene) => {
-        const { first, lock, log, outage, contents } = await setUp(scene);
-        const touch = await toucher(first);
-        const write = () => log.write('x'.repeat(64 * KIB));
-        const upload = gate();
-        if (how === 'released') {
-          scene.blocks.hooks.beforePut = upload.wait;
-          await write().then(lock.unlock);
-        }
-        const ended = outage();
-        await first.pause(20_000);
-        if (how === 'held') await write();
-        await Promise.all([touch(), ended]);
-        upload.open();
-        await log.fsync();
-        assert.equal((await contents())['log']?.length, 64 * KIB);
+        const s = await setUp(scene);
+        await TAKEOVERS[how](s.first);
+        const ended = s.outage();
+        await s.first.put(s.directory, 'journal', 1, by(HOLDER));
+        await ended;
+        assert.deepEqual(await s.contents(), { ...START, journal: '\x01' });
       }));
   }
 
-  it('works while a touch of the locked file by its own mount waits for a silent one', () =>
+  for (const how of ['held', 'released'] as const) {
+    it(`that is unflushed becomes a conflict copy, under a ${how} lock`, () =>
+      MountScene.run(async (scene) => {
+        const { first, lock, log, outage, contents } = await setUp(scene);
+        const content = 'x'.repeat(64 * KIB);
+        const upload = gate();
+        scene.blocks.hooks.beforePut = upload.wait;
+        await log.write(content);
+        if (how === 'released') await lock.unlock();
+        await outage(borrowLock);
+        upload.open();
+        assert.equal(await errnoOf(log.fsync()), 'EIO');
+        await first.pause(1_000);
+        assert.deepEqual(await contents(), { ...START, 'log copy': content });
+      }));
+  }
+
+  it('fails for a shell whose child has taken a flock on its descriptor', () =>
+    MountScene.run(async (scene) => {
+      const { first, vfs, closed, lock, outage } = await setUp(scene);
+      await lock.close();
+      const ino = (await first.files.stat('/d/lock')).ino as Ino;
+      const { handle } = await vfs.open(by(HOLDER), ino, O_RDWR);
+      const request = { owner: 1n, flock: true, type: 'write', first: 0n, last: 0n, pid: CHILD } as const;
+      await vfs.setlk(by(CHILD), ino, handle, request, true);
+      await first.pause(2_000);
+      await outage(borrowLock);
+      assert.equal(await errnoOf(vfs.setattr(by(HOLDER), closed, { size: 0 })), 'EIO');
+    }));
+
+  it('works again once the process has the lock again', () =>
     MountScene.run(async (scene) => {
       const s = await setUp(scene);
-      const touch = await toucher(s.first);
-      await s.outage();
-      await s.other.files.stat('/d/lock');
-      s.other.isolate();
-      await Promise.all([touch(), s.first.pause(100).then(() => CALLS['write']!(s))]);
+      await s.outage(borrowLock);
+      await (await openFile(s.first, '/d/lock', HOLDER)).lock();
+      await CALLS['write']!(s);
+      assert.deepEqual(await s.contents(), { ...START, log: 'wed!' });
     }));
-
-  it('that is unflushed is stored if its process has released and removed the locked file', () =>
-    MountScene.run(async (scene) => {
-      const { first, lock, log, outage, contents } = await setUp(scene);
-      const upload = gate();
-      scene.blocks.hooks.beforePut = upload.wait;
-      await log.write('x'.repeat(64 * KIB));
-      await lock.unlock();
-      await lock.close();
-      await TAKEOVERS.removed(first);
-      await outage();
-      upload.open();
-      await log.fsync();
-      assert.equal((await contents())['log']?.length, 64 * KIB);
-    }));
-
-  it('fails from the moment of a later takeover, on any mount', async () => {
-    for (const successor of ['first', 'other'] as const) {
-      await MountScene.run(async (scene) => {
-        const s = await setUp(scene);
-        await s.outage();
-        await CALLS['write']!(s);
-        await takeLock(s[successor]);
-        assert.equal(await errnoOf(CALLS['write']!(s)), 'EIO');
-      });
-    }
-  });
 
   it('works for appends, other processes and other directories, and after close(2)', () =>
     MountScene.run(async (scene) => {

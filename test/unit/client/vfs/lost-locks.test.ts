@@ -177,3 +177,39 @@ describe('a conflict', () => {
       assert.deepEqual(await Promise.all(syncDirectories()), [undefined, undefined]);
     }));
 });
+
+describe('a descriptor whose lock is lost', () => {
+  async function lose(scene: MountScene, meanwhile?: (ours: Awaited<ReturnType<typeof open>>) => void) {
+    const s = await setUp(scene);
+    await s.ours.lock();
+    await s.first.pause(2_000);
+    s.first.isolate();
+    await s.first.pause(5_000);
+    meanwhile?.(s.ours);
+    await scene.cluster.evict(s.first.meta);
+    return { ...s, theirs: await s.overtake(true) };
+  }
+
+  it('reads nothing that the next holder has written, but a new descriptor does', () =>
+    MountScene.run(async (scene) => {
+      let waiting: Promise<unknown> | undefined;
+      const { first, ours } = await lose(scene, (file) => {
+        waiting = errnoOf(file.read());
+      });
+      assert.deepEqual([await waiting, await errnoOf(ours.read())], ['EIO', 'EIO']);
+      assert.equal(await (await open(first)).read(), 'THEY');
+    }));
+
+  it('puts the later pages of its map into one conflict copy', () =>
+    MountScene.run(async (scene) => {
+      const { other, ours, theirs } = await lose(scene);
+      await ours.write('w', { fromPageCache: true });
+      await ours.write('e', { fromPageCache: true }, 1);
+      assert.equal(await errnoOf(ours.fsync()), 'EIO');
+      const contents: string[] = [];
+      for await (const { name } of other.files.list('/d')) {
+        if (name !== 'f') contents.push(await other.files.readText(`/d/${name}`));
+      }
+      assert.deepEqual([await theirs.read(), contents], ['THEY', ['weEY']]);
+    }));
+});
