@@ -16,7 +16,7 @@ type Components = VfsComponents & { readonly handles: HandleTable; readonly inod
 /**
  * A lock often protects other files in its directory, such as the journal of a database. So each
  * change remembers the exclusive locks that its process had there. It is not stored if one of them
- * was lost, because another program may have had it since. See docs/internals/coherence.md#lost-locks.
+ * was lost. See docs/internals/coherence.md#lost-locks.
  */
 export class Tenures {
   readonly #c: Components;
@@ -35,7 +35,7 @@ export class Tenures {
     this.#saved = durableCell(components.intents, 'LOST_TENURES');
   }
 
-  /** Restores the lost tenures of an earlier worker. `closed` must follow once writes have theirs. */
+  /** Restores an earlier worker's lost tenures. `closed` must follow once writes have theirs. */
   takeOver(stateOf: (ino: number, directory: number) => InodeState): void {
     for (const { ino, directory, pid, handles } of this.#saved.tenures) {
       const file = stateOf(ino, directory);
@@ -76,8 +76,8 @@ export class Tenures {
   }
 
   /**
-   * The process that relies on the owner's exclusive lock, or 0. A flock belongs to the process that
-   * has opened the descriptor. After `exec 9>lock; flock 9`, the caller of flock(2) is gone.
+   * The process that relies on the owner's exclusive lock, or 0. A flock belongs to the process
+   * that has opened the descriptor. After `exec 9>lock; flock 9`, the caller of flock(2) is gone.
    */
   #holderOf({ held, flock, saved }: LockOwner): number {
     const pid = held.find(({ exclusive }) => exclusive)?.pid ?? 0;
@@ -149,7 +149,7 @@ export class Tenures {
     return this.#dirty().filter(({ tenures }) => tenures.some(isMeant));
   }
 
-  /** The locks in `ino`, or all locks, are lost. That includes released ones with unflushed data. */
+  /** The locks in `ino`, or all locks, are lost. So are released ones with unflushed data. */
   lose(ino?: Ino): void {
     for (const tenure of this.#all()) {
       if (tenure.isLost || (ino !== undefined && tenure.file.ino !== ino)) continue;

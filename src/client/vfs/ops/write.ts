@@ -48,8 +48,9 @@ export async function write(
   // A recovery or a lost lock takes unflushed data away, and so ends the wait for memory.
   if (state.stale || file.saved.locksLost || state.saved.isDisplaced || tenures.some(isLost)) {
     ctx.core.budget.release(data.length);
-    if (file.saved.locksLost && options.fromPageCache === true)
+    if (file.saved.locksLost && options.fromPageCache === true) {
       return await keepPages(ctx, file, offset, data);
+    }
     throw state.stale ? staleError() : locksLostError();
   }
   ctx.core.tenures.writing(state, tenures);
