@@ -64,18 +64,22 @@ describe('several mounts of a cluster on one machine', () => {
     unmounted('a');
   });
 
-  it('move access times, unless all have noatime', () => {
-    const isMovedByRead = (): boolean =>
-      sh(`cd ${at('a')}; touch -d @5 used; cat used; sync -f .; stat -c %X used`).trim() !== '5';
-    mounted('a', 'noatime');
-    assert.equal(isMovedByRead(), true);
+  it('move access times, unless all have noatime', async (t) => {
+    const read = (): string => sh(`cd ${at('a')}; touch -d @5 used; cat used; sync -f .`);
+    // The kernel may keep the old time for a moment, and a sync waits for access times only briefly.
+    const isMoved = (): boolean => sh(`stat --cached=never -c %X ${at('a', 'used')}`).trim() !== '5';
     const remount = (options: string): void =>
       assert.equal(ringfs('mount', 'x:1', cluster.mount, '-o', `remount,${options}`).status, 0);
+    mounted('a', 'noatime');
+    t.after(() => unmounted('a'));
+    read();
+    await until('the time has moved', isMoved);
     remount('noatime');
-    assert.equal(isMovedByRead(), false);
+    read();
+    assert.equal(isMoved(), false);
     remount('rw');
-    assert.equal(isMovedByRead(), true);
-    unmounted('a');
+    read();
+    await until('the time has moved again', isMoved);
   });
 
   it('may differ in options of the mount point, and are refused for other differences', async () => {

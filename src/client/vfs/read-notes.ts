@@ -60,7 +60,9 @@ export class ReadNotes {
 
   /** Sends all reads now. It never rejects, and gives up waiting if the servers are silent. */
   async flush(): Promise<void> {
-    for (let left = this.#unsent.size; left > 0; left -= READS_PER_NOTE_MAX) {
+    // The batch in flight lacks the reads since its start.
+    const batches = Math.ceil(this.#unsent.size / READS_PER_NOTE_MAX) + Number(this.#sending !== undefined);
+    for (let batch = 0; batch < batches; batch++) {
       if (!(await settlesWithin(this.#send(), READ_NOTE_WAIT_MS, this.#core.timers))) return;
     }
   }

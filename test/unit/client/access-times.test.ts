@@ -53,6 +53,20 @@ async function openAndClose({ vfs }: SceneMount, ino: Ino, flags = O_RDONLY): Pr
 
 describe('the access time', () => {
   it(
+    'is stored by a sync, also if earlier notes are on their way',
+    site(async ({ scene, a, b, d, f }) => {
+      const g = await a.put(d, 'g', 10);
+      await a.vfs.setattr(ROOT, g, { atime: OLD });
+      await b.vfs.getattr(ROOT, g);
+      await openAndClose(b, f);
+      const earlier = b.vfs.syncfs(ROOT);
+      await openAndClose(b, g);
+      await Promise.all([earlier, b.vfs.syncfs(ROOT)]);
+      assert.notEqual((await findAttrs(scene.cluster.machine.store, [g]))[0]!.atimeSec, OLD.sec);
+    }),
+  );
+
+  it(
     'moves in all caches, without a recall, a request or a new version',
     site(async ({ scene, a, b, f, wasUsed }) => {
       const c = await scene.mount('c');
