@@ -100,7 +100,7 @@ export const PEER_REPORT_INTERVAL_MS = 1_000;
 export const SESSION_CONFIRMED_MS_MAX = 5_000;
 
 // Delegations -------------------------------------------------------------------------------------
-/** The longest time for which a change waits for the answer to an earlier batch. */
+/** The longest time for which a change waits for an earlier batch, or for a stream to pause. */
 export const BATCH_DELAY_MS = 200;
 /**
  * A client without a change for this long returns all its delegations. If it is cut off later, no

@@ -53,8 +53,8 @@ export interface Adoption {
 
 /**
  * The changes that this client has acknowledged locally, in order. They are sent in batches: at
- * once, as far as BatchPace allows. Behind an unanswered batch, a change waits for up to
- * BATCH_DELAY_MS. fsync(2) waits for `flush`.
+ * once, as far as BatchPace allows. In a fast stream or behind an unanswered batch, a change waits
+ * for up to BATCH_DELAY_MS. fsync(2) waits for `flush`.
  *
  * Batches that are full of small files wait for each other, and share a pack. They are a group.
  *
@@ -212,7 +212,9 @@ export class ChangeLog {
     batch.packableBytes += packableBytesOf(ops);
     batch.ops += ops.length;
     batch.costlyOps += costlyOps;
-    if (this.#timer === undefined) this.#sealBy(this.#timers.nowMs() + BATCH_DELAY_MS);
+    const nowMs = this.#timers.nowMs();
+    this.#pace.changed(nowMs);
+    if (this.#timer === undefined) this.#sealBy(nowMs + BATCH_DELAY_MS);
     if (isComplete(this.#group, this.#keptBytesMax)) this.seal();
     else if (batch.bytes >= BATCH_BYTES_MAX) this.#nextBatch();
   }
@@ -223,10 +225,18 @@ export class ChangeLog {
   }
 
   #sealBy(latestMs: number): void {
-    const dueMs = this.#sealed.size > 0 ? latestMs : Math.min(latestMs, this.#pace.nextMs);
+    const dueMs = this.#dueMs(latestMs);
     this.#timer?.handle.cancel();
-    const handle = this.#timers.after(Math.max(0, dueMs - this.#timers.nowMs()), () => this.seal());
+    const handle = this.#timers.after(Math.max(0, dueMs - this.#timers.nowMs()), () => {
+      // A fast stream has gone on in the meantime.
+      if (this.#dueMs(latestMs) > Math.max(dueMs, this.#timers.nowMs())) this.#sealBy(latestMs);
+      else this.seal();
+    });
     this.#timer = { handle, latestMs };
+  }
+
+  #dueMs(latestMs: number): number {
+    return this.#sealed.size > 0 ? latestMs : Math.min(latestMs, this.#pace.nextMs);
   }
 
   #add(batch: PendingBatch, change: PendingChange, reliesOn: readonly Delegation[] = []): void {
