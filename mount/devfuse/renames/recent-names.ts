@@ -73,9 +73,11 @@ export class RecentNames {
   /** Newest first. The list is replaced, so a slow LOOKUP can keep the one of its arrival. */
   periods: readonly Period[] = NONE;
   readonly #timers: Pick<Timers, 'after'>;
+  readonly #onPeriodEnd: () => void;
 
-  constructor(timers: Pick<Timers, 'after'>) {
+  constructor(timers: Pick<Timers, 'after'>, onPeriodEnd: () => void) {
     this.#timers = timers;
+    this.#onPeriodEnd = onPeriodEnd;
   }
 
   add(key: string, ino: Ino, version: number): ToldName {
@@ -126,6 +128,7 @@ export class RecentNames {
 
   #awaitEnd(): void {
     this.#timers.after(PERIOD_MS, () => {
+      this.#onPeriodEnd();
       if (this.periods[0]?.byKey.size === 0) this.periods = NONE;
       else {
         this.#begin();

@@ -23,8 +23,8 @@ const TAKEOVER_SECONDS_MAX = 60;
 export interface Lookup {
   readonly parent: Ino;
   readonly key: string;
-  /** The recent names when the first one arrived. */
-  readonly periods: readonly Period[];
+  /** The recent names when the first one arrived. It keeps them until a period after its reply. */
+  periods: readonly Period[];
   /** Undefined for the threads of other PID namespaces, which all have the number 0. */
   readonly before: Before | undefined;
   readonly followsTakeover: boolean;
@@ -44,6 +44,8 @@ interface Before {
 interface ThreadRequests {
   last: ReplyUpdate;
   lookup: Lookup | undefined;
+  /** A period has ended since the reply to `last`. */
+  isResting: boolean;
 }
 
 const NEVER = Number.NEGATIVE_INFINITY;
@@ -67,7 +69,17 @@ export class RenameRaces {
 
   constructor(timers: Timers) {
     this.#timers = timers;
-    this.#recent = new RecentNames(timers);
+    this.#recent = new RecentNames(timers, () => this.#releasePeriods());
+  }
+
+  /** Otherwise each thread that has ended after a LOOKUP would keep two periods in memory. */
+  #releasePeriods(): void {
+    for (const thread of this.#threads.keys()) {
+      const requests = this.#threads.peek(thread)!;
+      if (requests.lookup === undefined || !requests.last.isSent) continue;
+      if (requests.isResting) requests.lookup.periods = NONE;
+      requests.isResting = true;
+    }
   }
 
   /** A request has arrived, for which its thread waits. A LOOKUP then calls `begin`. */
@@ -95,7 +107,7 @@ export class RenameRaces {
   }
 
   #note(last: ReplyUpdate, lookup: Lookup | undefined): void {
-    if (last.thread !== 0) this.#threads.set(last.thread, { last, lookup });
+    if (last.thread !== 0) this.#threads.set(last.thread, { last, lookup, isResting: false });
   }
 
   /** The other names of `found` that the thread may hold, and that may not lead to it any more. */
