@@ -99,9 +99,7 @@ describe('the pages of the manual', () => {
   });
 
   it('name earlier releases only on the page on upgrading', () => {
-    // The benchmarks must name the release that was measured.
-    const pages = without(PAGES, UPGRADING, 'docs/reference/benchmarks.md');
-    const releases = found(pages, /(?<![\d.])0\.\d+\.0(?!\.?\d)|bfeb8cb/g);
+    const releases = found(without(PAGES, UPGRADING), /(?<![\d.])0\.\d+\.0(?!\.?\d)|bfeb8cb/g);
     assert.deepEqual(
       releases.filter((each) => !each.endsWith(` ${VERSION}`)),
       [],
