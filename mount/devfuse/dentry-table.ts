@@ -1,11 +1,21 @@
-import { fromBinary, toBinary } from '../../src/base/bytes.ts';
+import { EMPTY_BYTES, fromBinary, toBinary } from '../../src/base/bytes.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import type { Entry } from '../../src/ports/file-system.ts';
 
 /** Bounds the memory. The kernel keeps names for as long as the machine has room. */
 const DENTRIES_MAX = 500_000;
 
-export const keyOf = ({ parent, name }: Entry): string => `${parent}/${toBinary(name)}`;
+const last = { parent: 0, name: EMPTY_BYTES, key: '0/' };
+
+/** Several tables need the key of a request's name. They share one string, which V8 hashes once. */
+export function keyOf({ parent, name }: Entry): string {
+  if (name !== last.name || parent !== last.parent) {
+    last.parent = parent;
+    last.name = name;
+    last.key = `${parent}/${toBinary(name)}`;
+  }
+  return last.key;
+}
 
 export function entryOf(key: string): Entry {
   const slash = key.indexOf('/');

@@ -120,12 +120,12 @@ function present(search: Search, found: Attr): Answer | Promise<Answer> {
     context.inherited?.has(found.ino) === true && context.races.mayFollowInherited(search.lookup, found);
   if (sources.length > 0 || isInherited) return aliasReply(request, context, search.lookup, found, sources);
   const reply = entryReply(found, request, context, name);
-  context.races.answered(search.lookup, true, request.update);
+  context.races.answered(search.lookup, found, request.update);
   return reply;
 }
 
 function absent({ request, context, name, lookup }: Search): Answer {
-  context.races.answered(lookup, false, request.update);
+  context.races.answered(lookup, undefined, request.update);
   const { entry } = entryValidities({ parent: request.ino, name }, null, request, context);
   return entry.sec === 0 && entry.nsec === 0 ? 'ENOENT' : { message: encodeAbsentEntry(entry) };
 }

@@ -24,7 +24,7 @@ export class ToldName {
   isGone = false;
   /** The kernel was told another name of this directory, and moves the dentry there. */
   isDisplaced = false;
-  /** The last reply to a LOOKUP that has found it. */
+  /** The last reply to a LOOKUP that has found it, if it is a directory. */
   reply: Update | undefined;
   /** Undefined: the kernel was never allowed to use the name without a LOOKUP. */
   validity: NameValidity | undefined;
@@ -70,7 +70,7 @@ const NONE: readonly never[] = [];
  * a later LOOKUP has found changed, because a running rename still holds the old dentry.
  */
 export class RecentNames {
-  /** Newest first. The list is replaced, so a slow LOOKUP can keep the one of its arrival. */
+  /** At most two, newest first. The list is replaced, so a slow LOOKUP can keep the one of its arrival. */
   periods: readonly Period[] = NONE;
   readonly #timers: Pick<Timers, 'after'>;
   readonly #onPeriodEnd: () => void;
@@ -99,7 +99,7 @@ export class RecentNames {
     const { byKey, byInode } = this.periods[0]!;
     const others = byInode.get(name.ino)?.filter(({ key }) => key !== name.key) ?? NONE;
     if (others.length === LINKS_MAX && byKey.get(others[0]!.key) === others[0]) byKey.delete(others[0]!.key);
-    byInode.set(name.ino, [...others.slice(1 - LINKS_MAX), name]);
+    byInode.set(name.ino, others.length === 0 ? [name] : others.slice(1 - LINKS_MAX).concat(name));
     byKey.set(name.key, name);
     return name;
   }
@@ -116,10 +116,13 @@ export class RecentNames {
 
   /** The kernel moves or removes its dentry of this name. Returns what it was told last. */
   take(key: string): ToldName | undefined {
-    const names = this.periods.flatMap(({ byKey }) => byKey.get(key) ?? NONE);
-    const last = names[0]?.isGone === false ? names[0] : undefined;
-    for (const name of names) name.isGone = true;
-    return last;
+    const newer = this.get(key);
+    const older = this.periods[1]?.byKey.get(key);
+    const last = newer ?? older;
+    const wasGone = last?.isGone;
+    if (newer !== undefined) newer.isGone = true;
+    if (older !== undefined) older.isGone = true;
+    return wasGone ? undefined : last;
   }
 
   #begin(): void {

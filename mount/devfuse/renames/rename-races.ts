@@ -92,7 +92,9 @@ export class RenameRaces {
   }
 
   begin(entry: Entry, reply: ReplyUpdate): Lookup {
-    const [{ parent }, key, { periods }] = [entry, keyOf(entry), this.#recent];
+    const { parent } = entry;
+    const { periods } = this.#recent;
+    const key = keyOf(entry);
     const followsTakeover = this.#isInheriting;
     if (reply.thread === 0) return { parent, key, periods, followsTakeover, before: undefined };
     const { last, lookup: earlier } = this.#threads.peek(reply.thread) ?? {};
@@ -107,7 +109,15 @@ export class RenameRaces {
   }
 
   #note(last: ReplyUpdate, lookup: Lookup | undefined): void {
-    if (last.thread !== 0) this.#threads.set(last.thread, { last, lookup, isResting: false });
+    if (last.thread === 0) return;
+    const known = this.#threads.get(last.thread);
+    if (known === undefined) {
+      this.#threads.set(last.thread, { last, lookup, isResting: false });
+      return;
+    }
+    known.last = last;
+    known.lookup = lookup;
+    known.isResting = false;
   }
 
   /** The other names of `found` that the thread may hold, and that may not lead to it any more. */
@@ -148,12 +158,12 @@ export class RenameRaces {
   }
 
   /** The LOOKUP has got its true answer, of which `told` knows. */
-  answered(lookup: Lookup, isPresent: boolean, reply: ReplyUpdate): void {
-    const found = isPresent ? this.#recent.get(lookup.key) : undefined;
+  answered(lookup: Lookup, attr: Attr | undefined, reply: ReplyUpdate): void {
+    const found = attr && this.#recent.get(lookup.key);
     // A revalidation and the lookup after it may get different answers. An equal one ends the call.
     lookup.mayRepeat = lookup.mayRepeat === undefined || found?.ino !== lookup.found?.ino;
     lookup.found = found;
-    if (found !== undefined) found.reply = reply;
+    if (found !== undefined && isDirectory(attr!)) found.reply = reply;
   }
 
   /** Whether the OPEN of a file's alias gets ESTALE, so that the call finds the file itself. */

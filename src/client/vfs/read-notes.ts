@@ -15,6 +15,8 @@ import type { VfsOptions } from './options.ts';
 export const READ_NOTE_DELAY_MS = 2_000;
 /** Unsent reads, in about 10 MiB. Further ones are left to the next read of their inodes. */
 export const READ_NOTES_MAX = 65_536;
+/** So many are sent without that delay. Fewer would slow down a short scan for no gain. */
+export const READ_NOTES_URGENT = READ_NOTES_MAX / 4;
 /** A sync or an unmount waits so long for the servers, which nothing else may need then. */
 export const READ_NOTE_WAIT_MS = 2_000;
 /** Files that stay open count as read so often. The kernel does not tell of reads of its pages. */
@@ -49,7 +51,7 @@ export class ReadNotes {
     if (!movesAtime(attr, time) || knownLevel(meta.stamp) < LEVEL.accessTimes) return;
     if (meta.isReadOnly === true || this.#unsent.size === READ_NOTES_MAX) return;
     this.#unsent.set(attr.ino, readOf(attr, time));
-    if (this.#unsent.size === READS_PER_NOTE_MAX) void this.#send();
+    if (this.#unsent.size === READ_NOTES_URGENT) void this.#send();
     else this.#sendLater();
   }
 
