@@ -66,7 +66,7 @@ describe('several mounts of a cluster on one machine', () => {
 
   it('move access times, unless all have noatime', async (t) => {
     const read = (): string => sh(`cd ${at('a')}; touch -d @5 used; cat used; sync -f .`);
-    // The kernel may keep the old time for a moment, and a sync waits for access times only briefly.
+    // The kernel may keep the old time for a moment, and a sync waits for reads only briefly.
     const isMoved = (): boolean => sh(`stat --cached=never -c %X ${at('a', 'used')}`).trim() !== '5';
     const remount = (options: string): void =>
       assert.equal(ringfs('mount', 'x:1', cluster.mount, '-o', `remount,${options}`).status, 0);

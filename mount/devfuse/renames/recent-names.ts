@@ -70,7 +70,7 @@ const NONE: readonly never[] = [];
  * a later LOOKUP has found changed, because a running rename still holds the old dentry.
  */
 export class RecentNames {
-  /** At most two, newest first. The list is replaced, so a slow LOOKUP can keep the one of its arrival. */
+  /** At most two, newest first. The list is replaced, so a slow LOOKUP can keep its own. */
   periods: readonly Period[] = NONE;
   readonly #timers: Pick<Timers, 'after'>;
   readonly #onPeriodEnd: () => void;
