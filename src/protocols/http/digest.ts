@@ -2,7 +2,10 @@ import { createHash, type Hash } from 'node:crypto';
 import { GatewayError } from './errors.ts';
 
 /** The secure algorithms of RFC 9530. */
-const ALGORITHMS: Readonly<Record<string, string>> = { 'sha-256': 'sha256', 'sha-512': 'sha512' };
+const ALGORITHMS: ReadonlyMap<string, string> = new Map([
+  ['sha-256', 'sha256'],
+  ['sha-512', 'sha512'],
+]);
 
 /** Compares a body with its Content-Digest. */
 export class DigestCheck {
@@ -33,7 +36,7 @@ function parse(header: string): { name: string; hash: Hash; digest: Buffer }[] {
     const match = /^\s*([a-z0-9-]+)=:([A-Za-z0-9+/]+={0,2}):\s*$/.exec(part);
     if (match === null) throw new GatewayError('BAD_DIGEST', 'write Content-Digest as sha-256=:BASE64:');
     const [, name = '', base64 = ''] = match;
-    const algorithm = ALGORITHMS[name];
+    const algorithm = ALGORITHMS.get(name);
     if (algorithm === undefined) return [];
     return [{ name, hash: createHash(algorithm), digest: Buffer.from(base64, 'base64') }];
   });

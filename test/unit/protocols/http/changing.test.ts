@@ -150,7 +150,7 @@ describe('PUT', () => {
     const wrong = await fixture.put('file', 'new', { 'content-digest': `sha-256=:${digestOf('other')}:` });
     assert.deepEqual(errorOf(wrong), { status: 400, code: 'BAD_DIGEST', path: '/v1/files/file' });
     assert.equal(await fixture.otherReads('file'), 'old');
-    for (const header of ['sha-256=abc', 'md5=:abcd:', 'nonsense']) {
+    for (const header of ['sha-256=abc', 'md5=:abcd:', 'constructor=:AA==:', 'nonsense']) {
       assert.equal(
         errorOf(await fixture.put('file', 'new', { 'content-digest': header })).code,
         'BAD_DIGEST',
