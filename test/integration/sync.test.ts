@@ -9,6 +9,7 @@ import {
   readFileSync,
   renameSync,
   rmSync,
+  statSync,
   writeFileSync,
 } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -56,6 +57,13 @@ describe('ringfs sync', () => {
       env: environment(),
       stdio: ['ignore', 'ignore', 'pipe'],
     });
+
+  it('gives a new top directory the mode of the other side', () => {
+    mkdirSync(folder('private'), { mode: 0o700 });
+    sync('private', '/private');
+    sync('private-too', '/private');
+    assert.equal(statSync(folder('private-too')).mode & 0o777, 0o700);
+  });
 
   it('brings two folders and a mount together, and keeps both versions of a conflict', () => {
     mkdirSync(folder('a'));

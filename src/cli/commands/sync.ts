@@ -69,7 +69,9 @@ export async function runSync(
   };
   try {
     await using files = await connect({ servers: addresses, keyFile: keyFileInUse() });
-    const open = (): SyncedFolder => new SyncedFolder(files, local, remote, options);
+    // The first run reports what is wrong with the directory.
+    const directoryMode = (await files.stat(`/${remote}`).catch(() => undefined))?.mode;
+    const open = (): SyncedFolder => new SyncedFolder(files, local, remote, { ...options, directoryMode });
     if (flags.dryRun === true) reportPlan(await open().compare(), flags);
     else await syncFolder(open(), { flags, bar, stopped });
   } catch (thrown) {

@@ -1,4 +1,4 @@
-import { mkdirSync, realpathSync } from 'node:fs';
+import { mkdirSync, realpathSync, statSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { DiskFolder } from '../../io/folder/disk-folder.ts';
@@ -11,6 +11,7 @@ import { STATE_DIRECTORY } from '../../ports/local-folder.ts';
 import type { SyncedEntry } from '../../sync/entries.ts';
 import { SyncRefused } from '../../sync/failures.ts';
 import { TRASH_DAYS } from '../../sync/limits.ts';
+import { modeToFill } from '../../sync/plan.ts';
 import type { RemoteTree } from '../../sync/remote-tree.ts';
 import type { Scan } from '../../sync/scan-types.ts';
 import { FolderSync, type SyncOptions, type SyncResult } from '../../sync/sync.ts';
@@ -21,9 +22,14 @@ export interface SyncedFolderOptions extends Omit<SyncOptions, 'root' | 'host' |
   readonly readOnly?: boolean;
   /** Days for which the trash keeps what is removed or replaced here. 0: there is no trash. */
   readonly trashDays?: number;
+  /** The mode of the cluster's directory, if that exists. A new folder gets it. */
+  readonly directoryMode?: number | undefined;
   /** The absolute paths of the mounts of this machine. */
   readonly mountPoints: () => readonly string[];
 }
+
+/** A new top has the mode of the other side. A disk without modes shows 0777, which is too open. */
+const modeOfTop = (other: number): number => modeToFill(other & 0o775);
 
 export interface FolderResult extends SyncResult {
   readonly trashed: readonly TrashedFile[];
@@ -52,7 +58,10 @@ export class SyncedFolder {
 
   /** Throws WrongPartner, LockHeld. */
   constructor(files: RingFs, folder: string, directory: string, options: SyncedFolderOptions) {
-    if (options.readOnly !== true) mkdirSync(folder, { recursive: true });
+    if (options.readOnly !== true) {
+      mkdirSync(path.dirname(folder), { recursive: true });
+      mkdirSync(folder, { recursive: true, mode: modeOfTop(options.directoryMode ?? 0o777) });
+    }
     this.files = files;
     this.folder = realpathSync(folder);
     this.directory = path.posix.join('/', directory).replace(/\/$/, '');
@@ -113,7 +122,8 @@ export class SyncedFolder {
    * DamagedMap, WrongPartner and LockHeld.
    */
   async run(onScan?: (scan: Scan) => void, kept?: RemoteTree): Promise<FolderResult> {
-    if (this.directory !== '') await this.files.mkdir(this.directory, { parents: true });
+    const mode = modeOfTop(statSync(this.folder).mode);
+    if (this.directory !== '') await this.files.mkdir(this.directory, { parents: true, mode });
     const mounts = this.mounts();
     this.#checkDisks(mounts);
     // The disk may have been used on another machine.
