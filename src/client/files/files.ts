@@ -20,6 +20,7 @@ import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
 import { type NewContent, writeFileAt } from './replace-file.ts';
 import { atPath, attrAt, type Entry, type Place, resolveName, withAttrAt } from './resolve.ts';
+import { copyAccessList, modeOfCopy } from './traits.ts';
 import { countRead, type Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
 import { type UsageInfo, type UsageOptions, usagesBelow } from './usage.ts';
@@ -321,7 +322,7 @@ export class Files {
 
   /**
    * Copies one version of a file. The copy shares the stored blocks, so its size does not matter.
-   * With `preserve`, it also has the mode and the modification time of the source.
+   * With `preserve`, it also has the mode, the access list and the modification time of the source.
    */
   async copy(
     from: FilePath,
@@ -330,13 +331,15 @@ export class Files {
   ): Promise<FileInfo> {
     await using source = await this.open(from, options);
     const prepare = async (file: OpenFile): Promise<void> => {
-      const { mode, mtimeSec, mtimeNsec } = await file.copyVersionOf(source);
-      const same = { mode: mode & 0o7777, mtime: { sec: mtimeSec, nsec: mtimeNsec } };
-      if (preserve === true) await file.setAttributes({ ...same, ...options.attributes });
+      const attr = await file.copyVersionOf(source);
+      if (preserve !== true) return;
+      await copyAccessList({ tree: this.#tree, ctx: this.#ctx(options) }, attr, file.ino);
+      const same = { mode: attr.mode & 0o7777, mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec } };
+      await file.setAttributes({ ...same, ...options.attributes });
     };
-    const { mode } = await source.attributes();
+    const mode = modeOfCopy(await source.attributes());
     const attributes = preserve === true ? undefined : options.attributes;
-    return await this.write(to, [], { mode: mode & 0o777, ...options, attributes, prepare });
+    return await this.write(to, [], { mode, ...options, attributes, prepare });
   }
 
   /**

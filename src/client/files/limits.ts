@@ -11,6 +11,11 @@ export const DELETES_IN_FLIGHT_MAX = 16;
  * succeeded.
  */
 export const REPLACE_TRIES_MAX = 32;
+/**
+ * A replacement without a condition is repeated this often if the old file changes in the moment
+ * before the commit, as by a chmod. Then it goes ahead, so that a busy file can be replaced too.
+ */
+export const RIGHTS_TRIES_MAX = 3;
 /** Entries of one request while a directory is listed. */
 export const LIST_ENTRIES = 256;
 /**

@@ -42,9 +42,14 @@ export class OpenFile {
    * Creates a file without a name (O_TMPFILE). It is deleted when it is closed, unless `link` or
    * `linkOver` has given it a name. Forget one lookup of its inode after the close.
    */
-  static async unnamed(tree: Tree, ctx: OpContext, directory: Ino, mode: number): Promise<OpenFile> {
+  static async unnamed(
+    tree: Tree,
+    ctx: OpContext,
+    directory: Ino,
+    mode: number,
+  ): Promise<{ readonly file: OpenFile; readonly attr: Attr }> {
     const { handle, attr } = await tree.files.tmpfile(ctx, directory, mode, O_WRONLY);
-    return new OpenFile(tree, ctx, attr.ino as Ino, handle, true);
+    return { file: new OpenFile(tree, ctx, attr.ino as Ino, handle, true), attr };
   }
 
   /** @internal */

@@ -2,12 +2,14 @@ import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { Caller, OpContext } from '../../ports/file-system.ts';
-import { REPLACE_TRIES_MAX } from './limits.ts';
+import type { Caller } from '../../ports/file-system.ts';
+import { REPLACE_TRIES_MAX, RIGHTS_TRIES_MAX } from './limits.ts';
 import { makeParents } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
 import { type Entry, resolve } from './resolve.ts';
-import type { Tree } from './tree.ts';
+import { Successor } from './successor.ts';
+import { modeOfCopy } from './traits.ts';
+import type { Tree, Work } from './tree.ts';
 import type { TreePath } from './tree-path.ts';
 
 export interface NewContent {
@@ -67,6 +69,8 @@ export async function writeFileAt(
  * the name once it is complete and durable. Until then it is invisible. A failure leaves nothing
  * behind: an unnamed file disappears when it is closed, or with the session.
  *
+ * The new file gets the traits of the one that it replaces. `prepare` may set others.
+ *
  * `old` is the file that the name led to when it was looked up. Throws EISDIR or EEXIST if that is
  * no regular file, and EAGAIN if other clients keep changing the file.
  */
@@ -83,20 +87,22 @@ export async function replaceFile(
   }
   // This check saves the upload. It is made again at the end.
   await options.check?.(old);
-  // The new file has the owner and the mode of the old one, so that no other user can read it.
+  // Mostly the new file has the rights of the old one from the start, which saves commits.
   const caller =
     old === undefined ? options.caller : { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
-  const mode = old === undefined ? (options.mode ?? NEW_FILE_MODE) : old.mode & 0o777;
-  const file = await atPlace(entry, options.place, ({ parent }) =>
+  const mode = old === undefined ? (options.mode ?? NEW_FILE_MODE) : modeOfCopy(old);
+  const { file, attr } = await atPlace(entry, options.place, ({ parent }) =>
     OpenFile.unnamed(tree, { caller, signal }, parent, mode),
   );
   let lookups = 1;
   try {
+    const successor = new Successor({ tree, ctx: { caller } }, attr);
+    if (old !== undefined) await successor.follow(old);
     await fill(file, options);
     const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
     // This step ignores `signal`. Otherwise, a caller that gives up now would not know the outcome.
     const replaced = await atPlace(target, options.place, (place) =>
-      putInPlace({ caller }, tree, file.ino, place, options.check),
+      putInPlace({ tree, ctx: { caller } }, successor, place, options.check),
     );
     lookups++;
     return replaced;
@@ -152,19 +158,21 @@ async function receive(
 }
 
 async function putInPlace(
-  ctx: OpContext,
-  { meta, files }: Tree,
-  ino: Ino,
+  { tree: { meta, files }, ctx }: Work,
+  successor: Successor,
   { parent, name }: Entry,
   check: NewContent['check'],
 ): Promise<Replaced> {
+  const { ino } = successor;
   for (let tries = 0; tries < REPLACE_TRIES_MAX; tries++) {
     const old = await meta.lookup(parent, name);
     await check?.(old);
     if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
+    if (old !== undefined && isRegular(old) && !(await successor.follow(old))) continue;
     try {
       if (old === undefined) return { attr: await files.link(ctx, ino, parent, name), created: true };
-      const expected = check === undefined ? undefined : { ino: old.ino as Ino, version: old.version };
+      const isChecked = check !== undefined || tries < RIGHTS_TRIES_MAX;
+      const expected = isChecked ? { ino: old.ino as Ino, version: old.version } : undefined;
       return { attr: await files.linkOver(ctx, ino, parent, name, expected), created: false };
     } catch (thrown) {
       if (!isOvertaken(thrown, old !== undefined)) throw thrown;

@@ -1,5 +1,5 @@
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
-import type { ConditionalFileSystem } from '../../ports/file-system.ts';
+import type { ConditionalFileSystem, OpContext } from '../../ports/file-system.ts';
 import type { LoadSink, LoadUser } from '../../ports/load.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
 import type { WholeFiles } from '../../ports/whole-files.ts';
@@ -40,6 +40,12 @@ export interface Tree {
   readonly followLinks?: boolean;
   /** If set, files that are opened for writing are in it until they are closed. */
   readonly writers?: Set<{ close(): Promise<void> }>;
+}
+
+/** A tree, and the caller that works in it. */
+export interface Work {
+  readonly tree: Tree;
+  readonly ctx: OpContext;
 }
 
 /** The top directory of a client. If its key has a path, that is not the root of the cluster. */

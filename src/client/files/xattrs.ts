@@ -11,8 +11,7 @@ const encoder = new TextEncoder();
 
 /**
  * Extended attributes of files and directories (xattr(7)). Names begin with `user.`, `trusted.` or
- * `security.`. Symbolic links are followed. `Files.write` replaces the file, and with it the
- * attributes.
+ * `security.`. Symbolic links are followed. A file keeps them through `Files.write`.
  */
 export class Xattrs {
   readonly #tree: Tree;

@@ -7,11 +7,10 @@ import { ensureDirectory } from '../../client/files/make-directory.ts';
 import { OpenFile } from '../../client/files/open-file.ts';
 import { removeTree } from '../../client/files/remove-tree.ts';
 import type { Entry } from '../../client/files/resolve.ts';
-import type { Tree } from '../../client/files/tree.ts';
+import type { Work } from '../../client/files/tree.ts';
 import { type ListedEntry, listAll } from '../../client/vfs/listing.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
-import type { OpContext } from '../../ports/file-system.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { UPLOAD_IDLE_SECONDS_MAX, UPLOAD_SEARCH_INTERVAL_MS } from './limits.ts';
 
@@ -19,11 +18,6 @@ import { UPLOAD_IDLE_SECONDS_MAX, UPLOAD_SEARCH_INTERVAL_MS } from './limits.ts'
  * Uploads in parts. Each upload is a directory, and each part a file in it. So the parts can come
  * through any gateway, and survive its restart. The finished file shares the blocks of its parts.
  */
-
-export interface Work {
-  readonly tree: Tree;
-  readonly ctx: OpContext;
-}
 
 /** A directory that is created if it is missing. On a mount, only its owner can look into it. */
 export async function privateDirectory({ tree, ctx }: Work, parent: Ino, name: Uint8Array): Promise<Attr> {

@@ -60,12 +60,21 @@ export async function isDirectory(files: Files, target: FilePath): Promise<boole
   return (await infoOrNothing(files, target, true))?.type === 'directory';
 }
 
-/** Makes a directory of a copy, or accepts one that exists. Only `root` may be a link to one. */
-export async function makeTargetDirectory(files: Files, root: string, below: Uint8Array): Promise<void> {
+/**
+ * Makes a directory of a copy, or accepts one that exists. Only `root` may be a link to one. Until
+ * the copy is complete, the directory is no more open than its source.
+ */
+export async function makeTargetDirectory(
+  files: Files,
+  root: string,
+  { path: below, mode }: { readonly path: Uint8Array; readonly mode: number },
+): Promise<void> {
   const target = joinPath(root, below);
   const old = await infoOrNothing(files, target, below.length === 0);
   if (old?.type === 'symlink') throw linkInTheWay(target);
-  await files.mkdir(target, { mayExist: true });
+  await files.mkdir(target, { mayExist: true, mode: 0o700 });
+  const excess = (old?.mode ?? 0) & ~mode & 0o077;
+  if (old !== undefined && excess !== 0) await files.setAttributes(target, { mode: old.mode & ~excess });
 }
 
 /**

@@ -2,7 +2,9 @@ import { posix } from 'node:path';
 import type { Ino } from '../../../base/ids.ts';
 import { instantOfMs } from '../../../base/instant.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
+import { textOf } from '../../../client/files/file-info.ts';
 import type { Files } from '../../../client/files/files.ts';
+import { ACL_ACCESS_NAME } from '../../../core/namespace/posix-acl.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import {
@@ -17,6 +19,8 @@ import {
 import { type Errand, errandsOf, joinPath } from './paths.ts';
 import { atPath, type Session, withFiles } from './session.ts';
 import { Transfer, type TransferFlags } from './transfer.ts';
+
+const ACCESS_LIST = textOf(ACL_ACCESS_NAME);
 
 export interface CpFlags extends TransferFlags {
   readonly recursive?: boolean;
@@ -80,13 +84,17 @@ class ClusterCopy implements CopyEnds<TreeFile> {
     return treeFiles(this.#files, this.#from);
   }
 
-  async makeDirectory({ path: below }: TreeFile): Promise<void> {
-    await makeTargetDirectory(this.#files, this.#to, below);
+  async makeDirectory(entry: TreeFile): Promise<void> {
+    await makeTargetDirectory(this.#files, this.#to, entry);
   }
 
   async finishDirectory({ path: below, mode, modified }: TreeFile): Promise<void> {
     const mtime = instantOfMs(modified.getTime());
-    await this.#files.setAttributes(joinPath(this.#to, below), { mode, mtime });
+    const target = joinPath(this.#to, below);
+    // Without the list, its mask would become the rights of the group.
+    const list = await this.#files.xattrs.get(joinPath(this.#from, below), ACCESS_LIST);
+    if (list !== undefined) await this.#files.xattrs.set(target, ACCESS_LIST, list);
+    await this.#files.setAttributes(target, { mode, mtime });
   }
 
   async copyFile({ path: below, size }: TreeFile, onBytes: (count: number) => void): Promise<boolean> {

@@ -87,8 +87,8 @@ class Upload implements CopyEnds<LocalEntry> {
     return Buffer.concat([Buffer.from(this.#from), below]);
   }
 
-  async makeDirectory({ path: below }: LocalEntry): Promise<void> {
-    await makeTargetDirectory(this.#files, this.#to, below);
+  async makeDirectory(entry: LocalEntry): Promise<void> {
+    await makeTargetDirectory(this.#files, this.#to, entry);
   }
 
   async finishDirectory({ path: below, mode, mtime }: LocalEntry): Promise<void> {

@@ -1,8 +1,8 @@
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
+import type { Work } from '../../../client/files/tree.ts';
 import { clientRoot } from '../../../client/files/tree.ts';
-import type { Work } from '../parts.ts';
 
 /** A directory and those above it, the nearest first, up to the root of the gateway. */
 export async function directoriesFrom({ tree: { meta }, ctx }: Work, start: number): Promise<Ino[]> {

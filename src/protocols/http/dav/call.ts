@@ -3,7 +3,7 @@ import type { OpContext } from '../../../ports/file-system.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
 import type { LockTable } from './locks/lock-table.ts';
-import type { VacatedNames } from './traits.ts';
+import type { VacatedNames } from './vacated-names.ts';
 
 /** A request of WebDAV, with the rights of its client and the state of the gateway. */
 export interface Call {

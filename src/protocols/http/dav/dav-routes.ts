@@ -16,7 +16,7 @@ import { propfind } from './methods/propfind.ts';
 import { proppatch } from './methods/proppatch.ts';
 import { ConditionError, documentEnd, documentStart, response, XML_HEADERS, xmlReply } from './replies.ts';
 import { DAV_ROOT } from './resource.ts';
-import { VacatedNames } from './traits.ts';
+import { VacatedNames } from './vacated-names.ts';
 import { dav, xmlText } from './xml.ts';
 
 type Method = (call: Call) => Promise<HttpReply>;

@@ -8,10 +8,10 @@ import { isSymlink } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { Names } from '../../../client/files/history/past.ts';
 import { type Entry, type Place, resolve } from '../../../client/files/resolve.ts';
+import type { Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { GatewayError } from '../errors.ts';
 import { hostOf } from '../guard.ts';
-import type { Work } from '../parts.ts';
 import { decodeName, encodeName } from '../path.ts';
 import type { Call } from './call.ts';
 

@@ -6,7 +6,6 @@ import type { Caller } from '../../../ports/file-system.ts';
 import { newOwner } from '../new-owner.ts';
 import type { Call } from './call.ts';
 import { entryOf, type Resource } from './resource.ts';
-import { giveTraits, traitsOf } from './traits.ts';
 
 /** As on a mount, the default access list of a folder takes its place. */
 export const UMASK = 0o022;
@@ -23,7 +22,7 @@ export interface Save extends Pick<NewContent, 'content' | 'mode' | 'prepare'> {
 export const ownerAt = ({ context, request }: Call, { names }: Resource): Promise<Caller> =>
   newOwner(context, { names, directory: false }, { ...request, query: { inherit: '' } });
 
-/** Makes or replaces a file as a whole. A replaced file passes on its traits and its locks. */
+/** Makes or replaces a file as a whole. A replaced file passes on its locks. */
 export async function save(call: Call, resource: Resource, options: Save): Promise<Replaced> {
   const entry = entryOf(resource);
   let complete: Ino | undefined;
@@ -37,7 +36,6 @@ export async function save(call: Call, resource: Resource, options: Save): Promi
     await settleLocks?.(false);
     await options.check({ ...resource, attr: old });
     if (complete === undefined || old === undefined) return;
-    await giveTraits(call, complete, await traitsOf(call, old));
     settleLocks = await call.locks.extend(call, old.ino, complete);
   };
   let replaced: Replaced | undefined;

@@ -6,6 +6,7 @@ import { textOf } from '../../../client/files/file-info.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import { replaceFile } from '../../../client/files/replace-file.ts';
 import type { Entry } from '../../../client/files/resolve.ts';
+import type { Work } from '../../../client/files/tree.ts';
 import { clientRoot } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Caller } from '../../../ports/file-system.ts';
@@ -21,7 +22,6 @@ import {
   privateDirectory,
   removeIdleUploads,
   removeUpload,
-  type Work,
 } from '../parts.ts';
 import { empty, json } from '../replies.ts';
 import { checkedBody } from '../upload.ts';

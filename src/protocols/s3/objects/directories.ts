@@ -4,10 +4,9 @@ import { isDirectory } from '../../../base/posix.ts';
 import { LIST_ENTRIES, REPLACE_TRIES_MAX } from '../../../client/files/limits.ts';
 import { ensureDirectory } from '../../../client/files/make-directory.ts';
 import type { Entry } from '../../../client/files/resolve.ts';
-import type { TreeMeta } from '../../../client/files/tree.ts';
+import type { TreeMeta, Work } from '../../../client/files/tree.ts';
 import { listAll } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Work } from '../../http/parts.ts';
 import { isDescription } from './description.ts';
 import { removeXattrs, type TextXattrs, writeXattrs, xattrNames } from './text-xattrs.ts';
 

@@ -1,6 +1,6 @@
 import { z } from 'zod';
+import type { Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Work } from '../../http/parts.ts';
 import type { Checksums } from '../request/checksums.ts';
 import type { StoredContent } from './content.ts';
 import { jsonIn, readXattr, type TextXattrs } from './text-xattrs.ts';

@@ -1,9 +1,9 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { OpenFile } from '../../../client/files/open-file.ts';
+import type { Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { GatewayContext } from '../../http/context.ts';
-import type { Work } from '../../http/parts.ts';
 import { type Algorithm, base64Digest, newChecksum } from '../request/checksums.ts';
 
 /** The part of a request that reading needs. */

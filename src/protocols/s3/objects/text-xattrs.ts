@@ -1,9 +1,8 @@
 import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { textOf } from '../../../client/files/file-info.ts';
-import type { TreeMeta } from '../../../client/files/tree.ts';
+import type { TreeMeta, Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Work } from '../../http/parts.ts';
 
 /** Extended attributes by name. As in headers, each character of a value is one byte. */
 export type TextXattrs = Readonly<Record<string, string>>;

@@ -11,7 +11,7 @@ import { readDescribed } from '../objects/description.ts';
 import { layoutXattrs } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { ifRemoved, repeatingReplaced } from '../objects/removed.ts';
-import { storeObject } from '../objects/store-object.ts';
+import { modeOfObject, storeObject } from '../objects/store-object.ts';
 import { objectChecksum, type UploadChecksum, uploadChecksum } from '../objects/upload-checksum.ts';
 import {
   checksumOfUpload,
@@ -112,6 +112,7 @@ async function complete(call: S3Call, upload: Upload, wanted: readonly WantedPar
   const described = await readDescribed(tree.meta, upload.attr, http.signal);
   await storeObject(call, call.path(), {
     content: [],
+    mode: modeOfObject(parts.map(({ attr }) => attr)),
     prepare: async (file) => {
       let offset = 0;
       for (const { attr } of parts) {

@@ -11,7 +11,7 @@ import { describedBy, readDescribed } from '../objects/description.ts';
 import { isLayout } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { repeatingReplaced } from '../objects/removed.ts';
-import { storeDirectory, storeObject } from '../objects/store-object.ts';
+import { modeOfObject, storeDirectory, storeObject } from '../objects/store-object.ts';
 import { TAGS } from '../objects/tags.ts';
 import { readXattrs, type TextXattrs } from '../objects/text-xattrs.ts';
 import { algorithmNamed, checksumElements, checksumType } from '../request/checksums.ts';
@@ -77,6 +77,7 @@ async function copyOnce(call: S3Call): Promise<HttpReply> {
   const stored = replace ? { ...content, changed: false } : content;
   const { attr } = await storeObject(call, path, {
     content: [],
+    mode: modeOfObject([source]),
     prepare: async (file) => {
       if (size > 0) await copyRange(call, source, { start: 0, end: size }, { file, offset: 0 });
       await describeFile(file, { ...described, ...layout }, stored);

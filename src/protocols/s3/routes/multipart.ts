@@ -13,6 +13,7 @@ import { describedBy } from '../objects/description.ts';
 import { checkPartsFit } from '../objects/part-quota.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { repeatingReplaced } from '../objects/removed.ts';
+import { modeOfObject, OBJECT_MODE } from '../objects/store-object.ts';
 import { askedChecksum, checksumXattr } from '../objects/upload-checksum.ts';
 import {
   checksumOfUpload,
@@ -90,7 +91,8 @@ async function storePart(
       ...content,
       prepare,
       caller: ctx.caller,
-      mode: 0o600,
+      // The directory of an upload is private. The mode of a part limits that of the object.
+      mode: OBJECT_MODE,
       signal: ctx.signal,
     });
     if (growth <= 0) return;
@@ -138,6 +140,8 @@ async function copyPart(call: S3Call, upload: Upload, number: number): Promise<H
     content: [],
     prepare: async (file) => {
       await copyRange(call, source, range, { file, offset: 0 });
+      const mode = modeOfObject([source]);
+      if (mode !== OBJECT_MODE) await file.setAttributes({ mode });
       await describeFile(file, {}, { etag, checksums });
     },
   });

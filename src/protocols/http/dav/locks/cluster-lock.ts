@@ -1,9 +1,9 @@
 import { asFsError } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { O_NOATIME, O_RDONLY, O_RDWR } from '../../../../base/posix.ts';
+import type { Work } from '../../../../client/files/tree.ts';
 import { LOCK_END_MAX } from '../../../../core/namespace/locks/ranges.ts';
 import type { FileHandle, LockRequest } from '../../../../ports/file-system.ts';
-import type { Work } from '../../parts.ts';
 
 /**
  * The gateway is one owner of locks. So its locks never conflict with each other in the cluster,

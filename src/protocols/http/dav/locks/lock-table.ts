@@ -3,10 +3,10 @@ import { unless } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory } from '../../../../base/posix.ts';
 import type { Place } from '../../../../client/files/resolve.ts';
+import type { Work } from '../../../../client/files/tree.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import { GatewayError } from '../../errors.ts';
-import type { Work } from '../../parts.ts';
 import { directoriesFrom } from '../ancestors.ts';
 import {
   DAV_LOCK_LOGIN_CHECK_MS,

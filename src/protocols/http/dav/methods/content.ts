@@ -7,6 +7,7 @@ import { makeDirectory } from '../../../../client/files/make-directory.ts';
 import type { OpenFile } from '../../../../client/files/open-file.ts';
 import { removeChecked } from '../../../../client/files/remove-file.ts';
 import { removeTree } from '../../../../client/files/remove-tree.ts';
+import { traitsOf } from '../../../../client/files/traits.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { etagOf } from '../../conditions.ts';
 import { DigestCheck } from '../../digest.ts';
@@ -19,7 +20,6 @@ import type { Call } from '../call.ts';
 import { permit } from '../locks/permit.ts';
 import { depthOf, entryOf, existing, hrefOf, locateTarget, type Resource, shownAs } from '../resource.ts';
 import { ownerAt, save, UMASK } from '../save.ts';
-import { traitsOf } from '../traits.ts';
 
 const FOLDER_TEXT =
   'This is a WebDAV folder of RingFS. Open its address in a file manager. The web page is at /.\n';

@@ -6,12 +6,14 @@ import { isDirectory, isRegular, isSymlink } from '../../../../base/posix.ts';
 import { makeDirectory } from '../../../../client/files/make-directory.ts';
 import type { OpenFile } from '../../../../client/files/open-file.ts';
 import { type NewContent, replaceFile } from '../../../../client/files/replace-file.ts';
+import { modeOfCopy, setXattrs, xattrsOf } from '../../../../client/files/traits.ts';
+import type { Work } from '../../../../client/files/tree.ts';
 import { listAll } from '../../../../client/vfs/listing.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../../../../ports/file-system.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
-import { copyRange, type Work } from '../../parts.ts';
+import { copyRange } from '../../parts.ts';
 import { empty } from '../../replies.ts';
 import type { Call } from '../call.ts';
 import { checkOverwrite, destinationOf, discard, moveOver } from '../destination.ts';
@@ -32,7 +34,6 @@ import {
   type Resource,
 } from '../resource.ts';
 import { ownerAt, save } from '../save.ts';
-import { setXattrs, userXattrs } from '../traits.ts';
 
 /** COPY: the copy shares the blocks of its source, and gets its name when it is complete. */
 export async function copy(call: Call): Promise<HttpReply> {
@@ -59,12 +60,15 @@ export async function copy(call: Call): Promise<HttpReply> {
   return empty(destination.attr === undefined ? 201 : 204);
 }
 
+/** The `user.` attributes, with the dead properties. Those of S3 describe one object. */
+const isCopied = (name: string): boolean => name.startsWith('user.') && !name.startsWith('user.s3.');
+
 function contentOf(work: Work, source: Attr): Pick<NewContent, 'content' | 'mode' | 'prepare'> {
   const prepare = async (file: OpenFile): Promise<void> => {
     await copyRange(work, source, { start: 0, end: source.size }, { file, offset: 0 });
-    await setXattrs(work, file.ino, await userXattrs(work, source));
+    await setXattrs(work, file.ino, await xattrsOf(work, source, isCopied));
   };
-  return { content: [], mode: source.mode & 0o777, prepare };
+  return { content: [], mode: modeOfCopy(source), prepare };
 }
 
 /** Builds the copy under a hidden name in the folder of the destination, and then renames it. */
@@ -111,8 +115,8 @@ async function copyTree(work: Work, top: Attr, place: Entry, deep: boolean): Pro
       const { ino } = await tree.files.symlink(ctx, to.parent, to.name, source.symlinkTarget);
       tree.files.forget(ino as Ino, 1);
     } else if (isDirectory(source)) {
-      const parent = (await makeDirectory(ctx, tree, to, source.mode & 0o777)).ino as Ino;
-      await setXattrs(work, parent, await userXattrs(work, source));
+      const parent = (await makeDirectory(ctx, tree, to, modeOfCopy(source))).ino as Ino;
+      await setXattrs(work, parent, await xattrsOf(work, source, isCopied));
       if (!deep) return;
       for await (const page of listAll(tree.meta, source.ino as Ino, {
         limit: DAV_LIST_ENTRIES,

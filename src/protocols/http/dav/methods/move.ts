@@ -1,11 +1,14 @@
 import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
+import { textOf } from '../../../../client/files/file-info.ts';
+import { giveTraits, type Traits, traitsOf } from '../../../../client/files/traits.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { empty } from '../../replies.ts';
 import type { Call } from '../call.ts';
 import { destinationOf, moveOver } from '../destination.ts';
 import { DAV_SAVE_SECONDS_MAX } from '../limits.ts';
 import { permit } from '../locks/permit.ts';
+import { decodeProperties, PROPERTIES, updateProperties } from '../properties/dead.ts';
 import {
   depthOf,
   type Existing,
@@ -16,7 +19,6 @@ import {
   shownAs,
 } from '../resource.ts';
 import { ownerAt } from '../save.ts';
-import { giveTraits, type Traits, traitsOf } from '../traits.ts';
 
 /** MOVE: a rename. The locks of the source end, as RFC 4918 (7.6) wants. */
 export async function move(call: Call): Promise<HttpReply> {
@@ -47,14 +49,22 @@ async function moveFile(call: Call, source: Existing, destination: Resource): Pr
   let moved = false;
   try {
     // The new content must never have the name of a private file with a wider mode.
-    if (inherited !== undefined) await giveTraits(call, ino, inherited);
+    if (inherited !== undefined) await passOn(call, ino, inherited);
     await moveOver(call, entryOf(source), false, destination);
     moved = true;
   } finally {
     await settleLocks(moved);
-    if (!moved && inherited !== undefined) await giveTraits(call, ino, own).catch(() => undefined);
+    if (!moved && inherited !== undefined) await passOn(call, ino, own).catch(() => undefined);
   }
   call.vacated.note(call.login, entryOf(source), own);
+}
+
+/** The dead properties that the file has already stay. */
+async function passOn(call: Call, ino: Ino, traits: Traits): Promise<void> {
+  const properties = traits.xattrs.find(({ name }) => textOf(name) === PROPERTIES);
+  await giveTraits(call, ino, { ...traits, xattrs: traits.xattrs.filter((xattr) => xattr !== properties) });
+  if (properties === undefined) return;
+  await updateProperties(call, ino, (own) => [...decodeProperties(properties.value), ...own]);
 }
 
 /**

@@ -4,9 +4,9 @@ import type { Ino } from '../../../../base/ids.ts';
 import { XATTR_VALUE_BYTES_MAX } from '../../../../base/limits.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
 import { REPLACE_TRIES_MAX } from '../../../../client/files/limits.ts';
+import type { Work } from '../../../../client/files/tree.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import { FileChanged } from '../../../../ports/whole-files.ts';
-import type { Work } from '../../parts.ts';
 import { DAV_XML_DEPTH_MAX } from '../limits.ts';
 import { keyOf, LOCAL_NAME, XMLNS_NAMESPACE, type XmlElement } from '../xml.ts';
 

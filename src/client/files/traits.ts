@@ -1,0 +1,108 @@
+import { FsError, unless } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import { copyModeOf } from '../../core/namespace/conflict-nodes.ts';
+import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import { textOf } from './file-info.ts';
+import type { Work } from './tree.ts';
+
+export interface Xattr {
+  readonly name: Uint8Array;
+  readonly value: Uint8Array;
+}
+
+/** What a file keeps when it gets new content, although that content has a new inode. */
+export interface Traits {
+  readonly uid: number;
+  readonly gid: number;
+  /** Without the set-id bits, which a write clears too. */
+  readonly mode: number;
+  readonly accessList: Uint8Array | undefined;
+  readonly xattrs: readonly Xattr[];
+}
+
+/** These attributes describe the old content, or give it privileges. */
+const OF_CONTENT = /^(?:user\.s3\.|user\.mime_type$|security\.(?:capability|ima|evm)$)/;
+
+const isTrait = (name: string): boolean => !name.startsWith('system.') && !OF_CONTENT.test(name);
+
+/** The permission bits of a copy that does not get the access list of its source. */
+export const modeOfCopy = (source: Attr): number => copyModeOf(source) & 0o777;
+
+/** The extended attributes of an inode whose names are wanted. Throws ESTALE. */
+export async function xattrsOf(
+  { tree: { meta }, ctx }: Work,
+  attr: Attr,
+  isWanted: (name: string) => boolean,
+): Promise<Xattr[]> {
+  const names = attr.hasXattrs ? await meta.listxattr(attr.ino as Ino, ctx.signal) : [];
+  const xattrs: Xattr[] = [];
+  for (const name of names.filter((one) => isWanted(textOf(one)))) {
+    const value = await meta.getxattr(attr.ino as Ino, name, ctx.signal).catch(unless('ENODATA'));
+    if (value !== undefined) xattrs.push({ name, value });
+  }
+  return xattrs;
+}
+
+export async function setXattrs({ tree, ctx }: Work, ino: number, xattrs: readonly Xattr[]): Promise<void> {
+  for (const { name, value } of xattrs) await tree.files.setxattr(ctx, ino as Ino, name, value, { flags: 0 });
+}
+
+async function accessListOf({ tree, ctx }: Work, attr: Attr): Promise<Uint8Array | undefined> {
+  return attr.hasAccessAcl
+    ? await tree.meta.getxattr(attr.ino as Ino, ACL_ACCESS_NAME, ctx.signal)
+    : undefined;
+}
+
+export async function copyAccessList(work: Work, source: Attr, ino: Ino): Promise<void> {
+  const value = await accessListOf(work, source);
+  if (value !== undefined) await setXattrs(work, ino, [{ name: ACL_ACCESS_NAME, value }]);
+}
+
+/** Throws ESTALE if the inode is gone, and ENODATA if it has just lost its access list. */
+export async function traitsOf(work: Work, attr: Attr): Promise<Traits> {
+  const { uid, gid, mode } = attr;
+  const accessList = await accessListOf(work, attr);
+  return { uid, gid, mode: mode & 0o777, accessList, xattrs: await xattrsOf(work, attr, isTrait) };
+}
+
+/**
+ * Gives a file the traits of another one. At no moment can a user do more than before or after. A
+ * squashed key cannot give a file away, and the rights are then narrowed as far as necessary.
+ */
+export async function giveTraits(work: Work, ino: Ino, traits: Traits): Promise<void> {
+  const { tree, ctx } = work;
+  const { accessList } = traits;
+  const attr = await tree.meta.getattr(ino, ctx.signal);
+  const isPlain = !attr.hasAccessAcl && accessList === undefined && attr.gid === traits.gid;
+  if (!isPlain && attr.nlink > 0) await tree.files.setattr(ctx, ino, { mode: attr.mode & 0o700 });
+  const hasGroup = await giveOwner(work, attr, traits);
+  if (hasGroup && accessList !== undefined) {
+    await setXattrs(work, ino, [{ name: ACL_ACCESS_NAME, value: accessList }]);
+  } else if (attr.hasAccessAcl) {
+    // The default list of its directory may let in more users than the other file did.
+    await tree.files.removexattr(ctx, ino, ACL_ACCESS_NAME);
+  }
+  const mode = hasGroup ? traits.mode : modeInOtherGroup(traits);
+  if (!isPlain || (attr.mode & 0o7777) !== mode) await tree.files.setattr(ctx, ino, { mode });
+  await setXattrs(work, ino, traits.xattrs);
+}
+
+/** Returns whether the file has the group of `traits` now. */
+async function giveOwner({ tree, ctx }: Work, attr: Attr, { uid, gid }: Traits): Promise<boolean> {
+  const gives = (owner: { uid?: number; gid: number }): Promise<boolean> =>
+    tree.files.setattr(ctx, attr.ino as Ino, owner).then(
+      () => true,
+      (thrown: unknown) => {
+        if (thrown instanceof FsError && thrown.code === 'EPERM') return false;
+        throw thrown;
+      },
+    );
+  return (attr.uid !== uid && (await gives({ uid, gid }))) || attr.gid === gid || (await gives({ gid }));
+}
+
+/** Members of the old group become others, and the other way round. Both get what both had. */
+function modeInOtherGroup({ mode, accessList }: Traits): number {
+  const common = accessList === undefined ? mode & (mode >> 3) & 0o7 : 0;
+  return (mode & 0o700) | (common << 3) | common;
+}
