@@ -1,6 +1,6 @@
 # One image for all commands of RingFS, such as `ringfs server`, `ringfs mount` and `ringfs status`.
-# If node:24-bookworm-slim cannot be pulled, docker/base-image.sh makes an equivalent image.
-ARG BASE=node:24-bookworm-slim
+# If node:26-bookworm-slim cannot be pulled, docker/base-image.sh makes an equivalent image.
+ARG BASE=node:26-bookworm-slim
 
 FROM ${BASE} AS system
 RUN apt-get update && apt-get install -y --no-install-recommends libfuse2 fuse3 mount

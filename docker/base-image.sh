@@ -1,9 +1,9 @@
 #!/bin/sh
-# Makes an image equivalent to node:24-bookworm-slim from Debian packages and the node of an npm
+# Makes an image equivalent to node:26-bookworm-slim from Debian packages and the node of an npm
 # package. For machines that cannot reach a registry of images.
 # usage: docker/base-image.sh [TAG]
 set -eu
-tag=${1:-node:24-bookworm-slim}
+tag=${1:-node:26-bookworm-slim}
 command -v mmdebstrap >/dev/null || { echo "mmdebstrap is missing: apt-get install mmdebstrap" >&2; exit 1; }
 root=$(mktemp -d)
 trap 'rm -rf "$root"' EXIT
@@ -18,7 +18,7 @@ rm -f "$root/fs/etc/hostname" "$root/fs/etc/resolv.conf"
 for file in /etc/apt/sources.list /etc/apt/sources.list.d /etc/apt/apt.conf.d; do
   [ -e "$file" ] && cp -rL "$file" "$root/fs/etc/apt/" 2>/dev/null || true
 done
-node_bin=$(sh "$(dirname "$0")/../scripts/node-version.sh" 24)
+node_bin=$(sh "$(dirname "$0")/../scripts/node-version.sh" 26)
 mkdir -p "$root/fs/usr/local/bin" "$root/fs/usr/local/lib/node_modules"
 cp "$node_bin" "$root/fs/usr/local/bin/node"
 cp "${node_bin%/bin/node}/LICENSE" "$root/fs/usr/local"

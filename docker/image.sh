@@ -6,7 +6,7 @@
 set -eu
 cd "$(dirname "$0")/.."
 fail() { echo "$*" >&2 && exit 1; }
-base=node:24-bookworm-slim
+base=node:26-bookworm-slim
 case $* in
   '') docker info >/dev/null 2>&1 || fail "no Docker engine answers: start one that this user may use, or run as root on Debian: sh $0 --install" ;;
   --install) sh docker/engine.sh ;;

@@ -47,7 +47,7 @@ Section: admin
 Priority: optional
 Depends: adduser, mount, libc6 (>= 2.34), libgcc-s1, libstdc++6 (>= 12)
 Recommends: fuse3
-Suggests: nodejs (>= 20.15)
+Suggests: nodejs (>= 20.19)
 Installed-Size: $(du -sk "$stage/usr" | cut -f 1)
 Description: distributed file system that is mounted as a local directory
  Names and attributes are kept by a Raft cluster, file content as blocks on a

@@ -2,6 +2,7 @@
 # Builds this clone, and fills a folder with the command and its Node.js (see assemble.mjs).
 # usage: scripts/build-folder.sh ABSOLUTE_FOLDER
 # RINGFS_NODE names the binary of an official Node.js. Default: the newest 24, from the npm registry.
+# Node.js 26 needs libatomic, which a minimal system lacks, and the archive must run on such a system.
 set -eu
 cd "$(dirname "$0")/.."
 sh scripts/setup.sh

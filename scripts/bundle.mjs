@@ -14,7 +14,7 @@ const common = {
   bundle: true,
   sourcemap: true,
   platform: 'node',
-  target: 'node20.15',
+  target: 'node20.19',
   external: NATIVE_PACKAGES,
   logLevel: 'warning',
 };

@@ -6,13 +6,13 @@ for pair in rsync:rsync sqlite3:sqlite3 git:git gcc:gcc make:make python3:python
   command -v "${pair%%:*}" >/dev/null 2>&1 || extra="$extra ${pair##*:}"
 done
 ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || extra="$extra postgresql"
-# Fetches Node.js 24 during the set-up. The call below reports a failure.
-sh scripts/node-version.sh 24 >/dev/null 2>&1 &
+# Fetches Node.js 26 during the set-up. The call below reports a failure.
+sh scripts/node-version.sh 26 >/dev/null 2>&1 &
 RINGFS_SETUP_EXTRA="$extra" sh scripts/setup.sh || { echo '0 passed, 1 failed'; exit 1; }
 wait
 
-# The tests take a third less time on Node.js 24 than on 20. The matrix has the other versions.
-if node=$(sh scripts/node-version.sh 24); then PATH="$(dirname "$node"):$PATH"; fi
+# The tests run on the newest Node.js, which the images have too. The matrix has the other versions.
+if node=$(sh scripts/node-version.sh 26); then PATH="$(dirname "$node"):$PATH"; fi
 echo "Node.js $(node --version)"
 
 . scripts/checks.sh

@@ -15,7 +15,7 @@ done
 ls /usr/lib/postgresql/*/bin/postgres >/dev/null 2>&1 || missing="$missing postgresql"
 RINGFS_SETUP_EXTRA=$missing sh scripts/setup.sh
 node_modules/@typescript/native/bin/tsc -b
-node=$(sh scripts/node-version.sh 24)
+node=$(sh scripts/node-version.sh 26)
 
 work=$(mktemp -d -t ringfs-kernel.XXXXXX)
 trap 'rm -rf "$work"' EXIT

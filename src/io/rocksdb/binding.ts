@@ -14,7 +14,7 @@ import type * as Binding from 'rocksdb';
 /** The binding reads it once, when it is loaded. */
 const NO_DELETION = 'ROCKSDB_JS_DESTROY_FAILURE';
 /** Raise it together with the package. failed-close.test.ts shows whether the variable works. */
-const CHECKED_VERSION = '2.15.0';
+const CHECKED_VERSION = '2.18.0';
 
 process.env[NO_DELETION] = '1';
 const binding = createRequire(import.meta.url)('rocksdb') as typeof Binding;

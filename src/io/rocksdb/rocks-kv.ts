@@ -92,6 +92,8 @@ export async function openRocksKv(path: string, options: RocksKvOptions = {}): P
       compression: options.compression === false ? 'none' : 'lz4',
       writeBufferSize: Math.min(options.writeBufferBytes ?? rocksBytes, rocksBytes),
       maxWriteBufferNumber: 2,
+      // Larger values go to blob files, so that compactions do not copy them. See Reclaimer.
+      minBlobSize: 2048,
       // Transactions never conflict here, so they need no history. 0 would mean the default.
       maxWriteBufferSizeToMaintain: 1,
       maxOpenFiles: options.openFilesMax ?? 256,
