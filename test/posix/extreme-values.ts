@@ -13,7 +13,7 @@ def set_times(fd, sec): libc.futimens(fd, struct.pack("4q", sec, 5, sec, 9999999
 def allocate(mode): return lambda fd, n: libc.fallocate(fd, mode, long(n), long(1))
 def copy(fd, source_offset, offset, length):
     source = os.open(a + "/d/source", os.O_RDONLY)
-    try: os.copy_file_range(source, fd, length, source_offset, offset)
+    try: copy_file_range(source, fd, length, source_offset, offset)
     finally: os.close(source)
 calls = {
     "late time": set_times,

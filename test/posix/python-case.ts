@@ -2,7 +2,7 @@ import { type PosixCase, python } from './posix-case.ts';
 
 /**
  * Functions for all programs: `fails(errno, f, ...)`, `in_parallel(f, items)`, and `Libc`, which
- * raises errno as an exception.
+ * raises errno as an exception. A portable build of Python lacks `os.copy_file_range`.
  */
 const PRELUDE = `
 import ctypes, errno, fcntl, mmap, os, stat, sys, time
@@ -30,6 +30,9 @@ class Libc:
             return result
         return call
 libc = Libc()
+def copy_file_range(source, target, length, source_offset=None, target_offset=None):
+    at = lambda offset: None if offset is None else ctypes.byref(ctypes.c_int64(offset))
+    return libc.copy_file_range(source, at(source_offset), target, at(target_offset), ctypes.c_size_t(length), 0)
 def write_file(path, content):
     with open(path, "wb") as f:
         f.write(content)

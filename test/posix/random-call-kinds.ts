@@ -47,7 +47,7 @@ def copy_range():
     def copy(source, target):
         if os.path.sameopenfile(source, target): return None
         done = 0
-        while count := os.copy_file_range(source, target, length - done, start + done, at + done): done += count
+        while count := copy_file_range(source, target, length - done, start + done, at + done): done += count
         return done
     to_new = lambda top, source: opened(new, os.O_WRONLY | os.O_CREAT, lambda target: copy(source, target))(top)
     call = lambda top: opened(old, os.O_RDONLY, lambda source: to_new(top, source))(top)

@@ -321,7 +321,7 @@ os.pwrite(b, model, 0)
 def copy(length, at, to):
     done = 0
     while done < length:
-        n = os.copy_file_range(a, b, length - done, at + done, to + done)
+        n = copy_file_range(a, b, length - done, at + done, to + done)
         if n == 0:
             break
         done += n
@@ -337,7 +337,7 @@ assert copy(4 * MIB, 5 * MIB, 10) == 123, "as much as there is"
 assert copy(100, 5 * MIB + 123, 0) == 0 and copy(100, 20 * MIB, 0) == 0
 assert os.pread(b, 20 * MIB, 0) == model and os.fstat(b).st_size == len(model)
 os.lseek(a, 50, os.SEEK_SET); os.lseek(b, 60, os.SEEK_SET)
-assert os.copy_file_range(a, b, 40) == 40
+assert copy_file_range(a, b, 40) == 40
 assert os.lseek(a, 0, os.SEEK_CUR) == 90 and os.lseek(b, 0, os.SEEK_CUR) == 100
 model[60:100] = source[50:90]
 os.close(a); os.close(b)
@@ -351,10 +351,10 @@ assert open("b", "rb").read() == model and open("a", "rb").read() == source
 fd = os.open("f", os.O_RDWR | os.O_CREAT)
 data = fill(256 * KIB, 2)
 os.write(fd, data)
-assert os.copy_file_range(fd, fd, 128 * KIB, 0, 128 * KIB) == 128 * KIB
-assert os.copy_file_range(fd, fd, 100, 5, 256 * KIB) == 100
-fails(errno.EINVAL, os.copy_file_range, fd, fd, 101, 0, 100)
-fails(errno.EINVAL, os.copy_file_range, fd, fd, 101, 100, 0)
+assert copy_file_range(fd, fd, 128 * KIB, 0, 128 * KIB) == 128 * KIB
+assert copy_file_range(fd, fd, 100, 5, 256 * KIB) == 100
+fails(errno.EINVAL, copy_file_range, fd, fd, 101, 0, 100)
+fails(errno.EINVAL, copy_file_range, fd, fd, 101, 100, 0)
 assert open("f", "rb").read() == data[:128 * KIB] * 2 + data[5:105]
 `),
   },
@@ -371,7 +371,7 @@ to, of = mmap.mmap(b, 64 * KIB), mmap.mmap(a, 64 * KIB)
 assert to[:] == fill(64 * KIB, 2)
 of[10:15] = b"hello"
 of.flush()
-assert os.copy_file_range(a, b, 32 * KIB, 0, 16 * KIB) == 32 * KIB
+assert copy_file_range(a, b, 32 * KIB, 0, 16 * KIB) == 32 * KIB
 expected = bytearray(fill(64 * KIB, 2))
 expected[16 * KIB:48 * KIB] = fill(64 * KIB, 1)[:32 * KIB]
 expected[16 * KIB + 10:16 * KIB + 15] = b"hello"
@@ -387,7 +387,7 @@ a = os.open("a", os.O_RDWR | os.O_CREAT)
 b = os.open("b", os.O_RDWR | os.O_CREAT)
 data = fill(MIB, 3)
 os.write(a, data)
-os.copy_file_range(a, b, MIB, 0, 0)
+copy_file_range(a, b, MIB, 0, 0)
 os.pwrite(a, b"source", 1000)
 os.pwrite(b, b"target", 2000)
 os.fsync(a); os.fsync(b)
@@ -408,7 +408,7 @@ os.write(a, fill(10000, 1))
 os.fsync(a)  # The commit of a write moves the ctime once more.
 os.utime("a", (10**9, 10**9)); os.utime("b", (10**9, 10**9))
 x, y = os.stat("a"), os.stat("b")
-assert os.copy_file_range(a, b, 5000, 0, 0) == 5000
+assert copy_file_range(a, b, 5000, 0, 0) == 5000
 x2, y2 = os.stat("a"), os.stat("b")
 assert (x2.st_mtime_ns, x2.st_ctime_ns) == (x.st_mtime_ns, x.st_ctime_ns)
 assert y2.st_mtime_ns > y.st_mtime_ns and y2.st_ctime_ns >= y.st_ctime_ns
@@ -423,13 +423,13 @@ os.write(a, b"content")
 w = os.open("b", os.O_WRONLY | os.O_CREAT)
 r = os.open("b", os.O_RDONLY)
 append = os.open("b", os.O_WRONLY | os.O_APPEND)
-fails(errno.EBADF, os.copy_file_range, a, r, 5, 0, 0)
-fails(errno.EBADF, os.copy_file_range, w, a, 5, 0, 0)
-fails(errno.EBADF, os.copy_file_range, a, append, 5, 0, 0)
+fails(errno.EBADF, copy_file_range, a, r, 5, 0, 0)
+fails(errno.EBADF, copy_file_range, w, a, 5, 0, 0)
+fails(errno.EBADF, copy_file_range, a, append, 5, 0, 0)
 os.mkdir("d"); os.mkfifo("p")
 d, p = os.open("d", os.O_RDONLY), os.open("p", os.O_RDWR)
-fails(errno.EISDIR, os.copy_file_range, d, w, 5, 0, 0)
-fails(errno.EINVAL, os.copy_file_range, p, w, 5)
+fails(errno.EISDIR, copy_file_range, d, w, 5, 0, 0)
+fails(errno.EINVAL, copy_file_range, p, w, 5)
 assert os.stat("b").st_size == 0
 `),
   },
@@ -443,9 +443,9 @@ a = os.open("a", os.O_RDWR | os.O_CREAT)
 b = os.open("b", os.O_RDWR | os.O_CREAT)
 os.write(a, fill(10000, 1))
 os.chmod("b", 0o6777)
-os.copy_file_range(a, b, 5000, 0, 0)
+copy_file_range(a, b, 5000, 0, 0)
 assert os.stat("b").st_mode & 0o7777 == 0o6777
-as_nobody(os.copy_file_range, a, b, 5000, 0, 0)
+as_nobody(copy_file_range, a, b, 5000, 0, 0)
 assert os.stat("b").st_mode & 0o7777 == 0o777
 `),
   },

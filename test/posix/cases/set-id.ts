@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { type CommandOptions, execute, executePython, type PosixCase, shell } from '../posix-case.ts';
+import { withPrelude } from '../python-case.ts';
 
 const ALICE: CommandOptions = { uid: 4001, gid: 4001 };
 const BOB: CommandOptions = { uid: 4002, gid: 4002 };
@@ -18,8 +19,8 @@ async function refused(who: CommandOptions, script: string, dir: string): Promis
 
 /** Runs a Python program as ALICE with supplementary groups. It must succeed. */
 async function asAlice(groups: readonly number[], program: string, dir: string): Promise<void> {
-  const drop = `import os\nos.setgroups(${JSON.stringify(groups)})\nos.setgid(4001)\nos.setuid(4001)\n`;
-  const { code, stderr } = await executePython(drop + program, dir);
+  const drop = `os.setgroups(${JSON.stringify(groups)})\nos.setgid(4001)\nos.setuid(4001)\n`;
+  const { code, stderr } = await executePython(withPrelude(drop + program), dir);
   assert.equal(code, 0, `${program}\n${stderr}`);
 }
 
@@ -35,7 +36,7 @@ const CHANGES: Readonly<Record<string, string>> = {
   O_TRUNC: 'os.open("f", os.O_WRONLY | os.O_TRUNC)',
   posix_fallocate: 'f = os.open("f", os.O_RDWR)\nos.posix_fallocate(f, 0, 100)',
   copy_file_range:
-    'f = os.open("f", os.O_RDWR)\ns = os.open("source", os.O_RDONLY)\nassert os.copy_file_range(s, f, 5) == 5',
+    'f = os.open("f", os.O_RDWR)\ns = os.open("source", os.O_RDONLY)\nassert copy_file_range(s, f, 5) == 5',
   sendfile:
     'f = os.open("f", os.O_RDWR)\ns = os.open("source", os.O_RDONLY)\nassert os.sendfile(f, s, 0, 5) == 5',
 };
@@ -61,7 +62,7 @@ export const setIdCases: readonly PosixCase[] = [
     async run(dir) {
       await shell('echo 1234 > f; echo 1234 > source; chmod 6777 f', dir);
       for (const [name, program] of Object.entries(CHANGES)) {
-        const { code, stderr } = await executePython(`import os\n${program}`, dir);
+        const { code, stderr } = await executePython(withPrelude(program), dir);
         assert.equal(code, 0, stderr);
         assert.equal(await modeOf('f', dir), '6777', name);
       }

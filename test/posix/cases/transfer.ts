@@ -92,7 +92,7 @@ os.write(fd, b"end")
 fcntl.fcntl(fd, fcntl.F_SETFL, 0)
 write_file("source", b"copied")
 source = os.open("source", os.O_RDONLY)
-assert os.copy_file_range(source, fd, 2, 0, 3) == 2
+assert copy_file_range(source, fd, 2, 0, 3) == 2
 os.close(fd)
 assert read_file("f") == b"Q2Rcoend", read_file("f")
 `,

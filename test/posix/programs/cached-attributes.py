@@ -6,11 +6,12 @@ usage: cached-attributes.py DIR_A DIR_B DIR_C [SECONDS [PART_OF_A_NAME]]
 The directories are one directory on three mounts. Other processes read, touch and write meanwhile,
 so that notices and replies overtake each other. The checks of rights need root.
 """
-import contextlib, fcntl, itertools, mmap, os, random, sys, tempfile, time, traceback
+import contextlib, ctypes, fcntl, itertools, mmap, os, random, sys, tempfile, time, traceback
 
 RECORD = b"a record\n"
 NOBODY = 65534
 ALL = 1 << 24
+LIBC = ctypes.CDLL(None, use_errno=True)
 
 
 @contextlib.contextmanager
@@ -41,9 +42,17 @@ def size_by_sendfile(fd, _):
     with opened("/dev/null", os.O_WRONLY) as null: return total(lambda at: os.sendfile(null, fd, at, ALL))
 
 
+def copy_range(source, target, at):
+    """A portable build of Python lacks os.copy_file_range."""
+    start, to = (ctypes.byref(ctypes.c_int64(at)) for _ in range(2))
+    count = LIBC.copy_file_range(source, start, target, to, ctypes.c_size_t(ALL), 0)
+    if count < 0: raise OSError(ctypes.get_errno(), "copy_file_range")
+    return count
+
+
 def size_by_copy(fd, top):
     with opened(top + "/copy", os.O_WRONLY | os.O_CREAT) as copy:
-        return total(lambda at: os.copy_file_range(fd, copy, ALL, at, at))
+        return total(lambda at: copy_range(fd, copy, at))
 
 
 def size_by_splice(fd, _):
