@@ -66,8 +66,12 @@ function changingDirectory(stay: number, churn: number): PosixCase {
     `readdir lists ${stay} entries exactly once while ${churn} others come and go`,
     `${MANY_NAMES}
 names = set(many("d", ${stay}))
+wait, start = os.pipe()
 pid = os.fork()
 if pid == 0:
+    # On a busy machine, the changes could otherwise end before the first listing begins.
+    os.close(start)
+    os.read(wait, 1)
     for i in range(${churn}):
         # These names sort before, between and after the permanent ones. Some are reused.
         for p in ("a", "n%06dx" % (i * 7 % ${stay}), "z"):
@@ -81,7 +85,10 @@ if pid == 0:
 rounds = 0
 while True:
     ended = os.waitpid(pid, os.WNOHANG)
-    listed = [e.name for e in os.scandir("d")]
+    entries = os.scandir("d")
+    listed = [next(entries).name]
+    if rounds == 0: os.close(start)
+    listed += [e.name for e in entries]
     seen = set(listed)
     assert len(listed) == len(seen), sorted(n for n in seen if listed.count(n) > 1)[:5]
     assert names <= seen, sorted(names - seen)[:5]
