@@ -71,7 +71,7 @@ export class ToldSizes {
   /** Whether the kernel may be told the size of `attr` in this turn of the event loop. */
   admits({ ino, size }: Attr): boolean {
     const replies = this.#replies.peek(ino);
-    if (replies === undefined) return true;
+    if (replies === undefined || replies.every((each) => each.size >= size)) return true;
     const kept = replies.filter((each) => each.size >= size || !this.#hasEnded(ino, each));
     if (kept.length === 0) this.#replies.delete(ino);
     else this.#replies.set(ino, kept);

@@ -60,10 +60,16 @@ export class ToldName {
 
 export interface Period {
   readonly byKey: Map<string, ToldName>;
-  readonly byInode: Map<number, readonly ToldName[]>;
+  /** Most inodes have one name, and need no list. */
+  readonly byInode: Map<number, ToldName | readonly ToldName[]>;
 }
 
 const NONE: readonly never[] = [];
+
+function namesIn({ byInode }: Period, ino: number): readonly ToldName[] {
+  const names = byInode.get(ino) ?? NONE;
+  return names instanceof ToldName ? [names] : names;
+}
 
 /**
  * The names that the kernel got in the last seconds. Unlike `DentryTable`, it keeps a name that
@@ -81,7 +87,8 @@ export class RecentNames {
   }
 
   add(key: string, ino: Ino, version: number): ToldName {
-    const known = this.get(key);
+    // Only a name of the same inode matters, and a number is found faster than a string.
+    const known = this.periods[0]?.byInode.has(ino) === true ? this.get(key) : undefined;
     if (known?.repeats(ino, version) === true) return known;
     const name = new ToldName(key, ino, version);
     if (known?.ino === ino && !known.isGone) name.validity = known.validity;
@@ -96,10 +103,11 @@ export class RecentNames {
   keep(name: ToldName): ToldName {
     if (this.periods.length === 0) this.#awaitEnd();
     if ((this.periods[0]?.byInode.size ?? PERIOD_NAMES_MAX) >= PERIOD_NAMES_MAX) this.#begin();
-    const { byKey, byInode } = this.periods[0]!;
-    const others = byInode.get(name.ino)?.filter(({ key }) => key !== name.key) ?? NONE;
+    const period = this.periods[0]!;
+    const { byKey, byInode } = period;
+    const others = namesIn(period, name.ino).filter(({ key }) => key !== name.key);
     if (others.length === LINKS_MAX && byKey.get(others[0]!.key) === others[0]) byKey.delete(others[0]!.key);
-    byInode.set(name.ino, others.length === 0 ? [name] : others.slice(1 - LINKS_MAX).concat(name));
+    byInode.set(name.ino, others.length === 0 ? name : others.slice(1 - LINKS_MAX).concat(name));
     byKey.set(name.key, name);
     return name;
   }
@@ -107,9 +115,9 @@ export class RecentNames {
   /** The names of an inode, also those in the `earlier` periods. */
   of(ino: number, earlier: readonly Period[] = this.periods): readonly ToldName[] {
     let names: readonly ToldName[] = NONE;
-    for (const { byInode } of earlier === this.periods ? earlier : new Set([...this.periods, ...earlier])) {
-      const more = byInode.get(ino);
-      if (more !== undefined) names = names === NONE ? more : [...names, ...more];
+    for (const period of earlier === this.periods ? earlier : new Set([...this.periods, ...earlier])) {
+      const more = namesIn(period, ino);
+      if (more.length > 0) names = names === NONE ? more : [...names, ...more];
     }
     return names;
   }
