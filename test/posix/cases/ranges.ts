@@ -1,4 +1,5 @@
 import { type PosixCase, python } from '../posix-case.ts';
+import { COPY_FILE_RANGE } from '../python-case.ts';
 
 /** fallocate(2), lseek(2) over holes, copy_file_range(2), O_TMPFILE, and very large files. */
 
@@ -12,6 +13,7 @@ KIB, MIB, GIB, TIB = 1 << 10, 1 << 20, 1 << 30, 1 << 40
 def fallocate(fd, mode, offset, length):
     if libc.fallocate(fd, mode, offset, length) != 0:
         raise OSError(ctypes.get_errno(), "fallocate")
+${COPY_FILE_RANGE}
 
 def link_fd(fd, name):
     follow = 0x400
