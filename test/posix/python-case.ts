@@ -1,17 +1,8 @@
 import { type PosixCase, python } from './posix-case.ts';
 
-/** A portable build of Python lacks `os.copy_file_range`. It needs the modules ctypes and os. */
-export const COPY_FILE_RANGE = `
-def copy_file_range(source, target, length, source_offset=None, target_offset=None):
-    at = lambda offset: None if offset is None else ctypes.byref(ctypes.c_int64(offset))
-    call = ctypes.CDLL(None, use_errno=True).copy_file_range
-    count = call(source, at(source_offset), target, at(target_offset), ctypes.c_size_t(length), 0)
-    if count < 0: raise OSError(ctypes.get_errno(), "copy_file_range")
-    return count`;
-
 /**
  * Functions for all programs: `fails(errno, f, ...)`, `in_parallel(f, items)`, and `Libc`, which
- * raises errno as an exception.
+ * raises errno as an exception. A portable build of Python lacks `os.copy_file_range`.
  */
 const PRELUDE = `
 import ctypes, errno, fcntl, mmap, os, stat, sys, time
@@ -39,7 +30,9 @@ class Libc:
             return result
         return call
 libc = Libc()
-${COPY_FILE_RANGE}
+def copy_file_range(source, target, length, source_offset=None, target_offset=None):
+    at = lambda offset: None if offset is None else ctypes.byref(ctypes.c_int64(offset))
+    return libc.copy_file_range(source, at(source_offset), target, at(target_offset), ctypes.c_size_t(length), 0)
 def write_file(path, content):
     with open(path, "wb") as f:
         f.write(content)
