@@ -8,7 +8,7 @@ import { followedNames } from '../../src/client/files/history/past.ts';
 import type { Version } from '../../src/client/tree/differences.ts';
 import type { CopierComponents, OwnCopier, OwnRights } from '../../src/client/tree/restore/own-rights.ts';
 import type { StagingName } from '../../src/client/tree/staging.ts';
-import { W_OK, X_OK } from '../../src/client/vfs/squash/permission.ts';
+import { W_OK, X_OK } from '../../src/core/access/permission.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import type { MetaService } from '../../src/ports/meta-service.ts';

@@ -5,7 +5,7 @@ import { compareBytes, EMPTY_BYTES, equalBytes } from '../../src/base/bytes.ts';
 import { asFsError, FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { fileType, isDirectory, isSymlink, S_IFDIR, S_IFREG } from '../../src/base/posix.ts';
-import { R_OK, X_OK } from '../../src/client/vfs/squash/permission.ts';
+import { R_OK, X_OK } from '../../src/core/access/permission.ts';
 import type { DirEntry } from '../../src/gen/ringfs/v1/meta.ts';
 import { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import { getXattr, listXattrs, pathOfFd, withErrno } from '../../src/io/os/file-calls.ts';

@@ -39,6 +39,8 @@ export const LEVEL = {
   accessTimes: 7,
   /** The same level: fallocate(2) reserves room. */
   reservations: 7,
+  /** The same level: a client has groups or a squashed root, and the leader checks permissions. */
+  permissions: 7,
 } as const;
 
 /** The highest level that this program knows. */

@@ -90,6 +90,10 @@ export const blockNodesRequest: Rule<BlockNodesRequest> = message({
 });
 
 const anId = textUpTo(64);
+/** Groups of one person. All clients share one row. Active Directory allows about as many. */
+const GROUPS_MAX = 1024;
+/** LOGIN_NAME_MAX of Linux. */
+const ACCOUNT_LENGTH_MAX = 256;
 
 // The state machine checks the key id, and the leader sets the time.
 const credential: Rule<Credential> = message({ keyId: anId, label: serverId, isToken: free, added: free });
@@ -103,6 +107,9 @@ export const clientsRequest: Rule<ClientsRequest> = message({
         keyId: judgedLater,
         readOnly: free,
         squash: optional(message({ uid: free, gid: free })),
+        groups: optional(message({ all: listOf(free, GROUPS_MAX) })),
+        account: optional(textUpTo(ACCOUNT_LENGTH_MAX)),
+        rootSquash: free,
         // The leader finds the inode.
         subtree: optional(message({ ino: free, path: textUpTo(PATH_LENGTH_MAX) })),
         // The leader sets the time.

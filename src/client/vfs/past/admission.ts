@@ -1,11 +1,11 @@
 import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
+import { permits, X_OK } from '../../../core/access/permission.ts';
 import { ACL_ACCESS_NAME, ACL_TAG, parseAcl } from '../../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { PastService } from '../../../ports/snapshots.ts';
-import { permits, X_OK } from '../squash/permission.ts';
 
 /** The rule for the past, which `.snapshots` and the questions of commands share. */
 

@@ -1,6 +1,7 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError, unless } from '../../../base/errno.ts';
 import { isDirectory, isSymlink } from '../../../base/posix.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import type { Author } from '../../../gen/ringfs/v1/journal.ts';
 import { type AskPasts, PastEntrance, type PastsPage } from '../../../gen/ringfs/v1/mount_questions.ts';
@@ -13,7 +14,6 @@ import {
 } from '../../../gen/ringfs/v1/versions.ts';
 import { MESSAGE_BYTES_MAX } from '../../../ports/mount-questions.ts';
 import type { VersionService } from '../../../ports/versions.ts';
-import { R_OK, X_OK } from '../squash/permission.ts';
 import type { Names, Sight, View } from './sight.ts';
 
 /** The leader's answers about the past, without what the user could not see in `.snapshots`. */

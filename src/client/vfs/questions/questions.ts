@@ -3,6 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../base/ids.ts';
 import { LOG_INDEX_MAX, NAME_BYTES_MAX } from '../../../base/limits.ts';
 import { checkName } from '../../../base/posix.ts';
+import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
 import { NAMES_MAX } from '../../../core/rules/versions.ts';
 import { MountAnswer, MountQuestion } from '../../../gen/ringfs/v1/mount_questions.ts';
 import type { Attr, Owner } from '../../../gen/ringfs/v1/namespace.ts';
@@ -16,7 +17,6 @@ import { withoutCall } from '../../state/calls.ts';
 import { allows, type User } from '../past/admission.ts';
 import type { PastFiles } from '../past/past-files.ts';
 import { isPast } from '../past/past-numbers.ts';
-import { R_OK, W_OK, X_OK } from '../squash/permission.ts';
 import { type Asking, deletedPage, pastsPage, removalOf, shownAttr, versionsPage } from './past-answers.ts';
 import { denied, directoriesOn, type Names, Sight } from './sight.ts';
 

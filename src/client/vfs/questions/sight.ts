@@ -2,12 +2,12 @@ import { asFsError, FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory } from '../../../base/posix.ts';
+import { X_OK } from '../../../core/access/permission.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
 import { admits, allows, type User } from '../past/admission.ts';
 import { isUnused } from '../past/past-attributes.ts';
-import { X_OK } from '../squash/permission.ts';
 
 /** Views whose metadata one question keeps. Events of one moment mostly come together. */
 const VIEWS_MAX = 8;

@@ -1,3 +1,4 @@
+import { type Identity, identityOf } from '../../../core/access/person.ts';
 import type { Caller } from '../../../ports/file-system.ts';
 
 /** The user ID mapping of exports(5). */
@@ -9,21 +10,12 @@ export interface Squash {
   readonly gid: number;
 }
 
-/** A caller after the mapping. */
-export interface Identity {
-  readonly uid: number;
-  readonly gid: number;
-  isInGroup(gid: number): boolean;
-}
-
 /** The supplementary groups of a thread. */
 export type GroupsOf = (thread: number) => readonly number[];
 
 /** Undefined if the mapping leaves the caller as it is. */
 export function squashed(squash: Squash, caller: Caller, groupsOf: GroupsOf): Identity | undefined {
-  if (squash.users === 'all') {
-    return { uid: squash.uid, gid: squash.gid, isInGroup: (gid) => gid === squash.gid };
-  }
+  if (squash.users === 'all') return identityOf(squash.uid, squash.gid);
   if (caller.uid !== 0 && caller.gid !== 0) return undefined;
   const mapGroup = (group: number): number => (group === 0 ? squash.gid : group);
   const gid = mapGroup(caller.gid);

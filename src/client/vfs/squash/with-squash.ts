@@ -1,14 +1,15 @@
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, O_TRUNC, withoutSuidSgid } from '../../../base/posix.ts';
+import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
+import { isTrustedXattr, type Rights } from '../../../core/access/rights.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Caller, FileSystem, OpContext, WholeFileSystem } from '../../../ports/file-system.ts';
 import { withoutCall } from '../../state/calls.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
+import { rightsIn } from './file-rights.ts';
 import { type GroupsOf, type Squash, squashed } from './identity.ts';
 import { KnownDirectories } from './known-directories.ts';
-import { R_OK, W_OK, X_OK } from './permission.ts';
-import { isTrustedXattr, Rights } from './rights.ts';
 
 /** An operation whose `ctx` has the mapped caller. Without `rights`, nothing is left to check. */
 type Checked<Args extends unknown[], Result> = (
@@ -45,7 +46,7 @@ export function withSquash(
       const user = squashed(squash, ctx.caller, groupsOf);
       if (user === undefined) return run(ctx, undefined, ...args);
       const mapped = { ...ctx, caller: { ...ctx.caller, uid: user.uid, gid: user.gid } };
-      return run(mapped, user.uid === 0 ? undefined : new Rights(files, directories, mapped, user), ...args);
+      return run(mapped, user.uid === 0 ? undefined : rightsIn(files, directories, mapped, user), ...args);
     };
   const counted = (caller: Caller | undefined): Caller | undefined =>
     caller && { ...caller, uid: squashed(squash, caller, groupsOf)?.uid ?? caller.uid };

@@ -1,4 +1,5 @@
 import type { Squash } from '../../../client/vfs/squash/identity.ts';
+import { ANONYMOUS_ID } from '../../../core/access/person.ts';
 import { usageError } from '../../../text/cli-error.ts';
 import { adviceFor, spelledAs } from '../../../text/spelling.ts';
 import { warn } from '../../../text/terminal-text.ts';
@@ -116,9 +117,6 @@ export function fromMountProgram(text: string): string {
   const inForce = isRemount && words.some((word) => nameOf(word) === 'user_id') ? ['suid', 'dev'] : [];
   return [...inForce, text, ...denied.map((flag) => `no${flag}`)].join(',');
 }
-
-/** The user and the group `nobody`, as in exports(5). */
-const ANONYMOUS_ID = 65_534;
 
 /** Undefined if no user is squashed. Throws a usage error for options that protect nothing. */
 export function squashOf({

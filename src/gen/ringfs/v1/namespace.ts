@@ -1069,7 +1069,7 @@ export interface ClientRights {
   /** 32 hexadecimal digits. With `credentials`: the id of the first one, or empty. */
   keyId: string;
   readOnly: boolean;
-  /** owner of every inode that the client makes */
+  /** The client is this person: it has her permissions, and she owns every inode that it makes. */
   squash?: Owner | undefined;
   added:
     | Time
@@ -1083,7 +1083,26 @@ export interface ClientRights {
     | boolean
     | undefined;
   /** absent: `key_id` is the only one. Needs level 6. */
-  credentials?: Credentials | undefined;
+  credentials?:
+    | Credentials
+    | undefined;
+  /** With `squash`: the supplementary groups of the person, as last seen. Needs level 7. */
+  groups?:
+    | Groups
+    | undefined;
+  /** With `squash`: her name in the user database, which her groups follow. Needs level 7. */
+  account?:
+    | string
+    | undefined;
+  /**
+   * Without `squash`: the client is a machine whose root is the anonymous user. A client with
+   * neither of the two is root. Needs level 7.
+   */
+  rootSquash?: boolean | undefined;
+}
+
+export interface Groups {
+  all: number[];
 }
 
 /** The keys and tokens of one client, oldest first. All others of its name are refused. */
@@ -9320,6 +9339,9 @@ function createBaseClientRights(): ClientRights {
     subtree: undefined,
     suspended: undefined,
     credentials: undefined,
+    groups: undefined,
+    account: undefined,
+    rootSquash: undefined,
   };
 }
 
@@ -9348,6 +9370,15 @@ export const ClientRights: MessageFns<ClientRights> = {
     }
     if (message.credentials !== undefined) {
       Credentials.encode(message.credentials, writer.uint32(1042).fork()).join();
+    }
+    if (message.groups !== undefined) {
+      Groups.encode(message.groups, writer.uint32(1050).fork()).join();
+    }
+    if (message.account !== undefined) {
+      writer.uint32(1058).string(message.account);
+    }
+    if (message.rootSquash !== undefined) {
+      writer.uint32(1064).bool(message.rootSquash);
     }
     return writer;
   },
@@ -9428,6 +9459,90 @@ export const ClientRights: MessageFns<ClientRights> = {
 
             message.credentials = Credentials.decode(reader, reader.uint32());
             continue;
+          }
+          case 131: {
+            if (tag !== 1050) {
+              break;
+            }
+
+            message.groups = Groups.decode(reader, reader.uint32());
+            continue;
+          }
+          case 132: {
+            if (tag !== 1058) {
+              break;
+            }
+
+            message.account = reader.string();
+            continue;
+          }
+          case 133: {
+            if (tag !== 1064) {
+              break;
+            }
+
+            message.rootSquash = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseGroups(): Groups {
+  return { all: [] };
+}
+
+export const Groups: MessageFns<Groups> = {
+  encode(message: Groups, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.all.length !== 0) {
+      writer.uint32(10).fork();
+      for (const v of message.all) {
+        writer.uint32(v);
+      }
+      writer.join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Groups {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGroups();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag === 8) {
+              message.all.push(reader.uint32());
+
+              continue;
+            }
+
+            if (tag === 10) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.all.push(reader.uint32());
+              }
+
+              continue;
+            }
+
+            break;
           }
         }
         if ((tag & 7) === 4 || tag === 0) {

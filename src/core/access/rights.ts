@@ -1,7 +1,8 @@
-import { assert } from '../../../base/assert.ts';
-import { toBinary } from '../../../base/bytes.ts';
-import { FsError, unless } from '../../../base/errno.ts';
-import type { Ino } from '../../../base/ids.ts';
+import { assert } from '../../base/assert.ts';
+import { toBinary } from '../../base/bytes.ts';
+import { FsError } from '../../base/errno.ts';
+import type { Ino } from '../../base/ids.ts';
+import type { Instant } from '../../base/instant.ts';
 import {
   fileType,
   isDirectory,
@@ -18,46 +19,65 @@ import {
   S_ISVTX,
   S_IXGRP,
   withoutSuidSgid,
-} from '../../../base/posix.ts';
-import { ACL_ACCESS_NAME, aclKindOf, parseAcl } from '../../../core/namespace/posix-acl.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Entry, FileSystem, OpContext, SetAttrRequest } from '../../../ports/file-system.ts';
-import type { Identity } from './identity.ts';
-import type { KnownDirectories } from './known-directories.ts';
+} from '../../base/posix.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import { aclKindOf, parseAcl } from '../namespace/posix-acl.ts';
 import { permits, R_OK, W_OK, X_OK } from './permission.ts';
+import type { Identity } from './person.ts';
 
 /** The kernel adds this flag to the open of execve(2). */
 const FMODE_EXEC = 0o40;
 
 export const isTrustedXattr = (name: Uint8Array): boolean => toBinary(name).startsWith('trusted.');
 
+/** Where the checks read the tree. None of these reads is checked itself. */
+export interface Inodes {
+  getattr(ino: Ino): Promise<Attr>;
+  lookup(parent: Ino, name: Uint8Array): Promise<Attr | undefined>;
+  /** The value of the attribute. It is asked only of inodes with `hasAccessAcl`. */
+  accessList(ino: Ino): Promise<Uint8Array | undefined>;
+  /** The directories above `ino` that the user may have passed without the right to search them. */
+  uncheckedAbove?(ino: Ino): readonly Ino[];
+}
+
+interface Entry {
+  readonly parent: Ino;
+  readonly name: Uint8Array;
+}
+
+interface AttrChange {
+  readonly mode?: number;
+  readonly uid?: number;
+  readonly gid?: number;
+  readonly size?: number;
+  readonly atime?: Instant | 'now';
+  readonly mtime?: Instant | 'now';
+  readonly clearSuidSgid?: boolean;
+}
+
 /**
  * The checks that Linux makes for a user without capabilities, for one request. A method with the
  * name of an operation throws FsError if the user may not run it.
  */
 export class Rights {
-  readonly #files: FileSystem;
-  readonly #directories: KnownDirectories;
-  readonly #ctx: OpContext;
+  readonly #inodes: Inodes;
   readonly #user: Identity;
   /** An earlier worker has admitted the request. Its own effect may have taken the rights since. */
   #isAdmitted: boolean;
 
-  constructor(files: FileSystem, directories: KnownDirectories, ctx: OpContext, user: Identity) {
-    assert(user.uid !== 0 && user.uid === ctx.caller.uid, 'the request runs as the unprivileged user');
-    this.#files = files;
-    this.#directories = directories;
-    this.#ctx = ctx;
+  constructor(inodes: Inodes, user: Identity, isAdmitted = false) {
+    assert(user.uid !== 0, 'root needs no checks');
+    this.#inodes = inodes;
     this.#user = user;
-    this.#isAdmitted = ctx.call?.isInherited === true;
+    this.#isAdmitted = isAdmitted;
   }
 
   /** `wanted` has the bits of access(2). With 0, the inode only has to be within reach. */
   async access(ino: Ino, wanted: number): Promise<Attr> {
-    for (const above of this.#directories.uncheckedAbove(ino)) {
-      await this.#require(await this.#files.getattr(this.#ctx, above), X_OK);
+    for (const above of this.#inodes.uncheckedAbove?.(ino) ?? []) {
+      await this.#require(await this.#inodes.getattr(above), X_OK);
     }
-    const attr = await this.#files.getattr(this.#ctx, ino);
+    const attr = await this.#inodes.getattr(ino);
     await this.#require(attr, wanted);
     return attr;
   }
@@ -88,16 +108,15 @@ export class Rights {
   async link(ino: Ino, parent: Ino): Promise<void> {
     const attr = await this.access(ino, 0);
     const isPlain = isRegular(attr) && withoutSuidSgid(attr.mode) === attr.mode;
-    if (!isPlain || !(await this.#permits(attr, R_OK | W_OK))) this.#requireOwner(attr);
+    if (!isPlain || !(await this.permits(attr, R_OK | W_OK))) this.#requireOwner(attr);
     await this.access(parent, W_OK | X_OK);
   }
 
   /** Returns the inode of the name, if there is one. */
   async remove({ parent, name }: Entry): Promise<Attr | undefined> {
     const directory = await this.access(parent, W_OK | X_OK);
-    const attr = await this.#files.lookup(this.#ctx, parent, name).catch(unless('ENOENT'));
+    const attr = await this.#inodes.lookup(parent, name);
     if (attr === undefined) return undefined;
-    this.#files.forget(attr.ino as Ino, 1);
     if ((directory.mode & S_ISVTX) !== 0 && directory.uid !== this.#user.uid) this.#requireOwner(attr);
     return attr;
   }
@@ -112,7 +131,7 @@ export class Rights {
   }
 
   /** Returns the change that the user gets. `isOpen`: the call is ftruncate(2). */
-  async setattr(ino: Ino, request: SetAttrRequest, isOpen: boolean): Promise<SetAttrRequest> {
+  async setattr<T extends AttrChange>(ino: Ino, request: T, isOpen: boolean): Promise<T> {
     const { mode, size, atime, mtime } = request;
     const attr = await this.access(ino, size === undefined || isOpen ? 0 : W_OK);
     this.#chown(attr, request);
@@ -123,7 +142,7 @@ export class Rights {
     // Older kernels clear the bits before a write, with a chmod in the name of the writer.
     const cleared = withoutSuidSgid(attr.mode);
     const onlyClears = cleared !== attr.mode && (cleared & 0o7777) === (mode & 0o7777);
-    if (!onlyClears || !(await this.#permits(attr, W_OK))) this.#requireOwner(attr);
+    if (!onlyClears || !(await this.permits(attr, W_OK))) this.#requireOwner(attr);
     return { ...allowed, mode: this.#modeInGroup(mode, request.gid ?? attr.gid) };
   }
 
@@ -152,7 +171,7 @@ export class Rights {
     else await this.setxattr(ino, name);
   }
 
-  #chown(attr: Attr, { uid, gid }: SetAttrRequest): void {
+  #chown(attr: Attr, { uid, gid }: AttrChange): void {
     if (this.#isAdmitted || (uid === undefined && gid === undefined)) return;
     this.#requireOwner(attr);
     const isOwnGroup = gid === undefined || gid === attr.gid || this.#user.isInGroup(gid);
@@ -177,16 +196,15 @@ export class Rights {
 
   async #require(attr: Attr, wanted: number): Promise<void> {
     if (this.#isAdmitted || wanted === 0) return;
-    if (!(await this.#permits(attr, wanted))) throw new FsError('EACCES');
+    if (!(await this.permits(attr, wanted))) throw new FsError('EACCES');
   }
 
-  async #permits(attr: Attr, wanted: number): Promise<boolean> {
+  /** Whether the user has these rights to the inode itself. `wanted` has the bits of access(2). */
+  async permits(attr: Attr, wanted: number): Promise<boolean> {
     if (!attr.hasAccessAcl || attr.uid === this.#user.uid) {
       return permits(this.#user, attr, undefined, wanted);
     }
-    const list = await this.#files
-      .getxattr(this.#ctx, attr.ino as Ino, ACL_ACCESS_NAME)
-      .catch(unless('ENODATA'));
+    const list = await this.#inodes.accessList(attr.ino as Ino);
     return permits(this.#user, attr, list && parseAcl(list), wanted);
   }
 }

@@ -1,6 +1,6 @@
-import { ACL_TAG, type Acl } from '../../../core/namespace/posix-acl.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Identity } from './identity.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import { ACL_TAG, type Acl } from '../namespace/posix-acl.ts';
+import type { Identity } from './person.ts';
 
 /** The bits of access(2). */
 export const R_OK = 4;

@@ -1,0 +1,30 @@
+import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
+
+/** The user and the group to which root is squashed, as in exports(5). */
+export const ANONYMOUS_ID = 65_534;
+
+/** A user as the checks of access see her. Uid 0 is root, which needs no check. */
+export interface Identity {
+  readonly uid: number;
+  /** The group of her new files. */
+  readonly gid: number;
+  isInGroup(gid: number): boolean;
+}
+
+export function identityOf(uid: number, gid: number, groups: readonly number[] = []): Identity {
+  const all = new Set([gid, ...groups]);
+  return { uid, gid, isInGroup: (wanted) => all.has(wanted) };
+}
+
+/**
+ * The user whose permissions a client has where no kernel names another one, as at a gateway or in
+ * a command. Undefined: the client is root.
+ */
+export function identityOfClient({
+  squash,
+  groups,
+  rootSquash,
+}: Pick<ClientRights, 'squash' | 'groups' | 'rootSquash'>): Identity | undefined {
+  if (squash === undefined) return rootSquash === true ? identityOf(ANONYMOUS_ID, ANONYMOUS_ID) : undefined;
+  return squash.uid === 0 ? undefined : identityOf(squash.uid, squash.gid, groups?.all);
+}
