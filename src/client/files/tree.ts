@@ -1,4 +1,5 @@
 import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import type { Identity } from '../../core/access/person.ts';
 import type { ConditionalFileSystem, OpContext } from '../../ports/file-system.ts';
 import type { LoadSink, LoadUser } from '../../ports/load.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
@@ -25,13 +26,45 @@ export type TreeMeta = Pick<
   | 'readChanges'
 >;
 
+/** Only a kernel makes these calls. */
+type KernelCalls =
+  | 'access'
+  | 'ask'
+  | 'lookup'
+  | 'tryLookup'
+  | 'lookupInode'
+  | 'readlink'
+  | 'mknod'
+  | 'create'
+  | 'firstPages'
+  | 'tryWrite'
+  | 'seek'
+  | 'fallocate'
+  | 'opendir'
+  | 'readdir'
+  | 'releasedir'
+  | 'fsyncdir'
+  | 'lacksXattr'
+  | 'mayKeepNames'
+  | 'isExclusive'
+  | 'isLeased'
+  | 'isWatched'
+  | 'onInvalidate'
+  | 'useKernel'
+  | 'close';
+
+/** The VFS as front ends see it. */
+export type TreeFiles = Omit<ConditionalFileSystem, KernelCalls> & WholeFiles & { readonly load?: LoadSink };
+
 /**
  * The tree of a cluster. Metadata is read directly, so it does not show data that this process has
  * written and not flushed. All other requests go through the VFS.
  */
 export interface Tree {
   readonly meta: TreeMeta;
-  readonly files: ConditionalFileSystem & WholeFiles & { readonly load?: LoadSink };
+  readonly files: TreeFiles;
+  /** Set by `asPerson`. These `meta` and `files` make no checks. */
+  readonly person?: (Pick<Tree, 'meta' | 'files'> & { readonly user: Identity }) | undefined;
   /** Direct reads of metadata count as the load of this user. Without one, they do not count. */
   readonly user?: LoadUser;
   /** The directory at which paths begin. Default: the root of the client. */

@@ -1,5 +1,6 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { identityOfClient } from '../../core/access/person.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import { ClientTable, NO_CLIENTS } from '../../core/rules/client-rights.ts';
@@ -17,10 +18,11 @@ interface ClientTokensComponents {
   readonly list: () => Promise<readonly ClientState[]>;
 }
 
-const tokenRights = ({ name, readOnly, squash, subtree, added }: ClientRights): TokenRights => ({
+const tokenRights = ({ name, readOnly, squash, subtree, added, ...rest }: ClientRights): TokenRights => ({
   name,
   readOnly,
   owner: squash,
+  identity: identityOfClient({ squash, ...rest }),
   root: subtree?.ino as Ino | undefined,
   ...(subtree && { added, path: subtree.path }),
 });

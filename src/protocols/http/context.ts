@@ -4,6 +4,7 @@ import type { Instant } from '../../base/instant.ts';
 import type { History } from '../../client/files/history/history.ts';
 import type { Names, Past } from '../../client/files/history/past.ts';
 import { clientRoot, type Tree } from '../../client/files/tree.ts';
+import type { Identity } from '../../core/access/person.ts';
 import type { Caller } from '../../ports/file-system.ts';
 import type { TokenRights } from './login.ts';
 import type { Overview } from './overview.ts';
@@ -21,6 +22,8 @@ export interface ServedTree extends Tree {
   readonly past?: GatewayPast;
   /** The key of the gateway has `--squash`, so it cannot choose owners. */
   readonly isSquashed?: boolean;
+  /** The key of the gateway is that of a person or a machine. */
+  readonly identity?: Identity | undefined;
 }
 
 /** State that all requests share. */
@@ -121,6 +124,11 @@ export class GatewayContext {
     const { past }: ServedTree = this.tree;
     if (past === undefined) throw new FsError('EOPNOTSUPP', 'this gateway serves only the present');
     return past;
+  }
+
+  /** The user whose permissions the request has. Undefined: root. */
+  get identity(): Identity | undefined {
+    return this.login?.identity ?? this.#shared.tree?.identity;
   }
 
   get uploads(): Slots {

@@ -1,5 +1,6 @@
 import type { Ino } from '../../base/ids.ts';
 import type { Instant } from '../../base/instant.ts';
+import type { Identity } from '../../core/access/person.ts';
 import type { Principal } from '../../core/rules/access.ts';
 import type { HttpReply, HttpRequest } from '../../ports/http.ts';
 import { GatewayError } from './errors.ts';
@@ -11,6 +12,8 @@ export interface TokenRights {
   readonly readOnly: boolean;
   /** Owner of new files. Undefined: that of the gateway. */
   readonly owner: { readonly uid: number; readonly gid: number } | undefined;
+  /** The user whose permissions it has. Undefined: it is root. */
+  readonly identity: Identity | undefined;
   /** The directory at which its paths begin. Undefined: that of the gateway. */
   readonly root: Ino | undefined;
   /** With `root`: when the client was added. It is told no earlier change. */
@@ -24,7 +27,7 @@ export interface TokenRights {
 
 /** Whether a login has no limit. Undefined stands for the visitor of a gateway without logins. */
 export const isAdministrator = (login: TokenRights | undefined): boolean =>
-  login === undefined || (!login.readOnly && login.root === undefined && login.owner === undefined);
+  login === undefined || (!login.readOnly && (login.root ?? login.owner ?? login.identity) === undefined);
 
 /** The answer of GET /v1/login. `hasLinks`: the gateway serves links. */
 export const describeLogin = (login: TokenRights, hasLinks: boolean): object => ({

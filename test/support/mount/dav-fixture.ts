@@ -38,6 +38,7 @@ export class DavFixture {
           name,
           readOnly: false,
           owner: undefined,
+          identity: undefined,
           root: undefined,
           ...rights,
         });

@@ -14,7 +14,7 @@ interface Page {
 
 describe('GET /v1/changes', () => {
   const clients = new Map<string, TokenRights>([
-    ['all', { name: 'a', readOnly: true, owner: undefined, root: undefined }],
+    ['all', { name: 'a', readOnly: true, owner: undefined, identity: undefined, root: undefined }],
   ]);
   let gateway: GatewayFixture;
   let files: Files;

@@ -150,7 +150,7 @@ describe('the past over HTTP', () => {
     await files.write('/outside', 'hidden');
     await files.symlink('/outside', '/d/link');
     await history.moment();
-    const all = { name: 'all', readOnly: false, owner: undefined, root: undefined };
+    const all = { name: 'all', readOnly: false, owner: undefined, identity: undefined, root: undefined };
     const inside = {
       ...all,
       root: (await files.stat('/d')).ino as Ino,

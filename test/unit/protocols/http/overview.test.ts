@@ -41,7 +41,7 @@ describe('what a gateway tells of its users', () => {
   beforeEach(async () => {
     gateway = await GatewayFixture.start({}, { find: async (token) => logins.get(token) }, { overview });
     history = await GatewayHistory.of(gateway);
-    const plain = { readOnly: false, owner: undefined, root: undefined };
+    const plain = { readOnly: false, owner: undefined, identity: undefined, root: undefined };
     logins.set('admin', { ...plain, name: 'admin' });
     logins.set('squashed', { ...plain, name: 'squashed', owner: ALICE });
     logins.set('bob', { ...plain, name: 'bob', owner: { uid: 1002, gid: 100 } });

@@ -1,0 +1,201 @@
+import { toBinary } from '../../../base/bytes.ts';
+import { FsError, unless } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { O_ACCMODE, O_RDONLY } from '../../../base/posix.ts';
+import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
+import type { Identity } from '../../../core/access/person.ts';
+import { isTrustedXattr, type Rights } from '../../../core/access/rights.ts';
+import type { FileHandle, OpContext } from '../../../ports/file-system.ts';
+import type { FileChange, Marks, WholeFiles } from '../../../ports/whole-files.ts';
+import { giveTraits, traitsOf } from '../traits.ts';
+import type { Tree, TreeFiles } from '../tree.ts';
+import { rightsOver } from './tree-rights.ts';
+
+interface Parts extends Pick<Tree, 'meta' | 'files'> {
+  readonly user: Identity;
+  /** The handles that this tree has opened for writing. */
+  readonly writable: Set<FileHandle>;
+  /** Makes a method of `run`, whose `ctx` has the person as its caller. */
+  readonly checked: <Args extends unknown[], Result>(
+    run: (ctx: OpContext, rights: Rights, ...args: Args) => Result,
+  ) => (ctx: OpContext, ...args: Args) => Result;
+}
+
+/** The operations of `files` that `user` may run. */
+export function checkedFiles({ meta, files }: Pick<Tree, 'meta' | 'files'>, user: Identity): TreeFiles {
+  const checked: Parts['checked'] =
+    (run) =>
+    (ctx, ...args) =>
+      run(asUser(ctx, user), rightsOver(meta, user, ctx.signal), ...args);
+  const parts = { meta, files, user, checked, writable: new Set<FileHandle>() };
+  return { ...creations(parts), ...removals(parts), ...inodes(parts), ...values(parts), ...free(parts) };
+}
+
+const asUser = (ctx: OpContext, { uid, gid }: Identity): OpContext =>
+  ctx.caller.uid === uid && ctx.caller.gid === gid ? ctx : { ...ctx, caller: { ...ctx.caller, uid, gid } };
+
+type Creations = 'tmpfile' | 'mkdir' | 'symlink' | 'link' | 'linkOver';
+
+function creations({ meta, files, checked, writable }: Parts): Pick<TreeFiles, Creations> {
+  return {
+    // It may become the content of a file in a directory that she cannot write. `link` decides.
+    tmpfile: checked(async (ctx, rights, parent, mode, flags) => {
+      await rights.access(parent, X_OK);
+      const allowed = (await rights.make(parent, mode).catch(unless('EACCES'))) ?? mode & 0o777;
+      const opened = await files.tmpfile(ctx, parent, allowed, flags);
+      writable.add(opened.handle);
+      return opened;
+    }),
+    mkdir: checked(async (ctx, rights, parent, name, mode) => {
+      await rights.access(parent, W_OK | X_OK);
+      return await files.mkdir(ctx, parent, name, mode);
+    }),
+    symlink: checked(async (ctx, rights, parent, name, target) => {
+      await rights.access(parent, W_OK | X_OK);
+      return await files.symlink(ctx, parent, name, target);
+    }),
+    link: checked(async (ctx, rights, ino, parent, name) => {
+      await rights.link(ino, parent);
+      return await files.link(ctx, ino, parent, name);
+    }),
+    // It stands for `> file`: she needs the right to write the file, and does not become its owner.
+    linkOver: checked(async (ctx, rights, ino, parent, name, expected?) => {
+      await rights.access(parent, X_OK);
+      const old = await meta.lookup(parent, name, ctx.signal);
+      if (old === undefined) throw new FsError('ENOENT');
+      if (!(await rights.permits(old, W_OK))) throw new FsError('EACCES');
+      const made = await meta.getattr(ino, ctx.signal);
+      if (made.uid !== old.uid || made.gid !== old.gid) {
+        const work = { tree: { meta, files }, ctx };
+        await giveTraits(work, ino, await traitsOf(work, old));
+      }
+      return await files.linkOver(ctx, ino, parent, name, expected);
+    }),
+  };
+}
+
+type Removals = 'unlink' | 'rmdir' | 'rename';
+
+function removals({ files, checked }: Parts): Pick<TreeFiles, Removals> {
+  return {
+    unlink: checked(async (ctx, rights, parent, name, expected?) => {
+      await rights.remove({ parent, name });
+      await files.unlink(ctx, parent, name, expected);
+    }),
+    rmdir: checked(async (ctx, rights, parent, name) => {
+      await rights.remove({ parent, name });
+      await files.rmdir(ctx, parent, name);
+    }),
+    rename: checked(async (ctx, rights, parent, name, newParent, newName, flags) => {
+      await rights.rename({ parent, name }, { parent: newParent, name: newName }, flags);
+      await files.rename(ctx, parent, name, newParent, newName, flags);
+    }),
+  };
+}
+
+type Inodes = 'open' | 'release' | 'setattr' | 'getxattr' | 'listxattr' | 'setxattr' | 'removexattr';
+
+function inodes({ meta, files, user, checked, writable }: Parts): Pick<TreeFiles, Inodes> {
+  /** A file that she is still making gets its attributes, whatever mode it has. */
+  const isMaking = async ({ signal }: OpContext, ino: Ino, name: Uint8Array): Promise<boolean> => {
+    const { nlink, uid } = await meta.getattr(ino, signal);
+    return nlink === 0 && uid === user.uid && toBinary(name).startsWith('user.');
+  };
+  return {
+    open: checked(async (ctx, rights, ino, flags) => {
+      await rights.open(ino, flags);
+      const opened = await files.open(ctx, ino, flags);
+      if ((flags & O_ACCMODE) !== O_RDONLY) writable.add(opened.handle);
+      return opened;
+    }),
+    release(ino, handle) {
+      writable.delete(handle);
+      return files.release(ino, handle);
+    },
+    setattr: checked(async (ctx, rights, ino, request, handle?) => {
+      const allowed = await rights.setattr(ino, request, handle !== undefined && writable.has(handle));
+      return await files.setattr(ctx, ino, allowed, handle);
+    }),
+    getxattr: checked(async (ctx, rights, ino, name) => {
+      await rights.getxattr(ino, name);
+      return await files.getxattr(ctx, ino, name);
+    }),
+    listxattr: checked(async (ctx, _rights, ino) =>
+      (await files.listxattr(ctx, ino)).filter((name) => !isTrustedXattr(name)),
+    ),
+    setxattr: checked(async (ctx, rights, ino, name, value, options) => {
+      const clearSgid = !(await isMaking(ctx, ino, name)) && (await rights.setxattr(ino, name));
+      await files.setxattr(ctx, ino, name, value, { ...options, clearSgid });
+    }),
+    removexattr: checked(async (ctx, rights, ino, name, ifVersion?) => {
+      if (!(await isMaking(ctx, ino, name))) await rights.removexattr(ino, name);
+      await files.removexattr(ctx, ino, name, ifVersion);
+    }),
+  };
+}
+
+function values({ meta, files, user, checked }: Parts): WholeFiles {
+  return {
+    async readWhole(content, layouts) {
+      // Without a file, its extents have come from a checked `getChunks`.
+      if (content.file !== undefined) {
+        const { ino } = content.file;
+        const rights = rightsOver(meta, user);
+        // A reader of stale rows must not wait for a leader.
+        const stale = layouts && meta.stale()?.attr(ino);
+        const isKnown = stale?.version === content.file.version && (await rights.permits(stale, R_OK));
+        if (!isKnown) await rights.access(ino, R_OK);
+      }
+      return await files.readWhole(content, layouts);
+    },
+    storeAhead: (bytes) => files.storeAhead(bytes),
+    noteRead: (attr) => files.noteRead(attr),
+    transact: checked(async (ctx, rights, expected, changes) => {
+      for (const parent of new Set(expected.map((each) => each.parent))) await rights.access(parent, X_OK);
+      for (const change of changes) await checkChange(rights, change);
+      return await files.transact(ctx, expected, changes);
+    }),
+  };
+}
+
+async function checkChange(rights: Rights, change: FileChange): Promise<void> {
+  const { entry } = change;
+  if (change.type === 'remove') await rights.remove(entry);
+  else if (change.type === 'rename') await rights.rename(entry, { ...entry, name: change.newName }, 0);
+  else if (change.type === 'mkdir') await rights.access(entry.parent, W_OK | X_OK);
+  else if (change.type === 'mark') await checkMarks(rights, change.old.ino as Ino, change.marks);
+  else {
+    const { old, content, oldMarks, newMarks } = change;
+    if (content.file !== undefined) await rights.access(content.file.ino, R_OK);
+    if (old === undefined) await rights.make(entry.parent, newMarks.mode);
+    else await rights.access(old.ino as Ino, W_OK);
+    if (old !== undefined && oldMarks !== undefined) await checkMarks(rights, old.ino as Ino, oldMarks);
+  }
+}
+
+/** A writer may change the sticky bit of a file, which gives no right. The rest is the owner's. */
+async function checkMarks(rights: Rights, ino: Ino, marks: Marks): Promise<void> {
+  const attr = await rights.access(ino, 0);
+  const keepsRights = marks.atime === undefined && ((attr.mode ^ marks.mode) & 0o6777) === 0;
+  if (!keepsRights || !(await rights.permits(attr, W_OK))) await rights.setattr(ino, marks, false);
+}
+
+/** These need no right, or one that was checked when their handle was opened. */
+function free({ files, user }: Parts): Omit<TreeFiles, Creations | Removals | Inodes | keyof WholeFiles> {
+  const as = (ctx: OpContext): OpContext => asUser(ctx, user);
+  return {
+    ...(files.load !== undefined && { load: files.load }),
+    forget: (ino, count) => files.forget(ino, count),
+    tryGetattr: (ino, caller) => files.tryGetattr?.(ino, caller),
+    getattr: (ctx, ...args) => files.getattr(as(ctx), ...args),
+    read: (ctx, ...args) => files.read(as(ctx), ...args),
+    write: (ctx, ...args) => files.write(as(ctx), ...args),
+    copyFileRange: (ctx, ...args) => files.copyFileRange(as(ctx), ...args),
+    flush: (ctx, ...args) => files.flush(as(ctx), ...args),
+    fsync: (ctx, ...args) => files.fsync(as(ctx), ...args),
+    getlk: (ctx, ...args) => files.getlk(as(ctx), ...args),
+    setlk: (ctx, ...args) => files.setlk(as(ctx), ...args),
+    syncfs: (ctx) => files.syncfs(as(ctx)),
+    statfs: (ctx, ino) => files.statfs(as(ctx), ino),
+  };
+}

@@ -1,0 +1,96 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import { FsError, unless } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
+import { isDirectory } from '../../../base/posix.ts';
+import { permits, R_OK, X_OK } from '../../../core/access/permission.ts';
+import type { Identity } from '../../../core/access/person.ts';
+import { isTrustedXattr, type Rights } from '../../../core/access/rights.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { StaleTree } from '../../../ports/meta-service.ts';
+import type { TreeMeta } from '../tree.ts';
+import { rightsOver } from './tree-rights.ts';
+import { visibleChanges } from './visible-changes.ts';
+
+type Reads = 'lookup' | 'readdir' | 'getChunks' | 'getxattr' | 'getxattrs' | 'listxattr';
+
+/** The reads of `meta` that `user` may make. */
+export function checkedMeta(meta: TreeMeta, user: Identity): TreeMeta {
+  const { root, isPast, settings } = meta;
+  const readChanges = meta.readChanges?.bind(meta);
+  // It has no `usage`, because a sum counts what she cannot see. Callers walk instead.
+  return {
+    ...(root !== undefined && { root }),
+    ...(isPast !== undefined && { isPast }),
+    ...(settings !== undefined && { settings }),
+    ...(readChanges !== undefined && {
+      readChanges: (request, signal) =>
+        visibleChanges(meta, rightsOver(meta, user, signal), request, readChanges, signal),
+    }),
+    ...reads(meta, (signal) => rightsOver(meta, user, signal)),
+    getattr: (ino, signal) => meta.getattr(ino, signal),
+    stale() {
+      const stale = meta.stale();
+      return stale && checkedStale(stale, user);
+    },
+    now: () => meta.now(),
+    onChange: (listener) => meta.onChange(listener),
+    watches: (ino, version) => meta.watches(ino, version),
+  };
+}
+
+function reads(meta: TreeMeta, rightsOf: (signal?: AbortSignal) => Rights): Pick<TreeMeta, Reads> {
+  const require = async (attr: Attr, wanted: number, signal?: AbortSignal): Promise<void> => {
+    if (!(await rightsOf(signal).permits(attr, wanted))) throw new FsError('EACCES');
+  };
+  return {
+    async lookup(parent, name, signal) {
+      const directory = await meta.getattr(parent, signal);
+      if (isDirectory(directory)) await require(directory, X_OK, signal);
+      return await meta.lookup(parent, name, signal);
+    },
+    async readdir(ino, after, limit, withAttrs, signal) {
+      const page = await meta.readdir(ino, after, limit, withAttrs, signal);
+      await require(page.attr, R_OK, signal);
+      // An entry has an inode number, which leads on without a lookup.
+      if (page.entries.length > 0) await require(page.attr, X_OK, signal);
+      return page;
+    },
+    async getChunks(ino, first, count, signal) {
+      const layout = await meta.getChunks(ino, first, count, signal);
+      await require(layout.attr, R_OK, signal);
+      return layout;
+    },
+    async getxattr(ino, name, signal) {
+      await rightsOf(signal).getxattr(ino, name);
+      return await meta.getxattr(ino, name, signal);
+    },
+    async getxattrs(inos, name, signal) {
+      const rights = rightsOf(signal);
+      const ifReadable = (value: Uint8Array, ino: Ino): Promise<Uint8Array | undefined> =>
+        rights.getxattr(ino, name).then(() => value, unless('EACCES', 'ENODATA', 'ESTALE'));
+      const values = await meta.getxattrs(inos, name, signal);
+      return await Promise.all(
+        values.map(async (value, i) =>
+          value.length === 0 ? value : ((await ifReadable(value, inos[i]!)) ?? EMPTY_BYTES),
+        ),
+      );
+    },
+    listxattr: async (ino, signal) => (await meta.listxattr(ino, signal)).filter((name) => !isTrustedXattr(name)),
+  };
+}
+
+/** What is refused counts as unknown, and so does what needs an access list. */
+function checkedStale(stale: StaleTree, user: Identity): StaleTree {
+  const allows = (attr: Attr | undefined, wanted: number): boolean =>
+    attr !== undefined &&
+    (!attr.hasAccessAcl || attr.uid === user.uid) &&
+    permits(user, attr, undefined, wanted);
+  return {
+    attr: (ino) => stale.attr(ino),
+    lookup: (parent, name) => (allows(stale.attr(parent), X_OK) ? stale.lookup(parent, name) : undefined),
+    layout(ino, first, count) {
+      const layout = stale.layout(ino, first, count);
+      return allows(layout?.attr, R_OK) ? layout : undefined;
+    },
+  };
+}

@@ -1,0 +1,23 @@
+import { unless } from '../../../base/errno.ts';
+import type { Identity } from '../../../core/access/person.ts';
+import { type Inodes, Rights } from '../../../core/access/rights.ts';
+import { ACL_ACCESS_NAME } from '../../../core/namespace/posix-acl.ts';
+import type { Tree, TreeMeta } from '../tree.ts';
+
+/** The checks for one call. `meta` must not be checked itself. */
+export function rightsOver(
+  meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'getxattr'>,
+  user: Identity,
+  signal?: AbortSignal,
+): Rights {
+  const inodes: Inodes = {
+    getattr: (ino) => meta.getattr(ino, signal),
+    lookup: (parent, name) => meta.lookup(parent, name, signal),
+    accessList: (ino) => meta.getxattr(ino, ACL_ACCESS_NAME, signal).catch(unless('ENODATA')),
+  };
+  return new Rights(inodes, user);
+}
+
+/** For a front end that wants to refuse before it begins. Undefined: the tree is that of root. */
+export const rightsOfTree = ({ person }: Pick<Tree, 'person'>, signal?: AbortSignal): Rights | undefined =>
+  person && rightsOver(person.meta, person.user, signal);
