@@ -11,9 +11,24 @@ export interface Identity {
   isInGroup(gid: number): boolean;
 }
 
+class KnownUser implements Identity {
+  readonly uid: number;
+  readonly gid: number;
+  readonly groups: ReadonlySet<number>;
+
+  constructor(uid: number, gid: number, groups: readonly number[]) {
+    this.uid = uid;
+    this.gid = gid;
+    this.groups = new Set([gid, ...groups]);
+  }
+
+  isInGroup(gid: number): boolean {
+    return this.groups.has(gid);
+  }
+}
+
 export function identityOf(uid: number, gid: number, groups: readonly number[] = []): Identity {
-  const all = new Set([gid, ...groups]);
-  return { uid, gid, isInGroup: (wanted) => all.has(wanted) };
+  return new KnownUser(uid, gid, groups);
 }
 
 /**

@@ -75,7 +75,8 @@ function reads(meta: TreeMeta, rightsOf: (signal?: AbortSignal) => Rights): Pick
         ),
       );
     },
-    listxattr: async (ino, signal) => (await meta.listxattr(ino, signal)).filter((name) => !isTrustedXattr(name)),
+    listxattr: async (ino, signal) =>
+      (await meta.listxattr(ino, signal)).filter((name) => !isTrustedXattr(name)),
   };
 }
 

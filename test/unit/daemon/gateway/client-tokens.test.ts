@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { identityOf } from '../../../../src/core/access/person.ts';
 import type { Principal } from '../../../../src/core/rules/access.ts';
 import { ClientTokens } from '../../../../src/daemon/gateway/client-tokens.ts';
 import { TOKEN_CLIENTS_AGE_MS, TOKEN_CLIENTS_AGE_MS_MAX } from '../../../../src/daemon/limits.ts';
@@ -45,7 +46,13 @@ describe('the token of a client', () => {
     };
     const tokens = new ClientTokens({ keys: OLD, timers, list });
     const token = OLD.tokenOf(ALICE);
-    const ofName = { name: 'alice.x', readOnly: true, owner: { uid: 7, gid: 8 }, root: undefined };
+    const ofName = {
+      name: 'alice.x',
+      readOnly: true,
+      owner: { uid: 7, gid: 8 },
+      identity: identityOf(7, 8),
+      root: undefined,
+    };
     const found = { ...ofName, keyId: ALICE.keyId, label: 'first' };
     assert.equal(await tokens.find('wrong'), undefined);
     assert.equal(asked, 0);

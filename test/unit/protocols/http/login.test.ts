@@ -85,7 +85,13 @@ describe('a gateway with a login', () => {
   it('begins the paths of a client at its own directory, and leads nowhere else', async () => {
     await gateway.ask('/v1/mkdir/home', { method: 'POST', headers: bearer('writes') });
     const { ino } = await gateway.json<{ ino: number }>('/v1/stat/home', { headers: bearer('reads') });
-    CLIENTS.set('home', { name: 'h', readOnly: false, owner: undefined, identity: undefined, root: ino as Ino });
+    CLIENTS.set('home', {
+      name: 'h',
+      readOnly: false,
+      owner: undefined,
+      identity: undefined,
+      root: ino as Ino,
+    });
     const headers = bearer('home');
     assert.equal((await gateway.put('deep/file?parents=true', 'x', headers)).status, 201);
     assert.equal((await gateway.ask('/v1/files/home/deep/file', { headers: bearer('reads') })).status, 200);
