@@ -69,6 +69,7 @@ describe('GET /v1/changes', () => {
       name: 'h',
       readOnly: true,
       owner: undefined,
+      identity: undefined,
       root,
       added: gateway.cluster.meta.wallTime(),
     });
