@@ -104,7 +104,7 @@ describe('backups of a cluster', () => {
 
   it('of the whole tree are not replaced by those of a subtree-restricted client', async () => {
     const [place, key] = [local('keys'), local('bob.key')];
-    const added = await succeeds('client', 'add', 'bob', '--path', '/one', '--data', cluster.data);
+    const added = await succeeds('client', 'add', 'bob', '--root', '--path', '/one', '--data', cluster.data);
     writeFileSync(key, added, { mode: 0o600 });
     await json('create', place);
     const asBob = ['create', place, '--keep', '1', '--key', key];

@@ -37,7 +37,7 @@ describe('commands for a running cluster', () => {
     cluster = await TestCluster.start('--nodes', '1');
     mkdirSync(cluster.path('home'));
     mkdirSync(mountPoint);
-    const added = ringfs('--data', cluster.data, 'client', 'add', 'alice', '--path', '/home');
+    const added = ringfs('--data', cluster.data, 'client', 'add', 'alice', '--root', '--path', '/home');
     writeFileSync(aliceKey, added.stdout, { mode: 0o600 });
     const log = `nosharecache,log=${path.join(local, 'mount.log')}`;
     const mounted = ringfs('--data', cluster.data, '--key', aliceKey, 'mount', mountPoint, '-o', log);

@@ -30,7 +30,17 @@ describe('the cache on disk of a client with its own key', () => {
     metrics = `127.0.0.1:${await freePorts(1)}`;
     mkdirSync(cluster.path('team/tree'), { recursive: true });
     for (const { name, content } of FILES) writeFileSync(fileIn(cluster.path('team/tree'), name), content);
-    const key = done('client', 'add', 'reader', '--path', '/team', '--read-only', '--data', cluster.data);
+    const key = done(
+      'client',
+      'add',
+      'reader',
+      '--root',
+      '--path',
+      '/team',
+      '--read-only',
+      '--data',
+      cluster.data,
+    );
     writeFileSync(beside('key'), key, { mode: 0o600 });
     mkdirSync(beside('second'));
   });

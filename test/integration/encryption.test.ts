@@ -91,7 +91,7 @@ describe('a cluster with --encrypt', () => {
 
   it('gives clients the content key, and refuses those that have none', async () => {
     writeFileSync(cluster.path('shared'), line, { flush: true });
-    const { stdout, status, stderr } = ringfs('client', 'add', 'alice', '--data', cluster.data);
+    const { stdout, status, stderr } = ringfs('client', 'add', 'alice', '--root', '--data', cluster.data);
     assert.equal(status, 0, stderr);
     const keyFile = path.join(folder, 'alice.key');
     writeFileSync(keyFile, stdout, { mode: 0o600 });

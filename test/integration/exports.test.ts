@@ -111,7 +111,7 @@ describe('mounts of a subdirectory', () => {
 
   it('keep a wider key from taking the root of the mount for its own', async () => {
     const key = `--servers ${server} --key $H/.ringfs/keys/cluster.key`;
-    await root(`mkdir mnt/tenant mnt/tenant/top; ringfs client add tenant --path /tenant >tenant.key
+    await root(`mkdir mnt/tenant mnt/tenant/top; ringfs client add tenant --root --path /tenant >tenant.key
       ringfs mount ${server} spare -o key=$PWD/tenant.key,nosharecache,log=$PWD/log`);
     try {
       for (const line of await refusals('spare', [`rm -r top ${key}`, `quota set top --files 9 ${key}`])) {

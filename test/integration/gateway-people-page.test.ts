@@ -71,8 +71,8 @@ describe('the web page with logins', () => {
     }
     const add = async (...args: string[]) => (await run('client', 'add', ...args, '--token')).trim();
     tokens.alice = await add('alice', '--path', '/home/alice', '--squash', `${ALICE}:${ALICE}`);
-    tokens.admin = await add('admin');
-    tokens.reader = await add('reader', '--read-only');
+    tokens.admin = await add('admin', '--root');
+    tokens.reader = await add('reader', '--root', '--read-only');
     await run('quota', 'set', '--default', '--bytes', '10M');
     await run('quota', 'set', `/home/alice/${ODD}`, '--bytes', '3200K');
   });

@@ -121,7 +121,7 @@ describe('a cluster that grows by invitations, and shrinks again', () => {
   });
 
   it('gives a client a key with its rights and the content key, and repeats that only for it', async () => {
-    const [text, claim] = [await invite('client', '--read-only', '--path', '/home'), newClaim()];
+    const [text, claim] = [await invite('client', '--root', '--read-only', '--path', '/home'), newClaim()];
     assert.equal((await use(text, 'laptop', { dryRun: true })).keyFile, '');
     const lost = await use(text, 'laptop', { claim });
     assert.deepEqual([lost.readOnly, lost.path, lost.roles], [true, '/home', []]);
@@ -143,7 +143,7 @@ describe('a cluster that grows by invitations, and shrinks again', () => {
     try {
       await retireClient(cluster());
       await fails(/refuses the key/, 'ls', '/', ...flags('laptop.key'));
-      file('next.key', (await use(await invite('client', 'laptop'), 'other-name')).keyFile);
+      file('next.key', (await use(await invite('client', 'laptop', '--root'), 'other-name')).keyFile);
       // The former key does not end the newer one of its name.
       await retireClient(cluster());
     } finally {

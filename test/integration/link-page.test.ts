@@ -18,7 +18,7 @@ it('a browser lists the folder of a link, plays its sound, and runs none of its 
   const site = await PeopleSite.make();
   t.after(() => site.close());
   await site.start(1);
-  const token = await site.token('add', 'alice', '--token');
+  const token = await site.token('add', 'alice', '--root', '--token');
   await using tree = await connect({ servers: site.group.addresses(), keyFile: site.file('cluster.key') });
   const files = {
     'a.wav': SOUND,

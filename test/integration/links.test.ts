@@ -199,8 +199,8 @@ describe('links to files and folders', () => {
   });
 
   it('are listed and revoked by their maker and by an administrator, and by no other', async () => {
-    const bob = await site.token('add', 'bob', '--token');
-    const reader = await site.token('add', 'reader', '--token', '--read-only');
+    const bob = await site.token('add', 'bob', '--root', '--token');
+    const reader = await site.token('add', 'reader', '--root', '--token', '--read-only');
     const [own, other] = [await link('pub'), await link('pub/sub')];
     assert.deepEqual((await listed(alice)).slice(0, 2), [other, own]);
     assert.deepEqual(await listed(bob), []);

@@ -39,7 +39,7 @@ describe('a machine that is set up', () => {
   });
 
   it('mounts without key=, and a replacement keeps the key of a client', async () => {
-    const mounted = await root(`ringfs mkdir /alice; ringfs client add alice --path /alice >alice.key
+    const mounted = await root(`ringfs mkdir /alice; ringfs client add alice --root --path /alice >alice.key
       ringfs mount localhost:${real}:/ mnt; ls mnt; ringfs umount mnt
       ringfs mount 127.0.0.1:${real} mnt -o key=alice.key; ringfs mount --replace 127.0.0.1:${real} mnt
       cd mnt; ! ringfs client list 2>&1`);
@@ -47,7 +47,7 @@ describe('a machine that is set up', () => {
   });
 
   it('counts no server at a stale address of its files, also with the key of a client', async () => {
-    const status = await root(`mkdir -p laptop/mount; ringfs client add bob >laptop/client.key
+    const status = await root(`mkdir -p laptop/mount; ringfs client add bob --root >laptop/client.key
       echo SERVERS=127.0.0.1:${real},127.0.0.2:${real} >laptop/mount/main.conf
       RINGFS_CONFIG_DIR=laptop ringfs status --check`);
     assert.match(status, /^ok: 1 of 1 server/m);

@@ -63,7 +63,9 @@ describe('a mirror of two clusters with keys of their own', () => {
 
   it('has a standby that a client saves only on request, because its key cannot see the lag', async () => {
     const key = `${b!.data}/saver.key`;
-    writeFileSync(key, await succeeds('client', 'add', 'saver', '--data', b!.data), { mode: 0o600 });
+    writeFileSync(key, await succeeds('client', 'add', 'saver', '--root', '--data', b!.data), {
+      mode: 0o600,
+    });
     const create = ['backup', 'create', `${b!.data}/place`, '--dry-run', '--data', b!.data, '--key', key];
     await fails(/cannot see how far behind it is/, ...create);
     assert.match(await succeeds(...create, '--allow-stale'), /would make a backup/);

@@ -52,7 +52,16 @@ describe('mounts of different directories on one machine', () => {
   });
 
   it('are refused if they cannot share and would show the same files', () => {
-    const key = ringfs('client', 'add', 'red', '--path', '/team/red', '--data', cluster.data).stdout;
+    const key = ringfs(
+      'client',
+      'add',
+      'red',
+      '--root',
+      '--path',
+      '/team/red',
+      '--data',
+      cluster.data,
+    ).stdout;
     writeFileSync(at('red.key'), key, { mode: 0o600 });
     const script = `m /team a; m /home b soft; ! same a b || exit 1
       refused / c; refused /team/red c root_squash; refused / c key=red.key; refused /team c driver=fuse-native

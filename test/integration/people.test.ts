@@ -139,7 +139,7 @@ describe('a cluster that knows its people', () => {
 
   it('names the person behind a gateway in history and in the changes', async () => {
     const since = await tree.changes.cursor();
-    const root = await site.token('add', 'operator', '--token');
+    const root = await site.token('add', 'operator', '--root', '--token');
     await site.done('/v1/files/paper', { method: 'PUT', token: web, body: 'second' });
     assert.equal(await author('/home/alice/paper'), 'alice');
     await site.done('/v1/files/home/alice/blocks', { method: 'DELETE', token: root });

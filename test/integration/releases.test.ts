@@ -234,9 +234,13 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
   });
 
   function hasOneKeyPerName(): void {
-    writeFileSync(old.path('alice.key'), ringfs('client', 'add', 'alice', '--servers', source).stdout, {
-      mode: 0o600,
-    });
+    writeFileSync(
+      old.path('alice.key'),
+      ringfs('client', 'add', 'alice', '--root', '--servers', source).stdout,
+      {
+        mode: 0o600,
+      },
+    );
     for (const args of [
       ['token', 'alice'],
       ['home', 'bob', '--owner', '1:1'],

@@ -143,7 +143,7 @@ describe('rights at the protocols of a cluster', () => {
 
   it('MCP has TLS, and only the rights of its --key, also after that was renewed', async () => {
     const add = (...flags: string[]) => ringfs('client', 'add', 'model', ...flags, '--data', cluster.data);
-    add('--read-only', '--path', '/public');
+    add('--root', '--read-only', '--path', '/public');
     const { stdout, stderr } = add();
     assert.match(stderr, /may only read \/public, as before/);
     writeFileSync(file('model.key'), stdout, { mode: 0o600 });

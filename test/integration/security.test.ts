@@ -72,7 +72,7 @@ describe('a cluster with keys', () => {
 
   it('keeps a client with --read-only from changing files', () => {
     writeFileSync(cluster.path('seen'), 'text');
-    const mount = mountAs('reader', '--read-only');
+    const mount = mountAs('reader', '--root', '--read-only');
     assert.equal(readFileSync(path.join(mount, 'seen'), 'utf8'), 'text');
     assert.throws(() => writeFileSync(path.join(mount, 'new'), ''), withCode('EROFS'));
   });
@@ -88,7 +88,7 @@ describe('a cluster with keys', () => {
   it('shows a client with --path only that directory', async () => {
     mkdirSync(cluster.path('projects'));
     writeFileSync(cluster.path('secret'), 'text');
-    const mount = mountAs('pathed', '--path', '/projects');
+    const mount = mountAs('pathed', '--root', '--path', '/projects');
     const at = (name: string): string => path.join(mount, name);
     assert.deepEqual(readdirSync(mount), []);
     mkdirSync(at('a'));
@@ -146,7 +146,7 @@ describe('a cluster with keys', () => {
   });
 
   it('stops a client that is revoked while it writes', async () => {
-    const mount = mountAs('writer');
+    const mount = mountAs('writer', '--root');
     const file = path.join(mount, 'log');
     appendFileSync(file, 'before');
     assert.equal(ringfs('client', 'revoke', 'writer', '--data', cluster.data).status, 0);

@@ -84,7 +84,7 @@ describe('who fills and who loads a cluster', () => {
 
   it('is not told to a client key', () => {
     const key = path.join(cluster.data, 'alice.key');
-    writeFileSync(key, done('client', 'add', 'alice', '--path', '/home'), { mode: 0o600 });
+    writeFileSync(key, done('client', 'add', 'alice', '--root', '--path', '/home'), { mode: 0o600 });
     const { users, groups, directories } = json<UsageJson>('usage', '--key', key);
     assert.deepEqual(
       [users, groups, directories?.map((each) => each.path)],

@@ -10,6 +10,7 @@ export interface RightsFlags {
   readonly readWrite?: boolean;
   /** False: --no-squash. */
   readonly squash?: Owner | false;
+  readonly root?: boolean;
   readonly path?: string;
 }
 
@@ -23,7 +24,7 @@ export function wantedRights(before: Rights | undefined, flags: RightsFlags): Ri
   const named = path === undefined ? before?.subtree : { path, ino: 0 };
   return {
     readOnly: readOnly && !readWrite,
-    squash: squash === false ? undefined : squash,
+    squash: squash === false || flags.root === true ? undefined : squash,
     subtree: path === '/' ? undefined : named,
   };
 }

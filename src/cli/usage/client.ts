@@ -43,6 +43,7 @@ export function addClient(root: Command): void {
       new Option('--read-write', 'let a client that could only read change files').conflicts('readOnly'),
     )
     .option('--squash <uid:gid>', 'owner of every file that it makes; it cannot give files away', parseOwner)
+    .option('--root', 'let it act as root, like no_root_squash of NFS')
     .option('--no-squash', 'end --squash for an existing client')
     .option('--token', 'print a token for gateways instead of a key for mounts')
     .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder)

@@ -38,6 +38,7 @@ export function addInvite(root: Command): void {
     .argument('[name]', 'of the client (default: the machine names itself)', parseServerId)
     .option('--read-only', 'let it change nothing')
     .option('--squash <uid:gid>', 'owner of every file that it makes; it cannot give files away', parseOwner)
+    .option('--root', 'let it act as root, like no_root_squash of NFS')
     .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder)
     .action(lazily(commands.invite, (module) => module.runInviteClient));
   add('list')

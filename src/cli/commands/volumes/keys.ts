@@ -54,7 +54,7 @@ export async function runKeys(servers: readonly string[], flags: KeysFlags): Pro
     const { keyId } = parseClientKey(key.toString()).principal;
     if (isNew) {
       const credential = { keyId, label: kindOf({ isToken: false }), isToken: false, added: undefined };
-      await admitClient(name, credential, { ...cluster, path: flags.reach });
+      await admitClient(name, credential, { ...cluster, root: true, path: flags.reach });
       await ofNodes.unmark();
     } else await checkNodeKey(keyId, cluster, flags);
   } finally {
