@@ -426,6 +426,15 @@ export interface ExpectedFile {
   readonly version: number;
 }
 
+/** The file that gets the content of an unnamed one, and what else changes with it. */
+export interface Overwrite extends Entry {
+  readonly ino: Ino;
+  /** If set, the file must still have this version. */
+  readonly version?: number | undefined;
+  readonly xattrs: readonly { readonly name: Uint8Array; readonly value: Uint8Array }[];
+  readonly attributes: Pick<SetAttrRequest, 'uid' | 'gid' | 'mode'>;
+}
+
 /**
  * Conditional changes for the HTTP gateway. They take effect only if a name still leads to the
  * expected file.
@@ -440,6 +449,14 @@ export interface ConditionalFileSystem extends FileSystem {
    * another file than `expected`. Then nothing has changed.
    */
   linkOver(ctx: OpContext, ino: Ino, parent: Ino, name: Uint8Array, expected?: ExpectedFile): Promise<Attr>;
+  /**
+   * Moves the content and the mtime of an open unnamed file into `target`, in one commit. That
+   * inode keeps its names and its rights. It loses its set-id bits, its capabilities, and the
+   * attributes that describe the old content. The new content is durable before.
+   *
+   * Throws EAGAIN if the name leads to another file or version, and EOPNOTSUPP below level 7.
+   */
+  writeOver(ctx: OpContext, source: Omit<CopyFileEnd, 'offset'>, target: Overwrite): Promise<Attr>;
   /**
    * unlink(2). If the name leads to another file than `expected`, throws EAGAIN and changes
    * nothing.

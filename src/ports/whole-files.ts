@@ -26,7 +26,7 @@ export type FileChange = { readonly entry: Entry } & (
   | { readonly type: 'rename'; readonly newName: Uint8Array }
   | { readonly type: 'mkdir'; readonly mode: number }
   | { readonly type: 'mark'; readonly old: Attr; readonly marks: Marks }
-  /** Writes into `old` if that is cheaper, and sets `oldMarks`. Else a new file has `newMarks`. */
+  /** Writes into `old`, and sets `oldMarks`. A new file, as below level 7, has `newMarks`. */
   | {
       readonly type: 'write';
       readonly old: Attr | undefined;

@@ -4,6 +4,7 @@ import { FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
 import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE } from '../../base/posix.ts';
+import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
 import { listAll } from '../vfs/listing.ts';
@@ -20,7 +21,7 @@ import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
 import { type NewContent, writeFileAt } from './replace-file.ts';
 import { atPath, attrAt, type Entry, type Place, resolveName, withAttrAt } from './resolve.ts';
-import { copyAccessList, modeOfCopy } from './traits.ts';
+import { accessListOf, modeOfCopy } from './traits.ts';
 import { countRead, type Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
 import { type UsageInfo, type UsageOptions, usagesBelow } from './usage.ts';
@@ -333,7 +334,8 @@ export class Files {
     const prepare = async (file: OpenFile): Promise<void> => {
       const attr = await file.copyVersionOf(source);
       if (preserve !== true) return;
-      await copyAccessList({ tree: this.#tree, ctx: this.#ctx(options) }, attr, file.ino);
+      const list = await accessListOf({ tree: this.#tree, ctx: this.#ctx(options) }, attr);
+      if (list !== undefined) await file.setXattr(ACL_ACCESS_NAME, list);
       const same = { mode: attr.mode & 0o7777, mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec } };
       await file.setAttributes({ ...same, ...options.attributes });
     };

@@ -1,4 +1,4 @@
-import { concatBytes } from '../../base/bytes.ts';
+import { concatBytes, toBinary } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { Pins } from '../../base/pins.ts';
@@ -9,7 +9,14 @@ import type { CopyFileEnd, FileHandle, OpContext, SetAttrRequest } from '../../p
 import { type FileInfo, infoOf } from './file-info.ts';
 import { HeldVersion } from './held-version.ts';
 import { REPLACE_TRIES_MAX, STREAM_READ_BYTES } from './limits.ts';
+import type { Xattr } from './traits.ts';
 import type { Tree } from './tree.ts';
+
+/** What was set through one open file. The extended attributes are keyed by their binary names. */
+export interface Chosen {
+  attributes: SetAttrRequest;
+  readonly xattrs: Map<string, Xattr>;
+}
 
 /** An open file. It stays readable if its name is removed or replaced. Close it after use. */
 export class OpenFile {
@@ -18,6 +25,7 @@ export class OpenFile {
   readonly #ino: Ino;
   readonly #handle: FileHandle;
   readonly #writable: boolean;
+  readonly #chosen: Chosen = { attributes: {}, xattrs: new Map() };
   #held: HeldVersion | undefined;
   #reading: Promise<unknown> | undefined;
   #closed: Promise<void> | undefined;
@@ -55,6 +63,16 @@ export class OpenFile {
   /** @internal */
   get ino(): Ino {
     return this.#ino;
+  }
+
+  /** @internal */
+  get handle(): FileHandle {
+    return this.#handle;
+  }
+
+  /** @internal */
+  get chosen(): Readonly<Chosen> {
+    return this.#chosen;
   }
 
   /**
@@ -195,14 +213,16 @@ export class OpenFile {
   }
 
   /** Sets an extended attribute such as `user.comment` (xattr(7)). */
-  async setXattr(name: string, value: Uint8Array): Promise<void> {
-    const bytes = new TextEncoder().encode(name);
+  async setXattr(name: string | Uint8Array, value: Uint8Array): Promise<void> {
+    const bytes = typeof name === 'string' ? new TextEncoder().encode(name) : name;
     await this.#tree.files.setxattr(this.#ctx, this.#ino, bytes, value, { flags: 0 });
+    this.#chosen.xattrs.set(toBinary(bytes), { name: bytes, value });
   }
 
   /** chmod, chown, utimes and truncate. */
   async setAttributes(request: SetAttrRequest): Promise<void> {
     await this.#tree.files.setattr(this.#ctx, this.#ino, request, this.#handle);
+    this.#chosen.attributes = { ...this.#chosen.attributes, ...request };
   }
 
   async truncate(size: number): Promise<void> {

@@ -1,5 +1,4 @@
 import { FsError } from '../../base/errno.ts';
-import type { Ino } from '../../base/ids.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller } from '../../ports/file-system.ts';
@@ -69,7 +68,7 @@ export async function writeFileAt(
  * the name once it is complete and durable. Until then it is invisible. A failure leaves nothing
  * behind: an unnamed file disappears when it is closed, or with the session.
  *
- * The new file gets the traits of the one that it replaces. `prepare` may set others.
+ * A file that exists keeps its rights, its attributes and its links. `prepare` may set others.
  *
  * `old` is the file that the name led to when it was looked up. Throws EISDIR or EEXIST if that is
  * no regular file, and EAGAIN if other clients keep changing the file.
@@ -91,20 +90,19 @@ export async function replaceFile(
   const caller =
     old === undefined ? options.caller : { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
   const mode = old === undefined ? (options.mode ?? NEW_FILE_MODE) : modeOfCopy(old);
-  const { file, attr } = await atPlace(entry, options.place, ({ parent }) =>
+  const { file } = await atPlace(entry, options.place, ({ parent }) =>
     OpenFile.unnamed(tree, { caller, signal }, parent, mode),
   );
   let lookups = 1;
   try {
-    const successor = new Successor({ tree, ctx: { caller } }, attr);
-    if (old !== undefined) await successor.follow(old);
     await fill(file, options);
+    const successor = new Successor({ tree, ctx: { caller } }, file, await file.attributes());
     const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
     // This step ignores `signal`. Otherwise, a caller that gives up now would not know the outcome.
     const replaced = await atPlace(target, options.place, (place) =>
       putInPlace({ tree, ctx: { caller } }, successor, place, options.check),
     );
-    lookups++;
+    if (replaced.attr.ino === file.ino) lookups++;
     return replaced;
   } finally {
     await file.close().finally(() => tree.files.forget(file.ino, lookups));
@@ -168,12 +166,10 @@ async function putInPlace(
     const old = await meta.lookup(parent, name);
     await check?.(old);
     if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
-    if (old !== undefined && isRegular(old) && !(await successor.follow(old))) continue;
     try {
       if (old === undefined) return { attr: await files.link(ctx, ino, parent, name), created: true };
       const isChecked = check !== undefined || tries < RIGHTS_TRIES_MAX;
-      const expected = isChecked ? { ino: old.ino as Ino, version: old.version } : undefined;
-      return { attr: await files.linkOver(ctx, ino, parent, name, expected), created: false };
+      return { attr: await successor.replace({ parent, name }, old, isChecked), created: false };
     } catch (thrown) {
       if (!isOvertaken(thrown, old !== undefined)) throw thrown;
     }
@@ -184,5 +180,5 @@ async function putInPlace(
 /** True if another client has created, removed or changed the file since the lookup. */
 function isOvertaken(thrown: unknown, existed: boolean): boolean {
   if (!(thrown instanceof FsError)) return false;
-  return existed ? thrown.code === 'ENOENT' || thrown.code === 'EAGAIN' : thrown.code === 'EEXIST';
+  return existed ? ['ENOENT', 'EAGAIN', 'ESTALE', 'ENODATA'].includes(thrown.code) : thrown.code === 'EEXIST';
 }

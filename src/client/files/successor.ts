@@ -1,52 +1,127 @@
-import { unless } from '../../base/errno.ts';
+import { EMPTY_BYTES, equalBytes, toBinary } from '../../base/bytes.ts';
+import { asFsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { isRegular, withoutSuidSgid } from '../../base/posix.ts';
+import { nextVersion } from '../../core/namespace/context.ts';
+import { isContentRecord, recordOfCopy } from '../../core/namespace/paths/content-record.ts';
+import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import { textOf } from './file-info.ts';
-import { giveTraits, type Traits, traitsOf } from './traits.ts';
+import type { Entry, Overwrite } from '../../ports/file-system.ts';
+import type { OpenFile } from './open-file.ts';
+import { unchecked } from './person/as-person.ts';
+import { rightsOfTree } from './person/tree-rights.ts';
+import { accessListOf, giveTraits, type Traits, traitsOf, type Xattr } from './traits.ts';
 import type { Work } from './tree.ts';
 
-type Rights = Pick<Traits, 'uid' | 'gid' | 'mode'>;
+/** What the writer has set, as far as the old file has something else. */
+interface Changes {
+  readonly attributes: Overwrite['attributes'];
+  readonly accessList: Xattr | undefined;
+}
+
+const LIST = toBinary(ACL_ACCESS_NAME);
+
+const isRefusal = (thrown: unknown): boolean => ['EACCES', 'EPERM'].includes(asFsError(thrown).code);
 
 /**
- * An unnamed file that is about to replace another one, and keeps up with the traits of that one.
- * An owner or a mode that its writer sets is kept.
+ * A complete unnamed file whose content replaces that of another file. Rights, attributes and links
+ * stay, apart from those that its writer has set.
+ *
+ * If it can, the file takes the traits and the name of the old one. Readers and running programs
+ * then keep the old content for as long as they need it. Otherwise its content moves into the old
+ * inode: if that has more names, or if the key may not give the traits or change the directory.
  */
 export class Successor {
   readonly #work: Work;
-  readonly ino: Ino;
-  /** The version of the file whose traits it has. */
-  #followed: Pick<Attr, 'ino' | 'version'> | undefined;
-  /** The file's attributes as far as its writer has not set them. */
-  #inherited: Rights;
-  #chosen: Partial<Rights> = {};
-  #xattrs: Traits['xattrs'] = [];
+  /** The traits are the old file's own, so passing them on needs no right of the person. */
+  readonly #unchecked: Work;
+  readonly #file: OpenFile;
+  /** The file as its writer has left it. */
+  readonly #written: Attr;
+  /** The attributes that it has taken from an old file. */
+  #taken: Traits['xattrs'] = [];
 
-  constructor(work: Work, made: Attr) {
+  constructor(work: Work, file: OpenFile, written: Attr) {
     this.#work = work;
-    this.ino = made.ino as Ino;
-    this.#inherited = rightsOf(made);
+    this.#unchecked = { ...work, tree: unchecked(work.tree) };
+    this.#file = file;
+    this.#written = written;
   }
 
-  /** Takes the traits of `old`. False: another client has changed or removed it meanwhile. */
-  async follow(old: Attr): Promise<boolean> {
-    if (this.#followed?.ino === old.ino && this.#followed.version === old.version) return true;
+  get ino(): Ino {
+    return this.#file.ino;
+  }
+
+  /**
+   * Replaces `old`, to which `entry` leads. Throws ENOENT, ESTALE or ENODATA if another client has
+   * removed something meanwhile. With `isChecked`, any change of `old` gives EAGAIN.
+   */
+  async replace(entry: Entry, old: Attr, isChecked: boolean): Promise<Attr> {
     const { tree, ctx } = this.#work;
-    const traits = await traitsOf(this.#work, old).catch(unless('ESTALE', 'ENODATA'));
-    if (traits === undefined) return false;
-    const own = rightsOf(await tree.meta.getattr(this.ino, ctx.signal));
-    for (const field of ['uid', 'gid', 'mode'] as const) {
-      if (own[field] !== this.#inherited[field]) this.#chosen = { ...this.#chosen, [field]: own[field] };
+    const ino = old.ino as Ino;
+    const expected = isChecked ? { ino, version: old.version } : undefined;
+    const takeName = (): Promise<Attr> =>
+      tree.files.linkOver(ctx, this.ino, entry.parent, entry.name, expected);
+    if (!isRegular(old)) return await takeName();
+    const changes = await this.#changesTo(old);
+    if (old.nlink === 1) {
+      try {
+        if (await this.#follow(old, changes)) return await takeName();
+      } catch (thrown) {
+        if (!isRefusal(thrown)) throw thrown;
+      }
     }
-    const kept = new Set(traits.xattrs.map(({ name }) => textOf(name)));
-    for (const { name } of this.#xattrs.filter((xattr) => !kept.has(textOf(xattr.name)))) {
+    const xattrs = this.#xattrsFor(old, changes);
+    const target = { ...entry, ino, ...expected, xattrs, attributes: changes.attributes };
+    const attr = await tree.files.writeOver(ctx, this.#file, target).catch(unless('EOPNOTSUPP'));
+    if (attr !== undefined) return attr;
+    // Below level 7, other links keep the old content, and the rights may get narrower.
+    await this.#follow(old, changes);
+    return await takeName();
+  }
+
+  /** The writer's attributes, as they apply to the next version of `old`. */
+  #xattrsFor(old: Attr, { accessList }: Changes): Xattr[] {
+    const next = { ...old, dataVersion: nextVersion(old) };
+    return [...this.#file.chosen.xattrs].flatMap(([key, { name, value }]) => {
+      if (key === LIST) return accessList ?? [];
+      return { name, value: isContentRecord(name) ? recordOfCopy(value, this.#written, next) : value };
+    });
+  }
+
+  /** Throws EPERM if the person may not make these changes to `old`. */
+  async #changesTo(old: Attr): Promise<Changes> {
+    const { attributes: chosen, xattrs } = this.#file.chosen;
+    const { uid, gid, mode } = this.#written;
+    const list = xattrs.get(LIST);
+    const isNewList =
+      list !== undefined &&
+      !equalBytes(list.value, (await accessListOf(this.#unchecked, old)) ?? EMPTY_BYTES);
+    const setsMode = list !== undefined || chosen.mode !== undefined;
+    const attributes = {
+      ...(chosen.uid !== undefined && uid !== old.uid && { uid }),
+      ...(chosen.gid !== undefined && gid !== old.gid && { gid }),
+      ...(setsMode && (isNewList || mode !== withoutSuidSgid(old.mode)) && { mode: mode & 0o7777 }),
+    };
+    const rights = rightsOfTree(this.#work.tree);
+    return {
+      attributes: (await rights?.setattr(old.ino as Ino, attributes, false)) ?? attributes,
+      accessList: isNewList ? list : undefined,
+    };
+  }
+
+  /** Takes the traits of `old`. False: it could not get all of them. */
+  async #follow(old: Attr, { attributes, accessList }: Changes): Promise<boolean> {
+    const { tree, ctx } = this.#unchecked;
+    const traits = await traitsOf(this.#unchecked, old);
+    const xattrs = traits.xattrs.filter(({ name }) => !this.#file.chosen.xattrs.has(toBinary(name)));
+    for (const { name } of this.#taken.filter(
+      (one) => !xattrs.some((kept) => equalBytes(kept.name, one.name)),
+    )) {
       await tree.files.removexattr(ctx, this.ino, name).catch(unless('ENODATA'));
     }
-    await giveTraits(this.#work, this.ino, { ...traits, ...this.#chosen });
-    this.#inherited = rightsOf(await tree.meta.getattr(this.ino, ctx.signal));
-    this.#xattrs = traits.xattrs;
-    this.#followed = old;
-    return true;
+    this.#taken = xattrs;
+    const wanted = { ...traits, ...attributes, xattrs, accessList: accessList?.value ?? traits.accessList };
+    return await giveTraits(this.#unchecked, this.ino, wanted);
   }
 }
-
-const rightsOf = ({ uid, gid, mode }: Attr): Rights => ({ uid, gid, mode: mode & 0o7777 });

@@ -1,8 +1,9 @@
-import { FsError, unless } from '../../base/errno.ts';
+import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { copyModeOf } from '../../core/namespace/conflict-nodes.ts';
 import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import { isOfContent } from '../vfs/ops/write-over.ts';
 import { textOf } from './file-info.ts';
 import type { Work } from './tree.ts';
 
@@ -21,13 +22,17 @@ export interface Traits {
   readonly xattrs: readonly Xattr[];
 }
 
-/** These attributes describe the old content, or give it privileges. */
-const OF_CONTENT = /^(?:user\.s3\.|user\.mime_type$|security\.(?:capability|ima|evm)$)/;
-
-const isTrait = (name: string): boolean => !name.startsWith('system.') && !OF_CONTENT.test(name);
+/** The hashes of IMA and EVM are not valid for another inode. */
+const isTrait = (name: string): boolean =>
+  !/^(?:system\.|security\.(?:ima|evm)$)/.test(name) && !isOfContent(name);
 
 /** The permission bits of a copy that does not get the access list of its source. */
 export const modeOfCopy = (source: Attr): number => copyModeOf(source) & 0o777;
+
+/** The mode of a file that replaces `old`, and has the group `gid` and no access list. */
+export function modeOfSuccessor(old: Attr, gid: number): number {
+  return old.gid === gid ? modeOfCopy(old) : modeInOtherGroup(modeOfCopy(old));
+}
 
 /** The extended attributes of an inode whose names are wanted. Throws ESTALE. */
 export async function xattrsOf(
@@ -48,15 +53,10 @@ export async function setXattrs({ tree, ctx }: Work, ino: number, xattrs: readon
   for (const { name, value } of xattrs) await tree.files.setxattr(ctx, ino as Ino, name, value, { flags: 0 });
 }
 
-async function accessListOf({ tree, ctx }: Work, attr: Attr): Promise<Uint8Array | undefined> {
+export async function accessListOf({ tree, ctx }: Work, attr: Attr): Promise<Uint8Array | undefined> {
   return attr.hasAccessAcl
     ? await tree.meta.getxattr(attr.ino as Ino, ACL_ACCESS_NAME, ctx.signal)
     : undefined;
-}
-
-export async function copyAccessList(work: Work, source: Attr, ino: Ino): Promise<void> {
-  const value = await accessListOf(work, source);
-  if (value !== undefined) await setXattrs(work, ino, [{ name: ACL_ACCESS_NAME, value }]);
 }
 
 /** Throws ESTALE if the inode is gone, and ENODATA if it has just lost its access list. */
@@ -68,41 +68,43 @@ export async function traitsOf(work: Work, attr: Attr): Promise<Traits> {
 
 /**
  * Gives a file the traits of another one. At no moment can a user do more than before or after. A
- * squashed key cannot give a file away, and the rights are then narrowed as far as necessary.
+ * person cannot give a file away. The rights are then narrowed as far as necessary, and the result
+ * is false.
  */
-export async function giveTraits(work: Work, ino: Ino, traits: Traits): Promise<void> {
+export async function giveTraits(work: Work, ino: Ino, traits: Traits): Promise<boolean> {
   const { tree, ctx } = work;
   const { accessList } = traits;
   const attr = await tree.meta.getattr(ino, ctx.signal);
   const isPlain = !attr.hasAccessAcl && accessList === undefined && attr.gid === traits.gid;
   if (!isPlain && attr.nlink > 0) await tree.files.setattr(ctx, ino, { mode: attr.mode & 0o700 });
-  const hasGroup = await giveOwner(work, attr, traits);
+  const { uid, gid } = await giveOwner(work, attr, traits);
+  const hasGroup = gid === traits.gid;
   if (hasGroup && accessList !== undefined) {
     await setXattrs(work, ino, [{ name: ACL_ACCESS_NAME, value: accessList }]);
   } else if (attr.hasAccessAcl) {
     // The default list of its directory may let in more users than the other file did.
     await tree.files.removexattr(ctx, ino, ACL_ACCESS_NAME);
   }
-  const mode = hasGroup ? traits.mode : modeInOtherGroup(traits);
+  const mode = hasGroup ? traits.mode : modeInOtherGroup(traits.mode & (accessList ? 0o700 : 0o777));
   if (!isPlain || (attr.mode & 0o7777) !== mode) await tree.files.setattr(ctx, ino, { mode });
-  await setXattrs(work, ino, traits.xattrs);
+  let isWhole = hasGroup && uid === traits.uid;
+  for (const xattr of traits.xattrs) {
+    isWhole =
+      (await setXattrs(work, ino, [xattr]).then(() => true, unless('EPERM', 'EACCES'))) === true && isWhole;
+  }
+  return isWhole;
 }
 
-/** Returns whether the file has the group of `traits` now. */
-async function giveOwner({ tree, ctx }: Work, attr: Attr, { uid, gid }: Traits): Promise<boolean> {
-  const gives = (owner: { uid?: number; gid: number }): Promise<boolean> =>
-    tree.files.setattr(ctx, attr.ino as Ino, owner).then(
-      () => true,
-      (thrown: unknown) => {
-        if (thrown instanceof FsError && thrown.code === 'EPERM') return false;
-        throw thrown;
-      },
-    );
-  return (attr.uid !== uid && (await gives({ uid, gid }))) || attr.gid === gid || (await gives({ gid }));
+/** Returns the owner and the group that the file has now. */
+async function giveOwner({ tree, ctx }: Work, attr: Attr, { uid, gid }: Traits): Promise<Attr> {
+  const give = (owner: { uid?: number; gid: number }): Promise<Attr | undefined> =>
+    tree.files.setattr(ctx, attr.ino as Ino, owner).catch(unless('EPERM'));
+  const given = attr.uid === uid ? undefined : await give({ uid, gid });
+  return given ?? (attr.gid === gid ? undefined : await give({ gid })) ?? attr;
 }
 
 /** Members of the old group become others, and the other way round. Both get what both had. */
-function modeInOtherGroup({ mode, accessList }: Traits): number {
-  const common = accessList === undefined ? mode & (mode >> 3) & 0o7 : 0;
+function modeInOtherGroup(mode: number): number {
+  const common = mode & (mode >> 3) & 0o7;
   return (mode & 0o700) | (common << 3) | common;
 }

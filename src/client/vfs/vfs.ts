@@ -20,6 +20,7 @@ import type {
   LockRequest,
   OpContext,
   OpenResult,
+  Overwrite,
   SetAttrRequest,
   SetXattrOptions,
   StatFs,
@@ -52,6 +53,7 @@ import { statfs } from './ops/statfs.ts';
 import { flush, fsync, letGo } from './ops/sync.ts';
 import { transact } from './ops/transact.ts';
 import { tryWrite, write } from './ops/write.ts';
+import { writeOver } from './ops/write-over.ts';
 import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
 import { readFile } from './reader.ts';
@@ -246,6 +248,12 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   linkOver(ctx: OpContext, ino: Ino, parent: Ino, name: Uint8Array, expected?: ExpectedFile): Promise<Attr> {
     return this.#run(ctx, 'link', ino, (ctx) =>
       linkOver(ctx, ino, { parent: this.#real(parent), name }, expected),
+    );
+  }
+
+  writeOver(ctx: OpContext, { handle }: Omit<CopyFileEnd, 'offset'>, target: Overwrite): Promise<Attr> {
+    return this.#run(ctx, 'copyFileRange', target.ino, (ctx) =>
+      writeOver(ctx, ctx.core.handles.file(handle), { ...target, parent: this.#real(target.parent) }),
     );
   }
 

@@ -134,9 +134,10 @@ export function replaceContent(
   from: number,
   to: number,
   extents: Extent[] = [],
+  sent?: SentExtents,
 ): Allocation {
   const { rows, index } = ctx;
-  record(ctx, file, from, to, extents, undefined);
+  record(ctx, file, from, to, extents, sent);
   const pieces = new Map(splitAtChunks(extents).map((chunk) => [chunk.index, chunk.extents]));
   const chunks = new Set(chunksHeld(rows, file.ino, from, Math.min(to, file.size)));
   for (const chunk of pieces.keys()) chunks.add(chunk);
@@ -149,6 +150,18 @@ export function replaceContent(
     },
   }));
   return editChunks(rows, index, file, edits);
+}
+
+/** Makes `extents` all content of a file. As after O_TRUNC, nothing stays reserved. */
+export function replaceAllContent(
+  ctx: CommitContext,
+  file: Attr,
+  extents: Extent[],
+  sent?: SentExtents,
+): Allocation {
+  const last = extents.at(-1);
+  const end = Math.max(file.size, last === undefined ? 0 : endOf(last));
+  return replaceContent(ctx, { ...file, reserved: undefined }, 0, end, extents, sent);
 }
 
 function record(

@@ -41,6 +41,8 @@ export const LEVEL = {
   reservations: 7,
   /** The same level: a client has groups or a squashed root, and the leader checks permissions. */
   permissions: 7,
+  /** The same level: one operation replaces all content of a file. */
+  wholeContent: 7,
 } as const;
 
 /** The highest level that this program knows. */

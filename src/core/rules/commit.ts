@@ -110,6 +110,7 @@ const op = oneOf<OpBody>({
     clearSuidSgid: free,
     keepSize: free,
     keepTimes: free,
+    whole: free,
   }),
   appendExtents: message({ ino: judgedLater, extents, mtime: optional(time), clearSuidSgid: free }),
   fallocate: message({
@@ -135,6 +136,7 @@ const op = oneOf<OpBody>({
     source: judgedLater,
     sourceOffset: judgedLater,
     length: judgedLater,
+    whole: free,
     clearSuidSgid: free,
   }),
   setLock,

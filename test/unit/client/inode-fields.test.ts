@@ -76,7 +76,8 @@ const OTHER_NUMBERS = words(`
 const FIELDS_OF_OPERATIONS = words(`
   AppendExtents.clearSuidSgid AppendExtents.extents AppendExtents.ino AppendExtents.mtime CancelLock.ino
   CancelLock.ticket CopyRange.clearSuidSgid CopyRange.ino CopyRange.length CopyRange.offset CopyRange.source
-  CopyRange.sourceOffset Extent.blockId Extent.blockLength Extent.blockOffset Extent.inline Extent.length
+  CopyRange.sourceOffset CopyRange.whole
+  Extent.blockId Extent.blockLength Extent.blockOffset Extent.inline Extent.length
   Extent.offset Extent.packable Fallocate.clearSuidSgid Fallocate.ino Fallocate.keepSize Fallocate.length
   Fallocate.offset Fallocate.punch Fallocate.reserve
   Link.ino Link.name Link.parent LockRange.firstHigh LockRange.firstLow
@@ -89,7 +90,8 @@ const FIELDS_OF_OPERATIONS = words(`
   SetAttr.mtime SetAttr.size SetAttr.uid SetLock.flock SetLock.ino SetLock.owner SetLock.pid SetLock.range
   SetLock.ticket SetLock.type SetXattr.clearSgid SetXattr.flags SetXattr.ino SetXattr.name SetXattr.value
   Time.nsec Time.sec Unlink.name Unlink.parent Unnamed.linkable WriteExtents.clearSuidSgid
-  WriteExtents.extents WriteExtents.ino WriteExtents.keepSize WriteExtents.keepTimes WriteExtents.mtime`);
+  WriteExtents.extents WriteExtents.ino WriteExtents.keepSize WriteExtents.keepTimes WriteExtents.mtime
+  WriteExtents.whole`);
 
 describe('a field of the metadata service', () => {
   const roots = ['MetaRequest', 'MetaReply', 'Commit', 'Batch', 'Unsent'];

@@ -1,10 +1,18 @@
 import assert from 'node:assert/strict';
+import { createHash, randomBytes } from 'node:crypto';
+import { posix } from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import type { S3 } from '@aws-sdk/client-s3';
 import fc from 'fast-check';
-import { FsError } from '../../../src/base/errno.ts';
+import type { Ino } from '../../../src/base/ids.ts';
+import { MIB } from '../../../src/base/limits.ts';
 import { makeTargetDirectory } from '../../../src/cli/commands/files/cluster-files.ts';
-import { Files } from '../../../src/client/files/files.ts';
+import { Files, VersionMismatch } from '../../../src/client/files/files.ts';
+import { asPerson } from '../../../src/client/files/person/as-person.ts';
+import type { Tree } from '../../../src/client/files/tree.ts';
+import { identityOf } from '../../../src/core/access/person.ts';
+import { chunkStart } from '../../../src/core/namespace/extents.ts';
+import { COPY_CHUNKS_PER_COMMIT_MAX } from '../../../src/core/namespace/limits.ts';
 import { ACL_TAG, ACL_UNDEFINED_ID, formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import { S3Fixture } from '../../support/mount/s3-fixture.ts';
 import { bytes, text } from '../../support/mount/vfs-fixture.ts';
@@ -42,6 +50,12 @@ async function traits(path: string): Promise<string[]> {
   const names = (await files.xattrs.list(path)).filter((name) => !/^user\.(s3\.|mime_type)/.test(name));
   const value = async (name: string): Promise<string> => `${name}=${await files.xattrs.get(path, name)}`;
   return [`${uid}:${gid} ${mode.toString(8)}`, ...(await Promise.all(names.sort().map(value)))];
+}
+
+async function link(path: string, other: string): Promise<void> {
+  const [file, parent] = [await files.stat(path), await files.stat(posix.dirname(other))];
+  const ctx = { caller: { uid: 0, gid: 0, pid: 0 } };
+  await fixture.http.other.vfs.link(ctx, file.ino as Ino, parent.ino as Ino, bytes(posix.basename(other)));
 }
 
 async function shared(path: string): Promise<void> {
@@ -83,23 +97,28 @@ describe('new content', () => {
     xattrs: fc.subarray(['user.comment', 'trusted.label', 'security.NTACL']),
     setgid: fc.option(id),
     listedByDefault: fc.option(id),
+    isLinked: fc.boolean(),
   });
   for (const [way, save] of Object.entries(SAVES)) {
     it(`changes no right of a file: ${way}`, () =>
       fc.assert(
-        fc.asyncProperty(cases, async ({ owner, listed, xattrs, setgid, listedByDefault }) => {
+        fc.asyncProperty(cases, async ({ owner, listed, xattrs, setgid, listedByDefault, isLinked }) => {
           const key = `d${directories++}/file`;
           const [directory, path] = [`/docs/${key.split('/')[0]}`, `/docs/${key}`];
-          await files.write(path, 'old', { attributes: owner, parents: true });
+          await files.write(path, 'the old one', { attributes: owner, parents: true });
           if (listed !== null) await files.xattrs.set(path, ACCESS, sharedWith(listed));
           for (const name of xattrs) await files.xattrs.set(path, name, name);
           if (setgid !== null) await files.setAttributes(directory, { gid: setgid, mode: 0o2775 });
           if (listedByDefault !== null) {
             await files.xattrs.set(directory, 'system.posix_acl_default', sharedWith(listedByDefault));
           }
+          const names = isLinked ? [path, `${directory}-link`] : [path];
+          if (isLinked) await link(path, names[1]!);
           const old = await traits(path);
           await save(key);
-          assert.deepEqual([await files.readText(path), await traits(path)], ['new', old]);
+          for (const name of names) {
+            assert.deepEqual([await files.readText(name), await traits(name)], ['new', old]);
+          }
         }),
         { seed: 1, numRuns: 20 },
       ));
@@ -142,36 +161,102 @@ describe('new content', () => {
     assert.deepEqual(await traits('/docs/late'), ['0:0 600']);
   });
 
-  it('loses the privileges and the description of the old content', async () => {
-    await s3.putObject({ Bucket, Key: 'program', Body: 'old', ContentType: 'a/b', Metadata: { a: 'b' } });
-    await files.setAttributes('/docs/program', { mode: 0o6755 });
-    await files.xattrs.set('/docs/program', 'security.capability', 'all');
-    await files.write('/docs/program', 'new');
-    assert.deepEqual(
-      [await traits('/docs/program'), await files.xattrs.list('/docs/program')],
-      [['0:0 755'], []],
-    );
+  for (const isLinked of [false, true]) {
+    it(`loses the privileges and the description of the old content${isLinked ? ', with a link' : ''}`, async () => {
+      await s3.putObject({ Bucket, Key: 'program', Body: 'old', ContentType: 'a/b', Metadata: { a: 'b' } });
+      if (isLinked) await link('/docs/program', '/docs/program-link');
+      await files.setAttributes('/docs/program', { mode: 0o6755 });
+      await files.xattrs.set('/docs/program', 'security.capability', 'all');
+      await files.write('/docs/program', 'new');
+      assert.deepEqual(
+        [await traits('/docs/program'), await files.xattrs.list('/docs/program')],
+        [['0:0 755'], []],
+      );
+    });
+  }
+});
+
+describe('new content of a file with two names', () => {
+  async function linked(name: string, content: string | Uint8Array = 'old'): Promise<string> {
+    await files.write(`/docs/${name}`, content);
+    await link(`/docs/${name}`, `/docs/${name}-link`);
+    return `/docs/${name}`;
+  }
+
+  it('brings its own description, tag and time', async () => {
+    await s3.putObject({ Bucket, Key: 'told', Body: 'old', ContentType: 'a/b', Metadata: { a: 'b' } });
+    await link('/docs/told', '/docs/told-link');
+    const { ETag } = await s3.putObject({ Bucket, Key: 'told', Body: 'new', Metadata: { c: 'd' } });
+    const head = await s3.headObject({ Bucket, Key: 'told-link' });
+    assert.deepEqual([head.ETag, head.Metadata], [ETag, { c: 'd' }]);
+    assert.equal(ETag, `"${createHash('md5').update('new').digest('hex')}"`);
+    await files.write('/docs/told', '', { attributes: { mtime: { sec: 5, nsec: 0 }, mode: 0o640 } });
+    const { size, modified, mode } = await files.stat('/docs/told-link');
+    assert.deepEqual([size, modified.getTime(), mode], [0, 5000, 0o640]);
   });
 
-  it('opens a file to no other group, if a squashed key cannot keep its group', async (t) => {
-    const { meta, vfs } = fixture.http.cluster.mount({ owner: { uid: 3, gid: 3 } });
-    const setattr = vfs.setattr.bind(vfs);
-    t.mock.method(vfs, 'setattr', (...args: Parameters<typeof setattr>) =>
-      (args[2].uid ?? 3) === 3 && (args[2].gid ?? 3) === 3
-        ? setattr(...args)
-        : Promise.reject(new FsError('EPERM')),
-    );
-    const squashed = new Files({ meta, files: vfs }, { uid: 3, gid: 3 });
-    await shared('/docs/listed');
-    await files.write('/docs/plain', 'old', { attributes: { uid: 7, gid: 8, mode: 0o664 } });
-    await files.write('/docs/ours', 'old', { attributes: { uid: 7, gid: 3, mode: 0o660 } });
-    const found: string[] = [];
-    for (const name of ['listed', 'plain', 'ours']) {
-      await squashed.write(`/docs/${name}`, 'new');
-      found.push(...(await traits(`/docs/${name}`)));
-    }
-    assert.deepEqual(found, ['3:3 600', '3:3 644', '3:3 660']);
+  it('has a new version, and needs the expected one', async () => {
+    const path = await linked('versioned');
+    const { version } = await files.stat(path);
+    const prepare = async (): Promise<void> => void (await files.write(`${path}-link`, 'old'));
+    await assert.rejects(files.write(path, 'new', { ifVersion: version, prepare }), VersionMismatch);
+    assert.equal(await files.readText(path), 'old');
   });
+
+  it('may have more chunks than one commit of a copy takes', async () => {
+    const path = await linked('large');
+    const last = 2 * COPY_CHUNKS_PER_COMMIT_MAX;
+    await files.write(path, [], {
+      async prepare(file) {
+        for (let chunk = 0; chunk <= last; chunk++) await file.write(chunkStart(chunk), bytes('x'));
+        await file.truncate(chunkStart(last) + 9);
+      },
+    });
+    const large = await files.stat(`${path}-link`);
+    assert.deepEqual([large.size, large.allocatedBytes], [chunkStart(last) + 9, last + 1]);
+    await files.write(path, 'small');
+    assert.equal((await files.stat(`${path}-link`)).allocatedBytes, 5);
+  });
+
+  it('does not disturb a download', async () => {
+    const old = randomBytes(3 * MIB);
+    const path = await linked('read', old);
+    const pieces: Uint8Array[] = [];
+    for await (const piece of files.read(path)) {
+      if (pieces.push(piece) === 1) await files.write(path, 'new');
+    }
+    assert.ok(Buffer.concat(pieces).equals(old));
+  });
+});
+
+describe('new content from a person', () => {
+  const user = identityOf(9, 9);
+  const WAYS: Readonly<Record<string, () => Tree>> = {
+    'at a gateway': () => asPerson({ meta: fixture.http.other.meta, files: fixture.http.other.vfs }, user),
+    'with her own key': () => {
+      const { meta, vfs } = fixture.http.cluster.mount({ owner: { uid: 9, gid: 9 } });
+      return asPerson({ meta, files: vfs }, user);
+    },
+  };
+  for (const [at, [way, treeOf]] of Object.entries(WAYS).entries()) {
+    it(`needs the right to write the file, and changes no right: ${way}`, async () => {
+      const hers = new Files(treeOf(), { uid: 9, gid: 9 });
+      for (const mode of [0o777, 0o1777, 0o755]) {
+        const path = `/person-${at}-${mode}/file`;
+        await files.mkdir(posix.dirname(path), { mode });
+        await shared(path);
+        for (const name of ['user.comment', 'trusted.label', 'security.NTACL']) {
+          await files.xattrs.set(path, name, name);
+        }
+        const old = await traits(path);
+        await hers.write(path, 'new', { attributes: { mtime: { sec: 5, nsec: 0 } } });
+        await assert.rejects(hers.write(path, 'open', { attributes: { mode: 0o666 } }), { code: 'EPERM' });
+        assert.deepEqual([await files.readText(path), await traits(path)], ['new', old]);
+        await files.setAttributes(path, { mode: 0o640 });
+        await assert.rejects(hers.write(path, 'more'), { code: 'EACCES' });
+      }
+    });
+  }
 });
 
 describe('a copy', () => {

@@ -7,7 +7,6 @@ import type { Identity } from '../../../core/access/person.ts';
 import { isTrustedXattr, type Rights } from '../../../core/access/rights.ts';
 import type { FileHandle, OpContext } from '../../../ports/file-system.ts';
 import type { FileChange, Marks, WholeFiles } from '../../../ports/whole-files.ts';
-import { giveTraits, traitsOf } from '../traits.ts';
 import type { Tree, TreeFiles } from '../tree.ts';
 import { rightsOver } from './tree-rights.ts';
 
@@ -34,7 +33,7 @@ export function checkedFiles({ meta, files }: Pick<Tree, 'meta' | 'files'>, user
 const asUser = (ctx: OpContext, { uid, gid }: Identity): OpContext =>
   ctx.caller.uid === uid && ctx.caller.gid === gid ? ctx : { ...ctx, caller: { ...ctx.caller, uid, gid } };
 
-type Creations = 'tmpfile' | 'mkdir' | 'symlink' | 'link' | 'linkOver';
+type Creations = 'tmpfile' | 'mkdir' | 'symlink' | 'link' | 'linkOver' | 'writeOver';
 
 function creations({ meta, files, checked, writable }: Parts): Pick<TreeFiles, Creations> {
   return {
@@ -64,12 +63,15 @@ function creations({ meta, files, checked, writable }: Parts): Pick<TreeFiles, C
       const old = await meta.lookup(parent, name, ctx.signal);
       if (old === undefined) throw new FsError('ENOENT');
       if (!(await rights.permits(old, W_OK))) throw new FsError('EACCES');
-      const made = await meta.getattr(ino, ctx.signal);
-      if (made.uid !== old.uid || made.gid !== old.gid) {
-        const work = { tree: { meta, files }, ctx };
-        await giveTraits(work, ino, await traitsOf(work, old));
-      }
       return await files.linkOver(ctx, ino, parent, name, expected);
+    }),
+    writeOver: checked(async (ctx, rights, source, target) => {
+      if (!writable.has(source.handle)) throw new FsError('EBADF');
+      await rights.access(target.parent, X_OK);
+      await rights.access(target.ino, W_OK);
+      for (const { name } of target.xattrs) await rights.setxattr(target.ino, name);
+      const attributes = await rights.setattr(target.ino, target.attributes, false);
+      return await files.writeOver(ctx, source, { ...target, attributes });
     }),
   };
 }

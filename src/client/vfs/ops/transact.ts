@@ -1,3 +1,4 @@
+import type { Ino } from '../../../base/ids.ts';
 import { S_IFDIR, S_IFREG } from '../../../base/posix.ts';
 import { RELATIVE_INO_MAX } from '../../../core/namespace/limits.ts';
 import type { Attr, Extent, Op } from '../../../gen/ringfs/v1/namespace.ts';
@@ -8,6 +9,7 @@ import { VFS_INLINE_BYTES_PER_TRANSACTION_MAX, VFS_INLINE_FILE_BYTES_MIN } from 
 import * as op from '../op.ts';
 import type { WholeContents } from '../whole-contents.ts';
 import { commitExpected, nodeOp } from './make.ts';
+import { keepsInodes, outdatedXattrs } from './write-over.ts';
 
 /** See WholeFiles. */
 export async function transact(
@@ -27,6 +29,11 @@ export async function transact(
     ),
   );
   const ops: Op[] = [];
+  for (const change of changes) {
+    if (change.type === 'write' && change.old?.hasXattrs === true) {
+      ops.push(...(await outdatedXattrs(ctx, change.old.ino as Ino)));
+    }
+  }
   const made = changes.filter((change, i) => addOps(ctx, ops, change, stored[i]?.extents ?? []));
   const uploads = stored.map((each) => each?.uploadedAt ?? 0).filter((index) => index > 0);
   try {
@@ -50,25 +57,23 @@ function addOps(ctx: VfsContext, ops: Op[], change: FileChange, extents: Extent[
   }
   if (change.type !== 'write') return false;
   const { old, content, oldMarks, newMarks } = change;
-  const inPlace = old !== undefined && fitsInPlace(old, content.size, extents);
-  if (!inPlace && old !== undefined) ops.push(op.unlink(parent, name));
-  const ino = inPlace ? old.ino : RELATIVE_INO_MAX - ops.length;
-  if (!inPlace) ops.push(nodeOp(ctx, { parent, name, mode: S_IFREG | newMarks.mode }));
-  if (extents.length > 0) {
-    ops.push(op.writeExtents({ ino, extents, clearSuidSgid: false, keepSize: false, keepTimes: false }));
+  const write = { extents, clearSuidSgid: true, keepSize: false, keepTimes: false };
+  if (old !== undefined && (keepsInodes(ctx) || coversOld(old, content.size, extents))) {
+    const { ino } = old;
+    if (oldMarks !== undefined) ops.push(markOp(ino, oldMarks));
+    ops.push(op.writeExtents({ ino, ...write, ...(keepsInodes(ctx) && { whole: true }) }));
+    return false;
   }
-  const marks = inPlace ? oldMarks : newMarks.atime && newMarks;
-  if (marks !== undefined) ops.push(markOp(ino, marks));
-  return !inPlace;
+  if (old !== undefined) ops.push(op.unlink(parent, name));
+  const ino = RELATIVE_INO_MAX - ops.length;
+  ops.push(nodeOp(ctx, { parent, name, mode: S_IFREG | newMarks.mode }));
+  if (extents.length > 0) ops.push(op.writeExtents({ ino, ...write }));
+  if (newMarks.atime !== undefined) ops.push(markOp(ino, newMarks));
+  return true;
 }
 
 const markOp = (ino: number, marks: Marks): Op => op.setAttr({ ino, ...marks, clearSuidSgid: false });
 
-/**
- * Whether small content can replace that of the same file. That takes one operation instead of
- * three. Shorter content cannot, because a commit may truncate few files.
- */
-function fitsInPlace(file: Attr, size: number, extents: readonly Extent[]): boolean {
-  const inline = size === 0 || extents[0]?.inline.length === size;
-  return file.nlink === 1 && size >= file.size && inline;
-}
+/** Below level 7, shorter content needs a new file, because a commit may truncate few files. */
+const coversOld = (old: Attr, size: number, extents: readonly Extent[]): boolean =>
+  size >= old.size && (size === 0 || extents[0]?.inline.length === size);

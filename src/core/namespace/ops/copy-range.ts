@@ -1,10 +1,11 @@
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { Attr, CopyRange, Extent, OpResult } from '../../../gen/ringfs/v1/namespace.ts';
-import { checkRegular, chunksHeld, extentsOf, replaceContent } from '../content.ts';
+import { checkRegular, chunksHeld, extentsOf, replaceAllContent, replaceContent } from '../content.ts';
 import { type CommitContext, fail } from '../context.ts';
 import { chunkOf, chunkStart, endOf, inlineLength, sliceExtent } from '../extents.ts';
 import { chunkKey, inodeKey } from '../keys.ts';
+import { LEVEL } from '../level.ts';
 import {
   COPY_CHUNKS_PER_COMMIT_MAX,
   COPY_EXTENTS_PER_COMMIT_MAX,
@@ -23,6 +24,7 @@ function apply(ctx: CommitContext, op: CopyRange): OpResult {
   const source = ctx.inode(ctx.resolve(op.source));
   checkRegular(target);
   checkRegular(source);
+  if (op.whole === true && ctx.level >= LEVEL.wholeContent) return copyWhole(ctx, target, source, op);
   const asked = Math.min(op.length, source.size - op.sourceOffset);
   if (asked <= 0) return { ino: target.ino, offset: op.offset, length: 0 };
   const room = FILE_SIZE_BYTES_MAX - op.offset;
@@ -46,6 +48,17 @@ function apply(ctx: CommitContext, op: CopyRange): OpResult {
   if (op.clearSuidSgid) changes.mode = withoutSuidSgid(target.mode);
   ctx.update(target, changes, true);
   return { ino: target.ino, offset: op.offset, length: end - op.offset };
+}
+
+/** Like a truncation, this is one step for a file of any size. */
+function copyWhole(ctx: CommitContext, target: Attr, source: Attr, op: CopyRange): OpResult {
+  if (target.ino === source.ino) fail('EINVAL', 'the ranges overlap');
+  const { ino, size, mtimeSec, mtimeNsec } = source;
+  const extents = extentsOf(ctx.rows, ino, chunksHeld(ctx.rows, ino, 0, size));
+  const allocation = replaceAllContent(ctx, target, extents);
+  const mode = op.clearSuidSgid ? withoutSuidSgid(target.mode) : target.mode;
+  ctx.update(target, { size, ...allocation, mode, mtimeSec, mtimeNsec, ...ctx.ctime() }, true);
+  return { ino: target.ino, offset: 0, length: size };
 }
 
 /**

@@ -1,3 +1,4 @@
+import { CHUNK_SIZE_BYTES } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type {
   AppendExtents,
@@ -7,10 +8,11 @@ import type {
   SentExtents,
   WriteExtents,
 } from '../../../gen/ringfs/v1/namespace.ts';
-import { checkRegular, writeContent } from '../content.ts';
-import type { CommitContext } from '../context.ts';
+import { checkRegular, placedExtents, replaceAllContent, writeContent } from '../content.ts';
+import { type CommitContext, fail } from '../context.ts';
 import { chunkOf, endOf } from '../extents.ts';
 import { blockKey, chunkKey, inodeKey, RECLAIM_KEY } from '../keys.ts';
+import { LEVEL } from '../level.ts';
 import type { InodeOperation } from '../operation.ts';
 import { checkTime } from '../times.ts';
 
@@ -20,8 +22,19 @@ function write(ctx: CommitContext, op: WriteExtents): OpResult {
   checkRegular(attr);
   if (op.mtime !== undefined) checkTime(op.mtime);
   const times = op.keepTimes ? {} : { ...ctx.mtime(op.mtime), ...ctx.ctime() };
-  store(ctx, attr, { base: 0, end: op.keepSize ? attr.size : undefined }, times, op.clearSuidSgid);
+  if (op.whole === true && ctx.level >= LEVEL.wholeContent) storeWhole(ctx, attr, times, op.clearSuidSgid);
+  else store(ctx, attr, { base: 0, end: op.keepSize ? attr.size : undefined }, times, op.clearSuidSgid);
   return { ino: attr.ino, offset: 0 };
+}
+
+/** It frees at most one chunk. So a commit may have many of these, unlike truncations. */
+function storeWhole(ctx: CommitContext, attr: Attr, times: Partial<Attr>, clearSuidSgid: boolean): void {
+  if (attr.size > CHUNK_SIZE_BYTES) fail('EINVAL', 'the file has more than one chunk');
+  const extents = placedExtents(ctx.sent, { base: 0 });
+  const allocation = replaceAllContent(ctx, attr, extents, { op: ctx.made.length, base: 0 });
+  const last = extents.at(-1);
+  const mode = clearSuidSgid ? withoutSuidSgid(attr.mode) : attr.mode;
+  ctx.update(attr, { ...times, size: last === undefined ? 0 : endOf(last), ...allocation, mode }, true);
 }
 
 /** write(2) with O_APPEND. The offset is the size of the file when the commit is applied. */

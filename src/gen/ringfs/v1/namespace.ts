@@ -282,6 +282,8 @@ export interface WriteExtents {
   keepSize: boolean;
   /** the content stays the same (for compaction) */
   keepTimes: boolean;
+  /** The extents are all content of the file afterwards. It must have had at most one chunk. Ignored below level 7. */
+  whole?: boolean | undefined;
 }
 
 /** Like WriteExtents, but the offsets count from the end of the file at the time of applying. */
@@ -320,6 +322,11 @@ export interface CopyRange {
   length: number;
   /** of the destination */
   clearSuidSgid: boolean;
+  /**
+   * The destination gets all content of the source, with its size and its mtime, and keeps none of its own. The range and
+   * the limits do not count. Ignored below level 7.
+   */
+  whole?: boolean | undefined;
 }
 
 export interface SetXattr {
@@ -2811,7 +2818,15 @@ export const Time: MessageFns<Time> = {
 };
 
 function createBaseWriteExtents(): WriteExtents {
-  return { ino: 0, extents: [], mtime: undefined, clearSuidSgid: false, keepSize: false, keepTimes: false };
+  return {
+    ino: 0,
+    extents: [],
+    mtime: undefined,
+    clearSuidSgid: false,
+    keepSize: false,
+    keepTimes: false,
+    whole: undefined,
+  };
 }
 
 export const WriteExtents: MessageFns<WriteExtents> = {
@@ -2833,6 +2848,9 @@ export const WriteExtents: MessageFns<WriteExtents> = {
     }
     if (message.keepTimes !== false) {
       writer.uint32(48).bool(message.keepTimes);
+    }
+    if (message.whole !== undefined) {
+      writer.uint32(56).bool(message.whole);
     }
     return writer;
   },
@@ -2896,6 +2914,14 @@ export const WriteExtents: MessageFns<WriteExtents> = {
             }
 
             message.keepTimes = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.whole = reader.bool();
             continue;
           }
         }
@@ -3103,7 +3129,7 @@ export const Fallocate: MessageFns<Fallocate> = {
 };
 
 function createBaseCopyRange(): CopyRange {
-  return { ino: 0, offset: 0, source: 0, sourceOffset: 0, length: 0, clearSuidSgid: false };
+  return { ino: 0, offset: 0, source: 0, sourceOffset: 0, length: 0, clearSuidSgid: false, whole: undefined };
 }
 
 export const CopyRange: MessageFns<CopyRange> = {
@@ -3125,6 +3151,9 @@ export const CopyRange: MessageFns<CopyRange> = {
     }
     if (message.clearSuidSgid !== false) {
       writer.uint32(48).bool(message.clearSuidSgid);
+    }
+    if (message.whole !== undefined) {
+      writer.uint32(56).bool(message.whole);
     }
     return writer;
   },
@@ -3188,6 +3217,14 @@ export const CopyRange: MessageFns<CopyRange> = {
             }
 
             message.clearSuidSgid = reader.bool();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.whole = reader.bool();
             continue;
           }
         }

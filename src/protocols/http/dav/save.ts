@@ -52,6 +52,6 @@ export async function save(call: Call, resource: Resource, options: Save): Promi
     });
     return replaced;
   } finally {
-    await settleLocks?.(replaced?.created === false);
+    await settleLocks?.(replaced?.created === false && replaced.attr.ino === complete);
   }
 }

@@ -1,6 +1,7 @@
 import { assert } from '../../../base/assert.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { modeOfSuccessor } from '../../../client/files/traits.ts';
 import { type Expectation, type FileChange, FileChanged } from '../../../ports/whole-files.ts';
 import { KEYS_PER_COMMIT_MAX } from '../limits.ts';
 import { deadlineOf, marksOf } from './expiry.ts';
@@ -74,16 +75,6 @@ function changeOf(
   if (old !== undefined && content === found?.content) {
     return oldMarks && { type: 'mark', entry, old, marks: oldMarks };
   }
-  return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(modeAfter(old, gid), deadlineMs) };
-}
-
-/**
- * The mode of a file that replaces `old`. It has the group `gid` and no access list, and must give
- * no user more than `old` did. With an access list, the group bits of a mode are its mask.
- */
-function modeAfter(old: KeyState['file'], gid: number): number {
-  if (old === undefined || old.hasAccessAcl) return FILE_MODE;
-  if (old.gid === gid) return old.mode & 0o777;
-  // Members of the old group become others.
-  return old.mode & (0o700 | ((old.mode >> 3) & 0o7));
+  const mode = old === undefined ? FILE_MODE : modeOfSuccessor(old, gid);
+  return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(mode, deadlineMs) };
 }

@@ -5,14 +5,17 @@ import { runInNewContext } from 'node:vm';
 import { FsError } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { MIB } from '../../../../src/base/limits.ts';
+import { Files } from '../../../../src/client/files/files.ts';
 import { ContentCipher } from '../../../../src/content/content-cipher.ts';
 import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
+import { COSTLY_OPS_PER_COMMIT_MAX } from '../../../../src/core/rules/limits.ts';
 import type { Instant } from '../../../../src/ports/clock.ts';
 import { VALUE_BYTES_MAX } from '../../../../src/protocols/redis/limits.ts';
 import { sharedMemoryMeta } from '../../../support/meta/memory-meta-service.ts';
 import {
   bytes,
   Cluster,
+  clusterWithShortRows,
   createFile,
   ROOT,
   readPath,
@@ -81,8 +84,36 @@ describe('keys as files', () => {
     );
   });
 
-  it('keep their mode when the value changes', async () => {
+  it('keep their rights and links, whatever the new values are', async () => {
     const fixture = new RedisFixture();
+    const client = fixture.client();
+    const { vfs, meta } = fixture.cluster.mount();
+    const files = new Files({ meta, files: vfs }, { uid: 0, gid: 0 });
+    const keys = Array.from({ length: 2 * COSTLY_OPS_PER_COMMIT_MAX }, (_, at) => `k${at}`);
+    const setAll = (value: string) => client.ask(['MSET', ...keys.flatMap((key) => [key, value])]);
+    await setAll('long');
+    const list = formatAcl(acl('u::rwx,u:7:rw-,g::---,m::rw-,o::---'));
+    for (const key of keys) {
+      const path = `/.redis/0/${key}`;
+      await files.setAttributes(path, { uid: 5, gid: 6, mode: 0o4700 });
+      await files.xattrs.set(path, 'system.posix_acl_access', list);
+      for (const name of ['user.comment', 'security.capability']) await files.xattrs.set(path, name, 'x');
+      await vfs.link(ROOT, (await files.stat(path)).ino as Ino, ROOT_INO, bytes(key));
+    }
+    for (const value of ['longer', 's', 'x'.repeat(5_000), '']) {
+      await setAll(value);
+      for (const key of keys) {
+        const { uid, gid, mode } = await files.stat(`/${key}`);
+        assert.deepEqual([await files.readText(`/${key}`), uid, gid, mode], [value, 5, 6, 0o760]);
+        assert.deepEqual(await files.xattrs.list(`/${key}`), ['system.posix_acl_access', 'user.comment']);
+      }
+    }
+  });
+
+  const belowLevel7 = () => new RedisFixture(undefined, clusterWithShortRows());
+
+  it('keep their mode when the value changes, below level 7', async () => {
+    const fixture = belowLevel7();
     const client = fixture.client();
     const { vfs } = fixture.cluster.mount();
     const file = async () => (await fixture.service.listings.page(0, new Uint8Array(0), 1)).keys[0]!.file;
@@ -95,14 +126,14 @@ describe('keys as files', () => {
     await vfs.setattr(ROOT, (await file()).ino as Ino, { gid: 7 });
     await client.ask('SET a 1');
     const { gid, mode } = await file();
-    assert.deepEqual([gid, mode & 0o7777], [0, 0o604], 'another group gains nothing');
-    await vfs.setattr(ROOT, (await file()).ino as Ino, { gid: 7 });
+    assert.deepEqual([gid, mode & 0o7777], [0, 0o644], 'another group gains nothing');
+    await vfs.setattr(ROOT, (await file()).ino as Ino, { gid: 7, mode: 0o604 });
     await client.ask(['SET', 'a', '']);
     assert.equal((await file()).mode & 0o7777, 0o600, 'a group without access gains nothing');
   });
 
-  it('do not give the mask of an access list to their group', async () => {
-    const fixture = new RedisFixture();
+  it('do not give the mask of an access list to their group, below level 7', async () => {
+    const fixture = belowLevel7();
     const client = fixture.client();
     const file = async () => (await fixture.service.listings.page(0, new Uint8Array(0), 1)).keys[0]!.file;
     await client.ask('SET a long');
@@ -368,20 +399,23 @@ describe('a key that another gateway changes', () => {
     ['INCR a', 10],
     ['RENAME a b', 'OK'],
   ] as const) {
-    it(`is looked up again by ${command} if its old file is deleted`, async () => {
-      const fixture = new RedisFixture();
-      const { meta } = fixture.cluster;
-      const other = new RedisFixture(undefined, fixture.cluster).client();
-      await other.ask('SET a 10');
-      let replaced = false;
-      meta.hooks.beforeRead = async (_client, method) => {
-        if (method !== 'getChunks' || replaced) return;
-        replaced = true;
-        await other.ask('SET a 9');
-        assert.equal(await meta.reapOrphans(), 1);
-      };
-      assert.equal(await fixture.client().ask(command), reply);
-    });
+    for (const isDeleted of [true, false]) {
+      it(`is looked up again by ${command} if its old file is ${isDeleted ? 'deleted' : 'changed'}`, async () => {
+        const fixture = new RedisFixture();
+        const { meta } = fixture.cluster;
+        const other = new RedisFixture(undefined, fixture.cluster).client();
+        await other.ask('SET a 10');
+        let replaced = false;
+        meta.hooks.beforeRead = async (_client, method) => {
+          if (method !== 'getChunks' || replaced) return;
+          replaced = true;
+          if (isDeleted) await other.ask('DEL a');
+          await other.ask('SET a 9');
+          assert.equal(await meta.reapOrphans(), Number(isDeleted));
+        };
+        assert.equal(await fixture.client().ask(command), reply);
+      });
+    }
   }
 
   it('is read at one moment with an absent key', async (t) => {

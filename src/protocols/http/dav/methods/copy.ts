@@ -66,7 +66,7 @@ const isCopied = (name: string): boolean => name.startsWith('user.') && !name.st
 function contentOf(work: Work, source: Attr): Pick<NewContent, 'content' | 'mode' | 'prepare'> {
   const prepare = async (file: OpenFile): Promise<void> => {
     await copyRange(work, source, { start: 0, end: source.size }, { file, offset: 0 });
-    await setXattrs(work, file.ino, await xattrsOf(work, source, isCopied));
+    for (const { name, value } of await xattrsOf(work, source, isCopied)) await file.setXattr(name, value);
   };
   return { content: [], mode: modeOfCopy(source), prepare };
 }
