@@ -1,3 +1,4 @@
+import { type Grant, grantOf } from '../core/access/grant.ts';
 import type {
   ChangeMembersReply,
   ChangeMembersRequest,
@@ -5,6 +6,7 @@ import type {
   ClientsRequest,
   ServerStatus,
 } from '../gen/ringfs/v1/admin.ts';
+import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
 import {
   CallDenied,
   fetchServerStatus,
@@ -235,6 +237,18 @@ export function askForClients(
     if (result?.$case === 'refused') throw new CliError(result.value, 'see: ringfs client list');
     return { retry: result?.$case === 'retry' ? result.value : 'the leader has changed' };
   });
+}
+
+/** Replaces the rights of the client `seen`, unless they have changed since. Throws CliError. */
+export function changeRights(
+  cluster: ClusterClient,
+  $case: 'set' | 'follow',
+  seen: ClientRights,
+  wanted: Grant,
+): Promise<readonly ClientState[]> {
+  const client = { name: seen.name, keyId: '', added: seen.added };
+  const value = { seen: { ...client, ...grantOf(seen) }, wanted: { ...client, ...grantOf(wanted) } };
+  return askForClients(cluster, { $case, value });
 }
 
 export const find = (members: readonly Member[], id: string): Member | undefined =>

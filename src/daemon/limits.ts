@@ -23,5 +23,9 @@ export const TOKEN_CLIENTS_AGE_MS_MAX = 30_000;
 /** Refused logins make a gateway ask the leader at most this often. */
 export const TOKEN_CLIENTS_PAUSE_MS = 250;
 export const TOKEN_CLIENTS_TIMEOUT_MS = 3_000;
+/** A token has the changed groups of its account after this time. A look-up runs two programs. */
+export const ACCOUNT_AGE_MS = 5_000;
+/** Interval at which a server or a gateway compares the stored groups with its user database. */
+export const GROUPS_INTERVAL_MS = 10_000;
 /** Interval of looks at the certificate files. */
 export const HTTP_CERTIFICATE_CHECK_MS = 5_000;

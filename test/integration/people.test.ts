@@ -60,6 +60,7 @@ describe('a cluster that knows its people', () => {
 
   it('gives a person a home, a quota and a login, and the same again', async () => {
     web = await site.token(...HOME.slice(1));
+    await site.ok('client', 'set', 'alice', '--path', '/home/alice');
     assert.equal(await described('/home/alice'), '1001:1002 700');
     assert.equal((await tree.stat('/home')).uid, process.getuid?.());
     assert.deepEqual(JSON.parse((await site.ask('/v1/login', { token: web })).text), {
@@ -107,13 +108,13 @@ describe('a cluster that knows its people', () => {
   it('says that a home was removed, and its token works again after the advice', async () => {
     const home = ['client', 'home', 'erin', '--owner', '8:8'];
     const token = await site.token(...home.slice(1));
-    await site.done('/v1/files/note', { method: 'PUT', token, body: 'kept' });
+    await site.done('/v1/files/home/erin/note', { method: 'PUT', token, body: 'kept' });
     await site.ok('snapshot', 'create', '/', 'with-erin');
     await tree.remove('/home/erin', { recursive: true });
     await refuses(/home of erin was removed\n.*ringfs undelete \/home\/erin/, ...home);
     await site.ok('undelete', '/home/erin');
     assert.equal(await site.token(...home.slice(1)), token);
-    await site.answers(200, '/v1/files/note', { token });
+    await site.answers(200, '/v1/files/home/erin/note', { token });
   });
 
   it('keeps several keys and tokens of one name, and revokes each alone', async () => {

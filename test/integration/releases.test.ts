@@ -250,6 +250,16 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
         /cluster level 6.*cluster upgrade/s,
       );
     }
+    for (const args of [
+      ['add', 'laptop'],
+      ['add', 'bob', '--squash', '1:1', '--groups', '2'],
+      ['set', 'alice', '--machine'],
+    ]) {
+      assert.match(
+        ringfs('client', ...args, '--servers', source).stderr,
+        /cluster level 7.*cluster upgrade/s,
+      );
+    }
     ask('ls', '/', '--key', old.path('alice.key'));
   }
 

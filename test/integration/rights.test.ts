@@ -145,7 +145,7 @@ describe('rights at the protocols of a cluster', () => {
     const add = (...flags: string[]) => ringfs('client', 'add', 'model', ...flags, '--data', cluster.data);
     add('--root', '--read-only', '--path', '/public');
     const { stdout, stderr } = add();
-    assert.match(stderr, /may only read \/public, as before/);
+    assert.match(stderr, /may only read \/public as root, as before/);
     writeFileSync(file('model.key'), stdout, { mode: 0o600 });
     const listen = `--listen=127.0.0.1:${port + 6}`;
     const ready = await started('mcp', servers(), '--key', file('model.key'), listen, ...tlsFlags());

@@ -109,6 +109,7 @@ describe('ringfs init', () => {
     assert.match(output, new RegExp(`^host1 is a server of the cluster, at ${at1}`, 'm'));
     invitations = output.match(/rfi1-\S+/g) ?? [];
     assert.equal(invitations.length, 3);
+    assert.match(await host1.run('ringfs stat /'), /1777/);
     assert.equal(await host1.run('cat /etc/systemd/system/ringfs-gateway.service'), '[Unit]\n');
     assert.equal(
       await host1.run("cd /etc/ringfs; stat -c '%n %a %U:%G' * /var/lib/ringfs"),
@@ -151,7 +152,13 @@ describe('ringfs join', () => {
 
   it('makes a client with a key of its own, also if it is killed after each step', async () => {
     const steps = await dryRun(laptop, client());
-    assert.match(await interrupted(laptop, client(), afterProgram(steps)), /^laptop is a client/m);
+    const output = await interrupted(laptop, client(), afterProgram(steps));
+    assert.match(output, /^laptop is a client/m);
+    assert.match(output, /squashed root.* 65534\.\n.*ringfs client set laptop --root$/m);
+    assert.equal(
+      await laptop.run(`echo hello >'${ODD}/hello'; cat '${ODD}/hello'; rm '${ODD}/hello'`),
+      'hello\n',
+    );
     assert.equal(
       await laptop.run(`cat '${ODD}/file'; ls /etc/ringfs`),
       'here\nclient.key\nmachine.json\nmount\n',

@@ -59,6 +59,7 @@ describe('WebDAV with real clients, beside a mount', () => {
     url = `http://127.0.0.1:${port}/dav/`;
     cluster = await TestCluster.startSingle('--http-port', String(port), '--http-login');
     token = (await command('client', 'home', 'alice', '--owner', '1001:1001', '--quota', '64M')).trim();
+    await command('client', 'set', 'alice', '--path', '/home/alice');
     alice = new DavClient(port, basic('alice', token));
     await served();
   });
@@ -174,6 +175,7 @@ describe('WebDAV with real clients, beside a mount', () => {
 
   it("has the room of a refused upload in the owner's quota at once", async () => {
     const token = (await command('client', 'home', 'bob', '--owner', '1002:1002')).trim();
+    await command('client', 'set', 'bob', '--path', '/home/bob');
     await command('quota', 'set', '--user', '1002', '--bytes', '12M');
     const bob = new DavClient(Number(new URL(url).port), basic('bob', token));
     await until('the gateway takes the token', async () => (await bob.status('OPTIONS', '')) === 200);

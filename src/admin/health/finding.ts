@@ -1,6 +1,6 @@
 /** One fact about a cluster or a machine, and what to do about it. */
 export interface Finding {
-  readonly state: 'ok' | 'warning' | 'failure';
+  readonly state: 'ok' | 'note' | 'warning' | 'failure';
   readonly what: string;
   readonly advice?: string;
 }

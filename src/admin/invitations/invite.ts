@@ -1,3 +1,4 @@
+import { type Grant, grantOf } from '../../core/access/grant.ts';
 import type { Invitations, InvitationsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { requestInvitations } from '../../io/grpc/admin-client.ts';
@@ -13,6 +14,7 @@ import { askForClients, type ClusterClient } from '../cluster-client.ts';
 export const LIFE_MS_DEFAULT: number = 24 * 3_600_000;
 /** Each address lengthens the text. One that answers is enough, because it names the leader. */
 const ADDRESSES_MAX = 3;
+const MACHINE: Grant = { readOnly: false, rootSquash: true };
 
 export interface InvitationWish {
   readonly kind: InvitationKind;
@@ -24,8 +26,8 @@ export interface InvitationWish {
   readonly name?: string | undefined;
   /** The newcomer gets a further key of this client, whose rights replace `rights`. */
   readonly joins?: ClientRights | undefined;
-  /** Of a client. Default: it may read and write all files. */
-  readonly rights?: Pick<ClientRights, 'readOnly' | 'squash' | 'subtree'> | undefined;
+  /** Of a client. Default: a machine whose root is squashed. */
+  readonly rights?: Grant | undefined;
 }
 
 export interface NewInvitation {
@@ -53,7 +55,7 @@ export async function invite(
   keyFile: string,
   wish: InvitationWish,
 ): Promise<NewInvitation> {
-  const { kind, uses = 1, expiresMs = LIFE_MS_DEFAULT, name = '', joins, rights } = wish;
+  const { kind, uses = 1, expiresMs = LIFE_MS_DEFAULT, name = '', joins, rights = MACHINE } = wish;
   const { nowMs, servers: all, contentKey } = await askForInvitations(cluster);
   const keyText = readKeyFile(keyFile);
   const key = ClusterKey.parse(keyText);
@@ -71,10 +73,8 @@ export async function invite(
     kind === 'server'
       ? undefined
       : {
-          readOnly: false,
-          ...(joins === undefined
-            ? rights
-            : { readOnly: joins.readOnly, squash: joins.squash, subtree: joins.subtree, joins: joins.added }),
+          ...grantOf(joins ?? rights),
+          joins: joins?.added,
           name,
           sealedContentKey: sealedFor(pass, contentKey, { keyFile, keyText }),
         };

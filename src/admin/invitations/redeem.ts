@@ -3,6 +3,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isAddress, isServerId } from '../../base/address.ts';
 import { utcText } from '../../base/instant.ts';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
+import { identityOfClient } from '../../core/access/person.ts';
 import type { RedeemRefusal, RedeemRequest, Welcome as WelcomeReply } from '../../gen/ringfs/v1/admin.ts';
 import { requestRedemption } from '../../io/grpc/admin-client.ts';
 import { KEY_UNWANTED, OTHER_KEY, problemKind } from '../../io/grpc/connection-problem.ts';
@@ -57,6 +58,8 @@ export interface Welcome {
   readonly replicas?: number;
   readonly readOnly: boolean;
   readonly path: string;
+  /** The user as which root acts on a client. Absent if root keeps its rights. */
+  readonly rootActsAs?: number;
 }
 
 export const newClaim = (): string => randomBytes(CLAIM_BYTES).toString('base64url');
@@ -170,6 +173,7 @@ function silenceError(addresses: ReadonlySet<string>, failures: readonly string[
 function welcomeOf({ pass }: Invitation, reply: WelcomeReply): Welcome {
   const { name, keyFile, servers, nowMs, client, holdsMetadata, rejoins, replicas } = reply;
   const sealed = client?.sealedContentKey ?? new Uint8Array();
+  const identity = client && identityOfClient(client);
   return {
     name,
     keyFile: sealed.length === 0 ? keyFile : `${keyFile}${unseal(pass, sealed)}\n`,
@@ -180,5 +184,6 @@ function welcomeOf({ pass }: Invitation, reply: WelcomeReply): Welcome {
     ...(replicas !== REPLICAS_DEFAULT && { replicas }),
     readOnly: client?.readOnly ?? false,
     path: client?.subtree?.path ?? '/',
+    ...(identity && { rootActsAs: identity.uid }),
   };
 }

@@ -12,7 +12,7 @@ import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
-import { describeRights } from './client-rights.ts';
+import { describeRights, machineAdvice } from './client-rights.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
 import { printSecret } from './key.ts';
 
@@ -106,6 +106,9 @@ export async function addCredential({ rights: before }: Client, flags: Credentia
   const { rights } = await changeCredential(name, { $case: 'add', value: credential }, flags);
   const label = credentialsOf(rights).find(({ keyId }) => keyId === credential.keyId)?.label;
   warn(`${name} has a new ${kindOf(credential)} with the label ${label}, and may ${describeRights(rights)}`);
+  if (rights.rootSquash === true && flags.token === true) {
+    warn(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
+  }
   if (rights.suspended === true) warn(`warning: ${name} is suspended; see: ringfs client resume --help`);
   return text;
 }

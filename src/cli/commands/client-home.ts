@@ -1,8 +1,9 @@
 import { posix } from 'node:path';
-import { askForClients } from '../../admin/cluster-client.ts';
+import { askForClients, changeRights } from '../../admin/cluster-client.ts';
 import { unless } from '../../base/errno.ts';
 import type { FileInfo } from '../../client/files/file-info.ts';
 import { Files } from '../../client/files/files.ts';
+import type { Grant } from '../../core/access/grant.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
 import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
@@ -13,6 +14,7 @@ import { formatBytes, printJson } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
 import { addClientKey } from './client.ts';
 import { addCredential, type Client, clusterKeyInUse, named } from './client-credentials.ts';
+import { hasPermissions } from './client-grant.ts';
 import { describeRights } from './client-rights.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
 import { withHints } from './files/hints.ts';
@@ -26,6 +28,7 @@ import { accountOf, ownerOfText } from './owner-names.ts';
  */
 
 const HOME_MODE = 0o700;
+const OTHERS_WRITE = 0o002;
 const LABEL = 'web';
 
 interface HomeFlags extends ClusterFlags {
@@ -43,21 +46,27 @@ interface Home {
 
 const ownerText = ({ uid, gid }: Owner): string => `${uid}:${gid}`;
 
+/** A name of release 0.4.0 is confined to its home. */
+const homeOf = (rights: Grant | undefined): string | undefined => rights?.home ?? rights?.subtree?.path;
+
 export async function runClientHome(name: string, flags: HomeFlags): Promise<void> {
   // Without this key, the last step would fail.
   clusterKeyInUse();
   const clients = await askForClients(clientOf(flags), undefined);
   const known = named(clients, name)?.rights;
-  const path = posix.resolve(flags.path ?? known?.subtree?.path ?? `/home/${name}`);
+  const path = posix.resolve(flags.path ?? homeOf(known) ?? `/home/${name}`);
   if (path === '/') throw usageError('the root of the tree cannot be a home', 'name a directory with --path');
   const owner = (flags.owner === undefined ? known?.squash : undefined) ?? ownerFor(name, flags.owner);
+  if (owner.uid === 0 && known === undefined) {
+    throw usageError('the login of a home with the uid 0 would be root', 'name another --owner');
+  }
   const home = { name, path, owner };
   let quota: number | null = null;
   await withHints(flags, { EDQUOT: 'choose a higher --quota' }, async (session) => {
     if (knownLevel(session.client.meta.stamp) < LEVEL.people) {
       throw new CliError(`a home needs cluster level ${LEVEL.people}`, 'run: ringfs cluster upgrade');
     }
-    const found = await directoryAt(session, path);
+    const found = await directoryAt(session, home);
     checkClaims(home, found, clients);
     if (found === undefined) await makeHome(session, home);
     else warn(`${path} exists, and belongs to ${ownerText(found)}`);
@@ -81,15 +90,26 @@ function ownerFor(name: string, text: string | undefined): Owner {
   throw usageError(problem, 'name the owner of the files with --owner UID:GID');
 }
 
-/** The path of a client leads through no symbolic link. Throws CliError. */
-async function directoryAt({ files }: Session, path: string): Promise<FileInfo | undefined> {
-  let found: FileInfo | undefined;
+/**
+ * The path of a home leads through no symbolic link. It also leads through no directory that any
+ * user could have made, because its owner could replace the home. Throws CliError.
+ */
+async function directoryAt({ files }: Session, { path, owner }: Home): Promise<FileInfo | undefined> {
+  let found: FileInfo | undefined = await files.stat('/');
   let walked = '';
   for (const name of path.split('/').slice(1)) {
+    const parent: FileInfo = found;
     walked += `/${name}`;
     found = await files.stat(walked, { followLinks: false }).catch(unless('ENOENT'));
     if (found === undefined) return undefined;
     if (found.type !== 'directory') throw new CliError(`${walked} is no directory`, 'name another --path');
+    const isForeign = (parent.mode & OTHERS_WRITE) !== 0 && ![0, parent.uid, owner.uid].includes(found.uid);
+    if (isForeign && walked !== path) {
+      throw new CliError(
+        `${walked} belongs to ${ownerText(found)}, who could replace the home`,
+        `name another --path; or first run: ringfs chown 0:0 ${walked}`,
+      );
+    }
   }
   return found;
 }
@@ -101,11 +121,10 @@ function checkClaims(
   clients: readonly ClientState[],
 ): void {
   const own = named(clients, name)?.rights;
-  if (
-    own?.subtree !== undefined &&
-    posix.resolve(own.subtree.path) === path &&
-    own.subtree.ino !== found?.ino
-  ) {
+  const former = homeOf(own);
+  const isConfined = own?.subtree !== undefined && own.home === undefined;
+  const isThere = isConfined ? own.subtree?.ino === found?.ino : found !== undefined;
+  if (former !== undefined && posix.resolve(former) === path && !isThere) {
     const anew = `to begin anew with other keys and tokens, first run: ringfs client revoke ${name}`;
     throw found === undefined
       ? new CliError(
@@ -117,7 +136,7 @@ function checkClaims(
           `move that away, and run: ringfs undelete ${path}; ${anew}`,
         );
   }
-  const isSame = found !== undefined && own?.subtree?.ino === found.ino && own.squash !== undefined;
+  const isSame = (former === undefined || isThere) && own?.squash !== undefined;
   if (own !== undefined && !(isSame && ownerText(own.squash!) === ownerText(owner) && !own.readOnly)) {
     throw new CliError(
       `the client ${name} exists with other rights or another directory: it may ${describeRights(own)}`,
@@ -125,13 +144,13 @@ function checkClaims(
     );
   }
   const others = clients.flatMap(({ rights }) => (rights === undefined || rights === own ? [] : [rights]));
-  const tenants = others.filter(({ subtree }) => subtree !== undefined && isWithin(subtree.path, path));
+  const tenants = others.filter((other) => isWithin(homeOf(other) ?? '/', path));
   if (found !== undefined && found.uid !== owner.uid) {
     const problem = `${path} exists, and belongs to ${ownerText(found)}, not to ${ownerText(owner)}`;
     const [tenant] = tenants;
     if (tenant !== undefined) {
       throw new CliError(
-        `${problem}; the client ${tenant.name} has ${tenant.subtree?.path}`,
+        `${problem}; the client ${tenant.name} has ${homeOf(tenant)}`,
         'name another --path',
       );
     }
@@ -143,8 +162,8 @@ function checkClaims(
     throw new CliError(problem, `name another --path; or ${remedy}`);
   }
   for (const other of others) {
-    const isHost =
-      other.squash !== undefined && other.subtree !== undefined && isWithin(path, other.subtree.path);
+    const host = other.squash && homeOf(other);
+    const isHost = host !== undefined && isWithin(path, host);
     if (!isHost && !tenants.includes(other) && other.squash?.uid !== owner.uid) continue;
     warn(`warning: the client ${other.name} shares this uid or directory: it may ${describeRights(other)}`);
   }
@@ -168,7 +187,13 @@ async function loginOf(
   flags: ClusterFlags,
 ): Promise<string> {
   const wanted = { ...flags, token: true, label: LABEL };
-  if (client === undefined) return await addClientKey(name, { ...wanted, path, squash: owner });
+  // Below the level, a gateway or a leader may check no permissions, and only the path protects.
+  const place = (await hasPermissions(flags)) ? { home: path, path: '/' } : { path };
+  if (client === undefined) return await addClientKey(name, { ...wanted, ...place, squash: owner });
+  const { rights } = client;
+  if (place.home !== undefined && homeOf(rights) !== path) {
+    await changeRights(clientOf(flags), 'set', rights, { ...rights, home: path });
+  }
   const known = credentialsOf(client.rights).find(
     ({ label, isToken }) => label === LABEL && isToken === true,
   );

@@ -1,5 +1,6 @@
-import { askForClients } from '../../admin/cluster-client.ts';
+import { askForClients, changeRights } from '../../admin/cluster-client.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { Credential, Time } from '../../gen/ringfs/v1/namespace.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
@@ -16,14 +17,17 @@ import {
   newCredential,
   warnOfEnd,
 } from './client-credentials.ts';
-import { describeRights, type RightsFlags, rightsNotice, wantedRights } from './client-rights.ts';
-import { type ClusterFlags, clientOf } from './cluster.ts';
+import { type GrantFlags, grantFor, hasPermissions } from './client-grant.ts';
+import { actorJson, actorText, describeRights, machineAdvice, rightsNotice } from './client-rights.ts';
+import { clientOf } from './cluster.ts';
 import { printSecret } from './key.ts';
 
 /** Enough to find the key in the audit log. */
 const ID_DIGITS_SHOWN = 8;
 
-interface ClientFlags extends ClusterFlags, RightsFlags, CredentialFlags {
+interface ClientFlags extends GrantFlags, CredentialFlags {
+  /** The path of a person's home. */
+  readonly home?: string;
   readonly all?: boolean;
   /** The label of the one credential to revoke. */
   readonly only?: string;
@@ -42,11 +46,12 @@ export async function addClientKey(name: string, flags: ClientFlags): Promise<st
 /** Like `addClientKey`, for a credential that is made already. */
 export async function admitClient(name: string, credential: Credential, flags: ClientFlags): Promise<void> {
   const earlier = named(await change(flags, undefined), name);
-  if (earlier !== undefined) await warnOfEnd(earlier, flags);
   const before = earlier?.rights;
-  const wanted = wantedRights(before, flags);
+  const wanted = await grantFor(name, before, flags);
+  if (earlier !== undefined) await warnOfEnd(earlier, flags);
   const value = {
     ...wanted,
+    home: flags.home ?? wanted.home,
     name,
     keyId: credential.keyId,
     added: undefined,
@@ -54,6 +59,9 @@ export async function admitClient(name: string, credential: Credential, flags: C
   };
   const granted = named(await change(flags, { $case: 'add', value }), name)?.rights;
   process.stderr.write(`ringfs: ${rightsNotice(name, { before, wanted, granted })}\n`);
+  if (wanted.rootSquash === true && before?.rootSquash !== true) {
+    warn(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
+  }
   if (flags.label !== undefined && granted?.credentials === undefined) {
     warn('warning: the label was not stored; that needs cluster level 6, see: ringfs cluster upgrade');
   }
@@ -61,6 +69,26 @@ export async function admitClient(name: string, credential: Credential, flags: C
 
 export async function runClientAdd(name: string, flags: ClientFlags): Promise<void> {
   printSecret(await addClientKey(name, flags));
+}
+
+/** Changes the rights of a client, and keeps its keys and tokens. */
+export async function runClientSet(name: string, flags: ClientFlags): Promise<void> {
+  const { rights: before } = await existingClient(name, flags);
+  // A leader of release 0.4 would only list the clients.
+  if (!(await hasPermissions(flags))) {
+    throw new CliError(
+      `this command needs cluster level ${LEVEL.permissions}`,
+      'run: ringfs cluster upgrade',
+    );
+  }
+  const wanted = await grantFor(name, before, flags);
+  const after = named(await changeRights(clientOf(flags), 'set', before, wanted), name);
+  const notice = rightsNotice(name, { before, wanted, granted: after?.rights, keepsKeys: true });
+  if (flags.json === true) print(flags, after === undefined ? [] : [after], notice);
+  else process.stdout.write(`${notice}\n`);
+  if (after?.connectedFrom.length) {
+    warn(`the servers apply this at once; restart the mounts of ${name}, so that they do too`);
+  }
 }
 
 export async function runClientRevoke(name: string, flags: ClientFlags): Promise<void> {
@@ -123,7 +151,7 @@ const change = (flags: ClientFlags, wanted: ClientsRequest['change']): Promise<r
 const timeText = (time: Time | undefined): string => new Date((time?.sec ?? 0) * 1000).toISOString();
 
 function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
-  const { name, readOnly, squash, added, subtree, suspended = false } = rights;
+  const { name, readOnly, added, subtree, suspended = false } = rights;
   const credentials = credentialsOf(rights).map((each) => ({
     label: each.label,
     kind: each.isToken === undefined ? null : kindOf(each),
@@ -132,13 +160,12 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
     // A leader of release 0.3 tells no key ids, and knows only one key.
     connectedFrom: connectedFrom.filter((_, at) => (connectedKeys[at] ?? each.keyId) === each.keyId),
   }));
-  const owner = squash && `${squash.uid}:${squash.gid}`;
   const path = subtree?.path ?? '/';
   return {
     name,
     readOnly,
     path,
-    squash: owner,
+    ...actorJson(rights),
     addedAt: timeText(added),
     connectedFrom,
     suspended,
@@ -165,21 +192,20 @@ function printOne(flags: ClientFlags, client: Client, line: string): void {
 }
 
 function print(flags: ClientFlags, clients: readonly ClientState[], line: string): void {
-  const rows = clients.flatMap(({ rights, ...state }) =>
-    rights === undefined ? [] : [rowOf({ ...state, rights })],
-  );
+  const all = clients.filter((client): client is Client => client.rights !== undefined);
+  const rows = all.map(rowOf);
   if (flags.json === true) {
     printJson({ clients: rows, ...dryRunJson(flags) });
     return;
   }
-  const cells = rows.map((row) => [
+  const cells = rows.map((row, at) => [
     row.name,
     `${row.readOnly ? 'read' : 'read, write'}${row.suspended ? ' (suspended)' : ''}`,
     row.path,
-    row.squash ?? '-',
+    actorText(all[at]!.rights),
     row.addedAt.slice(0, 10),
     row.connectedFrom.join(' ') || '-',
   ]);
-  const head = ['client', 'may', 'path', 'its files belong to', 'added', 'connected from'];
+  const head = ['client', 'may', 'path', 'acts as', 'added', 'connected from'];
   process.stdout.write(`${table(head, cells)}\n${line}\n`);
 }

@@ -3,6 +3,7 @@ import { askForInvitations, type InvitationWish, invite } from '../../admin/invi
 import { readInvitation } from '../../admin/invitations/redeem.ts';
 import { isLoopback } from '../../base/address.ts';
 import { utcText } from '../../base/instant.ts';
+import type { Grant } from '../../core/access/grant.ts';
 import { stateOf } from '../../core/namespace/invitations.ts';
 import { keyFileInUse } from '../../daemon/keys.ts';
 import type { Invitations } from '../../gen/ringfs/v1/admin.ts';
@@ -10,12 +11,14 @@ import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { dryRunJson } from '../../text/dry-run.ts';
 import { numbered, printJson, table } from '../../text/output.ts';
+import { warn } from '../../text/terminal-text.ts';
 import { named } from './client-credentials.ts';
-import { describeRights, type Rights, type RightsFlags, wantedRights } from './client-rights.ts';
+import { type GrantFlags, grantFor } from './client-grant.ts';
+import { actorJson, describeRights, machineAdvice } from './client-rights.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
 import { printSecret } from './key.ts';
 
-interface InviteFlags extends ClusterFlags, RightsFlags {
+interface InviteFlags extends GrantFlags {
   readonly uses: number;
   /** Seconds. */
   readonly expires: number;
@@ -35,13 +38,17 @@ export async function runInviteClient(name: string | undefined, flags: InviteFla
   }
   const joins =
     name === undefined ? undefined : named(await askForClients(clientOf(flags), undefined), name)?.rights;
-  const rights = wantedRights(joins, flags);
+  const rights = await grantFor(name, joins, flags);
   if (joins !== undefined) checkJoin(joins, rights);
   await create({ kind: 'client', name, joins, rights }, flags);
+  if (rights.rootSquash !== true || joins !== undefined || flags.json === true) return;
+  warn(
+    `the client is a machine: ${machineAdvice(`ringfs invite client${name === undefined ? '' : ` ${name}`}`)}`,
+  );
 }
 
 /** All keys of a name have the same rights. Throws CliError. */
-function checkJoin(client: ClientRights, wanted: Rights): void {
+function checkJoin(client: ClientRights, wanted: Grant): void {
   const { name } = client;
   if (client.suspended === true) {
     throw new CliError(`${name} is suspended`, 'see: ringfs client resume --help');
@@ -49,7 +56,7 @@ function checkJoin(client: ClientRights, wanted: Rights): void {
   if (describeRights(wanted) === describeRights(client)) return;
   throw new CliError(
     `the cluster has a client ${name} already, which may ${describeRights(client)}`,
-    'for a further key with those rights, leave out the limits; for other rights, choose another name',
+    `for a further key with those rights, leave out the flags; for other rights, choose another name, or first run: ringfs client set ${name}`,
   );
 }
 
@@ -99,7 +106,7 @@ function rowsOf({ invitations, nowMs }: Invitations) {
       name: client.name || null,
       readOnly: client.readOnly,
       path: client.subtree?.path ?? '/',
-      squash: client.squash && `${client.squash.uid}:${client.squash.gid}`,
+      ...actorJson(client),
     };
     return {
       id,

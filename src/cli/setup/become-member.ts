@@ -179,5 +179,11 @@ export async function tellState(record: MachineRecord): Promise<void> {
       `  ${words.map(shellWord).join(' ')}`,
     );
   }
+  if (record.rootActsAs !== undefined) {
+    say(
+      `The invitation has squashed root to the rights of the user ${record.rootActsAs}.`,
+      `To lift that, run on a server: ringfs client set ${name} --root`,
+    );
+  }
   say((await awaitSurvival(clusterOf(record))).sentence);
 }

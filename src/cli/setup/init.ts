@@ -2,6 +2,7 @@ import { ClusterClient } from '../../admin/cluster-client.ts';
 import { invite } from '../../admin/invitations/invite.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { warn } from '../../text/terminal-text.ts';
+import { withFiles } from '../commands/files/session.ts';
 import { newKeyFile, printSecret } from '../commands/key.ts';
 import { rankAddresses, thisNetwork, withPort } from './address.ts';
 import {
@@ -28,6 +29,8 @@ import { say } from './execute.ts';
 import { DEFAULT_PORT, DEFAULT_SERVER_DATA, keyFileOf } from './layout.ts';
 import { type MachineView, thisMachine } from './machine-view.ts';
 import { type MachineRecord, readRecord } from './record.ts';
+
+const TOP_MODE = 0o1777;
 
 /** Throws CliError. */
 async function chooseAddress(): Promise<string> {
@@ -70,6 +73,17 @@ async function newCluster(machine: MachineView, flags: SetupFlags): Promise<Mach
   };
 }
 
+/** The root of a client is squashed, so a newcomer could otherwise write nowhere. */
+async function openTop(record: MachineRecord): Promise<void> {
+  const flags = { servers: clusterOf(record), timeout: CLUSTER_TIMEOUT_MS / 1000 };
+  await withFiles(flags, async ({ files }) => {
+    // A directory with entries is in use, and its mode is the administrator's.
+    if ((await files.stat('/')).size > 0) return;
+    await files.setAttributes('/', { mode: TOP_MODE });
+    say('Every user may make files in the top directory, as in /tmp. To end that, run: ringfs chmod 755 /');
+  });
+}
+
 async function printInvitations(record: MachineRecord): Promise<void> {
   const cluster = new ClusterClient(clusterOf(record), CLUSTER_TIMEOUT_MS);
   const made = (kind: 'server' | 'client'): ReturnType<typeof invite> =>
@@ -106,6 +120,9 @@ export const runInit = (flags: SetupFlags): Promise<void> =>
     await prepare(machine, await planPreparation(machine, record), record, flags);
     if (!(await becomeMember(machine, record, flags))) return;
     await tellState(record);
-    if (record.state !== 'member') await printInvitations(record);
+    if (record.state !== 'member') {
+      await openTop(record);
+      await printInvitations(record);
+    }
     say('For more invitations, run: ringfs invite server, or: ringfs invite client');
   });

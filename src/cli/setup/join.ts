@@ -111,6 +111,7 @@ const admitted = (record: MachineRecord, welcome: Welcome): MachineRecord => ({
     replicas: welcome.replicas,
   },
   readOnly: welcome.readOnly,
+  rootActsAs: welcome.rootActsAs,
   key: welcome.keyFile,
 });
 

@@ -35,6 +35,8 @@ const schema = z.object({
     .optional(),
   mount: z.string().optional(),
   readOnly: z.boolean().optional(),
+  /** The user as which root acts on a client, as of its admission. */
+  rootActsAs: z.number().optional(),
   /** Lets the same machine use the invitation again. */
   claim: z.string().optional(),
   /** Text of the key file, until the machine is a member. */

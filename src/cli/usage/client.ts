@@ -5,7 +5,8 @@ import { dryRun } from './guards.ts';
 import { pathOption, takingTreePaths } from './mount-path.ts';
 
 const CLIENT_HELP = `
-A client is the name of a person or a machine, with its rights. It is no administrator.
+A client is the name of a person or a machine, with its rights. It is no administrator. A new name is a
+person if this machine has an ordinary account of that name, and otherwise a machine whose root is squashed.
   ringfs client add alice --read-only > alice.key
   ringfs mount HOST:PORT /mnt/ringfs -o key=alice.key
 
@@ -13,12 +14,14 @@ One name can have several keys for mounts and tokens for gateways, and each can 
   ringfs client token alice --label phone
   ringfs client revoke alice --only phone
 
-Adding a name again ends all of them, and keeps each right that no flag names. These take limits away:
-  ringfs client add alice --read-write --path / --no-squash ...`;
+Adding a name again ends all of them, and "set" ends none. Both keep each right that no flag names:
+  ringfs client set alice --read-write --path /
+  ringfs client set backup --root`;
 
 const HOME_HELP = `
-It makes the directory with the mode 700, sets its quota, and prints a token for the web page that reaches
-only this directory. After an interruption, the same command goes on. It refuses a directory of another user.
+It makes the directory with the mode 700, sets its quota, and prints a token for the web page, which has
+her permissions in the whole tree. After an interruption, the same command goes on. It refuses a directory of
+another user.
   ringfs client home alice --owner 1001:1001 --quota 50G > alice.token`;
 
 const LINK_HELP = `
@@ -29,26 +32,51 @@ const label = (): Option =>
     parseServerId,
   );
 
+/** The flags that choose the rights of a name. */
+export const withRights = (command: Command): Command =>
+  takingTreePaths(command, pathOption)
+    .option('--user <account>', 'a person with the uid of this account, whose groups follow the account')
+    .option(
+      '--squash <uid:gid>',
+      'a person with these ids, who also owns every file that she makes',
+      parseOwner,
+    )
+    .addOption(
+      new Option('--groups <list>', 'fixed further groups of a person, such as 2000,staff').conflicts([
+        'user',
+        'root',
+      ]),
+    )
+    .addOption(
+      new Option('--machine', 'a machine: its users keep their ids, and its root is squashed').conflicts([
+        ...['user', 'squash', 'groups', 'root'],
+      ]),
+    )
+    .option('--root', 'let it use the files of all users as root, like no_root_squash of NFS')
+    .option('--read-only', 'let it change nothing')
+    .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder);
+
 export function addClient(root: Command): void {
   const client = root
     .command('client')
-    .description('people and machines with keys of their own: add, home, key, token, list, revoke')
+    .description('people and machines with keys of their own: add, home, set, key, token, list, revoke')
     .addHelpText('after', CLIENT_HELP);
   const add = (name: string): Command => askingLeader(client.command(name), 'give up after this time');
-  takingTreePaths(add('add'), pathOption)
+  const changing = (name: string): Command =>
+    withRights(add(name))
+      .argument('<name>', 'client', parseServerId)
+      .addOption(
+        new Option('--read-write', 'let a client that could only read change files').conflicts('readOnly'),
+      )
+      .option('--no-squash', 'end --squash: a person becomes a machine, whose root is squashed');
+  changing('add')
     .description('print a key for a new client, or for an old one, whose earlier keys and tokens then end')
-    .argument('<name>', 'client', parseServerId)
-    .option('--read-only', 'let it change nothing')
-    .addOption(
-      new Option('--read-write', 'let a client that could only read change files').conflicts('readOnly'),
-    )
-    .option('--squash <uid:gid>', 'owner of every file that it makes; it cannot give files away', parseOwner)
-    .option('--root', 'let it act as root, like no_root_squash of NFS')
-    .option('--no-squash', 'end --squash for an existing client')
     .option('--token', 'print a token for gateways instead of a key for mounts')
-    .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder)
     .addOption(label())
     .action(lazily(commands.client, (module) => module.runClientAdd));
+  changing('set')
+    .description('change the rights of a client; its keys and tokens stay')
+    .action(lazily(commands.client, (module) => module.runClientSet));
   takingTreePaths(add('home'), pathOption)
     .description('give a person a home directory, a quota and a token')
     .argument('<name>', 'client', parseServerId)

@@ -1,10 +1,10 @@
 import { type Command, Option } from 'commander';
 import { DAY } from '../../base/duration.ts';
 import { duration } from '../../text/duration.ts';
-import { integer, parseOwner, parseServerId, parseTreeFolder } from '../../text/values.ts';
+import { integer, parseServerId } from '../../text/values.ts';
+import { withRights } from './client.ts';
 import { askingLeader, commands, lazily } from './common.ts';
 import { dryRun } from './guards.ts';
-import { pathOption, takingTreePaths } from './mount-path.ts';
 
 const USES_MAX = 1_000;
 
@@ -33,13 +33,9 @@ export function addInvite(root: Command): void {
   creating('server')
     .description('print an invitation for a further server')
     .action(lazily(commands.invite, (module) => module.runInviteServer));
-  takingTreePaths(creating('client'), pathOption)
+  withRights(creating('client'))
     .description('print an invitation for a machine that only mounts')
     .argument('[name]', 'of the client (default: the machine names itself)', parseServerId)
-    .option('--read-only', 'let it change nothing')
-    .option('--squash <uid:gid>', 'owner of every file that it makes; it cannot give files away', parseOwner)
-    .option('--root', 'let it act as root, like no_root_squash of NFS')
-    .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder)
     .action(lazily(commands.invite, (module) => module.runInviteClient));
   add('list')
     .description('show the invitations, and the machines that have used them')

@@ -4,6 +4,7 @@ import { Command } from '../../gen/ringfs/v1/namespace.ts';
 import { noteReads } from './access-times.ts';
 import { applyBatch } from './batch.ts';
 import { registerBlockNode, setBlockNodeMode } from './block-nodes.ts';
+import { changeRights } from './change-rights.ts';
 import { changeCredentials, removeClient, setClient } from './clients.ts';
 import { beginEpoch, initCluster, raiseLevel, setGarbageHold, setVotersGoal } from './cluster.ts';
 import { applyCommit } from './commit.ts';
@@ -119,6 +120,8 @@ function dispatch(rows: Rows, index: number, { body }: Command): ApplyOutcome {
       return removeClient(rows, index, body.value);
     case 'changeCredentials':
       return changeCredentials(rows, index, body.value);
+    case 'changeRights':
+      return changeRights(rows, index, body.value);
     case 'changeLinks':
       return changeLinks(rows, index, body.value);
     case 'changeInvitations':

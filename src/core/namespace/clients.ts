@@ -9,6 +9,7 @@ import type {
   RemoveClient,
   SetClient,
 } from '../../gen/ringfs/v1/namespace.ts';
+import { belowPermissions, type Grant } from '../access/grant.ts';
 import { CREDENTIALS_MAX, credentialsOf, freeLabel, holds, withCredentials } from './credentials.ts';
 import { CLIENTS_KEY, CLUSTER_KEY } from './keys.ts';
 import { LEVEL, levelOf } from './level.ts';
@@ -31,8 +32,16 @@ function isClient(client: ClientRights): boolean {
   return isSound && isServerId(client.name) && client.keyId === (all[0]?.keyId ?? '');
 }
 
+/**
+ * Without the fields that a replica of release 0.4 would drop. That would widen the rights, so the
+ * leader proposes no such fields below their level.
+ */
+export const storable = <Rights extends Grant>(rows: Rows, rights: Rights): Rights =>
+  levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.permissions ? belowPermissions(rights) : rights;
+
 /** Adds a client, or replaces its credentials and its rights. */
-export function setClient(rows: Rows, index: number, { client: wanted }: SetClient): ApplyOutcome {
+export function setClient(rows: Rows, index: number, { client: asked }: SetClient): ApplyOutcome {
+  const wanted = asked && storable(rows, asked);
   // A replica of release 0.3 drops the field that it does not know.
   const drops = wanted?.credentials !== undefined && levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.people;
   const client = drops ? { ...wanted, credentials: undefined } : wanted;

@@ -8,7 +8,8 @@ import type {
   Redemption,
   Time,
 } from '../../gen/ringfs/v1/namespace.ts';
-import { addCredential, clientsOf, setClient } from './clients.ts';
+import { grantOf } from '../access/grant.ts';
+import { addCredential, clientsOf, setClient, storable } from './clients.ts';
 import { CREDENTIALS_MAX, credentialsOf, holds } from './credentials.ts';
 import { INVITATIONS_KEY } from './keys.ts';
 import { done, refused } from './outcome.ts';
@@ -132,7 +133,8 @@ function add(rows: Rows, index: number, wanted: Invitation, nowSec: number): App
     }
     invitations.splice(closed, 1);
   }
-  invitations.push({ ...wanted, createdSec: nowSec, uses: [], revoked: false });
+  const client = wanted.client && storable(rows, wanted.client);
+  invitations.push({ ...wanted, client, createdSec: nowSec, uses: [], revoked: false });
   rows.write(INVITATIONS_KEY, INVITATIONS, { invitations });
   return done(index);
 }
@@ -149,11 +151,10 @@ function redeem(rows: Rows, index: number, { id, use, label = 'key' }: Redemptio
   if (verdict !== 'first') return refused(index, 'EACCES', verdict);
   replace(rows, { ...invitation, uses: [...invitation.uses, use] });
   if (invitation.client === undefined) return done(index);
-  const { readOnly, squash, subtree } = invitation.client;
   const key = { keyId: use.claimHash, label, isToken: false, added: time };
   const joined = clientsOf(rows).find(({ name }) => name === use.name);
   if (joined !== undefined) return addCredential(rows, index, joined, key);
-  const client = { name: use.name, keyId: use.claimHash, readOnly, squash, subtree, added: time };
+  const client = { name: use.name, keyId: use.claimHash, ...grantOf(invitation.client), added: time };
   return setClient(rows, index, { client: { ...client, credentials: { all: [key] } } });
 }
 

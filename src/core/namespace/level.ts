@@ -125,6 +125,7 @@ export const COMMAND_LEVEL: Readonly<Record<CommandCase, number>> = {
   changeLinks: LEVEL.people,
   setVotersGoal: LEVEL.invitations,
   noteReads: LEVEL.accessTimes,
+  changeRights: LEVEL.permissions,
 };
 
 /** The same for the operations of a commit or a batch. */

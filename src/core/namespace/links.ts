@@ -56,6 +56,13 @@ export function changeLinks(rows: Rows, index: number, { nowSec, revoke, add }: 
   return done(index);
 }
 
+export function revokeLinksOf(rows: Rows, name: string): void {
+  const links = rows.read(LINKS_KEY, LINKS)?.links;
+  if (links !== undefined) {
+    rows.write(LINKS_KEY, LINKS, { links: links.filter(({ maker }) => maker !== name) });
+  }
+}
+
 /** After a recovery. The lost history may have revoked any link. */
 export function revokeLinks(rows: Rows): void {
   if (rows.read(LINKS_KEY, LINKS) !== undefined) rows.write(LINKS_KEY, LINKS, { links: [] });

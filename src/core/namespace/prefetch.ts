@@ -83,6 +83,8 @@ export function prefetchKeys(command: Command): Uint8Array[] {
       return [CLUSTER_KEY, ...body.value.keys];
     case 'setBlockNodeMode':
       return [blockNodeKey(body.value.id)];
+    case 'changeRights':
+      return [CLUSTER_KEY, CLIENTS_KEY, LINKS_KEY];
     case 'setClient':
     case 'changeCredentials':
     case 'removeClient':

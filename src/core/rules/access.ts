@@ -48,6 +48,7 @@ export type AdminCase =
   | 'upgrade'
   | 'listClients'
   | 'changeClients'
+  | 'followAccounts'
   | 'manageLinks'
   | 'revokeOwnKey'
   | 'manageInvitations'
@@ -145,6 +146,8 @@ export const ADMIN_ACCESS: Table<AdminCase> = {
   upgrade: ADMINS,
   listClients: OPERATION,
   changeClients: ADMINS,
+  // Servers and gateways report what their user database says.
+  followAccounts: OPERATION,
   // Gateways ask for the people who are logged in.
   manageLinks: OPERATION,
   revokeOwnKey: ['client'],

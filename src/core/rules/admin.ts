@@ -16,9 +16,12 @@ import type {
 import {
   BlockNodeMode,
   type ChangeCredentials,
+  type ChangeRights,
+  type ClientRights,
   type Credential,
   type SetVotersGoal,
 } from '../../gen/ringfs/v1/namespace.ts';
+import { GROUPS_MAX } from '../access/grant.ts';
 import { LINK_LIFE_SEC_MAX, LINK_PATH_BYTES_MAX } from '../namespace/links.ts';
 import { address, addressOrNone, clusterId, logIndex, nodeId, nothing, serverId } from './fields.ts';
 import { PATH_LENGTH_MAX } from './limits.ts';
@@ -90,34 +93,48 @@ export const blockNodesRequest: Rule<BlockNodesRequest> = message({
 });
 
 const anId = textUpTo(64);
-/** Groups of one person. All clients share one row. Active Directory allows about as many. */
-const GROUPS_MAX = 1024;
 /** LOGIN_NAME_MAX of Linux. */
 const ACCOUNT_LENGTH_MAX = 256;
 
 // The state machine checks the key id, and the leader sets the time.
 const credential: Rule<Credential> = message({ keyId: anId, label: serverId, isToken: free, added: free });
 
+const rights = {
+  readOnly: free,
+  squash: optional(message({ uid: free, gid: free })),
+  groups: optional(message({ all: listOf(free, GROUPS_MAX) })),
+  account: optional(textUpTo(ACCOUNT_LENGTH_MAX)),
+  rootSquash: free,
+  // The leader finds the inode.
+  subtree: optional(message({ ino: free, path: textUpTo(PATH_LENGTH_MAX) })),
+};
+
+const clientRights: Rule<ClientRights> = message({
+  name: serverId,
+  // The state machine checks the key.
+  keyId: judgedLater,
+  ...rights,
+  home: optional(textUpTo(PATH_LENGTH_MAX)),
+  groupsSource: optional(serverId),
+  // The leader sets the time.
+  added: free,
+  // Only a recovery suspends a client.
+  suspended: free,
+  credentials: optional(message({ all: listOf(credential, 1) })),
+});
+
+const changeRights: Rule<ChangeRights> = message({
+  seen: optional(clientRights),
+  wanted: optional(clientRights),
+});
+
 export const clientsRequest: Rule<ClientsRequest> = message({
+  checksPermissions: free,
   change: optional(
     oneOf<NonNullable<ClientsRequest['change']>>({
-      add: message({
-        name: serverId,
-        // The state machine checks the key.
-        keyId: judgedLater,
-        readOnly: free,
-        squash: optional(message({ uid: free, gid: free })),
-        groups: optional(message({ all: listOf(free, GROUPS_MAX) })),
-        account: optional(textUpTo(ACCOUNT_LENGTH_MAX)),
-        rootSquash: free,
-        // The leader finds the inode.
-        subtree: optional(message({ ino: free, path: textUpTo(PATH_LENGTH_MAX) })),
-        // The leader sets the time.
-        added: free,
-        // Only a recovery suspends a client.
-        suspended: free,
-        credentials: optional(message({ all: listOf(credential, 1) })),
-      }),
+      add: clientRights,
+      set: changeRights,
+      follow: changeRights,
       revoke: serverId,
       resume: serverId,
       credentials: message({
@@ -155,9 +172,7 @@ export const invitationsRequest: Rule<InvitationsRequest> = message({
         client: optional(
           message({
             name: emptyOr(serverId),
-            readOnly: free,
-            squash: optional(message({ uid: free, gid: free })),
-            subtree: optional(message({ ino: free, path: textUpTo(PATH_LENGTH_MAX) })),
+            ...rights,
             sealedContentKey: bytesUpTo(SEALED_KEY_BYTES_MAX),
             joins: free,
           }),

@@ -15,11 +15,14 @@ import type {
   UpgradeRequest,
 } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode, type ChangeCredentials } from '../../gen/ringfs/v1/namespace.ts';
+import type { Grant } from '../access/grant.ts';
 
 /** Entries of the audit log about requests. docs/operate/security.md lists the actions. */
 
 export type AuditAction =
   | 'client.add'
+  | 'client.set'
+  | 'client.groups'
   | 'client.revoke'
   | 'client.resume'
   | 'credential.add'
@@ -116,13 +119,23 @@ export function clientDeed({ change }: ClientsRequest): Deed | undefined {
   if (change.$case === 'revoke') return { action: 'client.revoke', target: change.value };
   if (change.$case === 'resume') return { action: 'client.resume', target: change.value };
   if (change.$case === 'credentials') return credentialDeed(change.value);
-  const { name, keyId, readOnly, squash, subtree } = change.value;
-  return {
-    action: 'client.add',
-    target: name,
-    details: { newKey: keyId, readOnly, squash, path: subtree?.path },
-  };
+  if (change.$case === 'add') {
+    const { name, keyId } = change.value;
+    return { action: 'client.add', target: name, details: { newKey: keyId, ...rightsDetails(change.value) } };
+  }
+  const { seen, wanted } = change.value;
+  const action = change.$case === 'set' ? 'client.set' : 'client.groups';
+  return seen && wanted && { action, target: seen.name, details: rightsDetails(wanted) };
 }
+
+const rightsDetails = ({ readOnly, squash, subtree, groups, account, rootSquash }: Grant): object => ({
+  readOnly,
+  squash,
+  path: subtree?.path,
+  ...(groups && { groups: groups.all }),
+  ...(account !== undefined && { account }),
+  ...(rootSquash === true && { rootSquash }),
+});
 
 function credentialDeed({ name: target, change }: ChangeCredentials): Deed | undefined {
   if (change === undefined) return undefined;
@@ -145,12 +158,7 @@ export function invitationDeed({ change }: InvitationsRequest): Deed | undefined
   if (change === undefined) return undefined;
   if (change.$case === 'revoke') return { action: 'invite.revoke', target: change.value };
   const { id, client, usesMax: uses, expiresSec } = change.value;
-  const rights = client && {
-    client: client.name,
-    readOnly: client.readOnly,
-    squash: client.squash,
-    path: client.subtree?.path,
-  };
+  const rights = client && { client: client.name, ...rightsDetails(client) };
   const kind = client === undefined ? 'server' : 'client';
   return { action: 'invite.create', target: id, details: { kind, uses, expiresSec, ...rights } };
 }

@@ -7,13 +7,12 @@ import { ClientTable, NO_CLIENTS } from '../../core/rules/client-rights.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
-import type { Timers } from '../../ports/clock.ts';
 import type { TokenRights, Tokens } from '../../protocols/http/login.ts';
 import { TOKEN_CLIENTS_AGE_MS, TOKEN_CLIENTS_AGE_MS_MAX, TOKEN_CLIENTS_PAUSE_MS } from '../limits.ts';
+import { LiveGroups, type LiveGroupsComponents } from './live-groups.ts';
 
-interface ClientTokensComponents {
+interface ClientTokensComponents extends LiveGroupsComponents {
   readonly keys: Pick<KeyRing, 'principalOfToken' | 'tokenOf'>;
-  readonly timers: Timers;
   /** Asks the leader for all clients. Rejects if none answers in time. */
   readonly list: () => Promise<readonly ClientState[]>;
 }
@@ -33,6 +32,7 @@ const tokenRights = ({ name, readOnly, squash, subtree, added, ...rest }: Client
  */
 export class ClientTokens implements Tokens {
   readonly #c: ClientTokensComponents;
+  readonly #groups: LiveGroups;
   #table: ClientTable = NO_CLIENTS;
   #readMs = Number.NEGATIVE_INFINITY;
   /** The start of the last request, whatever its outcome. */
@@ -41,6 +41,7 @@ export class ClientTokens implements Tokens {
 
   constructor(components: ClientTokensComponents) {
     this.#c = components;
+    this.#groups = new LiveGroups(components);
   }
 
   async find(token: string): Promise<TokenRights | undefined> {
@@ -53,7 +54,7 @@ export class ClientTokens implements Tokens {
     const rights = this.#table.rightsOf(principal);
     if (rights === undefined) return undefined;
     const label = credentialsOf(rights).find((each) => each.keyId === keyId)?.label;
-    return { ...tokenRights(rights), keyId, label };
+    return { ...tokenRights(await this.#groups.of(rights)), keyId, label };
   }
 
   ownerOf(token: string): Principal | undefined {
@@ -69,7 +70,7 @@ export class ClientTokens implements Tokens {
     const tokens = credentialsOf(rights)
       .filter(({ isToken }) => isToken !== false)
       .flatMap(({ keyId }) => this.#c.keys.tokenOf({ role: 'client', name, keyId }) ?? []);
-    return { tokens, rights: tokenRights(rights) };
+    return { tokens, rights: tokenRights(await this.#groups.of(rights)) };
   }
 
   /**

@@ -126,6 +126,7 @@ const clientJson = (rights: ClientRights): object => ({
   readOnly: rights.readOnly,
   path: rights.subtree?.path ?? '/',
   owner: rights.squash ?? null,
+  ...(rights.rootSquash === true && { rootSquash: true }),
   suspended: rights.suspended === true,
   labels: credentialsOf(rights).map(({ label }) => label),
 });

@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { askForClients, ClusterClient } from '../../admin/cluster-client.ts';
+import { askForClients, ClusterClient, changeRights } from '../../admin/cluster-client.ts';
 import { withFreeSpace } from '../../admin/free-space.ts';
 import { ClusterHistory } from '../../admin/health/cluster-history.ts';
 import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
@@ -10,6 +10,7 @@ import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import { type Certificate, HttpServer } from '../../io/http/http-server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { memoryBudget } from '../../io/os/memory-budget.ts';
+import { accountsOf } from '../../io/os/owner-names.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { SocketOwners } from '../../io/tcp/socket-owners.ts';
@@ -27,6 +28,7 @@ import { gatewayMetrics } from '../../protocols/http/gateway-metrics.ts';
 import { redisMetrics } from '../../protocols/redis/redis-metrics.ts';
 import { S3Service } from '../../protocols/s3/s3-service.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { GroupKeeper } from '../group-keeper.ts';
 import {
   downloadsFor,
   GATEWAY_HEALTH_TIMEOUT_MS,
@@ -103,6 +105,7 @@ export class GatewayProcess implements MetricsSource {
   readonly #owners = new SocketOwners();
   readonly #gateway: Gateway;
   readonly #tokens: ClientTokens | undefined;
+  readonly #groupKeeper: GroupKeeper | undefined;
   readonly #history: ClusterHistory;
   readonly #http: HttpServer;
   readonly #certificate: HttpCertificate | undefined;
@@ -123,7 +126,17 @@ export class GatewayProcess implements MetricsSource {
     const { uid, gid, hosts, tokenKeys: keys } = options;
     const cluster = (): ClusterClient => new ClusterClient(this.#addresses(), TOKEN_CLIENTS_TIMEOUT_MS);
     const list = (): Promise<readonly ClientState[]> => askForClients(cluster(), undefined);
-    const tokens = keys && new ClientTokens({ keys, timers: this.#timers, list });
+    const tokens = keys && new ClientTokens({ keys, timers: this.#timers, list, accountsOf });
+    this.#groupKeeper =
+      keys &&
+      new GroupKeeper(
+        {
+          ...{ timers: this.#timers, logger, accountsOf },
+          clients: async () => (await list()).flatMap(({ rights }) => rights ?? []),
+          store: (seen, wanted) => changeRights(cluster(), 'follow', seen, wanted),
+        },
+        options.id,
+      );
     this.#tokens = tokens;
     this.#history = new ClusterHistory(this.#timers, options.version);
     this.#gateway = new Gateway(
@@ -202,6 +215,7 @@ export class GatewayProcess implements MetricsSource {
       this.#s3 = await this.#createS3(s3);
       await listenOn(this.#s3, s3.listen, 'S3', '--s3-listen');
     }
+    void this.#groupKeeper?.run(this.#stopping.signal);
     this.#connecting = this.#connect();
     if (!alone) return;
     await this.#connecting;

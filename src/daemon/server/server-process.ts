@@ -1,5 +1,6 @@
 import { hostname } from 'node:os';
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
+import { ClusterClient, changeRights } from '../../admin/cluster-client.ts';
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { stampOf } from '../../core/namespace/identity.ts';
@@ -22,6 +23,7 @@ import { type AdminHandlers, GrpcServer, ListenError } from '../../io/grpc/serve
 import { AuditLog } from '../../io/log/audit-log.ts';
 import { lockCode } from '../../io/os/lock-code.ts';
 import { memoryStatus } from '../../io/os/memory-budget.ts';
+import { accountsOf } from '../../io/os/owner-names.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
@@ -34,9 +36,12 @@ import { HealthMonitor } from '../../server/health/health-monitor.ts';
 import { OwnHealth } from '../../server/health/own-health.ts';
 import { changeMembers } from '../../server/meta/change-members.ts';
 import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../server/meta/limits.ts';
+import { forSender } from '../../server/meta/manage-clients.ts';
 import { answerReadmit } from '../../server/meta/repair/readmit.ts';
 import { watchedReplica } from '../../server/meta/watched-replica.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { GroupKeeper } from '../group-keeper.ts';
+import { GROUPS_INTERVAL_MS } from '../limits.ts';
 import { BlockRole } from './block-role.ts';
 import { enrolmentHandlers } from './enrolment-handlers.ts';
 import { eraseStep, isErasure } from './erasure.ts';
@@ -74,6 +79,7 @@ export class ServerProcess implements MetricsSource {
   readonly #ownHealth = new OwnHealth();
   readonly #monitor: HealthMonitor;
   readonly #startedMs: number;
+  readonly #stopping = new AbortController();
   #firstStart: FirstStart | undefined;
   #listening = false;
   #supervised: SupervisedMeta | undefined;
@@ -141,6 +147,7 @@ export class ServerProcess implements MetricsSource {
     await this.#supervised?.supervisor.start();
     this.#block?.start();
     this.#monitor.start();
+    if (this.#supervised !== undefined) void this.#groupKeeper().run(this.#stopping.signal);
     this.#state = 'running';
   }
 
@@ -151,6 +158,20 @@ export class ServerProcess implements MetricsSource {
   stopWaiting(): void {
     this.#firstStart?.stop();
     this.#disks.stopWaiting();
+  }
+
+  #groupKeeper(): GroupKeeper {
+    const { id, advertise } = this.#options;
+    const cluster = (): ClusterClient => new ClusterClient([advertise], GROUPS_INTERVAL_MS);
+    return new GroupKeeper(
+      {
+        ...{ timers: this.#timers, logger: this.#logger, accountsOf },
+        clients: async () =>
+          this.#meta === undefined ? [] : (await readClients(this.#meta.replica.state)).clients,
+        store: (seen, wanted) => changeRights(cluster(), 'follow', seen, wanted),
+      },
+      id,
+    );
   }
 
   async #openRoles(firstStart: FirstStart, initialMembers: InitialMembers): Promise<void> {
@@ -255,7 +276,7 @@ export class ServerProcess implements MetricsSource {
         return { result: { $case: 'refused', value: { reason, hint: 'ask a server with the role meta' } } };
       },
       clients: async (request) => {
-        if (this.#meta !== undefined) return await this.#meta.server.clients(request);
+        if (this.#meta !== undefined) return forSender(request, await this.#meta.server.clients(request));
         return { result: { $case: 'refused', value: this.#withoutMetadata() } };
       },
       sessions: async (request, { who }) => {
@@ -458,6 +479,7 @@ export class ServerProcess implements MetricsSource {
     if (this.#state === 'stopping') return;
     this.#state = 'stopping';
     this.stopWaiting();
+    this.#stopping.abort();
     this.#monitor.stop();
     this.#block?.quiesce();
     this.#meta?.quiesce();

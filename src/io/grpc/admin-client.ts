@@ -180,7 +180,7 @@ export function requestClients(
     method: AdminService.manageClients,
     requestCodec: ClientsRequest,
     replyCodec: ClientsReply,
-    request: { change },
+    request: { change, checksPermissions: true },
   });
 }
 

@@ -317,7 +317,12 @@ export class GrpcServer {
       ),
       manageClients: unary(
         admit,
-        ({ change }) => (change === undefined ? 'listClients' : 'changeClients'),
+        ({ change }) =>
+          change === undefined
+            ? 'listClients'
+            : change.$case === 'follow'
+              ? 'followAccounts'
+              : 'changeClients',
         clientsRequest,
         audited(audit, clientDeed, handlers.clients),
       ),

@@ -1,5 +1,6 @@
 import { errnoName, FsError } from '../../base/errno.ts';
 import { ROOT_INO } from '../../base/ids.ts';
+import { needsPermissions } from '../../core/access/grant.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import { withPresentPaths } from '../../core/namespace/paths/places.ts';
 import { findAttrs, readClients } from '../../core/namespace/read.ts';
@@ -7,7 +8,7 @@ import type { RowSource } from '../../core/namespace/types.ts';
 import type { ClientsReply, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights, Command, Subtree } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
-import { checkLevel } from './check-level.ts';
+import { checkGrant, checkLevel } from './check-level.ts';
 import type { ClientRegistry } from './client-registry.ts';
 import { clusterTime } from './context.ts';
 import { directoryAt } from './directory-at.ts';
@@ -43,17 +44,18 @@ export async function manageClients(
     }
     // A mount may have made the directory ahead of the cluster.
     if (change?.$case === 'add' && change.value.subtree !== undefined) await flush();
+    if (change?.$case === 'set' && change.value.wanted?.subtree?.ino === 0) await flush();
     const command = change && (await commandOf(change, { replica, timers }));
     const refused = command && (await propose(replica, command));
     if (refused !== undefined) return { $case: 'refused', value: refused };
     await replica.readBarrier();
     await clients.refresh();
-    const placed = clients.table.list.clients.map((rights) => ({
+    const rooted = clients.table.list.clients.map((rights) => ({
       rights,
       root: rights.subtree?.ino ?? ROOT_INO,
       path: rights.subtree?.path ?? '/',
     }));
-    const list = (await withPresentPaths(replica.state, placed)).map(({ rights, root: ino, path }) => ({
+    const list = (await withPresentPaths(replica.state, rooted)).map(({ rights, root: ino, path }) => ({
       rights: rights.subtree === undefined ? rights : { ...rights, subtree: { ino, path } },
       connectedFrom: streamsOf(rights.name).map(({ remote }) => remote),
       connectedKeys: streamsOf(rights.name).map(({ keyId }) => keyId),
@@ -67,6 +69,19 @@ export async function manageClients(
     const { id = '', address = '' } = replica.leader() ?? {};
     return { $case: 'notLeader', value: { id, address } };
   }
+}
+
+/**
+ * A gateway of release 0.4 would let the tokens of a person or a machine act as root. It refuses
+ * those of a suspended client.
+ */
+export function forSender(request: ClientsRequest, { result }: ClientsReply): ClientsReply {
+  if (request.checksPermissions === true || result?.$case !== 'clients') return { result };
+  const clients = result.value.clients.map(({ rights, ...state }) => ({
+    ...state,
+    rights: rights && needsPermissions(rights) ? { ...rights, suspended: true } : rights,
+  }));
+  return { result: { $case: 'clients', value: { clients } } };
 }
 
 /** Throws FsError ENOENT, ENOTDIR if the path of a client leads to no directory. */
@@ -89,20 +104,48 @@ async function commandOf(
     const timed = asked?.$case === 'add' ? { ...asked, value: { ...asked.value, added } } : asked;
     return { $case: 'changeCredentials', value: { name, change: timed } };
   }
+  await replica.readBarrier();
+  const { state } = replica;
+  if (change.$case !== 'add') {
+    await checkLevel(state, LEVEL.permissions, 'a change of rights that keeps the keys needs');
+    const { seen, wanted } = change.value;
+    if (seen === undefined || wanted === undefined) throw new FsError('EINVAL', 'incomplete');
+    const next = change.$case === 'set' ? await placed(state, seen, wanted) : followed(seen, wanted);
+    return { $case: 'changeRights', value: { seen, wanted: { ...next, added } } };
+  }
+  await checkGrant(state, change.value);
   const { subtree, ...rights } = change.value;
+  // A command of release 0.4 lacks the field, and must not make a machine root.
+  const earlier = (await readClients(state)).clients.find(({ name }) => name === rights.name);
+  const isMachine = rights.squash === undefined && (rights.rootSquash ?? earlier?.rootSquash) === true;
+  const rootSquash = isMachine ? true : undefined;
   const credentials = rights.credentials && {
     all: rights.credentials.all.map((each) => ({ ...each, added })),
   };
-  const client: ClientRights = { ...rights, suspended: undefined, added, credentials };
+  const client: ClientRights = { ...rights, rootSquash, suspended: undefined, added, credentials };
   if (subtree !== undefined) {
-    await replica.readBarrier();
-    const { state } = replica;
     client.subtree =
       subtree.ino === 0
         ? { ...subtree, ino: await directoryAt(state, subtree.path, 'be the path of a client') }
         : await keptSubtree(state, rights.name, subtree);
   }
   return { $case: 'setClient', value: { client } };
+}
+
+/** `wanted` with the inode of its directory. Throws FsError ENOENT, ENOTDIR. */
+async function placed(state: RowSource, seen: ClientRights, wanted: ClientRights): Promise<ClientRights> {
+  const { subtree } = wanted;
+  if (subtree === undefined || subtree.ino === seen.subtree?.ino) return wanted;
+  const ino = await directoryAt(state, subtree.path, 'be the path of a client');
+  return { ...wanted, subtree: { ...subtree, ino } };
+}
+
+/** Takes from `wanted` only what a user database decides. Throws FsError EINVAL. */
+function followed(seen: ClientRights, { squash, groups, groupsSource }: ClientRights): ClientRights {
+  if (seen.account !== undefined && squash?.uid === seen.squash?.uid) {
+    return { ...seen, squash, groups, groupsSource };
+  }
+  throw new FsError('EINVAL', `${seen.name} follows no such account`);
 }
 
 /**

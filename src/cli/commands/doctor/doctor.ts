@@ -1,5 +1,6 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
+import { ClusterClient } from '../../../admin/cluster-client.ts';
 import { clusterFindings } from '../../../admin/health/cluster-findings.ts';
 import { clusterReport, type Target } from '../../../admin/health/cluster-report.ts';
 import { type Finding, failure, warning } from '../../../admin/health/finding.ts';
@@ -14,9 +15,10 @@ import { type FileFlags, withFiles } from '../files/session.ts';
 import { ownKernelFindings } from './kernel-checks.ts';
 import { clockFinding, diskFindings, fuseFinding, nodeFinding, portFindings } from './machine-checks.ts';
 import { mountFindings } from './mount-checks.ts';
+import { nameFindings } from './name-checks.ts';
 
 const timers = new SystemTimers();
-const LABELS = { ok: 'ok      ', warning: 'warning ', failure: 'FAILURE ' } as const;
+const LABELS = { ok: 'ok      ', note: 'note    ', warning: 'warning ', failure: 'FAILURE ' } as const;
 
 /** Checks this machine and the cluster. Throws CliError if something does not work. */
 export async function runDoctor(flags: FileFlags): Promise<void> {
@@ -49,7 +51,13 @@ async function checkCluster(flags: FileFlags, data: string, version: string): Pr
   }
   const report = await clusterReport(targets);
   const findings = clusterFindings(report, version);
-  if (report.leader !== null) return [...findings, await clockCheck(flags)];
+  if (report.leader !== null) {
+    const cluster = new ClusterClient(
+      targets.map(({ address }) => address),
+      flags.timeout * 1000,
+    );
+    return [...findings, await clockCheck(flags), ...(await nameFindings(cluster))];
+  }
   const local = report.servers.every(({ health }) => health === 'down') ? readCluster(data) : undefined;
   return local === undefined ? findings : [...findings, ...(await portFindings(local.servers))];
 }

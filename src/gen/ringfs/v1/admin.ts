@@ -14,6 +14,7 @@ import { MirrorRow } from "./mirror.ts";
 import {
   BlockNodeMode,
   ChangeCredentials,
+  ChangeRights,
   ClientRights,
   ClusterStamp,
   Invitation,
@@ -587,13 +588,24 @@ export interface RemovalCost {
  * answers.
  */
 export interface ClientsRequest {
-  change: { $case: "add"; value: ClientRights } | //
-  /** name */
-  { $case: "revoke"; value: string } | //
-  /** name of a suspended client */
-  { $case: "resume"; value: string } | //
-  /** a leader of release 0.3 only lists the clients */
-  { $case: "credentials"; value: ChangeCredentials } | undefined;
+  change:
+    | { $case: "add"; value: ClientRights }
+    | //
+    /** name */
+    { $case: "revoke"; value: string }
+    | //
+    /** name of a suspended client */
+    { $case: "resume"; value: string }
+    | //
+    /** a leader of release 0.3 only lists the clients */
+    { $case: "credentials"; value: ChangeCredentials }
+    | { $case: "set"; value: ChangeRights }
+    | //
+    /** changes only the groups of a person, and their source */
+    { $case: "follow"; value: ChangeRights }
+    | undefined;
+  /** absent: the sender is of release 0.4 or earlier */
+  checksPermissions?: boolean | undefined;
 }
 
 export interface ClientsReply {
@@ -4644,7 +4656,7 @@ export const RemovalCost: MessageFns<RemovalCost> = {
 };
 
 function createBaseClientsRequest(): ClientsRequest {
-  return { change: undefined };
+  return { change: undefined, checksPermissions: undefined };
 }
 
 export const ClientsRequest: MessageFns<ClientsRequest> = {
@@ -4662,6 +4674,15 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
       case "credentials":
         ChangeCredentials.encode(message.change.value, writer.uint32(1042).fork()).join();
         break;
+      case "set":
+        ChangeRights.encode(message.change.value, writer.uint32(1050).fork()).join();
+        break;
+      case "follow":
+        ChangeRights.encode(message.change.value, writer.uint32(1058).fork()).join();
+        break;
+    }
+    if (message.checksPermissions !== undefined) {
+      writer.uint32(1064).bool(message.checksPermissions);
     }
     return writer;
   },
@@ -4709,6 +4730,30 @@ export const ClientsRequest: MessageFns<ClientsRequest> = {
             }
 
             message.change = { $case: "credentials", value: ChangeCredentials.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 131: {
+            if (tag !== 1050) {
+              break;
+            }
+
+            message.change = { $case: "set", value: ChangeRights.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 132: {
+            if (tag !== 1058) {
+              break;
+            }
+
+            message.change = { $case: "follow", value: ChangeRights.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 133: {
+            if (tag !== 1064) {
+              break;
+            }
+
+            message.checksPermissions = reader.bool();
             continue;
           }
         }

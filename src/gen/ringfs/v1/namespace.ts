@@ -718,6 +718,7 @@ export interface Command {
     | { $case: "changeLinks"; value: ChangeLinks }
     | { $case: "setVotersGoal"; value: SetVotersGoal }
     | { $case: "noteReads"; value: NoteReads }
+    | { $case: "changeRights"; value: ChangeRights }
     | undefined;
 }
 
@@ -1105,7 +1106,25 @@ export interface ClientRights {
    * Without `squash`: the client is a machine whose root is the anonymous user. A client with
    * neither of the two is root. Needs level 7.
    */
-  rootSquash?: boolean | undefined;
+  rootSquash?:
+    | boolean
+    | undefined;
+  /** With `squash`: the path of her home in the tree. It limits nothing. Needs level 7. */
+  home?:
+    | string
+    | undefined;
+  /** With `account`: the id of the server or gateway that keeps `groups` fresh. Needs level 7. */
+  groupsSource?: string | undefined;
+}
+
+/** Replaces the rights of a client, and keeps its keys and tokens. Needs level 7. */
+export interface ChangeRights {
+  /** the client must still have this name, `added` and these rights */
+  seen:
+    | ClientRights
+    | undefined;
+  /** only its rights count, and `added` if the subtree changes */
+  wanted: ClientRights | undefined;
 }
 
 export interface Groups {
@@ -1221,6 +1240,9 @@ export interface InvitedClient {
   sealedContentKey: Uint8Array;
   /** The newcomer gets a further key of the client `name`, if that still has this `added`. */
   joins?: Time | undefined;
+  groups?: Groups | undefined;
+  account?: string | undefined;
+  rootSquash?: boolean | undefined;
 }
 
 export interface InvitationUse {
@@ -5925,6 +5947,9 @@ export const Command: MessageFns<Command> = {
       case "noteReads":
         NoteReads.encode(message.body.value, writer.uint32(1442).fork()).join();
         break;
+      case "changeRights":
+        ChangeRights.encode(message.body.value, writer.uint32(1058).fork()).join();
+        break;
     }
     return writer;
   },
@@ -6348,6 +6373,14 @@ export const Command: MessageFns<Command> = {
             }
 
             message.body = { $case: "noteReads", value: NoteReads.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 132: {
+            if (tag !== 1058) {
+              break;
+            }
+
+            message.body = { $case: "changeRights", value: ChangeRights.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -9379,6 +9412,8 @@ function createBaseClientRights(): ClientRights {
     groups: undefined,
     account: undefined,
     rootSquash: undefined,
+    home: undefined,
+    groupsSource: undefined,
   };
 }
 
@@ -9416,6 +9451,12 @@ export const ClientRights: MessageFns<ClientRights> = {
     }
     if (message.rootSquash !== undefined) {
       writer.uint32(1064).bool(message.rootSquash);
+    }
+    if (message.home !== undefined) {
+      writer.uint32(1074).string(message.home);
+    }
+    if (message.groupsSource !== undefined) {
+      writer.uint32(1082).string(message.groupsSource);
     }
     return writer;
   },
@@ -9519,6 +9560,79 @@ export const ClientRights: MessageFns<ClientRights> = {
             }
 
             message.rootSquash = reader.bool();
+            continue;
+          }
+          case 134: {
+            if (tag !== 1074) {
+              break;
+            }
+
+            message.home = reader.string();
+            continue;
+          }
+          case 135: {
+            if (tag !== 1082) {
+              break;
+            }
+
+            message.groupsSource = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseChangeRights(): ChangeRights {
+  return { seen: undefined, wanted: undefined };
+}
+
+export const ChangeRights: MessageFns<ChangeRights> = {
+  encode(message: ChangeRights, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.seen !== undefined) {
+      ClientRights.encode(message.seen, writer.uint32(10).fork()).join();
+    }
+    if (message.wanted !== undefined) {
+      ClientRights.encode(message.wanted, writer.uint32(18).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ChangeRights {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseChangeRights();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.seen = ClientRights.decode(reader, reader.uint32());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.wanted = ClientRights.decode(reader, reader.uint32());
             continue;
           }
         }
@@ -10348,6 +10462,9 @@ function createBaseInvitedClient(): InvitedClient {
     subtree: undefined,
     sealedContentKey: new Uint8Array(0),
     joins: undefined,
+    groups: undefined,
+    account: undefined,
+    rootSquash: undefined,
   };
 }
 
@@ -10370,6 +10487,15 @@ export const InvitedClient: MessageFns<InvitedClient> = {
     }
     if (message.joins !== undefined) {
       Time.encode(message.joins, writer.uint32(50).fork()).join();
+    }
+    if (message.groups !== undefined) {
+      Groups.encode(message.groups, writer.uint32(1050).fork()).join();
+    }
+    if (message.account !== undefined) {
+      writer.uint32(1058).string(message.account);
+    }
+    if (message.rootSquash !== undefined) {
+      writer.uint32(1064).bool(message.rootSquash);
     }
     return writer;
   },
@@ -10433,6 +10559,30 @@ export const InvitedClient: MessageFns<InvitedClient> = {
             }
 
             message.joins = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 131: {
+            if (tag !== 1050) {
+              break;
+            }
+
+            message.groups = Groups.decode(reader, reader.uint32());
+            continue;
+          }
+          case 132: {
+            if (tag !== 1058) {
+              break;
+            }
+
+            message.account = reader.string();
+            continue;
+          }
+          case 133: {
+            if (tag !== 1064) {
+              break;
+            }
+
+            message.rootSquash = reader.bool();
             continue;
           }
         }

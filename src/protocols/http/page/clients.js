@@ -17,6 +17,7 @@ import { gauge } from './room.js';
  * }} Session
  * @typedef {{
  *   name: string, readOnly: boolean, path: string, owner: { uid: number, gid: number } | null,
+ *   rootSquash?: boolean,
  *   suspended: boolean, labels: string[]
  * }} Client
  */
@@ -122,7 +123,7 @@ function loadOf(load, silentMs, all) {
 }
 
 /** @param {Client} client */
-function clientRow({ name, readOnly, path, owner, suspended, labels }) {
+function clientRow({ name, readOnly, path, owner, rootSquash, suspended, labels }) {
   const may = readOnly ? 'read' : 'read, write';
   return make(
     'tr',
@@ -130,7 +131,7 @@ function clientRow({ name, readOnly, path, owner, suspended, labels }) {
     make('th', { scope: 'row', class: 'long' }, name),
     make('td', {}, suspended ? make('span', { class: 'mark warn' }, 'suspended') : may),
     make('td', {}, path),
-    make('td', {}, owner === null ? 'anybody' : `${owner.uid}:${owner.gid}`),
+    make('td', {}, owner === null ? `anybody${rootSquash ? ' but root' : ''}` : `${owner.uid}:${owner.gid}`),
     make('td', { class: 'long' }, labels.join(', ') || 'none'),
   );
 }

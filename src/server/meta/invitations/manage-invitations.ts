@@ -5,7 +5,7 @@ import { readCluster } from '../../../core/namespace/read.ts';
 import type { Invitations, InvitationsRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
-import { checkLevel } from '../check-level.ts';
+import { checkGrant, checkLevel } from '../check-level.ts';
 import { clusterTime } from '../context.ts';
 import { directoryAt } from '../directory-at.ts';
 import { proposeOrFail } from '../propose.ts';
@@ -60,6 +60,7 @@ async function completed(
 ): Promise<Invitation> {
   const invitation = { ...wanted, creator, uses: [] };
   const { client } = wanted;
+  if (client !== undefined) await checkGrant(replica.state, client);
   // A newcomer that joins a client gets the directory of that client.
   if (client?.subtree === undefined || client.joins !== undefined) return invitation;
   // A mount may have made the directory ahead of the cluster.

@@ -136,3 +136,45 @@ describe('links in the state machine', () => {
     assert.equal(links().length, 1);
   });
 });
+
+describe('the rights of a client', () => {
+  const PERSON = { ...ALICE, squash: { uid: 1, gid: 1 }, account: 'alice', groups: { all: [1, 2] } };
+  const changing = (seen: ClientRights, more: Partial<ClientRights>): Command['body'] => ({
+    $case: 'changeRights',
+    value: { seen, wanted: { ...seen, added: { sec: 9, nsec: 0 }, ...more } },
+  });
+
+  it('leave the row of release 0.4.0 as it is below level 7', () => {
+    const [old, fresh] = [site(), site()];
+    old.set({ ...ALICE, squash: PERSON.squash });
+    fresh.set({ ...PERSON, home: '/home/alice', groupsSource: 's1', rootSquash: true });
+    assert.notEqual(fresh.apply(changing(ALICE, { readOnly: true })), 'ok');
+    assert.deepEqual(fresh.row(CLIENTS_KEY), old.row(CLIENTS_KEY));
+  });
+
+  it('change without its keys and links, but another directory ends its links', () => {
+    const { apply, set, add, link, links, clients, admitted } = site(LEVEL.permissions);
+    set(PERSON);
+    add(2);
+    link(1);
+    const narrow = changing(PERSON, { groups: { all: [1] } });
+    assert.deepEqual([apply(narrow), apply(narrow)], ['ok', 'ok']);
+    assert.deepEqual([clients()[0]!.groups?.all, clients()[0]!.added?.sec, links().length], [[1], 1, 1]);
+    assert.equal(apply(changing(clients()[0]!, { subtree: { ino: 5, path: '/d' } })), 'ok');
+    assert.deepEqual([admitted(), clients()[0]!.added?.sec, links()], [[1, 2], 9, []]);
+  });
+
+  it('do not undo what has happened since the sender saw them', () => {
+    const { apply, set, change, clients, admitted } = site(LEVEL.permissions);
+    const late = changing(PERSON, { groups: { all: [1, 2, 3] } });
+    for (const since of [{ readOnly: true }, { account: undefined }, { added: { sec: 2, nsec: 0 } }]) {
+      set({ ...PERSON, ...since });
+      assert.match(apply(late), /changed meanwhile/);
+    }
+    set({ ...PERSON, suspended: true });
+    change({ $case: 'revoke', value: keyOf(1) });
+    assert.deepEqual([apply(late), clients()[0]!.suspended, clients()[0]!.keyId], ['ok', true, '']);
+    apply({ $case: 'removeClient', value: { name: 'alice' } });
+    assert.deepEqual([apply(late), admitted()], ['there is no client alice', []]);
+  });
+});
