@@ -1,10 +1,10 @@
-import { accessSync, closeSync, type Dirent, readdirSync, readlinkSync } from 'node:fs';
+import { accessSync, closeSync, type Dirent, openSync, readdirSync, readlinkSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { firstIndexWhere } from '../../src/base/bisect.ts';
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../src/base/bytes.ts';
 import { asFsError, FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
-import { fileType, isDirectory, isSymlink, S_IFDIR, S_IFREG } from '../../src/base/posix.ts';
+import { fileType, isDirectory, isRegular, isSymlink, S_IFDIR, S_IFREG } from '../../src/base/posix.ts';
 import { R_OK, X_OK } from '../../src/core/access/permission.ts';
 import type { DirEntry } from '../../src/gen/ringfs/v1/meta.ts';
 import { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
@@ -97,9 +97,12 @@ export class MountedTree extends NamesOnly implements PastService {
     const probe = (path: Buffer): boolean => {
       accessSync(path, isDirectory(attr) ? R_OK | X_OK : R_OK);
       // access(2) knows only the old rights.
-      if (this.isPast) listXattrs(path);
+      if (this.isPast && isRegular(attr)) closeSync(openSync(path, 'r'));
+      else if (this.isPast) listXattrs(path);
       return true;
     };
+    // No link has an empty target, so `#entry` was refused.
+    if (isSymlink(attr) && attr.symlinkTarget.length === 0) return false;
     return tolerating(['EACCES'], () => this.with(attr.ino, probe)) === true;
   }
 

@@ -33,7 +33,7 @@ export class NamesOnly implements Omit<PastService, Offered> {
   readonly onChange = needsKey;
   readonly watches = needsKey;
   readonly setOpenInodesProbe = needsKey;
-  readonly guardedFor = needsKey;
+  readonly guardOf = needsKey;
   readonly dropCache = needsKey;
   readonly close = needsKey;
   readonly now = () => instantOfMs(Date.now());

@@ -1,6 +1,6 @@
 import { FsError } from '../base/errno.ts';
 import type { Ino } from '../base/ids.ts';
-import type { TimeSpan } from '../gen/ringfs/v1/meta.ts';
+import type { GuardReply, TimeSpan } from '../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from './meta-service.ts';
 
@@ -21,11 +21,10 @@ export class NoSuchSnapshot extends FsError {
  */
 export interface PastService extends MetaService {
   /**
-   * The only user beside root that may use an inode, because its rights were changed since.
-   * Undefined: the old rights decide. `withAncestors`: changes of the directories above it count
-   * too.
+   * The later changes that close an inode, or a part of it. `withAncestors`: changes of the rights
+   * of the directories above it count too.
    */
-  guardedFor(ino: Ino, withAncestors: boolean, signal?: AbortSignal): Promise<number | undefined>;
+  guardOf(ino: Ino, withAncestors: boolean, signal?: AbortSignal): Promise<GuardReply>;
   /** Frees the memory of its cache. */
   dropCache(): void;
 }

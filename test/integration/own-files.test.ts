@@ -100,15 +100,15 @@ describe('a user without a key, on the mount of root', () => {
   it('becomes the owner of copies of other users, which get no new privileges', async () => {
     const { alice, bob } = site;
     await bob.ok(
-      `mkdir -m 2775 team/p; cd team/p; echo a >notes; chmod 660 notes; echo b >tool; chmod 6755 tool
-       echo c >listed; chgrp ${BOB} listed; chmod 640 listed; setfacl -m u:${ALICE}:r listed
-       echo d >private; chmod 600 private; echo e >moved`,
+      `mkdir -m 2775 team/p; cd team/p; echo a >notes; chmod 660 notes; echo b >tool; chmod 6775 tool
+       echo c >listed; chgrp ${BOB} listed; chmod 640 listed; setfacl -m u:${ALICE}:rw listed
+       echo d >private; chmod 600 private; echo e >moved; echo f >readable; chmod 644 readable`,
     );
     await site.moment();
     await bob.ok('mv team/p/moved home/bob; rm team/p/*');
     assert.match(
       await alice.fails('ringfs undelete team/p'),
-      /you may not bring back 1 file.*\n {2}\/team\/p\/private\n/,
+      /you may not bring back 2 files.*\n {2}\/team\/p\/private\n {2}\/team\/p\/readable\n/,
     );
     assert.deepEqual(readdirSync(site.cluster.path('team/p')), []);
     const { status, stdout, stderr } = await alice.run('ringfs undelete team/p --skip-missing');
@@ -117,14 +117,14 @@ describe('a user without a key, on the mount of root', () => {
     assert.match(stderr, /3 copies have another owner or group/);
     assert.equal(
       rightsOf('team/p/*'),
-      `team/p/listed 600 ${ALICE}:${TEAM}\nteam/p/notes 660 ${ALICE}:${TEAM}\nteam/p/tool 755 ${ALICE}:${TEAM}\n`,
+      `team/p/listed 600 ${ALICE}:${TEAM}\nteam/p/notes 660 ${ALICE}:${TEAM}\nteam/p/tool 775 ${ALICE}:${TEAM}\n`,
     );
     const outsider = new OrdinaryUser(site.cluster, ALICE);
     assert.match(await outsider.fails('ringfs history team/p/notes'), /permission denied\n.*your own rights/);
   });
 
   it('replaces nothing that the sticky bit or a mode protects', async () => {
-    await site.bob.ok('echo old >sticky/his; mkdir -m 755 sticky/d; echo old >sticky/d/f');
+    await site.bob.ok('echo old >sticky/his; mkdir -m 755 sticky/d; echo old >sticky/d/f; chmod 666 sticky/his sticky/d/f');
     const at = await site.moment();
     await site.bob.ok('echo new >sticky/his; rm sticky/d/f');
     assert.match(await site.alice.fails(`ringfs restore sticky/his --at ${at} --replace`), /not permitted/);

@@ -45,6 +45,7 @@ describe('two users without a key', () => {
        cd ../../open; put closing/secret-closing; put opening/secret-opening; put opening/deep/secret-deep
        put listed/secret-listed; put search-only/secret-search; put taken/secret-taken; put not-team/secret-team
        put narrowed; put widened; put moved; put replaced; put squatted; ln -s secret-target pointer; echo public >public
+       chmod 666 public
        chmod 700 opening; chmod 600 widened; chmod 711 search-only; setfacl -m u:${ALICE}:- listed
        chgrp 2100 not-team; chmod 705 not-team; ln -s ../home/bob relative; ln -s $MNT/home/bob absolute`,
     );
@@ -210,7 +211,7 @@ describe('two users without a key', () => {
   it("cannot lead each other's copies elsewhere by exchanging a directory for a link", async () => {
     await site.alice.ok('mkdir home/alice/target');
     await site.bob.ok(
-      'mkdir -m 777 open/race; cd open/race; for i in $(seq 40); do mkdir -m 777 d$i; echo x >d$i/planted; done',
+      'mkdir -m 777 open/race; cd open/race; for i in $(seq 40); do mkdir -m 777 d$i; echo x >d$i/planted; done; chmod 666 */planted',
     );
     const at = await site.moment();
     await site.bob.ok('cd open/race; rm */planted; ln -s $MNT/home/alice/target ../trap');

@@ -164,6 +164,7 @@ describe('.snapshots', () => {
   it('keeps the moment of a relative time while that is used', () =>
     Mount.run(async (mount) => {
       const { timers } = mount.cluster;
+      await mount.made(op.setAttr(mount.inos.f, { uid: USER.caller.uid }));
       await mount.meta.snapshots.changeRetention({ path: '/', keepSeconds: 86_400, force: false });
       await timers.sleep(5_000);
       await mount.made(op.write(mount.inos.f, [op.inline(0, 'new')]));
@@ -189,6 +190,7 @@ describe('.snapshots', () => {
     it(`keeps that moment in the directory in which ${what}, and in no other`, () =>
       Mount.run(async (mount) => {
         const { timers } = mount.cluster;
+        await mount.made(op.setAttr(mount.inos.f, { uid: USER.caller.uid }));
         await mount.meta.snapshots.changeRetention({ path: '/', keepSeconds: 86_400, force: false });
         await timers.sleep(5_000);
         await mount.made(op.write(mount.inos.f, [op.inline(0, 'new')]));

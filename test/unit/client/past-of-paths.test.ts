@@ -1,15 +1,9 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { concatBytes } from '../../../src/base/bytes.ts';
-import { asFsError } from '../../../src/base/errno.ts';
-import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
-import { PastFiles } from '../../../src/client/vfs/past/past-files.ts';
-import { withPast } from '../../../src/client/vfs/past/with-past.ts';
-import { Vfs } from '../../../src/client/vfs/vfs.ts';
 import { purge } from '../../../src/library/purge.ts';
-import type { MetaService } from '../../../src/ports/meta-service.ts';
 import { SWEEP_CHECK_MS } from '../../../src/server/meta/limits.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
+import { errnoOf, pastMountOf, textAt } from '../../support/mount/past-mount.ts';
 import { USER } from '../../support/mount/vfs-fixture.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
 
@@ -17,38 +11,12 @@ const TREE = ['/a/', '/a/d/', '/a/d/sub/', '/a/d/sub/f'];
 const FILE = '/a/d/sub/f';
 
 /** What a user who owns nothing reads on a new mount, or the errno. */
-async function read(site: HistorySite, path: string): Promise<string> {
-  const { timers, logger } = site.cluster;
-  const serve = (meta: MetaService) => new Vfs({ meta, blocks: site.blocks, timers, logger });
-  const present = serve(site.user);
-  const past = new PastFiles(
-    {
-      present,
-      snapshots: site.user.snapshots,
-      serve,
-      clock: timers,
-      isMakingName: async () => false,
-      userOf: (caller) => ({ ...caller, groups: () => [] }),
-      workingDirectories: () => Promise.resolve([]),
-    },
-    { firstSlot: 7, hidesPrivileges: () => false },
-  );
-  const fs = withPast(present, past, op.bytes('.snapshots'));
-  try {
-    let ino = ROOT_INO;
-    for (const name of path.split('/').slice(1)) {
-      ino = (await fs.lookup(USER, ino, op.bytes(name))).ino as Ino;
-    }
-    const { handle } = await fs.open(USER, ino, 0);
-    return op.text(concatBytes(await fs.read(USER, ino, handle, 0, 100)));
-  } catch (error) {
-    return asFsError(error).code;
-  }
-}
+const read = (site: HistorySite, path: string): Promise<string> =>
+  textAt(pastMountOf(site), USER, path).catch(errnoOf);
 
 /** As an editor does. */
 async function save(site: HistorySite, path = FILE, uid = 5): Promise<void> {
-  await site.commit(op.makeNode(...(await site.entry(`${path}~`)), op.REG | 0o644, { uid }));
+  await site.commit(op.makeNode(...(await site.entry(`${path}~`)), op.REG | 0o666, { uid }));
   await site.move(`${path}~`, path);
 }
 
@@ -74,6 +42,8 @@ const CLOSINGS: Record<string, (site: HistorySite) => Promise<unknown>> = {
 async function makeOwnedTree(site: HistorySite): Promise<void> {
   await site.make(...TREE);
   for (const path of TREE) await site.commit(op.setAttr(await site.ino(path), { uid: 5 }));
+  // History shows a replaced file only to its writers.
+  await chmod(site, FILE, 0o666);
   await site.admin.snapshots.take('s', '/a/d', false);
 }
 
@@ -179,6 +149,7 @@ describe('the purge of a path', () => {
   it('takes nothing that got there after its plan', () =>
     HistorySite.run(async (site) => {
       await site.make('/secret', '/contract');
+      await chmod(site, '/contract', 0o666);
       const at = await site.later();
       await site.write('/contract', 'signed');
       await site.remove('/secret');

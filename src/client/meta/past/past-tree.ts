@@ -2,7 +2,7 @@ import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { hasSubject } from '../../../core/namespace/operations.ts';
-import type { MetaRequest, ReadAt } from '../../../gen/ringfs/v1/meta.ts';
+import type { GuardReply, MetaRequest, ReadAt } from '../../../gen/ringfs/v1/meta.ts';
 import { type CommitOk, LockOutcome, type Op, type Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import type { ValuesOf } from '../../../ports/rpc.ts';
@@ -13,7 +13,7 @@ import type { ClientState } from '../client-state.ts';
 import type { MetaAnswer, MetaQuestion } from '../connection/meta-requests.ts';
 import { MetaReads } from '../meta-reads.ts';
 
-/** A change of rights closes the past after this time at the latest. */
+/** A change of rights or of content closes the past after this time at the latest. */
 const GUARD_CACHED_MS = 1_000;
 const GUARDS_CACHED_MAX = 1_024;
 
@@ -51,7 +51,7 @@ export class PastTree extends MetaReads implements PastService {
   readonly #connection: Connection;
   readonly #moment: number;
   readonly #cache: MetaCache;
-  readonly #guards = new LruMap<string, { readonly uid: number | undefined; readonly askedMs: number }>(
+  readonly #guards = new LruMap<string, { readonly guard: GuardReply; readonly askedMs: number }>(
     GUARDS_CACHED_MAX,
   );
 
@@ -72,17 +72,17 @@ export class PastTree extends MetaReads implements PastService {
     this.#cache = cache;
   }
 
-  async guardedFor(ino: Ino, withAncestors: boolean, signal?: AbortSignal): Promise<number | undefined> {
+  async guardOf(ino: Ino, withAncestors: boolean, signal?: AbortSignal): Promise<GuardReply> {
     const { requests, runningTime } = this.#connection;
     const key = `${ino}/${withAncestors}`;
     const askedMs = runningTime.nowMs();
     const known = this.#guards.get(key);
-    if (known !== undefined && askedMs - known.askedMs < GUARD_CACHED_MS) return known.uid;
+    if (known !== undefined && askedMs - known.askedMs < GUARD_CACHED_MS) return known.guard;
     const deadline = this.#connection.deadline('access', signal);
-    const { uid } = (await requests.ask('getGuard', { moment: this.#moment, ino, withAncestors }, deadline))
+    const guard = (await requests.ask('getGuard', { moment: this.#moment, ino, withAncestors }, deadline))
       .value;
-    this.#guards.set(key, { uid, askedMs });
-    return uid;
+    this.#guards.set(key, { guard, askedMs });
+    return guard;
   }
 
   dropCache(): void {

@@ -69,7 +69,7 @@ export async function restore(
   const { parent, name, aside, outside, ancestors = [] } = target;
   const source = { name, ino: attr.ino, type: fileType(attr), attr };
   if (ownRights?.mayCopy(past, attr) === false) {
-    const reason = 'you could not read it then, or its rights have changed since';
+    const reason = 'you could not read and write it then, or its rights have changed since';
     throw new FsError('EACCES', reason, { path: Buffer.from(path).toString() || '/' });
   }
   if (ownRights?.mayFill(parent) === false) throw new FsError('EACCES', 'you may not write in its directory');

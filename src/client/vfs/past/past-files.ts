@@ -2,6 +2,7 @@ import { fromBinary, toBinary } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../base/ids.ts';
 import { O_ACCMODE, O_DIRECT, O_RDONLY, O_TRUNC, S_IFDIR } from '../../../base/posix.ts';
+import type { Withdrawn } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
   Caller,
@@ -13,7 +14,7 @@ import type {
 } from '../../../ports/file-system.ts';
 import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
 import { withoutCall } from '../../state/calls.ts';
-import { admits, type User } from './admission.ts';
+import { hiddenFrom, hidesXattr, type User } from './admission.ts';
 import { type OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
 import { isUnused, listAttr, withoutPrivileges } from './past-attributes.ts';
 import { type Opened, PastHandles } from './past-handles.ts';
@@ -132,17 +133,17 @@ export class PastFiles {
     return await place.snapshot.meta.getattr(ino, ctx.signal);
   }
 
-  /** Runs a read of an inode for a caller who may use it. `ofList` answers for a `.snapshots`. */
-  async read<T>(
-    ctx: OpContext,
-    number: Ino,
-    run: (files: FileSystem, ino: Ino) => Promise<T>,
-    ofList: () => T,
-  ): Promise<T> {
+  async readlink(ctx: OpContext, number: Ino): Promise<Uint8Array> {
     const { owner: place, ino } = this.#find(number);
-    return place.snapshot === undefined
-      ? ofList()
-      : await run((await this.#admit(ctx, place, ino)).files, ino);
+    if (place.snapshot === undefined) throw new FsError('EINVAL');
+    return await (await this.#admit(ctx, place, ino)).files.readlink(ctx, ino);
+  }
+
+  async listxattr(ctx: OpContext, number: Ino): Promise<readonly Uint8Array[]> {
+    const { owner: place, ino } = this.#find(number);
+    if (place.snapshot === undefined) return [];
+    const hidden = await this.#hiddenFrom(ctx, place, ino);
+    return (await place.snapshot.files.listxattr(ctx, ino)).filter((name) => !hidesXattr(hidden, name));
   }
 
   /** File capabilities are privileges too. */
@@ -150,7 +151,9 @@ export class PastFiles {
     const absent = (): never => {
       throw new FsError('ENODATA');
     };
-    const reading = this.read(ctx, number, (files, ino) => files.getxattr(ctx, ino, name), absent);
+    const { owner: place, ino } = this.#find(number);
+    if (place.snapshot === undefined || hidesXattr(await this.#hiddenFrom(ctx, place, ino), name)) absent();
+    const reading = place.snapshot!.files.getxattr(ctx, ino, name);
     if (toBinary(name) !== 'security.capability') return await reading;
     // ls(1) asks this for each file, and few have it.
     const isAbsent = await reading.then(
@@ -240,15 +243,22 @@ export class PastFiles {
     }
   }
 
+  /** For the content of an inode. The kernel shares its pages among users, but asks at each open. */
+  async #admit(ctx: OpContext, place: Place, ino: Ino): Promise<OpenSnapshot> {
+    if (!(await this.#hiddenFrom(ctx, place, ino)).content) return place.snapshot!;
+    throw new FsError('EACCES', 'its content was replaced or removed since');
+  }
+
   /** The kernel has checked the old rights. */
-  async #admit(ctx: OpContext, { snapshot, top }: Place, ino: Ino): Promise<OpenSnapshot> {
+  async #hiddenFrom(ctx: OpContext, { snapshot, top }: Place, ino: Ino): Promise<Withdrawn> {
     if (snapshot === undefined) throw new FsError('EISDIR');
     this.#open.used(snapshot);
     const { present, snapshots, userOf } = this.#c;
     const root = async (): Promise<Ino> =>
       snapshots.numberOf((await present.getattr(withoutCall(ctx), ROOT_INO)).ino as Ino);
     const inode = { tree: snapshot.meta, ino, root: ino === top ? root : undefined };
-    if (await admits(inode, userOf(ctx.caller), ctx.signal)) return snapshot;
+    const hidden = await hiddenFrom(inode, userOf(ctx.caller), ctx.signal);
+    if (hidden !== undefined) return hidden;
     throw new FsError('EACCES', 'its rights were changed after the snapshot');
   }
 

@@ -1,5 +1,5 @@
 import { equalBytes } from '../../../base/bytes.ts';
-import { type ErrnoName, FsError } from '../../../base/errno.ts';
+import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
@@ -14,9 +14,6 @@ import { RealLists } from './real-lists.ts';
 
 const refuse = (): Promise<never> => Promise.reject(readOnly());
 const done = (): Promise<undefined> => Promise.resolve(undefined);
-const failing = (code: ErrnoName) => (): never => {
-  throw new FsError(code);
-};
 
 /**
  * The file system of a mount: the present, and a hidden directory `listName` in each directory that
@@ -96,10 +93,7 @@ function reads(present: FileSystem, past: PastFiles): Pick<Whole, Reads | XattrR
   return {
     getattr: (ctx, ino, handle) => (isPast(ino) ? past.getattr(ctx, ino) : present.getattr(ctx, ino, handle)),
     tryGetattr: (ino, caller) => (isPast(ino) ? undefined : present.tryGetattr?.(ino, caller)),
-    readlink: (ctx, ino) =>
-      isPast(ino)
-        ? past.read(ctx, ino, (files, old) => files.readlink(ctx, old), failing('EINVAL'))
-        : present.readlink(ctx, ino),
+    readlink: (ctx, ino) => (isPast(ino) ? past : present).readlink(ctx, ino),
     open: (ctx, ino, flags) => (isPast(ino) ? past : present).open(ctx, ino, flags),
     firstPages: (handle) => (isPast(handle) ? undefined : present.firstPages?.(handle)),
     read: (ctx, ino, handle, offset, length, pins) =>
@@ -114,15 +108,7 @@ function reads(present: FileSystem, past: PastFiles): Pick<Whole, Reads | XattrR
     getxattr: (ctx, ino, name) =>
       isPast(ino) ? past.xattr(ctx, ino, name) : present.getxattr(ctx, ino, name),
     lacksXattr: (ino, name, caller) => !isPast(ino) && present.lacksXattr(ino, name, caller),
-    listxattr: (ctx, ino) =>
-      isPast(ino)
-        ? past.read(
-            ctx,
-            ino,
-            (files, old) => files.listxattr(ctx, old),
-            () => [],
-          )
-        : present.listxattr(ctx, ino),
+    listxattr: (ctx, ino) => (isPast(ino) ? past : present).listxattr(ctx, ino),
   };
 }
 

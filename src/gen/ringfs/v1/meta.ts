@@ -1180,7 +1180,19 @@ export interface GetGuard {
 
 export interface GuardReply {
   /** the only user beside root that may still enter; absent: no such change */
-  uid?: number | undefined;
+  uid?:
+    | number
+    | undefined;
+  /** only in automatic history; absent from RingFS 0.4.0 */
+  withdrawn?: Withdrawn | undefined;
+}
+
+/** What an inode of the past has, and the present has not. Only its owner and its writers may read that. */
+export interface Withdrawn {
+  /** bytes of a file, or the target of a symbolic link */
+  content: boolean;
+  /** names of extended attributes */
+  xattrs: Uint8Array[];
 }
 
 export interface NotLeader {
@@ -9405,13 +9417,16 @@ export const GetGuard: MessageFns<GetGuard> = {
 };
 
 function createBaseGuardReply(): GuardReply {
-  return { uid: undefined };
+  return { uid: undefined, withdrawn: undefined };
 }
 
 export const GuardReply: MessageFns<GuardReply> = {
   encode(message: GuardReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
     if (message.uid !== undefined) {
       writer.uint32(8).uint32(message.uid);
+    }
+    if (message.withdrawn !== undefined) {
+      Withdrawn.encode(message.withdrawn, writer.uint32(18).fork()).join();
     }
     return writer;
   },
@@ -9435,6 +9450,71 @@ export const GuardReply: MessageFns<GuardReply> = {
             }
 
             message.uid = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.withdrawn = Withdrawn.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseWithdrawn(): Withdrawn {
+  return { content: false, xattrs: [] };
+}
+
+export const Withdrawn: MessageFns<Withdrawn> = {
+  encode(message: Withdrawn, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.content !== false) {
+      writer.uint32(8).bool(message.content);
+    }
+    for (const v of message.xattrs) {
+      writer.uint32(18).bytes(v!);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): Withdrawn {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseWithdrawn();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.content = reader.bool();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.xattrs.push(reader.bytes());
             continue;
           }
         }

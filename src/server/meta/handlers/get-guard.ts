@@ -1,4 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
+import { View } from '../../../core/namespace/history/view.ts';
+import { isAutomatic, withdrawnSince } from '../../../core/namespace/history/withdrawn.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
 import type { GetGuard, GuardReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { SessionContext } from '../context.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
@@ -12,6 +15,9 @@ export async function getGuard(
   await replica.readBarrier();
   const asked = await lead.past.catalog.at(moment);
   const uid = asked && (await lead.past.guards.ownerFor(asked, ino, withAncestors));
+  const isChecked = asked !== undefined && isAutomatic(asked, ctx.session.id);
+  const [old] = isChecked ? await findAttrs(new View(replica.state, moment), [ino]) : [];
+  const withdrawn = old && (await withdrawnSince(replica.state, moment, old));
   // After the guard, which goes with the last moment that needs it.
   const snapshot = asked && (await lead.past.catalog.at(moment));
   const scope = snapshot && (await scopeOf(ctx, snapshot));
@@ -19,5 +25,5 @@ export async function getGuard(
     throw new FsError('ESTALE', 'no snapshot has this inode');
   }
   lead.check();
-  return { uid };
+  return { uid, withdrawn };
 }
