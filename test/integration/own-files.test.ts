@@ -124,7 +124,9 @@ describe('a user without a key, on the mount of root', () => {
   });
 
   it('replaces nothing that the sticky bit or a mode protects', async () => {
-    await site.bob.ok('echo old >sticky/his; mkdir -m 755 sticky/d; echo old >sticky/d/f; chmod 666 sticky/his sticky/d/f');
+    await site.bob.ok(
+      'echo old >sticky/his; mkdir -m 755 sticky/d; echo old >sticky/d/f; chmod 666 sticky/his sticky/d/f',
+    );
     const at = await site.moment();
     await site.bob.ok('echo new >sticky/his; rm sticky/d/f');
     assert.match(await site.alice.fails(`ringfs restore sticky/his --at ${at} --replace`), /not permitted/);

@@ -35,7 +35,10 @@ async function share(site: HistorySite, mode = 0o775): Promise<{ d: number; f: n
   const owned = { uid: OWNER, gid: TEAM };
   const d = await site.commit(op.makeNode(ROOT_INO, 'd', op.DIR | mode, owned));
   const f = await site.commit(op.makeNode(d, 'f', op.REG | 0o664, owned));
-  await site.commit(op.write(f, [op.inline(0, 'secret')]), op.owned(op.symlink(d, 'l', 'secret'), OWNER, TEAM));
+  await site.commit(
+    op.write(f, [op.inline(0, 'secret')]),
+    op.owned(op.symlink(d, 'l', 'secret'), OWNER, TEAM),
+  );
   for (const name of ['user.a', 'user.b']) {
     await site.commit(op.setXattr(f, name, op.bytes(name)), op.setXattr(d, name, op.bytes(name)));
   }

@@ -243,7 +243,7 @@ export class PastFiles {
     }
   }
 
-  /** For the content of an inode. The kernel shares its pages among users, but asks at each open. */
+  /** For the content of an inode. The kernel shares its pages, but asks at each open. */
   async #admit(ctx: OpContext, place: Place, ino: Ino): Promise<OpenSnapshot> {
     if (!(await this.#hiddenFrom(ctx, place, ino)).content) return place.snapshot!;
     throw new FsError('EACCES', 'its content was replaced or removed since');
