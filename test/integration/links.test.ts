@@ -72,6 +72,34 @@ describe('links to files and folders', () => {
     assert.equal(await statusOf('/v1/list/', { token: folder.url.split('/')[2]! }), 401);
   });
 
+  it('give at most what their maker may read at that moment', async () => {
+    const top = '/home/alice/rights';
+    await write(`${top}/shared/open`);
+    await write(`${top}/shared/shut`, PRIVATE);
+    await write(`${top}/shared/closed/inner`, PRIVATE);
+    await tree.setAttributes(`${top}/shared/shut`, { mode: 0o600 });
+    await tree.setAttributes(`${top}/shared/closed`, { mode: 0o700 });
+    const [folder, file] = [await link('rights/shared'), await link('rights/shared/open')];
+    for (const path of ['shut', 'closed/', 'closed/?zip', 'closed/inner']) {
+      for (const method of ['GET', 'HEAD']) assert.equal(await statusOf(folder.url + path, { method }), 404);
+      const making = { method: 'POST', token: alice };
+      assert.equal(await statusOf(`/v1/links/rights/shared/${path}`, making), 403);
+    }
+    const { bytes } = await site.ask(`${folder.url}?zip`);
+    assert.match(bytes, /NOT-INCLUDED\.txt/);
+    assert.doesNotMatch(bytes, /private words|inner/);
+    const statuses = (): Promise<number[]> => Promise.all([folder, file].map(({ url }) => statusOf(url)));
+    await tree.setAttributes(top, { mode: 0o744 });
+    assert.deepEqual(await statuses(), [404, 404]);
+    await tree.setAttributes(top, { mode: 0o711 });
+    assert.deepEqual(await statuses(), [200, 200]);
+    await tree.setAttributes('/home/alice', { mode: 0o600 });
+    assert.deepEqual(await statuses(), [404, 404]);
+    await tree.setAttributes('/home/alice', { mode: 0o700 });
+    await tree.rename(`${top}/shared/open`, `${top}/shared/closed/open`);
+    assert.deepEqual(await statuses(), [200, 404]);
+  });
+
   it('list a large folder in pages', async () => {
     const names = Array.from(
       { length: READDIR_ENTRIES_MAX + 2 },

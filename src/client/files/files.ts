@@ -47,7 +47,7 @@ export interface ListOptions extends CallOptions, PastListOptions {
 }
 
 export interface WriteFileOptions extends CallOptions {
-  /** Permission bits of a new file. Default 0644. */
+  /** Permission bits of a new file. Default: 0644, unless a default access list applies. */
   readonly mode?: number;
   /**
    * The version that the file must have. Null: the file must not exist. Otherwise, the write throws
@@ -208,7 +208,7 @@ export class Files {
       const { ino } = await this.stat(path, { signal });
       let entries = 0;
       let complete = meta.watches(ino as Ino);
-      for await (const entry of this.walk(path, { signal })) {
+      for await (const entry of this.walk(path, { signal, onDenied: () => undefined })) {
         entries++;
         complete &&= meta.watches(entry.ino as Ino);
         if (entries > WATCHED_ENTRIES_MAX) break;
@@ -241,10 +241,10 @@ export class Files {
 
   /** `usage` of the path and of each directory below it. A directory comes after its entries. */
   async *usages(path: FilePath, options: UsageOptions = {}): AsyncGenerator<UsageInfo, void> {
-    const { signal } = options;
+    const { signal, onGap, onDenied } = options;
     const top = { path: rootedPath(path), info: await this.stat(path, { signal }) };
     const walk = (): AsyncIterable<WalkedFile> =>
-      this.walk(path, { signal, onGap: options.onGap, directoriesAhead: DIRECTORIES_AHEAD });
+      this.walk(path, { signal, onGap, onDenied, directoriesAhead: DIRECTORIES_AHEAD });
     try {
       yield* usagesBelow({ meta: this.#tree.meta, walk }, top, options);
     } catch (thrown) {

@@ -3,19 +3,19 @@ import type { Ino } from '../../base/ids.ts';
 import { isDirectory, isSymlink } from '../../base/posix.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../ports/file-system.ts';
+import { newMode } from './new-mode.ts';
 import { type Entry, resolve } from './resolve.ts';
 import type { Tree } from './tree.ts';
 import type { TreePath } from './tree-path.ts';
-
-const NEW_DIRECTORY_MODE = 0o755;
 
 export async function makeDirectory(
   ctx: OpContext,
   { files }: Tree,
   { parent, name }: Entry,
-  mode = NEW_DIRECTORY_MODE,
+  wanted?: number,
 ): Promise<Attr> {
-  const attr = await files.mkdir(ctx, parent, name, mode);
+  const { caller, mode } = newMode('directory', ctx.caller, wanted);
+  const attr = await files.mkdir({ ...ctx, caller }, parent, name, mode);
   files.forget(attr.ino as Ino, 1);
   return attr;
 }

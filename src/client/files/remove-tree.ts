@@ -2,11 +2,14 @@ import { forEachLimited } from '../../base/async.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { asFsError, type ErrnoName, FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import { S_IFDIR } from '../../base/posix.ts';
+import { isDirectory, S_IFDIR } from '../../base/posix.ts';
+import type { DirEntry } from '../../gen/ringfs/v1/meta.ts';
 import type { OpContext } from '../../ports/file-system.ts';
+import { listParts } from '../vfs/listing.ts';
 import { DELETES_IN_FLIGHT_MAX, LIST_ENTRIES } from './limits.ts';
+import { rightsOfTree } from './person/tree-rights.ts';
 import type { Entry } from './resolve.ts';
-import type { Tree } from './tree.ts';
+import type { Tree, Work } from './tree.ts';
 
 export interface Removed {
   readonly removed: number;
@@ -17,15 +20,18 @@ export interface Removed {
 /**
  * Deletes a directory tree like rm -r, depth first. Stops after `budget` entries, so that one
  * request takes seconds and not hours. Throws ENOTEMPTY if another directory with entries takes the
- * name of `root` meanwhile.
+ * name of `root` meanwhile. The first refusal ends it.
  */
 export async function removeTree(
   ctx: OpContext,
-  { meta, files }: Tree,
+  tree: Tree,
   root: Entry & { readonly ino: Ino },
   budget: number,
   onProgress?: (removed: number) => void,
 ): Promise<Removed> {
+  const { meta, files } = tree;
+  // A directory that has to stay keeps its entries.
+  await rightsOfTree(tree, ctx.signal)?.remove(root).catch(unless('ESTALE'));
   const stack = [root];
   let removed = 0;
   for (let top = stack.at(-1); top !== undefined; top = stack.at(-1)) {
@@ -33,7 +39,7 @@ export async function removeTree(
     const { ino } = top;
     try {
       const page = Math.min(LIST_ENTRIES, budget - removed);
-      const { entries } = await meta.readdir(ino, EMPTY_BYTES, page, false, ctx.signal);
+      const entries = await firstEntries(meta, ino, page, ctx.signal);
       const directory = entries.find((entry) => entry.type === S_IFDIR);
       const names = entries.filter((entry) => entry.type !== S_IFDIR).map((entry) => entry.name);
       await forEachLimited(names, DELETES_IN_FLIGHT_MAX, (name) =>
@@ -62,6 +68,39 @@ export async function removeTree(
     }
   }
   return { removed, done: true };
+}
+
+/** To remove an empty directory needs no right to list it. */
+async function firstEntries(
+  meta: Tree['meta'],
+  ino: Ino,
+  limit: number,
+  signal: AbortSignal | undefined,
+): Promise<readonly DirEntry[]> {
+  try {
+    return (await meta.readdir(ino, EMPTY_BYTES, limit, false, signal)).entries;
+  } catch (thrown) {
+    if (asFsError(thrown).code === 'EACCES' && (await meta.getattr(ino, signal)).size === 0) return [];
+    throw thrown;
+  }
+}
+
+/** Throws what `removeTree` would throw for lack of a right, and removes nothing. */
+export async function checkRemovable({ tree, ctx: { signal } }: Work, top: Entry): Promise<void> {
+  const rights = rightsOfTree(tree, signal);
+  if (rights === undefined) return;
+  const todo = [top];
+  for (let entry = todo.pop(); entry !== undefined; entry = todo.pop()) {
+    const attr = await rights.remove(entry);
+    if (attr === undefined || !isDirectory(attr) || attr.size === 0) continue;
+    const parent = attr.ino as Ino;
+    for await (const part of listParts(tree.meta, parent, true, { limit: LIST_ENTRIES, signal })) {
+      for (const { name, type } of part) {
+        if (type === S_IFDIR) todo.push({ parent, name });
+        else await rights.remove({ parent, name });
+      }
+    }
+  }
 }
 
 async function hasItsName(

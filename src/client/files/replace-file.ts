@@ -1,10 +1,13 @@
 import { FsError } from '../../base/errno.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
+import { W_OK, X_OK } from '../../core/access/permission.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller } from '../../ports/file-system.ts';
 import { REPLACE_TRIES_MAX, RIGHTS_TRIES_MAX } from './limits.ts';
 import { makeParents } from './make-directory.ts';
+import { newMode } from './new-mode.ts';
 import { OpenFile } from './open-file.ts';
+import { requireAccess } from './person/tree-rights.ts';
 import { type Entry, resolve } from './resolve.ts';
 import { Successor } from './successor.ts';
 import { modeOfCopy } from './traits.ts';
@@ -16,7 +19,7 @@ export interface NewContent {
   readonly content: AsyncIterable<Uint8Array> | Iterable<Uint8Array>;
   /** Owner of a file that did not exist. Otherwise, the owner stays. */
   readonly caller: Caller;
-  /** Permission bits of a file that did not exist. Default 0644. Otherwise, the mode stays. */
+  /** Permission bits of a file that did not exist. Default: see `newMode`. */
   readonly mode?: number | undefined;
   /**
    * Called with the file that is about to be replaced, perhaps several times. It throws if the file
@@ -43,8 +46,6 @@ export interface Replaced {
   /** False if a file was replaced. */
   readonly created: boolean;
 }
-
-const NEW_FILE_MODE = 0o644;
 
 /** `replaceFile` at a path. Throws EBUSY if that ends without a name, as the root does. */
 export async function writeFileAt(
@@ -84,12 +85,14 @@ export async function replaceFile(
   if (old !== undefined && !isRegular(old)) {
     throw new FsError('EEXIST', 'the name exists and is no regular file');
   }
-  // This check saves the upload. It is made again at the end.
+  // These checks save the upload. They are made again at the end.
+  await requireAccess(tree, old?.ino ?? entry.parent, old === undefined ? W_OK | X_OK : W_OK, signal);
   await options.check?.(old);
   // Mostly the new file has the rights of the old one from the start, which saves commits.
+  const fresh = newMode('file', options.caller, options.mode);
   const caller =
-    old === undefined ? options.caller : { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
-  const mode = old === undefined ? (options.mode ?? NEW_FILE_MODE) : modeOfCopy(old);
+    old === undefined ? fresh.caller : { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
+  const mode = old === undefined ? fresh.mode : modeOfCopy(old);
   const { file } = await atPlace(entry, options.place, ({ parent }) =>
     OpenFile.unnamed(tree, { caller, signal }, parent, mode),
   );

@@ -8,7 +8,7 @@ import type { CallOptions } from './call-options.ts';
 import { type FileInfo, textOf } from './file-info.ts';
 import { LIST_ENTRIES } from './limits.ts';
 import type { TreeMeta } from './tree.ts';
-import type { PastListOptions, WalkedFile } from './walk-tree.ts';
+import type { DeniedOptions, PastListOptions, WalkedFile } from './walk-tree.ts';
 
 /** A directory with everything below it, or a file. */
 export interface UsageInfo {
@@ -26,7 +26,7 @@ export interface UsageInfo {
   readonly directories: number;
 }
 
-export interface UsageOptions extends CallOptions, PastListOptions {
+export interface UsageOptions extends CallOptions, PastListOptions, DeniedOptions {
   /** Only what is at most so many levels below the path. Default: no limit. */
   readonly maxDepth?: number | undefined;
   /** Also each file. That walks the tree. */

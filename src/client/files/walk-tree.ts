@@ -1,6 +1,7 @@
 import { asFsError } from '../../base/errno.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
 import { TreeWalker } from '../tree/walker.ts';
+import { failedAt } from './failed-at.ts';
 import { type FileInfo, textOf } from './file-info.ts';
 
 /** An entry of a directory. */
@@ -29,7 +30,15 @@ export interface PastListOptions {
   readonly onGap?: ((path: Uint8Array) => void) | undefined;
 }
 
-export interface WalkOptions extends PastListOptions {
+export interface DeniedOptions {
+  /**
+   * Gets the path of each directory below the top that the caller may not list. The walk goes on
+   * without its entries. By default such a directory gives EACCES.
+   */
+  readonly onDenied?: ((path: Uint8Array) => void) | undefined;
+}
+
+export interface WalkOptions extends PastListOptions, DeniedOptions {
   /**
    * On each level, so many directories are listed in advance. It makes the walk over a large tree
    * faster. Their entries may be as old as the time between two steps of the caller. Default: 0.
@@ -47,7 +56,7 @@ export async function* walkTree(
   path: Uint8Array,
   listing: Listing,
   list: Lister,
-  { directoriesAhead = 0, depthMax = Number.POSITIVE_INFINITY }: WalkOptions,
+  { directoriesAhead = 0, depthMax = Number.POSITIVE_INFINITY, onDenied }: WalkOptions,
 ): AsyncGenerator<WalkedFile, void> {
   const top = { ino: 0, path };
   async function* pagesOf(directory: typeof top): AsyncGenerator<WalkedFile[], void> {
@@ -59,9 +68,11 @@ export async function* walkTree(
         });
       }
     } catch (thrown) {
+      const { code } = asFsError(thrown);
+      if (directory === top) throw thrown;
+      if (code === 'EACCES') (onDenied ?? ((path) => failedAt(path)(thrown)))(directory.path);
       // A directory that another client has removed has no entries.
-      const isGone = ['ENOENT', 'ENOTDIR', 'ESTALE'].includes(asFsError(thrown).code);
-      if (directory === top || !isGone) throw thrown;
+      else if (!['ENOENT', 'ENOTDIR', 'ESTALE'].includes(code)) throw thrown;
     }
   }
   const enters = ({ type }: WalkedFile): boolean => type === 'directory' && levels.length < depthMax;

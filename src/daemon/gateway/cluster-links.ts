@@ -2,11 +2,12 @@ import { randomBytes } from 'node:crypto';
 import { defined } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { LruMap } from '../../base/lru-map.ts';
-import type { LinkState, Links, LinksRequest, Login, NewLink } from '../../gen/ringfs/v1/admin.ts';
+import type { Links, LinksRequest, Login, NewLink } from '../../gen/ringfs/v1/admin.ts';
 import type { SharedLink } from '../../gen/ringfs/v1/namespace.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import type { Timers } from '../../ports/clock.ts';
-import type { LinkRecords } from '../../protocols/http/links/link-records.ts';
+import type { LinkRecords, OpenLink } from '../../protocols/http/links/link-records.ts';
+import type { Tokens } from '../../protocols/http/login.ts';
 import { TOKEN_CLIENTS_AGE_MS } from '../limits.ts';
 
 /** Links whose state is remembered. A further one only costs a request to the leader. */
@@ -14,7 +15,8 @@ const KNOWN_MAX = 1_000;
 const ID_BYTES = 8;
 
 interface ClusterLinksComponents {
-  readonly keys: Pick<KeyRing, 'clusterKey'>;
+  readonly keys: Pick<KeyRing, 'clusterKey' | 'tokenOf'>;
+  readonly tokens: Tokens;
   readonly timers: Timers;
   /** Throws FsError if the leader refuses, and another error if none answers in time. */
   readonly ask: (request: LinksRequest) => Promise<Links>;
@@ -49,8 +51,8 @@ export class ClusterLinks implements LinkRecords {
     await this.#ask({ login, ask: { $case: 'revoke', value: id } }).finally(() => this.#known.delete(id));
   }
 
-  async open(secret: string): Promise<LinkState | undefined> {
-    const { keys, timers } = this.#c;
+  async open(secret: string): Promise<OpenLink | undefined> {
+    const { keys, tokens, timers } = this.#c;
     const id = keys.clusterKey?.linkOfSecret(secret);
     if (id === undefined) return undefined;
     let known = this.#known.get(id);
@@ -61,7 +63,11 @@ export class ClusterLinks implements LinkRecords {
     const { links, nowMs } = await known.answer;
     // The clock of the leader judges the expiry.
     const latestMs = nowMs + timers.nowMs() - known.askedMs;
-    return links.find(({ link }) => link?.id === id && latestMs < link.expiresSec * 1000);
+    const state = links.find(({ link }) => link?.id === id && latestMs < link.expiresSec * 1000);
+    if (state?.link === undefined) return undefined;
+    const { maker: name, keyId } = state.link;
+    const maker = await tokens.find(keys.tokenOf({ role: 'client', name, keyId }) ?? '');
+    return maker && { ...state, identity: maker.identity };
   }
 
   secretOf(id: string): string {

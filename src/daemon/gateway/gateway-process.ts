@@ -6,6 +6,7 @@ import { type ClusterReport, clusterReport } from '../../admin/health/cluster-re
 import { askForLinks } from '../../admin/links.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
+import { identityOfClient } from '../../core/access/person.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import { type Certificate, HttpServer } from '../../io/http/http-server.ts';
 import { AuditLog } from '../../io/log/audit-log.ts';
@@ -154,7 +155,13 @@ export class GatewayProcess implements MetricsSource {
         tokens,
         links:
           keys &&
-          new ClusterLinks({ keys, timers: this.#timers, ask: (request) => askForLinks(cluster(), request) }),
+          tokens &&
+          new ClusterLinks({
+            keys,
+            tokens,
+            timers: this.#timers,
+            ask: (request) => askForLinks(cluster(), request),
+          }),
         audit: this.#audit,
       },
       {
@@ -271,8 +278,9 @@ export class GatewayProcess implements MetricsSource {
         this.#client = await TreeClient.connect(components, options, this.#stopping.signal);
         const { meta, files } = this.#client;
         const isSquashed = this.#client.rights?.squash !== undefined;
+        const identity = this.#client.rights && identityOfClient(this.#client.rights);
         this.#gateway.serve(
-          { meta, files, past: this.#pastOf(this.#client), isSquashed },
+          { meta, files, past: this.#pastOf(this.#client), isSquashed, identity },
           this.#stopping.signal,
         );
         this.#redis?.serve({ meta, files });

@@ -3,6 +3,7 @@ import type { Ino } from '../../base/ids.ts';
 import type { Instant } from '../../base/instant.ts';
 import type { History } from '../../client/files/history/history.ts';
 import type { Names, Past } from '../../client/files/history/past.ts';
+import { asPerson } from '../../client/files/person/as-person.ts';
 import { clientRoot, type Tree } from '../../client/files/tree.ts';
 import type { Identity } from '../../core/access/person.ts';
 import type { Caller } from '../../ports/file-system.ts';
@@ -49,6 +50,8 @@ interface GatewayClient {
   /** History names it as the author of changes. */
   readonly name?: string | undefined;
   readonly login?: TokenRights | undefined;
+  /** The user whose permissions it has. Undefined: those of the gateway. */
+  readonly identity?: Identity | undefined;
 }
 
 /** What a request needs: the shared state, and the rights of its client. */
@@ -63,15 +66,17 @@ export class GatewayContext {
   readonly top: Names;
   readonly #root: Ino | undefined;
   readonly #squash: GatewayClient['squash'];
+  readonly #identity: Identity | undefined;
   readonly #shared: SharedState;
 
   constructor(
-    { owner: { uid, gid }, root, added, squash, name, login }: GatewayClient,
+    { owner: { uid, gid }, root, added, squash, name, login, identity }: GatewayClient,
     shared: SharedState,
     top: Names = [],
   ) {
     this.top = top;
     this.#squash = squash;
+    this.#identity = identity;
     this.added = added;
     this.login = login;
     this.caller = { uid, gid, pid: 0, ...(name !== undefined && { login: name }) };
@@ -87,8 +92,9 @@ export class GatewayContext {
     squash = this.#squash,
     login = this.login,
     name = login?.name ?? this.caller.login,
+    identity = login?.identity ?? this.#identity,
   }: Partial<GatewayClient>): GatewayContext {
-    return new GatewayContext({ owner, root, added, squash, name, login }, this.#shared);
+    return new GatewayContext({ owner, root, added, squash, name, login, identity }, this.#shared);
   }
 
   /**
@@ -96,16 +102,17 @@ export class GatewayContext {
    * no symbolic link.
    */
   ofLink(root: Ino | undefined, top: Names, downloads: Slots): GatewayContext {
-    const { meta, files } = this.tree;
+    const { meta, files } = this.#served;
     const tree = { meta, files, followLinks: false };
-    return new GatewayContext({ owner: this.caller, root }, { ...this.#shared, downloads, tree }, top);
+    const client = { owner: this.caller, root, identity: this.identity };
+    return new GatewayContext(client, { ...this.#shared, downloads, tree }, top);
   }
 
   /** The context of a read of the past. `top` is the path of its directory. */
   within({ meta, root }: Past, top: Names): GatewayContext {
     const tree = { meta, files: this.#past.serve(meta) };
     return new GatewayContext(
-      { owner: this.caller, root, login: this.login },
+      { owner: this.caller, root, login: this.login, identity: this.identity },
       { ...this.#shared, tree },
       top,
     );
@@ -121,14 +128,14 @@ export class GatewayContext {
   }
 
   get #past(): GatewayPast {
-    const { past }: ServedTree = this.tree;
+    const { past } = this.#served;
     if (past === undefined) throw new FsError('EOPNOTSUPP', 'this gateway serves only the present');
     return past;
   }
 
   /** The user whose permissions the request has. Undefined: root. */
   get identity(): Identity | undefined {
-    return this.login?.identity ?? this.#shared.tree?.identity;
+    return this.#identity ?? this.#shared.tree?.identity;
   }
 
   get uploads(): Slots {
@@ -153,10 +160,20 @@ export class GatewayContext {
     return this.#shared.stopping;
   }
 
-  /** Throws EAGAIN if the cluster is not found yet. */
+  /** It makes the checks for `identity`. Throws EAGAIN if the cluster is not found yet. */
   get tree(): Tree {
+    const { identity } = this;
+    const tree = {
+      ...this.#served,
+      user: this.caller,
+      ...(this.#root !== undefined && { root: this.#root }),
+    };
+    return identity === undefined ? tree : asPerson(tree, identity);
+  }
+
+  get #served(): ServedTree {
     const { tree } = this.#shared;
     if (tree === undefined) throw new FsError('EAGAIN', 'the gateway is still looking for its cluster');
-    return { ...tree, user: this.caller, ...(this.#root !== undefined && { root: this.#root }) };
+    return tree;
   }
 }

@@ -1,3 +1,4 @@
+import { defined } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import type { Audit } from '../../ports/audit.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -8,6 +9,7 @@ import { GatewayContext, type ServedTree } from './context.ts';
 import { davRoutes } from './dav/dav-routes.ts';
 import { failureOf, GatewayError } from './errors.ts';
 import { checkOrigin } from './guard.ts';
+import { homeOf } from './home.ts';
 import type { LinkRecords } from './links/link-records.ts';
 import { linkManagement } from './links/manage-links.ts';
 import { linkRoute, withoutLinkSecret } from './links/serve-link.ts';
@@ -191,8 +193,11 @@ export class Gateway implements HttpService {
     const { tokens, links } = this.#components;
     if (tokens === undefined) return [];
     const path = '/v1/login';
-    const show = async (request: HttpRequest): Promise<HttpReply> =>
-      json(200, describeLogin(await this.#rightsOf(tokens, request), links !== undefined));
+    const show = async (request: HttpRequest): Promise<HttpReply> => {
+      const context = await this.#contextOf(request);
+      const login = defined(context.login, 'a gateway with tokens has logins');
+      return json(200, describeLogin(login, links !== undefined, await homeOf(context, request.signal)));
+    };
     return [
       { path, methods: ['GET'], handle: show },
       {
@@ -227,7 +232,8 @@ export class Gateway implements HttpService {
     const { tokens } = this.#components;
     if (tokens === undefined) return this.context;
     const login = await this.#rightsOf(tokens, request);
-    const { owner, root, added } = login;
+    const { identity, root, added } = login;
+    const owner = identity === undefined ? login.owner : { uid: identity.uid, gid: identity.gid };
     return this.context.of({ ...(owner && { owner }), root, added, squash: owner, login });
   }
 

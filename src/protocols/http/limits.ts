@@ -18,3 +18,9 @@ export const GATEWAY_FOUND_MAX = 1_000;
 export const GATEWAY_SEARCH_PROGRESS_ENTRIES = 1_000;
 /** A listing waits this long for the sizes of its directories, and then goes without them. */
 export const GATEWAY_USAGE_WAIT_MS = 5_000;
+/** Entries that are walked for the sizes of a person's directories in one page of a listing. */
+export const GATEWAY_USAGE_WALKED_ENTRIES_MAX = 20_000;
+/** Such walks of one listing at the same time. */
+export const GATEWAY_USAGE_WALKS_MAX = 8;
+/** Paths in the note of a ZIP file about what it lacks. Further ones are only counted. */
+export const GATEWAY_DENIED_PATHS_MAX = 1_000;

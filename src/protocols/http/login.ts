@@ -30,10 +30,11 @@ export const isAdministrator = (login: TokenRights | undefined): boolean =>
   login === undefined || (!login.readOnly && (login.root ?? login.owner ?? login.identity) === undefined);
 
 /** The answer of GET /v1/login. `hasLinks`: the gateway serves links. */
-export const describeLogin = (login: TokenRights, hasLinks: boolean): object => ({
+export const describeLogin = (login: TokenRights, hasLinks: boolean, home: string | undefined): object => ({
   name: login.name,
   readOnly: login.readOnly,
   path: login.path ?? '/',
+  home,
   owner: login.owner === undefined ? null : { uid: login.owner.uid, gid: login.owner.gid },
   administrator: isAdministrator(login),
   label: login.label ?? '',

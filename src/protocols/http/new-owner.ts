@@ -8,8 +8,8 @@ import { flagOf } from './replies.ts';
 
 /**
  * The owner of what a request makes at `path`. With `?inherit`, that is the owner of the nearest
- * directory, so that a person can use what an administrator puts into her home. A client with
- * `--squash` makes files only as itself. Directories of root pass nothing on, because the gateway
+ * directory, so that a person can use what an administrator puts into her home. A person
+ * makes files only as herself. Directories of root pass nothing on, because the gateway
  * may have been given another user.
  */
 export async function newOwner(
@@ -17,7 +17,8 @@ export async function newOwner(
   { names }: TreePath,
   { query, signal }: HttpRequest,
 ): Promise<Caller> {
-  const { caller, login } = context;
+  const { caller, login, identity } = context;
+  if (identity !== undefined) return { ...caller, uid: identity.uid, gid: identity.gid };
   const tree: ServedTree = context.tree;
   if (!flagOf(query['inherit'], 'inherit') || login?.owner !== undefined || tree.isSquashed === true) {
     return caller;

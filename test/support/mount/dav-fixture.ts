@@ -1,11 +1,14 @@
 import { afterEach, beforeEach } from 'node:test';
 import type { Ino } from '../../../src/base/ids.ts';
 import { Files } from '../../../src/client/files/files.ts';
+import { identityOf } from '../../../src/core/access/person.ts';
 import type { TokenRights } from '../../../src/protocols/http/login.ts';
 import { basic, DavClient } from './dav-client.ts';
 import { GatewayFixture } from './gateway-fixture.ts';
 
 export const ALICE = { uid: 1001, gid: 1001 };
+/** A further group of all persons. */
+export const STAFF = 2000;
 
 /**
  * A new gateway with logins for each test of a suite. A token is `NAME-token`. `alice` and `bob`
@@ -19,7 +22,8 @@ export class DavFixture {
   readonly #rights = new Map<string, TokenRights>();
   #others: GatewayFixture[] = [];
 
-  constructor() {
+  /** With `isChecked`, the owners have only the permissions of their users. */
+  constructor({ isChecked = false } = {}) {
     beforeEach(async () => {
       this.gateway = await this.#start();
       const { meta, vfs } = this.gateway.other;
@@ -38,7 +42,10 @@ export class DavFixture {
           name,
           readOnly: false,
           owner: undefined,
-          identity: undefined,
+          identity:
+            isChecked && 'owner' in rights
+              ? identityOf(rights.owner.uid, rights.owner.gid, [STAFF])
+              : undefined,
           root: undefined,
           ...rights,
         });

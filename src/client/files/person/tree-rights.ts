@@ -1,4 +1,5 @@
 import { unless } from '../../../base/errno.ts';
+import type { Ino } from '../../../base/ids.ts';
 import type { Identity } from '../../../core/access/person.ts';
 import { type Inodes, Rights } from '../../../core/access/rights.ts';
 import { ACL_ACCESS_NAME } from '../../../core/namespace/posix-acl.ts';
@@ -21,3 +22,13 @@ export function rightsOver(
 /** For a front end that wants to refuse before it begins. Undefined: the tree is that of root. */
 export const rightsOfTree = ({ person }: Pick<Tree, 'person'>, signal?: AbortSignal): Rights | undefined =>
   person && rightsOver(person.meta, person.user, signal);
+
+/** access(2). Throws EACCES. */
+export async function requireAccess(
+  tree: Pick<Tree, 'person'>,
+  ino: number,
+  wanted: number,
+  signal?: AbortSignal,
+): Promise<void> {
+  await rightsOfTree(tree, signal)?.access(ino as Ino, wanted);
+}

@@ -2,7 +2,7 @@ import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, RENAME_NOREPLACE } from '../../../base/posix.ts';
 import { asideName } from '../../../client/files/history/aside.ts';
-import { removeTree } from '../../../client/files/remove-tree.ts';
+import { checkRemovable, removeTree } from '../../../client/files/remove-tree.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import { GatewayError } from '../errors.ts';
 import { directoriesFrom } from './ancestors.ts';
@@ -78,6 +78,7 @@ export async function moveOver(
   const { attr: old } = destination;
   if (old === undefined) return await rename(from, to);
   if (!isFolder && !isDirectory(old)) return await rename(from, to, 0);
+  await checkRemovable(call, to);
   const ended = [...locks.on(old.ino), ...(await locks.below(call, old))];
   const aside = { parent: to.parent, name: await asideName({ present: tree.meta }, to, call.ctx.signal) };
   await rename(to, aside);

@@ -79,7 +79,7 @@ export const locateTarget = (call: Call, followLast = true): Promise<Resource> =
 /** The target of a symbolic link. A client sees that, and its conditions are about that. */
 export async function shownAs(call: Call, resource: Resource): Promise<Resource> {
   if (resource.attr === undefined || !isSymlink(resource.attr)) return resource;
-  return (await locate(call, resource.asked, true).catch(unless('ELOOP'))) ?? resource;
+  return (await locate(call, resource.asked, true).catch(unless('ELOOP', 'EACCES'))) ?? resource;
 }
 
 /** Throws ENOENT. */

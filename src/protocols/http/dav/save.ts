@@ -7,9 +7,6 @@ import { newOwner } from '../new-owner.ts';
 import type { Call } from './call.ts';
 import { entryOf, type Resource } from './resource.ts';
 
-/** As on a mount, the default access list of a folder takes its place. */
-export const UMASK = 0o022;
-
 export interface Save extends Pick<NewContent, 'content' | 'mode' | 'prepare'> {
   /**
    * Throws if the request may not replace the file as it is now. It is called before the content
@@ -41,10 +38,9 @@ export async function save(call: Call, resource: Resource, options: Save): Promi
   let replaced: Replaced | undefined;
   try {
     const { signal } = call.ctx;
-    const caller = { ...(await ownerAt(call, resource)), umask: options.mode === undefined ? UMASK : 0 };
+    const caller = await ownerAt(call, resource);
     replaced = await replaceFile(call.tree, entry, resource.attr, {
       ...options,
-      mode: options.mode ?? 0o666,
       caller,
       signal,
       prepare,

@@ -1,6 +1,11 @@
 import { toBinary, totalLength } from '../../../base/bytes.ts';
 import { LruMap } from '../../../base/lru-map.ts';
-import type { Traits } from '../../../client/files/traits.ts';
+import { unchecked } from '../../../client/files/person/as-person.ts';
+import { rightsOfTree } from '../../../client/files/person/tree-rights.ts';
+import { type Traits, traitsOf } from '../../../client/files/traits.ts';
+import type { Work } from '../../../client/files/tree.ts';
+import { W_OK } from '../../../core/access/permission.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import { DAV_SAVE_SECONDS_MAX, DAV_VACATED_BYTES_MAX } from './limits.ts';
@@ -31,8 +36,9 @@ export class VacatedNames {
     this.#clock = clock;
   }
 
-  note(login: string, entry: Entry, traits: Traits): void {
-    this.#names.set(nameKey(login, entry), { traits, atMs: this.#clock.nowMs() });
+  note(login: string, entry: Entry, traits: Traits | undefined): void {
+    if (traits === undefined) this.#names.delete(nameKey(login, entry));
+    else this.#names.set(nameKey(login, entry), { traits, atMs: this.#clock.nowMs() });
   }
 
   /** The traits of the file that this person has just taken the name from. */
@@ -44,3 +50,9 @@ export class VacatedNames {
 }
 
 const nameKey = (login: string, { parent, name }: Entry): string => `${login}/${parent}/${toBinary(name)}`;
+
+/** The traits that a save in steps keeps. Undefined if the person may not write the file. */
+export async function traitsOfDocument({ tree, ctx }: Work, attr: Attr): Promise<Traits | undefined> {
+  if ((await rightsOfTree(tree, ctx.signal)?.permits(attr, W_OK)) === false) return undefined;
+  return await traitsOf({ tree: unchecked(tree), ctx }, attr);
+}

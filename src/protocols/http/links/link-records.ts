@@ -1,5 +1,11 @@
+import type { Identity } from '../../../core/access/person.ts';
 import type { LinkState, Login, NewLink } from '../../../gen/ringfs/v1/admin.ts';
 import type { SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
+
+export interface OpenLink extends LinkState {
+  /** The present identity of its maker. Undefined: root. */
+  readonly identity: Identity | undefined;
+}
 
 /** The links of a cluster. The methods that wait throw FsError, EAGAIN without a leader. */
 export interface LinkRecords {
@@ -9,6 +15,6 @@ export interface LinkRecords {
   /** Throws ENOENT unless the link is one of this person. */
   revoke(login: Login, id: string): Promise<void>;
   /** Undefined if the secret is wrong, or the link has ended. */
-  open(secret: string): Promise<LinkState | undefined>;
+  open(secret: string): Promise<OpenLink | undefined>;
   secretOf(id: string): string;
 }

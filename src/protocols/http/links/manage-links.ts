@@ -3,8 +3,10 @@ import { DAY, secondsOfDuration } from '../../../base/duration.ts';
 import { FsError } from '../../../base/errno.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
+import { requireAccess } from '../../../client/files/person/tree-rights.ts';
 import { find } from '../../../client/files/resolve.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { LINK_ID, LINK_LIFE_SEC_MAX, LINK_PATH_BYTES_MAX } from '../../../core/namespace/links.ts';
 import type { Login } from '../../../gen/ringfs/v1/admin.ts';
 import type { SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
@@ -55,6 +57,7 @@ async function makeLink(call: Call, { rest, query, signal }: HttpRequest): Promi
   if (!isDirectory(attr) && !isRegular(attr)) {
     throw new FsError('EINVAL', 'only a regular file or a directory can have a link');
   }
+  await requireAccess(call.context.tree, attr.ino, isDirectory(attr) ? R_OK | X_OK : R_OK, signal);
   const path = bytesOfNames(names);
   if (path.length > LINK_PATH_BYTES_MAX) {
     throw new FsError('ENAMETOOLONG', `the path of a link has at most ${LINK_PATH_BYTES_MAX} bytes`);

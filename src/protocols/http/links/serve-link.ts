@@ -2,9 +2,11 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
+import { requireAccess, rightsOfTree } from '../../../client/files/person/tree-rights.ts';
 import { find } from '../../../client/files/resolve.ts';
-import type { Tree } from '../../../client/files/tree.ts';
+import { clientRoot, type Tree } from '../../../client/files/tree.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { isInside } from '../../../core/rules/subtree.ts';
 import type { LinkState } from '../../../gen/ringfs/v1/admin.ts';
 import type { Attr, SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
@@ -79,12 +81,13 @@ export function linkRoute(components: LinkComponents): HttpRoute {
 }
 
 async function serve(
-  { links, context, downloads }: LinkComponents,
+  { links, context: gateway, downloads }: LinkComponents,
   request: HttpRequest,
 ): Promise<HttpReply> {
   const { signal, query } = request;
   const [secret = '', ...below] = request.rest.split('/');
   const state = await links.open(secret);
+  const context = gateway.of({ identity: state?.identity });
   const top = state && (await targetOf(context.tree, state, signal));
   if (state?.link === undefined || top === undefined) {
     throw new GatewayError('NOT_FOUND', 'this link has expired, was revoked, or is incomplete');
@@ -113,6 +116,7 @@ async function serve(
   if (!flagOf(query['zip'], 'zip')) {
     return await listingPage(inside, request, { link, names: path.names, attr });
   }
+  await requireAccess(inside.tree, attr.ino, R_OK | X_OK, signal);
   if (request.method === 'HEAD') return { status: 200, headers: { 'content-type': 'application/zip' } };
   return await archiveTree(inside, { ...request, rest, search: '' });
 }
@@ -123,22 +127,36 @@ const withSlash = (name: string, { query }: HttpRequest): HttpReply => ({
   headers: { location: `./${name}/${query['zip'] === undefined ? '' : '?zip'}` },
 });
 
-/** The inode of a link. Undefined if it was deleted, or has left the directory of the maker. */
+/**
+ * The inode of a link. Undefined if it was deleted, or if its maker cannot reach it from her root
+ * directory. `tree` is hers.
+ */
 async function targetOf(
-  { meta }: Tree,
+  tree: Tree,
   { link, subtree }: LinkState,
   signal: AbortSignal,
 ): Promise<Attr | undefined> {
+  const { meta } = tree;
   const attrOf = (ino: SharedLink['ino']): Promise<Attr | undefined> =>
     meta.getattr(ino as Ino, signal).catch(unless('ESTALE', 'ENOENT'));
   const attr = link && (await attrOf(link.ino));
   if (attr === undefined || attr.nlink === 0) return undefined;
-  if (subtree === undefined) return attr;
+  const rights = rightsOfTree(tree, signal);
+  if (subtree === undefined && rights === undefined) return attr;
+  /** 0 for a directory that is gone, or that she may not search. */
+  const parentOf = async (ino: number): Promise<number> => {
+    const directory = await attrOf(ino);
+    return directory === undefined || (await rights?.permits(directory, X_OK)) === false
+      ? 0
+      : directory.parent;
+  };
+  const root = subtree?.ino ?? clientRoot(meta);
+  if ((await parentOf(root)) === 0) return undefined;
   const parents = new Map<number, number>();
   for (;;) {
-    const inside = isInside(attr, subtree.ino, parents);
+    const inside = isInside(attr, root, parents);
     if (typeof inside === 'boolean') return inside ? attr : undefined;
-    parents.set(inside.unknown, (await attrOf(inside.unknown))?.parent ?? 0);
+    parents.set(inside.unknown, await parentOf(inside.unknown));
   }
 }
 
@@ -160,5 +178,7 @@ async function fileReply(
   const asked = method === 'HEAD' ? { ...headers, range: undefined } : headers;
   const answer = (file: Attr): ContentReply =>
     contentReply(asked, { ...stateOf(file), size: file.size }, CONTENT_HEADERS, described);
-  return method === 'HEAD' ? answer(attr).reply : await sendFile(context, attr.ino as Ino, signal, answer);
+  if (method !== 'HEAD') return await sendFile(context, attr.ino as Ino, signal, answer);
+  await requireAccess(context.tree, attr.ino, R_OK, signal);
+  return answer(attr).reply;
 }

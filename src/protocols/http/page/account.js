@@ -6,7 +6,7 @@ import { byId, logIn, onLogin, say, visible } from './dom.js';
  * The answer of `GET /v1/login`.
  * @typedef {{
  *   name: string, readOnly: boolean, path: string, owner: object | null, administrator: boolean,
- *   mayLink: boolean
+ *   mayLink: boolean, home?: string
  * }} Login
  */
 
@@ -16,6 +16,8 @@ const RETRY_MS = 2_000;
 export const me = {
   name: '',
   hasOwnFolder: false,
+  /** Her home, percent-encoded, if she has the whole tree. */
+  home: '',
   isLeaving: false,
   administrator: true,
   seesCluster: true,
@@ -65,18 +67,21 @@ async function firstLogin() {
 }
 
 /** @param {Login} login */
-function showLogin({ name, readOnly, path, owner, administrator, mayLink }) {
+function showLogin({ name, readOnly, path, owner, administrator, mayLink, home = '' }) {
   // A name that may read everything is one for monitoring.
   const seesCluster = path === '/' && owner === null;
   Object.assign(me, {
     name,
     hasOwnFolder: path !== '/',
+    home,
     administrator,
     seesCluster,
     readOnly,
     hasLinks: mayLink,
   });
   document.body.classList.toggle('read-only', readOnly);
+  byId('go-home').addEventListener('click', () => location.assign(`#${home}/`));
+  byId('go-home').hidden = home === '';
   byId('share').hidden = !mayLink;
   byId('account').hidden = false;
   byId('avatar').textContent = name.slice(0, 1).toUpperCase();

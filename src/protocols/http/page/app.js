@@ -50,6 +50,7 @@ function show() {
 
 showSigns();
 await startAccount();
+if (location.hash === '' && me.home !== '') history.replaceState(null, '', `#${me.home}/`);
 startFiles();
 startLinks();
 startUsage();

@@ -1,5 +1,5 @@
 // @ts-check
-import { ask, decodeText, encodeText, make, messageOf, question, say, visible } from './dom.js';
+import { ask, DENIED, decodeText, encodeText, make, messageOf, question, say, visible } from './dom.js';
 import { archiveUrl, fileUrl } from './listing.js';
 import { restore } from './past.js';
 
@@ -140,7 +140,7 @@ export async function restoreAll(entries) {
  * @param {Entry[]} entries
  * @param {string} folder
  */
-export function download(entries, folder) {
+export async function download(entries, folder) {
   const [first] = entries;
   if (first === undefined) return;
   const paths = entries.map(({ path }) => `path=${encodeURIComponent(path.slice(folder.length))}`);
@@ -152,5 +152,9 @@ export function download(entries, folder) {
     say('These are too many entries for one download. Select fewer, or the folder that has them.');
     return;
   }
-  make('a', { href, download: true }).click();
+  // A browser would only report a failed download.
+  const probe = single === 'file' ? href : `/v1/list${single === 'directory' ? first.path : folder}?limit=1`;
+  const answer = first.at === undefined ? await fetch(probe, { method: 'HEAD' }).catch(() => {}) : undefined;
+  if (answer?.status === 403) say(DENIED);
+  else make('a', { href, download: true }).click();
 }

@@ -154,6 +154,8 @@ export const timeOf = (unixMs) =>
 export const dateOf = (time) =>
   new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
 
+export const DENIED = 'You do not have permission to do this. Ask the owner of the file or folder.';
+
 /** A request that the gateway has refused, with the gateway's message. */
 export class Refusal extends Error {
   /**
@@ -162,7 +164,7 @@ export class Refusal extends Error {
    */
   constructor(status, answer) {
     const { code = String(status), message = 'unexpected answer from the gateway' } = answer?.error ?? {};
-    super(`${message} (${code})`);
+    super(code === 'EACCES' || code === 'EPERM' ? DENIED : `${message} (${code})`);
     this.status = status;
     this.code = code;
   }

@@ -1,7 +1,7 @@
 // @ts-check
 import { me } from './account.js';
 import { download, makeDirectory, moveTo, remove, rename, restoreAll } from './changes.js';
-import { byId, bytes, messageOf, Refusal, say, showCrumbs, update, visible } from './dom.js';
+import { byId, bytes, counted, messageOf, Refusal, say, showCrumbs, update, visible } from './dom.js';
 import { EntryTable } from './entry-table.js';
 import { FolderWatch } from './folder-watch.js';
 import { share } from './links.js';
@@ -111,7 +111,7 @@ function showFailure(error) {
     location.replace(fileUrl({ path: folder.slice(0, -1), at }));
     return false;
   }
-  if (code === 'ENOENT' || code === 'ENOTDIR') table.show([], folder);
+  if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(code)) table.show([], folder);
   say(`${table.entries.length === 0 ? '' : 'The list may be out of date: '}${messageOf(error)}`);
   failed = true;
   ended('', 0);
@@ -143,6 +143,7 @@ async function find(signal) {
       if ('path' in line) found.push(line);
       else if (line.complete === undefined) status.textContent = `Looked at ${line.looked} entries …`;
       else if (!line.complete) end = 'There are more results. Search for a longer part of the name.';
+      else if (line.denied) end = `You may not look into ${counted(line.denied, 'folder')}.`;
     }
   } catch (error) {
     if (!signal.aborted) say(messageOf(error));

@@ -1,5 +1,5 @@
 // @ts-check
-import { byId, bytes, dateOf, make, messageOf, visible } from './dom.js';
+import { byId, bytes, DENIED, dateOf, make, messageOf, visible } from './dom.js';
 import { fileUrl } from './listing.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
@@ -68,7 +68,7 @@ async function show() {
  */
 async function viewOf(url, { name, size }, signal) {
   const { headers, ok, status } = await fetch(url, { method: 'HEAD', signal });
-  if (!ok) throw new Error(`the file cannot be read (${status})`);
+  if (!ok) throw new Error(status === 403 ? DENIED : `the file cannot be read (${status})`);
   const type = headers.get('content-type') ?? '';
   const asText = () => textOf(url, size, signal);
   if (type.startsWith('image/')) return make('img', { src: url, alt: name });

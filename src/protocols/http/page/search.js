@@ -2,7 +2,7 @@
 import { Refusal } from './dom.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
-/** @typedef {{ looked: number, complete?: boolean }} Progress */
+/** @typedef {{ looked: number, complete?: boolean, denied?: number }} Progress */
 
 /**
  * Entries below a folder whose names contain `text`, as soon as the gateway finds them.

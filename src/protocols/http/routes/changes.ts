@@ -3,8 +3,10 @@ import { FsError } from '../../../base/errno.ts';
 import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { Changes, type FileChange } from '../../../client/files/changes.ts';
+import { requireAccess } from '../../../client/files/person/tree-rights.ts';
 import { find } from '../../../client/files/resolve.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { ChangesUpTo } from '../../../gen/ringfs/v1/journal.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
@@ -25,7 +27,10 @@ export async function listChanges(context: GatewayContext, request: HttpRequest)
   const depth = numberOf(request.query['depth'], 'depth', Number.POSITIVE_INFINITY, DIRECTORY_WALK_MAX);
   let since = request.query['since'];
   if (since === '') throw new GatewayError('BAD_REQUEST', 'since must be a cursor');
-  if (since === undefined) await find(tree, { names, directory: true }, { followLast: true }, request.signal);
+  if (since === undefined) {
+    const { attr } = await find(tree, { names, directory: true }, { followLast: true }, request.signal);
+    await requireAccess(tree, attr.ino, R_OK | X_OK, request.signal);
+  }
   const path = bytesOfNames(names);
   const isNear = (other: Uint8Array | undefined): boolean =>
     other !== undefined && splitNames(other).length - names.length <= depth;

@@ -25,9 +25,9 @@ export const overviewRoutes = (overview: Overview): readonly (readonly [string, 
 
 const forAdministrators =
   (answer: (request: HttpRequest) => Promise<object>): Handler =>
-  async ({ login }, request) => {
-    if (isAdministrator(login)) return json(200, await answer(request));
-    const reason = 'this is for administrators, whose names have no --path, --squash or --read-only';
+  async ({ login, identity }, request) => {
+    if (isAdministrator(login) && identity === undefined) return json(200, await answer(request));
+    const reason = 'this is for administrators, whose names have --root, and no --path or --read-only';
     throw new GatewayError('FORBIDDEN', reason);
   };
 

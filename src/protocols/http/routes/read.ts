@@ -5,8 +5,10 @@ import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
+import { requireAccess } from '../../../client/files/person/tree-rights.ts';
 import { find } from '../../../client/files/resolve.ts';
 import { completeEntries, type ListingPosition, listEntries } from '../../../client/vfs/listing.ts';
+import { R_OK } from '../../../core/access/permission.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import { stateOf } from '../conditions.ts';
@@ -32,7 +34,10 @@ export async function getFile(context: GatewayContext, request: HttpRequest): Pr
   if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be read');
   const name = path.names.at(-1) ?? EMPTY_BYTES;
   const download = flagOf(request.query['download'], 'download');
-  if (request.method === 'HEAD') return headerReply(request, attr, name, download);
+  if (request.method === 'HEAD') {
+    await requireAccess(context.tree, attr.ino, R_OK, signal);
+    return headerReply(request, attr, name, download);
+  }
   return await sendFile(context, attr.ino as Ino, signal, (opened) =>
     answer(request, opened, name, download),
   );
@@ -72,7 +77,7 @@ export async function listDirectory(context: GatewayContext, request: HttpReques
   const shown = encodePath([...context.top, ...path.names]);
   const details = flagOf(query['details'], 'details');
   const described = async (found: readonly Listed[]): Promise<object[]> =>
-    (details ? await withOwners(context.overview, await withUsage(meta, found, signal)) : found).map(
+    (details ? await withOwners(context.overview, await withUsage(context.tree, found, signal)) : found).map(
       describeListed,
     );
   if (from === undefined) {

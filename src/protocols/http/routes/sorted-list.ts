@@ -68,7 +68,9 @@ export async function sortedPage(
       total += part.length;
       // One entry more than the page shows whether there is a next page.
       const bound = first[limit];
-      for (const { name, type, attr, usage } of byUsage ? await withUsage(meta, part, signal) : part) {
+      for (const { name, type, attr, usage } of byUsage
+        ? await withUsage(context.tree, part, signal)
+        : part) {
         const group = type === S_IFDIR ? 0 : 1;
         const entry = {
           group,

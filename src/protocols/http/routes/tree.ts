@@ -2,14 +2,17 @@ import { makeZip } from 'client-zip';
 import { concatBytes } from '../../../base/bytes.ts';
 import { asFsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { dateOf } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { type FileInfo, infoOf, nameTest } from '../../../client/files/file-info.ts';
 import { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
+import { requireAccess } from '../../../client/files/person/tree-rights.ts';
 import { find } from '../../../client/files/resolve.ts';
 import type { Tree } from '../../../client/files/tree.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import type { WalkedFile } from '../../../client/files/walk-tree.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import type { HttpReply, HttpRequest, HttpStream } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
 import { describeInfo } from '../describe.ts';
@@ -17,6 +20,7 @@ import { GatewayError } from '../errors.ts';
 import { GATEWAY_FOUND_MAX, GATEWAY_SEARCH_PROGRESS_ENTRIES } from '../limits.ts';
 import { encodePath, parsePath } from '../path.ts';
 import { disposition, numberOf } from '../replies.ts';
+import { LackingPaths } from './lacking-paths.ts';
 
 const SLASH = Uint8Array.of(0x2f);
 const encoder = new TextEncoder();
@@ -47,18 +51,25 @@ export async function searchTree(context: GatewayContext, request: HttpRequest):
   const limit = numberOf(query['limit'], 'limit', GATEWAY_FOUND_MAX, GATEWAY_FOUND_MAX);
   const { names } = parsePath(request.rest);
   const { tree } = context;
-  await find(tree, { names, directory: true }, { followLast: true }, signal);
+  const { attr } = await find(tree, { names, directory: true }, { followLast: true }, signal);
+  await requireAccess(tree, attr.ino, R_OK | X_OK, signal);
+  const closed: { denied?: number } = {};
   const files = new Files(tree, context.caller).walk(bytesOfNames(names), {
     signal,
     directoriesAhead: DIRECTORIES_AHEAD,
+    onDenied: () => {
+      closed.denied = (closed.denied ?? 0) + 1;
+    },
   });
-  return streamed(context, { 'content-type': 'application/x-ndjson' }, found(files, name, limit));
+  return streamed(context, { 'content-type': 'application/x-ndjson' }, found(files, name, limit, closed));
 }
 
+/** The last line has `closed`, which counts the directories that could not be listed. */
 async function* found(
   files: AsyncIterable<WalkedFile>,
   text: string,
   limit: number,
+  closed: object,
 ): AsyncGenerator<Uint8Array, void> {
   const line = (value: object): Uint8Array => encoder.encode(`${JSON.stringify(value)}\n`);
   const matches = nameTest(text);
@@ -68,30 +79,34 @@ async function* found(
     if (++looked % GATEWAY_SEARCH_PROGRESS_ENTRIES === 0) yield line({ looked });
     if (!matches(file)) continue;
     if (count++ === limit) {
-      yield line({ looked, complete: false });
+      yield line({ looked, complete: false, ...closed });
       return;
     }
     yield line({ path: encodePath(splitNames(file.path)), ...describeInfo(file.rawName, file) });
   }
-  yield line({ looked, complete: true });
+  yield line({ looked, complete: true, ...closed });
 }
 
 /**
  * GET /v1/archive/PATH: a directory as a ZIP file. `path` may be repeated, and then only these
- * entries below the directory are in it. Special files are left out.
+ * entries below the directory are in it. Special files are left out. A last member names what
+ * the client may not read.
  */
 export async function archiveTree(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { signal, search } = request;
   const { names } = parsePath(request.rest);
   const { tree } = context;
   const asked = new URLSearchParams(search).getAll('path').map((path) => parsePath(path).names);
-  await find(tree, { names, directory: true }, { followLast: true }, signal);
+  const { attr } = await find(tree, { names, directory: true }, { followLast: true }, signal);
+  await requireAccess(tree, attr.ino, asked.length === 0 ? R_OK | X_OK : X_OK, signal);
   const title = [names.at(-1) ?? context.top.at(-1) ?? encoder.encode('files'), encoder.encode('.zip')];
   const headers = {
     'content-type': 'application/zip',
     'content-disposition': disposition(concatBytes(title)),
   };
-  const members = archived(context, bytesOfNames(names), asked.length === 0 ? [[]] : asked, signal);
+  const members = new Archive(context, bytesOfNames(names), signal).members(
+    asked.length === 0 ? [[]] : asked,
+  );
   return streamed(context, headers, zipped(members));
 }
 
@@ -122,15 +137,54 @@ async function isDeleted({ meta }: Tree, { ino }: FileInfo, signal: AbortSignal)
   );
 }
 
-async function* archived(
-  { tree, caller }: GatewayContext,
-  root: Uint8Array,
-  asked: readonly (readonly Uint8Array[])[],
-  signal: AbortSignal,
-): AsyncGenerator<Member, void> {
-  const files = new Files(tree, caller);
-  async function* members(path: Uint8Array, info: FileInfo): AsyncGenerator<Member, void> {
-    const name = path.subarray(root.length + 1);
+/** The members of one ZIP file. */
+class Archive {
+  readonly #tree: Tree;
+  readonly #files: Files;
+  readonly #root: Uint8Array;
+  readonly #signal: AbortSignal;
+  readonly #lacking = new LackingPaths();
+
+  constructor({ tree, caller }: GatewayContext, root: Uint8Array, signal: AbortSignal) {
+    this.#tree = tree;
+    this.#files = new Files(tree, caller);
+    this.#root = root;
+    this.#signal = signal;
+  }
+
+  async *members(asked: readonly (readonly Uint8Array[])[]): AsyncGenerator<Member, void> {
+    const [files, signal] = [this.#files, this.#signal];
+    const onDenied = (path: Uint8Array): void => this.#lacking.add(concatBytes([this.#nameOf(path), SLASH]));
+    for (const names of asked) {
+      const path = concatBytes([this.#root, bytesOfNames(names)]);
+      try {
+        const info = await files.stat(path, { signal, followLinks: names.length === 0 });
+        if (names.length > 0) yield* this.#member(path, info);
+        if (info.type !== 'directory') continue;
+        for await (const file of files.walk(path, {
+          signal,
+          directoriesAhead: DIRECTORIES_AHEAD,
+          onDenied,
+        })) {
+          yield* this.#member(file.path, file);
+        }
+      } catch (thrown) {
+        if (names.length === 0 || asFsError(thrown).code !== 'EACCES') throw thrown;
+        this.#lacking.add(this.#nameOf(path));
+      }
+    }
+    const note = this.#lacking.note();
+    if (note !== undefined) yield { ...note, lastModified: dateOf(this.#tree.meta.now()) };
+  }
+
+  #nameOf(path: Uint8Array): Uint8Array {
+    return path.subarray(this.#root.length + 1);
+  }
+
+  async *#member(path: Uint8Array, info: FileInfo): AsyncGenerator<Member, void> {
+    const [tree, signal] = [this.#tree, this.#signal];
+    const name = this.#nameOf(path);
+    this.#lacking.avoid(name);
     if (info.type === 'directory') {
       yield { name: concatBytes([name, SLASH]), lastModified: zipTime(info.modified) };
     }
@@ -142,22 +196,15 @@ async function* archived(
     }
     if (info.type !== 'file') return;
     // client-zip asks for the next member when it has read this one.
-    await using file = await files
+    await using file = await this.#files
       .open(path, { signal })
       .catch(async (thrown: unknown): Promise<undefined> => {
-        if (asFsError(thrown).code !== 'ENOENT' || !(await isDeleted(tree, info, signal))) throw thrown;
+        const { code } = asFsError(thrown);
+        if (code === 'EACCES') this.#lacking.add(name);
+        else if (code !== 'ENOENT' || !(await isDeleted(tree, info, signal))) throw thrown;
       });
     if (file === undefined) return;
     const { size, modified } = infoOf(await file.hold());
     yield { name, lastModified: zipTime(modified), size, input: file.stream(0, size) };
-  }
-  for (const names of asked) {
-    const path = concatBytes([root, bytesOfNames(names)]);
-    const info = await files.stat(path, { signal, followLinks: names.length === 0 });
-    if (names.length > 0) yield* members(path, info);
-    if (info.type !== 'directory') continue;
-    for await (const file of files.walk(path, { signal, directoriesAhead: DIRECTORIES_AHEAD })) {
-      yield* members(file.path, file);
-    }
   }
 }

@@ -1,9 +1,10 @@
-import { asFsError, unless } from '../../../base/errno.ts';
+import { asFsError, FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
+import { unchecked } from '../../../client/files/person/as-person.ts';
 import { replaceFile } from '../../../client/files/replace-file.ts';
 import type { Entry } from '../../../client/files/resolve.ts';
 import type { Work } from '../../../client/files/tree.ts';
@@ -49,7 +50,8 @@ export async function joinParts(
   let end = 0;
   for (const { offset, attr } of parts) {
     if (offset !== end) break;
-    await copyRange(work, attr, { start: 0, end: attr.size }, { file, offset });
+    // With the checks, in case a mount has moved a foreign file among the parts.
+    await copyRange({ ...work, tree: context.tree }, attr, { start: 0, end: attr.size }, { file, offset });
     end += attr.size;
   }
   if (end !== size) {
@@ -57,9 +59,16 @@ export async function joinParts(
   }
 }
 
-const workOf = ({ tree, caller }: GatewayContext, signal?: AbortSignal): Work => ({
-  tree,
+/** Work in the directory of all uploads, which is closed to persons. */
+interface UploadWork extends Work {
+  /** Whether the directory of an upload is one of the client. */
+  readonly owns: (upload: Attr) => boolean;
+}
+
+const workOf = ({ tree, caller, login }: GatewayContext, signal?: AbortSignal): UploadWork => ({
+  tree: unchecked(tree),
   ctx: { caller, signal },
+  owns: ({ uid }) => uid === (login?.identity?.uid ?? uid),
 });
 
 export function checkId(id: string): void {
@@ -70,23 +79,25 @@ export function checkId(id: string): void {
 
 /** Undefined if the upload has no part yet. */
 async function findUpload(
-  { tree, ctx }: Work,
+  { tree, ctx, owns }: UploadWork,
   id: string,
 ): Promise<{ readonly entry: Entry; readonly ino: Ino } | undefined> {
   const all = await tree.meta.lookup(clientRoot(tree.meta), UPLOADS, ctx.signal);
   if (all === undefined) return undefined;
   const entry = { parent: all.ino as Ino, name: Buffer.from(id) };
   const found = await tree.meta.lookup(entry.parent, entry.name, ctx.signal);
-  return found && isDirectory(found) ? { entry, ino: found.ino as Ino } : undefined;
+  return found && isDirectory(found) && owns(found) ? { entry, ino: found.ino as Ino } : undefined;
 }
 
 /** The directory of an upload. The end of another upload may remove its parent meanwhile. */
-async function ensureUpload(work: Work, id: string): Promise<Ino> {
+async function ensureUpload(work: UploadWork, id: string): Promise<Ino> {
   const asRoot = { ...work, ctx: { ...work.ctx, caller: { ...ROOT, login: work.ctx.caller.login } } };
   for (let attempt = 1; ; attempt++) {
     try {
       const all = await privateDirectory(asRoot, clientRoot(work.tree.meta), UPLOADS);
-      return (await privateDirectory(work, all.ino as Ino, Buffer.from(id))).ino as Ino;
+      const upload = await privateDirectory(work, all.ino as Ino, Buffer.from(id));
+      if (!work.owns(upload)) throw new FsError('EACCES', 'this is the upload of another person');
+      return upload.ino as Ino;
     } catch (thrown) {
       const { code } = asFsError(thrown);
       if ((code !== 'ENOENT' && code !== 'ESTALE') || attempt === GATEWAY_LOOKUPS_MAX) throw thrown;
@@ -94,7 +105,10 @@ async function ensureUpload(work: Work, id: string): Promise<Ino> {
   }
 }
 
-async function partsOf(work: Work, id: string): Promise<{ readonly offset: number; readonly attr: Attr }[]> {
+async function partsOf(
+  work: UploadWork,
+  id: string,
+): Promise<{ readonly offset: number; readonly attr: Attr }[]> {
   const upload = await findUpload(work, id);
   const files = upload === undefined ? [] : await listPartFiles(work, upload.ino);
   return files.map(({ name, attr }) => ({ offset: Number(textOf(name)), attr }));
@@ -116,7 +130,7 @@ export async function putPart(context: GatewayContext, request: HttpRequest): Pr
   const place = async (): Promise<Entry> => ({ parent: await ensureUpload(work, id), name });
   const release = context.uploads.take();
   try {
-    await replaceFile(context.tree, await place(), undefined, {
+    await replaceFile(work.tree, await place(), undefined, {
       content: checkedBody(request, digest),
       caller: context.caller,
       mode: 0o600,

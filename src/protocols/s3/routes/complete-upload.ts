@@ -11,7 +11,7 @@ import { readDescribed } from '../objects/description.ts';
 import { layoutXattrs } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { ifRemoved, repeatingReplaced } from '../objects/removed.ts';
-import { modeOfObject, storeObject } from '../objects/store-object.ts';
+import { modeOfObject, OBJECT_MODE, storeObject } from '../objects/store-object.ts';
 import { objectChecksum, type UploadChecksum, uploadChecksum } from '../objects/upload-checksum.ts';
 import {
   checksumOfUpload,
@@ -110,9 +110,11 @@ async function complete(call: S3Call, upload: Upload, wanted: readonly WantedPar
   const etag = multipartEtag(parts.map(({ content }) => content.etag ?? ''));
   const content = { etag, checksums, upload: upload.id };
   const described = await readDescribed(tree.meta, upload.attr, http.signal);
+  const mode = modeOfObject(parts.map(({ attr }) => attr));
   await storeObject(call, call.path(), {
     content: [],
-    mode: modeOfObject(parts.map(({ attr }) => attr)),
+    // Only a part that is the copy of a private file names a mode.
+    mode: mode === OBJECT_MODE ? undefined : mode,
     prepare: async (file) => {
       let offset = 0;
       for (const { attr } of parts) {

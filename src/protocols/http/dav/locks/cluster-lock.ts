@@ -1,6 +1,7 @@
 import { asFsError } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { O_NOATIME, O_RDONLY, O_RDWR } from '../../../../base/posix.ts';
+import { unchecked } from '../../../../client/files/person/as-person.ts';
 import type { Work } from '../../../../client/files/tree.ts';
 import { LOCK_END_MAX } from '../../../../core/namespace/locks/ranges.ts';
 import type { FileHandle, LockRequest } from '../../../../ports/file-system.ts';
@@ -27,7 +28,10 @@ export class ClusterLock {
     this.#handle = handle;
   }
 
-  static async #open({ tree, ctx: { caller } }: Work, ino: Ino, flags: number): Promise<ClusterLock> {
+  static async #open(work: Work, ino: Ino, flags: number): Promise<ClusterLock> {
+    // The handle is the gateway's, and serves no content.
+    const tree = unchecked(work.tree);
+    const { caller } = work.ctx;
     // The lock outlives its request, and so takes no signal.
     const { handle } = await tree.files.open({ caller }, ino, flags | O_NOATIME);
     return new ClusterLock({ tree, ctx: { caller } }, ino, handle);
@@ -39,7 +43,7 @@ export class ClusterLock {
     const lock = await ClusterLock.#open(work, ino, O_RDWR);
     try {
       for (const request of requests(exclusive ? 'write' : 'read')) {
-        await work.tree.files.setlk(lock.#work.ctx, ino, lock.#handle, request, false);
+        await lock.#work.tree.files.setlk(lock.#work.ctx, ino, lock.#handle, request, false);
       }
       return lock;
     } catch (thrown) {

@@ -7,7 +7,6 @@ import { makeDirectory } from '../../../../client/files/make-directory.ts';
 import type { OpenFile } from '../../../../client/files/open-file.ts';
 import { removeChecked } from '../../../../client/files/remove-file.ts';
 import { removeTree } from '../../../../client/files/remove-tree.ts';
-import { traitsOf } from '../../../../client/files/traits.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { etagOf } from '../../conditions.ts';
 import { DigestCheck } from '../../digest.ts';
@@ -19,7 +18,8 @@ import { checkedBody } from '../../upload.ts';
 import type { Call } from '../call.ts';
 import { permit } from '../locks/permit.ts';
 import { depthOf, entryOf, existing, hrefOf, locateTarget, type Resource, shownAs } from '../resource.ts';
-import { ownerAt, save, UMASK } from '../save.ts';
+import { ownerAt, save } from '../save.ts';
+import { traitsOfDocument } from '../vacated-names.ts';
 
 const FOLDER_TEXT =
   'This is a WebDAV folder of RingFS. Open its address in a file manager. The web page is at /.\n';
@@ -91,8 +91,8 @@ export async function mkcol(call: Call): Promise<HttpReply> {
   if (resource.attr !== undefined) throw notAllowed('the name exists');
   const entry = entryOf(resource);
   await permit(call, resource, [{ resource, kind: 'write' }]);
-  const ctx = { ...call.ctx, caller: { ...(await ownerAt(call, resource)), umask: UMASK } };
-  await makeDirectory(ctx, call.tree, entry, 0o777).catch((thrown: unknown) => {
+  const ctx = { ...call.ctx, caller: await ownerAt(call, resource) };
+  await makeDirectory(ctx, call.tree, entry).catch((thrown: unknown) => {
     throw asFsError(thrown).code === 'EEXIST' ? notAllowed('the name exists') : thrown;
   });
   return empty(201);
@@ -130,7 +130,7 @@ export async function remove(call: Call): Promise<HttpReply> {
     if (attr === undefined) return;
     const current = { ...resource, attr };
     await permit(call, await shownAs(call, current), [{ resource: current, kind: 'remove' }]);
-    if (isRegular(attr)) call.vacated.note(call.login, entry, await traitsOf(call, attr));
+    if (isRegular(attr)) call.vacated.note(call.login, entry, await traitsOfDocument(call, attr));
     ({ ino } = attr);
   });
   await locks.end(locks.on(ino));

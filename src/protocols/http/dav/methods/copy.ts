@@ -107,6 +107,8 @@ async function copyTree(work: Work, top: Attr, place: Entry, deep: boolean): Pro
   const { tree, ctx } = work;
   const files = new TaskGroup(DAV_COPIES_IN_FLIGHT_MAX);
   let entries = 0;
+  /** Directories that are open to their owner only until they are filled. The deepest first. */
+  const widened: Pick<Attr, 'ino' | 'mode'>[] = [];
   const copyEntry = async (source: Attr, to: Entry, depth: number): Promise<void> => {
     checkSize(entries++, depth);
     if (isRegular(source)) {
@@ -115,7 +117,10 @@ async function copyTree(work: Work, top: Attr, place: Entry, deep: boolean): Pro
       const { ino } = await tree.files.symlink(ctx, to.parent, to.name, source.symlinkTarget);
       tree.files.forget(ino as Ino, 1);
     } else if (isDirectory(source)) {
-      const parent = (await makeDirectory(ctx, tree, to, modeOfCopy(source))).ino as Ino;
+      const lent = 0o700 & ~source.mode;
+      const made = await makeDirectory(ctx, tree, to, modeOfCopy(source) | lent);
+      const parent = made.ino as Ino;
+      if (lent !== 0) widened.unshift({ ino: parent, mode: made.mode & 0o7777 & ~lent });
       await setXattrs(work, parent, await xattrsOf(work, source, isCopied));
       if (!deep) return;
       for await (const page of listAll(tree.meta, source.ino as Ino, {
@@ -131,4 +136,5 @@ async function copyTree(work: Work, top: Attr, place: Entry, deep: boolean): Pro
   } finally {
     await files.finish();
   }
+  for (const { ino, mode } of widened) await tree.files.setattr(ctx, ino as Ino, { mode });
 }

@@ -1,5 +1,7 @@
 import { FsError } from '../../../../base/errno.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
+import { requireAccess } from '../../../../client/files/person/tree-rights.ts';
+import { W_OK } from '../../../../core/access/permission.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
 import { empty } from '../../replies.ts';
@@ -58,6 +60,7 @@ async function take(call: Call, wanted: WantedLock): Promise<HttpReply> {
   if (!isRegular(attr) && !isDirectory(attr)) {
     throw new FsError('EOPNOTSUPP', 'only files and folders have locks');
   }
+  if (found.attr !== undefined) await requireAccess(call.tree, attr.ino, W_OK, call.ctx.signal);
   await locks.dropLost(attr.ino);
   if (found.attr !== undefined) await permit(call, resource, []);
   const granted = await locks.grant(call, resource, wanted, secondsOf(call));

@@ -1,6 +1,8 @@
 import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
+import { unchecked } from '../../../../client/files/person/as-person.ts';
+import { rightsOfTree } from '../../../../client/files/person/tree-rights.ts';
 import { giveTraits, type Traits, traitsOf } from '../../../../client/files/traits.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { empty } from '../../replies.ts';
@@ -19,6 +21,7 @@ import {
   shownAs,
 } from '../resource.ts';
 import { ownerAt } from '../save.ts';
+import { traitsOfDocument } from '../vacated-names.ts';
 
 /** MOVE: a rename. The locks of the source end, as RFC 4918 (7.6) wants. */
 export async function move(call: Call): Promise<HttpReply> {
@@ -43,20 +46,24 @@ export async function move(call: Call): Promise<HttpReply> {
 async function moveFile(call: Call, source: Existing, destination: Resource): Promise<void> {
   const ino = source.attr.ino as Ino;
   const { attr: old } = destination;
-  const own = await traitsOf(call, source.attr);
+  await rightsOfTree(call.tree, call.ctx.signal)?.rename(entryOf(source), entryOf(destination), 0);
+  const vacated = await traitsOfDocument(call, source.attr);
   const inherited = await traitsToKeep(call, source, destination);
+  // A save gives her file to the owner of the document. She could neither do nor undo that.
+  const saving = { ...call, tree: unchecked(call.tree) };
+  const own = inherited && (vacated ?? (await traitsOf(saving, source.attr)));
   const settleLocks = await call.locks.extend(call, old && isRegular(old) ? old.ino : undefined, ino);
   let moved = false;
   try {
     // The new content must never have the name of a private file with a wider mode.
-    if (inherited !== undefined) await passOn(call, ino, inherited);
-    await moveOver(call, entryOf(source), false, destination);
+    if (inherited !== undefined) await passOn(saving, ino, inherited);
+    await moveOver(inherited === undefined ? call : saving, entryOf(source), false, destination);
     moved = true;
   } finally {
     await settleLocks(moved);
-    if (!moved && inherited !== undefined) await passOn(call, ino, own).catch(() => undefined);
+    if (!moved && own !== undefined) await passOn(saving, ino, own).catch(() => undefined);
   }
-  call.vacated.note(call.login, entryOf(source), own);
+  call.vacated.note(call.login, entryOf(source), vacated);
 }
 
 /** The dead properties that the file has already stay. */
@@ -81,5 +88,5 @@ async function traitsToKeep(
   if (!isNew || attr.uid !== (await ownerAt(call, source)).uid) return undefined;
   const { attr: old } = destination;
   if (old === undefined) return call.vacated.recall(call.login, entryOf(destination));
-  return isRegular(old) ? await traitsOf(call, old) : undefined;
+  return isRegular(old) ? await traitsOfDocument(call, old) : undefined;
 }

@@ -2,7 +2,9 @@ import { unless } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory, isRegular, isSymlink } from '../../../../base/posix.ts';
 import type { Names } from '../../../../client/files/history/past.ts';
+import { requireAccess } from '../../../../client/files/person/tree-rights.ts';
 import { listAll } from '../../../../client/vfs/listing.ts';
+import { R_OK, X_OK } from '../../../../core/access/permission.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
@@ -38,6 +40,8 @@ export async function propfind(call: Call): Promise<HttpReply> {
   const facts = { names: asked, attr, space, locks: activeLocks(call, asked, covering) };
   const own = describe(query, facts, (await deadOf(call, query, [attr])).get(attr.ino));
   if (depth === '0' || !isDirectory(attr)) return xmlReply(207, 'multistatus', own);
+  // A refusal must come before the status.
+  await requireAccess(call.tree, attr.ino, attr.size === 0 ? R_OK : R_OK | X_OK, call.ctx.signal);
   const inherited = covering
     .filter(({ lock }) => lock.deep)
     .map(({ lock, levels }) => ({ lock, levels: levels + 1 }));
@@ -106,7 +110,7 @@ async function* members(
   let onPath: Promise<ReadonlySet<number | undefined>> | undefined;
   /** A link appears as its target. One that leads back would make a copy of the tree endless. */
   const follow = async (names: Names): Promise<Attr | undefined> => {
-    const target = (await locate(call, names, true).catch(unless('ELOOP', 'ENAMETOOLONG')))?.attr;
+    const target = (await locate(call, names, true).catch(unless('ELOOP', 'ENAMETOOLONG', 'EACCES')))?.attr;
     if (target === undefined || !isDirectory(target)) return target;
     onPath ??= foldersOn(call, folder.asked);
     return (await onPath).has(target.ino) ? undefined : target;

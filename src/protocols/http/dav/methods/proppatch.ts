@@ -3,6 +3,8 @@ import { asFsError } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { type Instant, instantOfMs } from '../../../../base/instant.ts';
 import { isDirectory } from '../../../../base/posix.ts';
+import { requireAccess } from '../../../../client/files/person/tree-rights.ts';
+import { W_OK } from '../../../../core/access/permission.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
 import { repeatingStale } from '../../send-file.ts';
@@ -28,8 +30,11 @@ export async function proppatch(call: Call): Promise<HttpReply> {
   const updates = updatesOf(await readXml(call.request, 'propertyupdate'));
   return await repeatingStale(async () => {
     const resource = existing(await locateTarget(call));
+    const { ino, uid } = resource.attr;
+    const isOwner = uid === (call.context.identity?.uid ?? uid);
+    if (!isOwner) await requireAccess(call.tree, ino, W_OK, call.ctx.signal);
     await permit(call, resource, [{ resource, kind: 'write' }]);
-    const refusals = updates.map(refusalOf);
+    const refusals = updates.map((update) => refusalOf(update, isOwner));
     const rest = refusals.some(Boolean) ? 424 : await apply(call, resource.attr.ino as Ino, updates);
     const statuses = refusals.map((status) => status ?? rest);
     const groups = [...new Set(statuses)].map((status) => {
@@ -70,11 +75,11 @@ function msIn(property: XmlElement): number {
   return /^-?\d{1,12}$/.test(text) ? Number(text) * 1000 : Date.parse(text);
 }
 
-/** The status of an update that cannot be made. */
-function refusalOf({ property, removes }: Update): number | undefined {
+/** The status of an update that cannot be made. Only the owner sets times (utimensat(2)). */
+function refusalOf({ property, removes }: Update, isOwner: boolean): number | undefined {
   const live = LIVE_PROPERTIES.get(keyOf(property));
   if (live === undefined) return undefined;
-  if (live.sets === undefined || removes) return 403;
+  if (live.sets === undefined || removes || !isOwner) return 403;
   return Number.isNaN(msIn(property)) ? 409 : undefined;
 }
 

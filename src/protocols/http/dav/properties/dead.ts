@@ -4,6 +4,7 @@ import type { Ino } from '../../../../base/ids.ts';
 import { XATTR_VALUE_BYTES_MAX } from '../../../../base/limits.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
 import { REPLACE_TRIES_MAX } from '../../../../client/files/limits.ts';
+import { unchecked } from '../../../../client/files/person/as-person.ts';
 import type { Work } from '../../../../client/files/tree.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import { FileChanged } from '../../../../ports/whole-files.ts';
@@ -49,7 +50,10 @@ export async function readProperties({ tree, ctx }: Work, ino: number): Promise<
   return decodeProperties(await reading.catch(unless('ENODATA', 'ESTALE')));
 }
 
-/** The properties of the entries of a listing, by inode. Most come with one request. */
+/**
+ * The properties of the entries of a listing, by inode. Most come with one request. A
+ * file that the client may not read shows none.
+ */
 export async function readAllProperties(
   work: Work,
   all: readonly Attr[],
@@ -58,7 +62,8 @@ export async function readAllProperties(
   const short = inos.length > 1 ? await work.tree.meta.getxattrs(inos, NAME, work.ctx.signal) : [];
   const read = inos.map(async (ino, index): Promise<[number, XmlElement[]]> => {
     const value = short[index];
-    return [ino, value?.length ? decodeProperties(value) : await readProperties(work, ino)];
+    if (value?.length) return [ino, decodeProperties(value)];
+    return [ino, (await readProperties(work, ino).catch(unless('EACCES'))) ?? []];
   });
   return new Map(await Promise.all(read));
 }
@@ -75,7 +80,7 @@ export async function updateProperties(
   const { tree, ctx } = work;
   for (let tries = 1; ; tries++) {
     const { version: ifVersion } = await tree.meta.getattr(ino, ctx.signal);
-    const changed = change(await readProperties(work, ino));
+    const changed = change(await readProperties({ tree: unchecked(tree), ctx }, ino));
     const properties = [...new Map(changed.map((one) => [keyOf(one), one])).values()];
     const value = encodeProperties(properties);
     if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('ENOSPC', 'the properties are too large');

@@ -1,0 +1,17 @@
+import type { Caller } from '../../ports/file-system.ts';
+
+/** The umask of callers that have none. The default access list of a directory replaces it. */
+const UMASK = 0o022;
+const ASKED = { file: 0o666, directory: 0o777 } as const;
+
+/**
+ * What to ask for when an inode is made. Without `mode`, it is what `> file` and mkdir(1) ask of a
+ * mount. A mode that the caller names is not subject to a umask.
+ */
+export function newMode(
+  type: keyof typeof ASKED,
+  caller: Caller,
+  mode: number | undefined,
+): { readonly caller: Caller; readonly mode: number } {
+  return mode === undefined ? { caller: { umask: UMASK, ...caller }, mode: ASKED[type] } : { caller, mode };
+}
