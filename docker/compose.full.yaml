@@ -99,8 +99,9 @@ services:
     <<: *mount
   mount2:
     <<: *mount
-  # Files over HTTP, without a login. So its port is published on this machine only:
+  # The web page, and files over HTTP. These commands print its address and a token:
   #   docker compose -f FILE port gateway 8080
+  #   docker compose -f FILE exec gateway ringfs client add admin --token
   gateway:
     <<: *server
     command: [server]
@@ -112,6 +113,9 @@ services:
       RINGFS_ROLES: gateway
       RINGFS_SERVERS: "m1:7400,m2:7400,m3:7400"
       RINGFS_HTTP_LISTEN: "0.0.0.0:8080"
+      RINGFS_HTTP_LOGIN: "yes"
+      # Plain HTTP is enough, because the port is published on this machine only. Before you publish
+      # it further, replace this line with RINGFS_HTTP_CERT and RINGFS_HTTP_KEY.
       RINGFS_INSECURE: "yes"
     # Does not require their health: the gateway waits for a leader itself.
     depends_on: [m1, m2, m3, b1, b2, b3, b4, b5]

@@ -121,18 +121,19 @@ smoke_basic() {
 
 # web NAME: uploads, reads and deletes a file through the gateway. The mount reads it in between.
 web() {
+  login='const headers = { authorization: "Bearer " + require("fs").readFileSync("/tmp/token", "utf8").trim() };'
   put='const body = new Uint8Array(8 << 20).map((_, i) => (i * 31) >> 3);
-    const { status } = await fetch("http://127.0.0.1:8080/v1/files/web/'$1'?parents", { method: "PUT", body });
+    const { status } = await fetch("http://127.0.0.1:8080/v1/files/web/'$1'?parents", { method: "PUT", body, headers });
     console.log(status, require("crypto").createHash("sha256").update(body).digest("hex"));'
   rest='const url = "http://127.0.0.1:8080/v1/files/web/'$1'";
-    const got = Buffer.from(await (await fetch(url)).arrayBuffer());
-    const { status } = await fetch(url, { method: "DELETE" });
-    console.log(require("crypto").createHash("sha256").update(got).digest("hex"), status, (await fetch(url)).status);'
-  sent=$(on gateway "node -e '(async () => { $put })()'")
+    const got = Buffer.from(await (await fetch(url, { headers })).arrayBuffer());
+    const { status } = await fetch(url, { method: "DELETE", headers });
+    console.log(require("crypto").createHash("sha256").update(got).digest("hex"), status, (await fetch(url, { headers })).status, (await fetch(url)).status);'
+  sent=$(on gateway "node -e '(async () => { $login $put })()'")
   hash=$(on_mount "sha256sum /mnt/ringfs/web/$1 | cut -d ' ' -f 1")
   [ "$sent" = "201 $hash" ] || { echo "the gateway took '$sent', the mount has '$hash'"; return 1; }
-  got=$(on gateway "node -e '(async () => { $rest })()'")
-  [ "$got" = "$hash 204 404" ] || { echo "the gateway gave '$got'"; return 1; }
+  got=$(on gateway "node -e '(async () => { $login $rest })()'")
+  [ "$got" = "$hash 204 404 401" ] || { echo "the gateway gave '$got'"; return 1; }
 }
 
 smoke_full() {
@@ -142,6 +143,7 @@ smoke_full() {
   on mount2 'cd /mnt/ringfs && sha256sum -c --quiet big.sha'
   hardened b1
   hardened gateway
+  on gateway 'ringfs client add admin --token >/tmp/token'
   web before
   first=$(leader m1)
   echo "leader $first; killing it and the block node b1"

@@ -68,6 +68,15 @@ interface Pod {
 const podsIn = (objects: Rendered[]): Pod[] =>
   objects.flatMap(({ spec }) => (spec as { template?: Pod } | undefined)?.template ?? []);
 
+it('the page leaves loopback only with a certificate, or on request', () => {
+  const page = (values: string): string =>
+    JSON.stringify(podsIn(render(values)).find((pod) => JSON.stringify(pod).includes('--id=page')));
+  assert.match(page('page.enabled=true'), /--http-login","--http-listen=127\.0\.0\.1:/);
+  assert.match(page('page.tlsSecret=web'), /listen=0\.0\.0\.0:.*RINGFS_HTTP_CERT.*"secretName":"web"/);
+  assert.match(page('page.insecure=true'), /--http-login","--http-listen=0\.0\.0\.0:.*RINGFS_INSECURE/);
+  assert.doesNotMatch(page('page.tlsSecret=web,page.insecure=true'), /RINGFS_INSECURE/);
+});
+
 it('each pod takes the usual values', () => {
   const usual =
     'podAnnotations.a=b priorityClassName=system-node-critical resources.requests.cpu=3 podSecurityContext.runAsUser=null';

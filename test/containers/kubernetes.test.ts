@@ -68,10 +68,14 @@ function theManual(): void {
     await box.run(blocks('Installing')[1]!);
     assert.match(await follow('Two pods share a file'), /^hello$/m);
     assert.equal(await box.run(`${OWN} exec ringfs-server-0 -- id -u`), '7400');
-    const url = 'http://ringfs-page.ringfs.svc:8080/v1/files/';
-    await assert.rejects(inPod('one', `wget -O- ${url}`), /401 Unauthorized/);
+    await assert.rejects(inPod('one', 'wget -O- http://ringfs-page.ringfs.svc:8080/'), /refused/);
+    const listing = (sent: string): Promise<string> =>
+      box.run(`${OWN} exec deploy/ringfs-page -- node -e '
+        fetch("http://127.0.0.1:8080/v1/files/", { headers: { authorization: "Bearer ${sent}" } })
+          .then(async (reply) => console.log(reply.status, await reply.text()))'`);
+    assert.match(await listing('none'), /^401 /);
     const token = await box.run(blocks('The web page and monitoring')[0]!.split('\n')[0]!);
-    assert.match(await inPod('one', `wget -O- --header "Authorization: Bearer ${token}" ${url}`), /volumes/);
+    assert.match(await listing(token), /^200 .*volumes/);
   });
 
   step('expands a volume', async () => {

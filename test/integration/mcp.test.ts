@@ -161,5 +161,10 @@ describe('ringfs mcp', () => {
     const open = ringfs('mcp', '--data', cluster.data, '--listen', '0.0.0.0:7499');
     assert.equal(open.status, 2);
     assert.match(open.stderr, /without a token/);
+    const wide = ['mcp', '--data', cluster.data, '--listen', '0.0.0.0:7499'];
+    assert.match(ringfs(...wide, '--insecure').stderr, /without a token/);
+    const tokenFile = `${cluster.data}/wide.token`;
+    writeFileSync(tokenFile, 'x'.repeat(32));
+    assert.match(ringfs(...wide, '--token-file', tokenFile).stderr, /in the clear\n.*--http-cert/);
   });
 });

@@ -28,6 +28,6 @@ export function storeArgs(
     ...['server', '--id', name, '--cluster-id', 'store', '--roles', 'meta,block,gateway', '--replicas', '1'],
     ...['--listen', address, '--peers', `${name}=${address}`, '--data', `${data.inside}/store`],
     ...['--http-listen', 'none', '--s3-listen', `${address.split(':')[0]}:${STORE_PORT}`],
-    ...['--s3-keys', `${data.inside}/keys.yaml`],
+    ...['--s3-keys', `${data.inside}/keys.yaml`, '--insecure'],
   ];
 }

@@ -104,6 +104,11 @@ snapshots: auto
 # The web page, with a login. Only with the chart's own servers.
 page:
   enabled: true
+  # Without one of these two, only kubectl port-forward reaches the page.
+  # A Secret of the type kubernetes.io/tls. The Service then speaks HTTPS.
+  tlsSecret: ''
+  # The Service speaks plain HTTP, as behind an Ingress with TLS. The login stays.
+  insecure: false
   # Further names under which browsers reach it.
   hosts: []
   resources: { requests: { cpu: 10m, memory: 128Mi } }

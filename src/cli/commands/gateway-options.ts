@@ -1,7 +1,7 @@
 import { isLoopback } from '../../base/address.ts';
 import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { GatewayProcessOptions, Protocol, S3Options } from '../../daemon/gateway/gateway-process.ts';
-import { certificateFilesOf } from '../../daemon/gateway/http-certificate.ts';
+import { certificateFilesOf, checkClearText } from '../../daemon/gateway/http-certificate.ts';
 import type { RedisListenerOptions } from '../../daemon/gateway/redis-listener.ts';
 import type { ServerOptions } from '../../daemon/server/server-options.ts';
 import { ONLY_GATEWAY, type ServerValues } from '../../daemon/server/server-settings.ts';
@@ -48,13 +48,18 @@ export function gatewayOptionsOf(
       'add --http-login, or let everybody who reaches the port do everything, with --insecure',
     );
   }
+  const certificate = certificateFilesOf(values);
+  const tls = { s3: hasTls(values, 's3'), redis: hasTls(values, 'redis') };
+  if (listen !== 'none' && certificate === undefined) checkClearText('HTTP', listen, values);
+  if (s3 !== undefined && !tls.s3) checkClearText('S3', s3.listen, values, '--s3-tls');
+  if (redis !== undefined && !tls.redis) checkClearText('Redis', redis.listen, values, '--redis-tls');
   return {
     id: values.id,
     version,
     addresses: addressesOf(values, server),
     listen: listen === 'none' ? undefined : listen,
-    certificate: certificateFilesOf(values),
-    tls: tlsOf(values),
+    certificate,
+    tls,
     ...guardsOf(values, listen),
     tokenKeys: values.httpLogin === true ? keys : undefined,
     s3,
@@ -67,30 +72,27 @@ export function gatewayOptionsOf(
   };
 }
 
-/** Throws CliError. */
-function tlsOf(values: ServerValues): GatewayProcessOptions['tls'] {
-  const tls = { s3: values.s3Tls === true, redis: values.redisTls === true };
-  for (const protocol of ['s3', 'redis'] as const) {
-    if (!tls[protocol]) continue;
-    if (values[`${protocol}Listen`] === undefined) {
-      throw usageError(`--${protocol}-listen is missing`, `name the address, or leave --${protocol}-tls out`);
-    }
-    if (values.httpCert === undefined) {
-      throw usageError(
-        `--${protocol}-tls needs a certificate`,
-        'name its files with --http-cert and --http-key',
-      );
-    }
+/** A certificate serves each protocol that other machines reach. Throws CliError. */
+function hasTls(values: ServerValues, protocol: 's3' | 'redis'): boolean {
+  const [wanted, listen] = [values[`${protocol}Tls`], values[`${protocol}Listen`]];
+  if (wanted === undefined) return values.httpCert !== undefined && listen !== undefined && !isLoopback(listen);
+  if (wanted && listen === undefined) {
+    throw usageError(`--${protocol}-listen is missing`, `name the address, or leave --${protocol}-tls out`);
   }
-  return tls;
+  if (wanted && values.httpCert === undefined) {
+    throw usageError(`--${protocol}-tls needs a certificate`, 'name its files with --http-cert and --http-key');
+  }
+  return wanted;
 }
 
 /**
  * A protocol on loopback without a login serves only some users. --insecure opens it to all, unless
- * --local-users names some. Throws CliError.
+ * --local-users names some. Beside a login, --insecure only allows clear text. Throws CliError.
  */
 function guardsOf(values: ServerValues, http: string): Pick<GatewayProcessOptions, 'guarded' | 'localUids'> {
-  const { httpLogin = false, insecure = false, localUsers = insecure ? 'all' : [] } = values;
+  const { httpLogin = false, insecure = false } = values;
+  const hasLogin = httpLogin || (values.s3Keys ?? values.redisPasswordFile) !== undefined;
+  const { localUsers = insecure && !hasLogin ? 'all' : [] } = values;
   if (localUsers === 'all') return { guarded: [], localUids: [] };
   const withoutLogin: readonly (readonly [Protocol, string | undefined])[] = [
     ['http', httpLogin || http === 'none' ? undefined : http],

@@ -9,7 +9,7 @@ import { FsError } from '../../base/errno.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
 import type { Files } from '../../client/files/files.ts';
 import { type ClusterChoice, DEFAULT_DATA } from '../../daemon/cluster-choice.ts';
-import { certificateFilesOf } from '../../daemon/gateway/http-certificate.ts';
+import { certificateFilesOf, checkClearText } from '../../daemon/gateway/http-certificate.ts';
 import type { LocalUsers } from '../../daemon/gateway/local-users.ts';
 import { listenForMcp, type McpListenerOptions } from '../../daemon/gateway/mcp-listener.ts';
 import { keyFileInUse } from '../../daemon/keys.ts';
@@ -34,6 +34,7 @@ export interface McpFlags extends ClusterChoice {
   readonly localUsers?: LocalUsers;
   readonly httpCert?: string;
   readonly httpKey?: string;
+  readonly insecure?: boolean;
 }
 
 /**
@@ -68,8 +69,12 @@ export async function runMcp(
 function listenerOptionsOf(flags: McpFlags): McpListenerOptions | undefined {
   const { listen: address, localUsers } = flags;
   const [token, certificate] = [tokenOf(flags.tokenFile), certificateFilesOf(flags)];
+  // Without a token, the listener refuses every address that other machines reach.
+  if (address !== undefined && token !== undefined && certificate === undefined) {
+    checkClearText('MCP', address, flags);
+  }
   if (address !== undefined) return { address, token, localUsers: localUsers ?? [], certificate };
-  if ((certificate ?? localUsers) === undefined) return undefined;
+  if ((certificate ?? localUsers ?? flags.insecure) === undefined) return undefined;
   throw usageError('--listen is missing', 'name an address, or leave the options of HTTP out');
 }
 

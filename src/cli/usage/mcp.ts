@@ -10,6 +10,7 @@ import { takingTreePaths } from './mount-path.ts';
 const MCP_HELP = `
 The server speaks over standard input and output, or with --listen over HTTP at /mcp.
 Other users and other machines need a token, from --token-file or RINGFS_MCP_TOKEN.
+For other machines, the server also needs a certificate.
 
 Example for the configuration of a client:
   "ringfs": { "command": "ringfs", "args": ["mcp", "10.0.0.1:7400", "--root", "/projects"] }`;
@@ -34,6 +35,7 @@ export function addMcp(root: Command, version: string): void {
     .option(LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers)
     .option('--http-cert <file>', 'certificate of HTTPS, as PEM (default: HTTP)')
     .option('--http-key <file>', 'private key of that certificate, as PEM')
+    .option('--insecure', 'serve other machines without TLS, as behind a proxy; the token stays needed')
     .option('--scenarios', 'offer tools that break servers, to learn from it; only for ringfs up')
     .addHelpText('after', MCP_HELP)
     .action(async (addresses: readonly string[] | undefined, flags: McpFlags) =>

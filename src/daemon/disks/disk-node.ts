@@ -48,7 +48,7 @@ export function diskValues(
   return {
     ...values,
     ...Object.fromEntries(ONLY_GATEWAY.map((setting) => [setting, undefined])),
-    // With a key, --insecure is about the login of the gateway.
+    // With a key, --insecure is about the gateway.
     insecure: values.key === undefined ? values.insecure : undefined,
     id,
     data,

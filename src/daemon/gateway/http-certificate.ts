@@ -1,5 +1,6 @@
 import { readFileSync } from 'node:fs';
 import { createSecureContext } from 'node:tls';
+import { isLoopback } from '../../base/address.ts';
 import { decodeTextFile } from '../../base/text-file.ts';
 import type { Certificate } from '../../io/http/http-server.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
@@ -22,6 +23,25 @@ export function certificateFilesOf(flags: {
   if (cert !== undefined && key !== undefined) return { cert, key };
   if (cert === undefined && key === undefined) return undefined;
   throw usageError('HTTPS needs a certificate and its private key', 'give both --http-cert and --http-key');
+}
+
+/**
+ * For a protocol without TLS. Throws CliError if other machines reach it, and --insecure is missing.
+ * `tlsFlag` can switch its TLS off although there is a certificate.
+ */
+export function checkClearText(
+  protocol: string,
+  listen: string,
+  flags: { readonly httpCert?: string | undefined; readonly insecure?: boolean | undefined },
+  tlsFlag?: string,
+): void {
+  if (flags.insecure === true || isLoopback(listen)) return;
+  const remedy =
+    flags.httpCert === undefined ? 'name a certificate with --http-cert and --http-key' : `leave out ${tlsFlag} no`;
+  throw usageError(
+    `other machines can reach ${protocol} at ${listen}, and secrets and files would travel in the clear`,
+    `${remedy}; or behind a proxy with TLS, add --insecure, which keeps the login`,
+  );
 }
 
 /** The certificate of all protocols with TLS, from files that another program may replace. */

@@ -67,7 +67,7 @@ export function serverKeys(values: ServerValues, id: string): KeyRing | undefine
   const key = values.key ?? (wantsNone ? undefined : ownClusterAt([...servers, ...join])?.keyFile);
   if (key !== undefined && wantsNone) {
     throw usageError(
-      '--insecure is for a server without a key, or a gateway without a login',
+      '--insecure is for a server without a key, or a gateway without TLS',
       'leave out --insecure or --key',
     );
   }

@@ -120,7 +120,7 @@ export const SERVER_SETTINGS = {
   ),
   insecure: setting(
     '--insecure [yes|no]',
-    'serve other machines without a key, or HTTP without a login: everybody who reaches the port may then do everything; implies --local-users all',
+    'serve other machines without TLS, as behind a proxy; a given key or login stays in force; without one, everybody who reaches the port may do everything',
     parseSwitch,
   ),
   replicas: setting(
@@ -223,7 +223,7 @@ export const SERVER_SETTINGS = {
   ),
   httpCert: setting(
     '--http-cert <file>',
-    'gateway: certificate of HTTPS, as PEM (default: HTTP)',
+    'gateway: certificate of HTTPS, S3 and Redis, as PEM; needed if other machines connect',
     parseLocalPath,
   ),
   httpKey: setting('--http-key <file>', 'gateway: private key of that certificate, as PEM', parseLocalPath),
@@ -251,7 +251,7 @@ export const SERVER_SETTINGS = {
   ),
   redisTls: setting(
     '--redis-tls [yes|no]',
-    'gateway: TLS for Redis clients, with the certificate of --http-cert (default: no)',
+    'gateway: TLS for Redis clients, with the certificate of --http-cert (default: yes, except on loopback)',
     parseSwitch,
   ),
   redisRoot: setting(
@@ -282,7 +282,7 @@ export const SERVER_SETTINGS = {
   ),
   s3Tls: setting(
     '--s3-tls [yes|no]',
-    'gateway: HTTPS for S3, with the certificate of --http-cert (default: no)',
+    'gateway: HTTPS for S3, with the certificate of --http-cert (default: yes, except on loopback)',
     parseSwitch,
   ),
   s3Lenient: setting(

@@ -83,10 +83,10 @@ export async function rightsOf(tokens: Tokens, request: HttpRequest): Promise<To
 
 /**
  * Gives a browser its valid token as a cookie. Scripts cannot read it, and requests of other sites
- * do not carry it.
+ * do not carry it. Behind a proxy, only `Origin` tells that the browser uses HTTPS.
  */
 export const logIn = ({ headers }: HttpRequest, encrypted: boolean): HttpReply =>
-  cookieReply(tokenOf(headers) ?? '', COOKIE_SECONDS, encrypted);
+  cookieReply(tokenOf(headers) ?? '', COOKIE_SECONDS, encrypted || headers['origin']?.startsWith('https:') === true);
 
 export const logOut = (): HttpReply => cookieReply('', 0, false);
 

@@ -7,12 +7,18 @@ import { gatewayOptionsOf } from '../../../src/cli/commands/gateway-options.ts';
 import { optionsOf } from '../../../src/cli/commands/server.ts';
 import { withHttpPort } from '../../../src/cli/commands/up-http-port.ts';
 import { upOptions } from '../../../src/cli/commands/up-options.ts';
+import type { KeyRing } from '../../../src/io/tls/key-ring.ts';
 import { refusedLine, serverValues, upFlags } from '../../support/cli/command-line.ts';
 
 const PROTOCOLS = ['--s3-listen=127.0.0.1:9000', '--redis-listen=localhost:6379'];
 
 const aloneWith = (...args: string[]): ReturnType<typeof gatewayOptionsOf> =>
   gatewayOptionsOf(serverValues(['--id=g1', '--roles=gateway', '--servers=h1:1', ...args]), '1', undefined);
+
+const KEYS = { hasClusterKey: true } as KeyRing;
+
+const withKey = (...args: string[]): ReturnType<typeof gatewayOptionsOf> =>
+  gatewayOptionsOf(serverValues(['--id=g1', '--roles=gateway', '--servers=h1:1', ...args]), '1', undefined, KEYS);
 
 describe('the settings of a gateway', () => {
   let dir = '';
@@ -81,7 +87,40 @@ describe('the settings of a gateway', () => {
     }
   });
 
-  it('S3 and Redis have TLS only if their own switch says so', () => {
+  it('no protocol speaks to other machines in the clear, unless --insecure allows it', () => {
+    const files = ['--http-cert=c', '--http-key=k'];
+    for (const host of ['0.0.0.0', '[::]', '10.0.0.1', 'host1']) {
+      const protocols = [
+        [`--http-listen=${host}:80`, '--http-login'],
+        [`--s3-listen=${host}:9000`, '--s3-keys=k'],
+        [`--s3-listen=${host}:9000`, '--http-login'],
+        [`--redis-listen=${host}:6379`, '--redis-password-file=p'],
+      ];
+      for (const args of protocols) {
+        assert.throws(() => withKey(...args), /in the clear/);
+        assert.equal(withKey(...args, '--insecure')?.certificate, undefined);
+        assert.notEqual(withKey(...args, ...files)?.certificate, undefined);
+      }
+      const all = [...protocols.flat(), ...files];
+      assert.deepEqual(withKey(...all)?.tls, { s3: true, redis: true });
+      assert.deepEqual(withKey(...all, '--insecure')?.tls, { s3: true, redis: true });
+      assert.throws(() => withKey(...all, '--s3-tls=no'), /S3 at .* in the clear/);
+      assert.throws(() => withKey(...all, '--redis-tls=no'), /Redis at .* in the clear/);
+      assert.deepEqual(withKey(...all, '--s3-tls=no', '--insecure')?.tls, { s3: false, redis: true });
+    }
+  });
+
+  it('beside a login, --insecure allows clear text and nothing else', () => {
+    const proxied = withKey('--insecure', '--http-login', '--http-listen=0.0.0.0:80', ...PROTOCOLS);
+    assert.deepEqual([proxied?.tokenKeys, proxied?.guarded], [KEYS, ['redis']]);
+    const guarded = (...args: string[]): unknown => aloneWith('--insecure', ...args)?.guarded;
+    assert.deepEqual(guarded('--s3-listen=0.0.0.0:9000', '--s3-keys=k'), ['http']);
+    assert.deepEqual(guarded('--redis-listen=0.0.0.0:6379', '--redis-password-file=p'), ['http']);
+    assert.throws(() => guarded('--s3-listen=0.0.0.0:9000'), /needs access keys/);
+    assert.throws(() => guarded('--redis-listen=0.0.0.0:6379'), /there is no password/);
+  });
+
+  it('on loopback, S3 and Redis have TLS only if their own switch says so', () => {
     const files = ['--http-cert=c', '--http-key=k'];
     assert.deepEqual(aloneWith(...PROTOCOLS, ...files)?.tls, { s3: false, redis: false });
     assert.deepEqual(aloneWith(...PROTOCOLS, ...files, '--redis-tls')?.tls, { s3: false, redis: true });
@@ -120,7 +159,7 @@ describe('the settings of a gateway', () => {
     assert.equal(local?.listen, undefined);
     assert.throws(() => optionsFor('--s3-listen', '0.0.0.0:9000'), /needs access keys/);
     assert.throws(() => optionsFor('--s3-listen', '127.evil.example:9000'), /needs access keys/);
-    const shared = optionsFor('--s3-listen', '0.0.0.0:9000', '--s3-keys', 'k', '--s3-root', '/s3');
+    const shared = optionsFor('--s3-listen', '0.0.0.0:9000', '--s3-keys', 'k', '--s3-root', '/s3', '--insecure');
     assert.deepEqual(shared?.s3, { listen: '0.0.0.0:9000', root: '/s3', keysFile: 'k' });
     assert.throws(() => optionsFor('--s3-root', '/s3'), /--s3-listen is missing/);
     assert.throws(() => optionsFor('--http-listen', 'none'), /would serve nothing/);
@@ -145,7 +184,7 @@ describe('the settings of a gateway', () => {
     assert.equal(alone?.listen, undefined);
     assert.throws(() => gateway('--http-listen=none'), /would serve nothing/);
     assert.throws(() => gateway('--redis-listen', '0.0.0.0:6379'), /there is no password/);
-    const open = gateway('--redis-listen=0.0.0.0:6379', '--redis-password-file=/etc/password');
+    const open = gateway('--redis-listen=0.0.0.0:6379', '--redis-password-file=/etc/password', '--insecure');
     assert.equal(open?.redis?.passwordFile, '/etc/password');
     assert.throws(() => gateway('--redis-maxmemory', '1G'), /--redis-listen is missing/);
     assert.throws(() => gateway('--redis-max-staleness', '2'), /--redis-listen is missing/);
