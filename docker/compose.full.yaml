@@ -101,7 +101,7 @@ services:
     <<: *mount
   # The web page, and files over HTTP. These commands print its address and a token:
   #   docker compose -f FILE port gateway 8080
-  #   docker compose -f FILE exec gateway ringfs client add admin --token
+  #   docker compose -f FILE exec gateway ringfs client add admin --root --token
   gateway:
     <<: *server
     command: [server]

@@ -143,7 +143,7 @@ smoke_full() {
   on mount2 'cd /mnt/ringfs && sha256sum -c --quiet big.sha'
   hardened b1
   hardened gateway
-  on gateway 'ringfs client add admin --token >/tmp/token'
+  on gateway 'ringfs client add admin --root --token >/tmp/token'
   web before
   first=$(leader m1)
   echo "leader $first; killing it and the block node b1"
