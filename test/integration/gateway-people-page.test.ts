@@ -188,6 +188,56 @@ describe('the web page with logins', () => {
     }
   });
 
+  it('shows no file after a logout, neither on Back nor in another tab', async (t) => {
+    const url = `${base}/v1/files/diary.txt`;
+    const headers = { authorization: `Bearer ${tokens.alice}` };
+    const etag = (await fetch(url, { method: 'PUT', headers, body: 'tulip' })).headers.get('etag') ?? '';
+    t.after(() => fetch(url, { method: 'DELETE', headers }));
+    assert.equal((await fetch(url, { headers: { ...headers, 'if-none-match': etag } })).status, 304);
+    for (const route of ['files/diary.txt', 'files/', 'list/', 'archive/', 'search/?name=d']) {
+      const reply = await fetch(`${base}/v1/${route}`, { headers });
+      await reply.arrayBuffer();
+      assert.deepEqual([reply.status, reply.headers.get('cache-control')], [200, 'no-store'], route);
+    }
+    const page = await logIn(t, 'alice');
+    const other = await page.context().newPage();
+    await other.goto(base);
+    await row(other, 'entries', 'diary.txt').waitFor();
+    await page.goto(url);
+    await page.getByText('tulip').waitFor();
+    await page.goto(base);
+    await button(page, 'Log out').click();
+    for (const each of [page, other]) await each.getByLabel('Token').waitFor();
+    assert.equal(await other.locator('#entries tr').count(), 0);
+    await page.goBack();
+    await page.getByText('log in with a token').waitFor();
+    await page.goBack();
+    await page.getByLabel('Token').waitFor();
+    assert.equal(await page.locator('#entries tr').count(), 0);
+  });
+
+  it('asks for a token again if Back restores it after the login has ended', async (t) => {
+    const page = await logIn(t, 'alice');
+    // Playwright cannot follow a page into the back/forward cache, so the test sends its events.
+    const send = (type: string) =>
+      page.evaluate(`dispatchEvent(new PageTransitionEvent('${type}', { persisted: true }))`);
+    await send('pagehide');
+    assert.ok(await row(page, 'entries', ODD).isHidden());
+    await page.context().clearCookies();
+    await send('pageshow');
+    await page.getByLabel('Token').waitFor();
+    assert.equal(await page.locator('#entries tr').count(), 0);
+  });
+
+  it('marks its cookie as secure behind a proxy with TLS', async () => {
+    const cookieFrom = async (origin: string): Promise<string> => {
+      const headers = { authorization: `Bearer ${tokens.alice}`, origin };
+      return (await fetch(`${base}/v1/login`, { method: 'POST', headers })).headers.get('set-cookie') ?? '';
+    };
+    assert.match(await cookieFrom(base.replace('http', 'https')), /; Secure$/);
+    assert.match(await cookieFrom(base), /Max-Age=\d+$/);
+  });
+
   it('fits a phone, and gives a user what an administrator makes in her home', async (t) => {
     const page = await logIn(t, 'admin', SCREENS[1]);
     await page.goto(`${base}/#/home/alice/`);

@@ -86,9 +86,17 @@ export async function rightsOf(tokens: Tokens, request: HttpRequest): Promise<To
  * do not carry it. Behind a proxy, only `Origin` tells that the browser uses HTTPS.
  */
 export const logIn = ({ headers }: HttpRequest, encrypted: boolean): HttpReply =>
-  cookieReply(tokenOf(headers) ?? '', COOKIE_SECONDS, encrypted || headers['origin']?.startsWith('https:') === true);
+  cookieReply(
+    tokenOf(headers) ?? '',
+    COOKIE_SECONDS,
+    encrypted || headers['origin']?.startsWith('https:') === true,
+  );
 
-export const logOut = (): HttpReply => cookieReply('', 0, false);
+/** The browser also drops the files that it has cached from gateways of earlier releases. */
+export function logOut(): HttpReply {
+  const reply = cookieReply('', 0, false);
+  return { ...reply, headers: { ...reply.headers, 'clear-site-data': '"cache"' } };
+}
 
 const cookieReply = (token: string, seconds: number, encrypted: boolean): HttpReply =>
   empty(204, {

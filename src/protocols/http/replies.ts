@@ -16,8 +16,8 @@ export const SANDBOX_HEADERS: Readonly<Record<string, string>> = {
 export const CONTENT_HEADERS: Readonly<Record<string, string>> = {
   ...SANDBOX_HEADERS,
   'cross-origin-resource-policy': 'same-origin',
-  // Clients may cache it, but must revalidate it with its tag.
-  'cache-control': 'no-cache',
+  // With no-cache, a browser would show its stored copy on Back, also after a logout.
+  'cache-control': 'no-store',
 };
 
 export function json(

@@ -27,12 +27,9 @@ export const me = {
 
 /** Resolves when the rights of the visitor are known. It asks for a token if the gateway wants one. */
 export async function startAccount() {
-  byId('log-out').addEventListener('click', async () => {
-    await fetch('/v1/login', { method: 'DELETE' });
-    location.replace('/');
-  });
   const login = await firstLogin();
   if (login === undefined) return;
+  startLogOut();
   showLogin(login);
   // After a login has ended, another person may log in. She must not see the old views, and the
   // waiting requests must not act on her files.
@@ -41,9 +38,34 @@ export async function startAccount() {
       .then((response) => response.json())
       .catch(() => undefined);
     if (next?.name === login.name) return;
-    me.isLeaving = true;
-    location.replace('/');
+    leave();
     await new Promise(() => {});
+  });
+}
+
+/** Hides what the page shows, and begins anew. */
+function leave() {
+  me.isLeaving = true;
+  document.body.style.display = 'none';
+  location.replace('/');
+}
+
+/** A logout ends all pages of this browser: those in other tabs, and those that Back restores. */
+function startLogOut() {
+  const logouts = new BroadcastChannel('ringfs-logout');
+  logouts.addEventListener('message', leave);
+  byId('log-out').addEventListener('click', async () => {
+    const response = await fetch('/v1/login', { method: 'DELETE' }).catch(() => undefined);
+    if (!response?.ok) return say('The gateway does not answer, so you are still logged in.');
+    logouts.postMessage('');
+    leave();
+  });
+  // The back/forward cache keeps a page with all that it shows, and the login may end meanwhile.
+  addEventListener('pagehide', () => {
+    document.body.style.display = 'none';
+  });
+  addEventListener('pageshow', ({ persisted }) => {
+    if (persisted) location.reload();
   });
 }
 
