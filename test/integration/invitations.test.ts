@@ -19,7 +19,7 @@ import { retireClient, retireServer } from '../../src/cli/commands/retire.ts';
 import { useAdministratorKeys } from '../../src/daemon/keys.ts';
 import { fetchServerStatus } from '../../src/io/grpc/admin-client.ts';
 import { ClusterKey } from '../../src/io/tls/cluster-key.ts';
-import { issuePass } from '../../src/io/tls/guest.ts';
+import { issuePass, unseal } from '../../src/io/tls/guest.ts';
 import { formatInvitation } from '../../src/io/tls/invitation.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';
@@ -153,6 +153,37 @@ describe('a cluster that grows by invitations, and shrinks again', () => {
     await refused(/key of laptop has ended/, text, 'laptop', { claim });
   });
 
+  it('keeps the content key from an invitation with a dump, and later also with the cluster key', async () => {
+    const line = fullKey.split('\n')[1]!;
+    const { invitationWrap } = ClusterKey.parse(fullKey);
+    /** Tries each place of a new dump. Sealing and wrapping each add a nonce and a tag. */
+    async function reveals(text: string, hasClusterKey: boolean): Promise<boolean> {
+      const { pass, id } = readInvitation(text);
+      const out = file(`${newClaim()}.dump`);
+      await succeeds('meta', 'dump', '--out', out, ...flags());
+      const dump = readFileSync(out);
+      const [start, length] = [dump.indexOf(id), line.length + (hasClusterKey ? 56 : 28)];
+      assert.ok(start > 0);
+      return Array.from({ length: 500 }, (_, at) => dump.subarray(start + at, start + at + length)).some(
+        (part) => {
+          try {
+            return unseal(pass, hasClusterKey ? invitationWrap.unwrap(part) : part) === line;
+          } catch {
+            return false;
+          }
+        },
+      );
+    }
+    const [text, claim] = [await invite('client', '--uses', '2'), newClaim()];
+    await use(text, 'desk1', { claim });
+    assert.deepEqual([await reveals(text, false), await reveals(text, true)], [false, true]);
+    await use(text, 'desk2');
+    assert.deepEqual([await reveals(text, false), await reveals(text, true)], [false, false]);
+    assert.ok((await use(text, 'desk1', { claim })).keyFile.includes(line));
+    const brief = await invite('client', '--expires', '1s');
+    await until('the leader has dropped the key', async () => !(await reveals(brief, true)));
+  });
+
   it('refuses invitations that are expired, revoked, unknown, foreign or of the other kind', async () => {
     const [brief, revoked, ofClient] = [
       await invite('server', '--expires', '1s'),
@@ -175,7 +206,7 @@ describe('a cluster that grows by invitations, and shrinks again', () => {
     await refused(/does not know this invitation/, madeWith(fullKey), 's2');
     await refused(/of another cluster/, madeWith(newKeyFile(false)), 's2');
     await until('the invitation has expired', async () =>
-      (await records()).some(({ state }) => state === 'expired'),
+      (await records()).some(({ id, state }) => id === readInvitation(brief).id && state === 'expired'),
     );
     await refused(/expired at 20/, brief, 's2');
   });

@@ -110,6 +110,7 @@ describe('ringfs init', () => {
     invitations = output.match(/rfi1-\S+/g) ?? [];
     assert.equal(invitations.length, 3);
     assert.match(await host1.run('ringfs stat /'), /1777/);
+    assert.doesNotMatch(output, /ringfs.*rfi1-/);
     assert.equal(await host1.run('cat /etc/systemd/system/ringfs-gateway.service'), '[Unit]\n');
     assert.equal(
       await host1.run("cd /etc/ringfs; stat -c '%n %a %U:%G' * /var/lib/ringfs"),
@@ -132,8 +133,9 @@ describe('ringfs join', () => {
   it('refuses what it can check, and leaves the invitation unused', async () => {
     const [server = '', , forClient = ''] = invitations;
     const join = 'archive/ringfs join';
-    await refuses(laptop, join, /the invitation is missing/);
-    await refuses(laptop, `${join} - /mnt/r </dev/null`, /the invitation is empty/);
+    await refuses(laptop, `${join} </dev/null`, /the invitation is missing/);
+    await refuses(laptop, `${join} - /mnt/r </dev/null`, /the invitation is missing/);
+    await refuses(laptop, `${join} /mnt/r ${forClient}`, /asks for the invitation/);
     await refuses(laptop, `${join} ${server} /mnt/r`, /is for a server/);
     await refuses(laptop, `${join} ${forClient}`, /needs a directory/);
     await refuses(laptop, `${join} ${forClient.slice(0, -3)} /mnt/r`, /invitation/);
@@ -142,6 +144,35 @@ describe('ringfs join', () => {
     const without = (change: string): string => `unshare --mount sh -ec '${change}; "$@"' sh ${client()}`;
     await refuses(laptop, without('mount -t tmpfs none /dev; touch /dev/null'), /\/dev\/fuse is missing/);
     await refuses(laptop, without('mount --bind /dev/null /usr/bin/mount'), /the program mount is missing/);
+  });
+
+  it('takes an invitation with several uses from a terminal, a pipe or a file, and not as an argument', async () => {
+    const text = (await host1.run('ringfs invite client --uses 20')).trim();
+    const join = 'archive/ringfs join /mnt/r';
+    for (const flag of ['', '--dry-run']) {
+      await refuses(
+        laptop,
+        `archive/ringfs join ${text} /mnt/r ${flag}`,
+        /invite revoke \w{16}.*works 20 times/s,
+      );
+    }
+    await laptop.run(`echo ${text} >many`);
+    for (const command of [`${join} <many`, `cat many | ${join}`]) {
+      assert.ok((await dryRun(laptop, command)).includes('write /etc/ringfs/client.key'));
+    }
+    const typed = await laptop.run(`script -qec '${join} --dry-run' /dev/null <many`);
+    assert.match(typed, /Invitation: .*would write \/etc\/ringfs\/client.key/s);
+    assert.doesNotMatch(typed, /may have seen/);
+    assert.match(await host1.run('ringfs invite list'), /open +0 of 20/);
+  });
+
+  it('takes a single use out of its arguments, and says how to end it if it stays unused', async () => {
+    await laptop.run(
+      `echo 'process.on("exit", () => console.log("ps:", require("fs").readFileSync("/proc/self/cmdline", "utf8")))' >ps.cjs`,
+    );
+    const output = await laptop.run(`NODE_OPTIONS=--require=/root/ps.cjs ${client()} --dry-run 2>&1`);
+    assert.match(output, /may have seen .* ringfs invite revoke \w{16}.*ps: ringfs join/s);
+    assert.doesNotMatch(output, SECRET);
   });
 
   it('warns of a clock that differs from that of the cluster', async () => {
@@ -295,7 +326,7 @@ describe('a machine without systemd', () => {
     await host2.run(`${/^ {2}(setpriv .*)$/m.exec(told)?.[1]} >server.log 2>&1 &`);
     await until('the server is ready', async () => /^ready/m.test(await host2.run('cat server.log')));
     const finished = await host2.run('ringfs init');
-    assert.match(finished, /ringfs join rfi1-/);
+    assert.match(finished, /^ +rfi1-server-/m);
     await host2.run(
       `${/^ {2}(\S+ mount .*)$/m.exec(finished)?.[1]}; echo >/mnt/ringfs/new; ringfs stat /new`,
     );

@@ -48,10 +48,11 @@ describe('the manual', () => {
   }
 
   async function type({ machine, command, output: shown }: Step): Promise<string[]> {
-    const typed = command.replace(/rfi1-(server|client)-\S*\.\.\./, (_, kind: string) => invitationOf(kind));
+    const asked = /^Invitation: rfi1-(server|client)-/.exec(shown[0] ?? '')?.[1];
+    const typed = asked === undefined ? command : `echo ${invitationOf(asked)} | ${command}`;
     const output = await site.on(machine).run(`exec 2>&1\n${typed}`);
     invitations.push(...invitationsIn(output));
-    const missing = missingLine(shown, output);
+    const missing = missingLine(shown.slice(asked === undefined ? 0 : 1), output);
     return missing === undefined ? [] : [`${machine}# ${command}\n${output}\n--- it lacks: ${missing}`];
   }
 

@@ -56,6 +56,8 @@ export interface Welcome {
   readonly rejoin: boolean;
   /** The --replicas that a server needs. Absent if the cluster has the default. */
   readonly replicas?: number;
+  /** The uses that the invitation allows. A leader of RingFS 0.4.0 does not tell them. */
+  readonly usesMax: number | undefined;
   readonly readOnly: boolean;
   readonly path: string;
   /** The user as which root acts on a client. Absent if root keeps its rights. */
@@ -182,6 +184,7 @@ function welcomeOf({ pass }: Invitation, reply: WelcomeReply): Welcome {
     roles: client !== undefined ? [] : holdsMetadata ? ['meta', 'block'] : ['block'],
     rejoin: rejoins,
     ...(replicas !== REPLICAS_DEFAULT && { replicas }),
+    usesMax: reply.usesMax,
     readOnly: client?.readOnly ?? false,
     path: client?.subtree?.path ?? '/',
     ...(identity && { rootActsAs: identity.uid }),

@@ -95,7 +95,7 @@ async function create(wish: InvitationWish, flags: InviteFlags): Promise<void> {
   process.stderr.write(
     `Invitation ${id} works ${uses === 1 ? 'once' : `${uses} times`}, until ${utcText({ sec: expiresAt.getTime() / 1000 })}. Keep it secret.\n` +
       `${newcomer}.\n` +
-      `On the new machine, run: ringfs join INVITATION${kind === 'client' ? ' /mnt/ringfs' : ''}\n`,
+      `On the new machine, run this and paste the invitation: ringfs join${kind === 'client' ? ' /mnt/ringfs' : ''}\n`,
   );
 }
 

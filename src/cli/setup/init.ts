@@ -91,13 +91,13 @@ async function printInvitations(record: MachineRecord): Promise<void> {
   const [second, third, client] = [await made('server'), await made('server'), await made('client')];
   const until = second.expiresAt.toISOString().slice(0, 16).replace('T', ' ');
   printSecret(`
-To add two more servers, run one of these lines on each:
-  ringfs join ${second.text}
-  ringfs join ${third.text}
-To mount the files on another machine, run there:
-  ringfs join ${client.text} /mnt/ringfs
-Each line is a secret, and works once, until ${until} UTC.
-Where the archive is only unpacked, begin the line with its folder: ringfs-*/ringfs join ...
+To add two more servers, run 'ringfs join' on each, and paste one of these invitations:
+  ${second.text}
+  ${third.text}
+To mount the files on another machine, run 'ringfs join /mnt/ringfs' there, and paste:
+  ${client.text}
+Each invitation is a secret, and works once, until ${until} UTC.
+Where the archive is only unpacked, begin the command with its folder: ringfs-*/ringfs join
 `);
 }
 

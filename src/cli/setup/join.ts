@@ -1,15 +1,7 @@
 import { existsSync } from 'node:fs';
 import { hostname } from 'node:os';
-import { createInterface } from 'node:readline/promises';
-import {
-  InvitationRefused,
-  newClaim,
-  readInvitation,
-  redeem,
-  type Welcome,
-} from '../../admin/invitations/redeem.ts';
+import { InvitationRefused, newClaim, redeem, type Welcome } from '../../admin/invitations/redeem.ts';
 import { readMachineFiles } from '../../admin/machine-clusters.ts';
-import { decodeTextFile, TextFileError } from '../../base/text-file.ts';
 import { useAdministratorKeys } from '../../daemon/keys.ts';
 import { configDirectory } from '../../io/os/config-directory.ts';
 import type { Invitation } from '../../io/tls/invitation.ts';
@@ -36,49 +28,25 @@ import {
   whileListening,
 } from './checks.ts';
 import { execute } from './execute.ts';
+import {
+  invitationOfArgument,
+  invitationOfInput,
+  refuseReusable,
+  warnOfArgument,
+} from './invitation-input.ts';
 import { DEFAULT_PORT, DEFAULT_SERVER_DATA, keyFileOf, recordFile } from './layout.ts';
 import { type MachineView, thisMachine } from './machine-view.ts';
 import { type MachineRecord, readRecord, recordStep } from './record.ts';
 
 interface JoinFlags extends SetupFlags {
   readonly replace?: boolean;
+  /** The invitation was an argument of the command. */
+  readonly isArgument?: boolean;
 }
 
 const REDEEM_TIMEOUT_MS = 20_000;
-/** Far more than an invitation, so that a wrong pipe ends with an error. */
-const INPUT_BYTES_MAX = 65_536;
 /** Files get the time of the leader, which confuses programs such as make(1) on another clock. */
 const CLOCK_SKEW_MS_MAX = 60_000;
-
-async function askForInvitation(): Promise<string> {
-  // The terminal edits the line itself. The control codes of readline would be masked.
-  const terminal = createInterface({ input: process.stdin, output: process.stderr, terminal: false });
-  const closed = new Promise<string>((resolve) => terminal.once('close', () => resolve('')));
-  return await Promise.race([terminal.question('Invitation: '), closed]).finally(() => terminal.close());
-}
-
-/** Throws CliError. */
-async function invitationOfInput(): Promise<string> {
-  if (process.stdin.isTTY) return await askForInvitation();
-  let bytes = Buffer.alloc(0);
-  for await (const part of process.stdin) {
-    bytes = Buffer.concat([bytes, part as Buffer]);
-    if (bytes.length > INPUT_BYTES_MAX) throw new CliError('standard input is too long for an invitation');
-  }
-  try {
-    return decodeTextFile(bytes);
-  } catch (error) {
-    if (!(error instanceof TextFileError)) throw error;
-    throw new CliError(`standard input has no invitation: ${error.message}`);
-  }
-}
-
-/** People paste the whole line that `init` has printed, and files have comments. */
-export function invitationIn(input: string): string {
-  const text = input.replaceAll(/^\s*#.*$/gm, '').trim();
-  if (text === '') throw usageError('the invitation is empty', 'get one on a server: ringfs invite --help');
-  return /^(?:sudo\s+)?\S*ringfs\s+join\s+(.*?)(?:\s+\/.*)?$/s.exec(text)?.[1] ?? text;
-}
 
 /** Throws a usage error unless the command line fits the kind of the invitation. */
 function checkKind(kind: Invitation['kind'], directory: string | undefined, flags: JoinFlags): void {
@@ -91,7 +59,7 @@ function checkKind(kind: Invitation['kind'], directory: string | undefined, flag
   }
   if (directory === undefined) {
     throw usageError(
-      'this invitation is for a client, which needs a directory: ringfs join INVITATION /mnt/ringfs',
+      'this invitation is for a client, which needs a directory: ringfs join /mnt/ringfs',
       'for a server, get another one with: ringfs invite server',
     );
   }
@@ -151,6 +119,7 @@ async function getAdmitted(
   let welcome = await (address === undefined
     ? trial(false)
     : whileListening(address, () => checkOwnAddress(address).then(() => trial(true))));
+  if (flags.isArgument === true) refuseReusable(invitation, welcome);
   const skewMs = Math.abs(welcome.clockMs - Date.now());
   if (skewMs > CLOCK_SKEW_MS_MAX) {
     warn(
@@ -198,46 +167,63 @@ function checkSameCluster(record: MachineRecord, invitation: Invitation): void {
   );
 }
 
-/** Throws CliError. */
-export const runJoin = (
-  word: string | undefined,
-  directory: string | undefined,
+/** `first` is an invitation, `-`, or the directory of a client. Throws CliError. */
+export async function runJoin(
+  first: string | undefined,
+  second: string | undefined,
   given: JoinFlags,
-): Promise<void> =>
-  asSetup('join', given, async () => {
-    const machine = thisMachine();
-    if (word !== undefined && /^[/.~]/.test(word)) {
-      throw usageError(
-        'the invitation comes first',
-        'write: ringfs join INVITATION [DIR], or: ringfs join - [DIR] <FILE',
-      );
-    }
-    const invitation =
-      word === undefined
-        ? undefined
-        : readInvitation(invitationIn(word === '-' ? await invitationOfInput() : word));
-    if (invitation !== undefined) checkKind(invitation.kind, directory, given);
-    const flags = { ...given, mount: directory ?? given.mount };
-    const stored = readRecord();
-    let record: MachineRecord;
-    if (stored !== undefined && stored.state !== 'asking') {
-      if (invitation !== undefined) checkSameCluster(stored, invitation);
-      // An unfinished `leave` has removed no file yet, so the cluster can take the machine back.
-      const stays = stored.state === 'leaving' && ({ state: 'admitted', command: 'join' } as const);
-      record = await resumed(machine, { ...stored, ...stays }, flags);
-      await checkOwnKey(record);
-      if (invitation !== undefined && stored.state === 'member') {
-        warn(`this command does not use the invitation, because this machine is ${describe(record)} already`);
+): Promise<void> {
+  // The title replaces the arguments that ps(1) shows.
+  process.title = 'ringfs join';
+  const isDirectory = first?.startsWith('/') === true;
+  if (isDirectory && second !== undefined) {
+    throw usageError('a client has one directory', 'write: ringfs join DIR; it then asks for the invitation');
+  }
+  const [word, directory] = isDirectory ? ['-', first] : [first, second];
+  const argument = word === undefined || word === '-' ? undefined : invitationOfArgument(word);
+  let isUsed = false;
+  try {
+    await asSetup('join', given, async () => {
+      const machine = thisMachine();
+      const stored = readRecord();
+      const begun = stored?.state === 'asking' ? undefined : stored;
+      const flags = { ...given, mount: directory ?? given.mount, isArgument: argument !== undefined };
+      const read = async (): Promise<Invitation> => {
+        const invitation = argument ?? (await invitationOfInput());
+        checkKind(invitation.kind, directory, given);
+        return invitation;
+      };
+      let record: MachineRecord;
+      if (begun === undefined) {
+        if (word === undefined) requireNoSettings(machine);
+        record = await getAdmitted(machine, await read(), flags, stored?.claim);
+        isUsed = given.dryRun !== true;
+      } else {
+        record = await goOn(machine, begun, word === undefined ? undefined : await read(), flags);
+        isUsed = begun.state === 'admitted';
       }
-      await prepare(machine, await planPreparation(machine, record), record, flags);
-    } else if (invitation !== undefined) {
-      record = await getAdmitted(machine, invitation, flags, stored?.claim);
-    } else {
-      requireNoSettings(machine);
-      throw usageError(
-        'the invitation is missing',
-        'write: ringfs join INVITATION [DIR]; a server makes one with: ringfs invite',
-      );
-    }
-    if (await becomeMember(machine, record, flags)) await tellState(record);
-  });
+      if (await becomeMember(machine, record, flags)) await tellState(record);
+    });
+  } finally {
+    if (argument !== undefined && !isUsed) warnOfArgument(argument);
+  }
+}
+
+/** For a machine that has its key already. Throws CliError. */
+async function goOn(
+  machine: MachineView,
+  stored: MachineRecord,
+  invitation: Invitation | undefined,
+  flags: JoinFlags,
+): Promise<MachineRecord> {
+  if (invitation !== undefined) checkSameCluster(stored, invitation);
+  // An unfinished `leave` has removed no file yet, so the cluster can take the machine back.
+  const stays = stored.state === 'leaving' && ({ state: 'admitted', command: 'join' } as const);
+  const record = await resumed(machine, { ...stored, ...stays }, flags);
+  await checkOwnKey(record);
+  if (invitation !== undefined && stored.state === 'member') {
+    warn(`this command does not use the invitation, because this machine is ${describe(record)} already`);
+  }
+  await prepare(machine, await planPreparation(machine, record), record, flags);
+  return record;
+}

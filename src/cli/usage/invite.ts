@@ -10,7 +10,7 @@ const USES_MAX = 1_000;
 
 const INVITE_HELP = `
 An invitation is one secret word that lets a machine join. It is printed only once.
-  ringfs invite server | ssh host2 ringfs join -
+  ringfs invite server | ssh host2 ringfs join
   ringfs invite client laptop --path /home/alice --squash 1001:1001
 
 A server gets the cluster key. A client gets a key of its own: see ringfs client --help.

@@ -39,15 +39,17 @@ Examples:
   ringfs init --advertise 10.0.0.1 --data /srv/ringfs --mount /mnt/ringfs`;
 
 const JOIN_HELP = `
-An invitation comes from ringfs init, or from ringfs invite on a server. Other users can see the
-arguments of a command, so on a shared machine write - and give it on standard input.
+An invitation comes from ringfs init, or from ringfs invite on a server. This command asks for it,
+or reads it from standard input. Every user can see an argument, so only an invitation with a single
+use may be one.
 A client gets a key of its own, and a hard mount that comes back at each boot.
 ${REPEAT}
 
 Examples:
-  ringfs join INVITATION                  this machine becomes a server
-  ringfs join INVITATION /mnt/ringfs      this machine becomes a client
-  ringfs invite server | ssh root@host2 ringfs join -
+  ringfs join                             this machine becomes a server
+  ringfs join /mnt/ringfs                 this machine becomes a client
+  ringfs join /mnt/ringfs <FILE           the same, with the invitation in a file
+  ringfs invite server | ssh root@host2 ringfs join
   ringfs join --mount /mnt/ringfs         a server gets the mount too`;
 
 const LEAVE_HELP = `
@@ -83,7 +85,9 @@ export function addSetup(root: Command): void {
     .action(lazily(commands.init, (module) => module.runInit));
   withServerOptions(root.command('join'), 'that on the route to the cluster')
     .description('make this machine a server of a cluster, or with a directory a client')
-    .argument('[invitation]', 'the invitation, or - to read it from standard input')
+    .argument('[invitation]', 'leave it out, or write -, and the command asks for it', (text) =>
+      /^[/.~]/.test(text) ? parseDirectory(text) : text,
+    )
     .argument('[dir]', 'mount point of a client; it is made if it is missing', parseDirectory)
     .option('--replace', 'take the name of a dead server that had another address')
     .addOption(dryRun())

@@ -15,7 +15,7 @@ import { VOTERS_GOALS } from '../voters/plan.ts';
 import { suspendClients } from './clients.ts';
 import { skipInos, takeIno } from './counters.ts';
 import { setRetention } from './history/retention.ts';
-import { revokeInvitations } from './invitations.ts';
+import { dropSpentKeys, revokeInvitations } from './invitations.ts';
 import { CLUSTER_KEY, inodeKey } from './keys.ts';
 import { LEVEL, LEVEL_MAX, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from './level.ts';
 import { revokeLinks } from './links.ts';
@@ -93,6 +93,8 @@ export function raiseLevel(rows: Rows, index: number, { level }: RaiseLevel): Ap
   if (level > LEVEL_MAX) return refused(index, 'EINVAL', 'unknown level');
   if (level <= levelOf(cluster)) return done(index, 0, true);
   rows.write(CLUSTER_KEY, CLUSTER, { ...cluster, formatVersion: rowsVersionOf(level), version: index });
+  // The command has no time, so the leader drops the keys of expired invitations later.
+  dropSpentKeys(rows, 0);
   return { ...done(index), levelRaised: level };
 }
 

@@ -11,9 +11,10 @@ import type {
 import { grantOf } from '../access/grant.ts';
 import { addCredential, clientsOf, setClient, storable } from './clients.ts';
 import { CREDENTIALS_MAX, credentialsOf, holds } from './credentials.ts';
-import { INVITATIONS_KEY } from './keys.ts';
+import { CLUSTER_KEY, INVITATIONS_KEY } from './keys.ts';
+import { LEVEL, levelOf } from './level.ts';
 import { done, refused } from './outcome.ts';
-import { INVITATIONS } from './rows.ts';
+import { CLUSTER, INVITATIONS } from './rows.ts';
 import type { ApplyOutcome, RowSource, Rows } from './types.ts';
 
 /** The records of all invitations, in one row. docs/internals/invitations.md has the rules. */
@@ -84,12 +85,37 @@ export function changeInvitations(
   { time, change }: ChangeInvitations,
 ): ApplyOutcome {
   if (time === undefined || change === undefined) return refused(index, 'EINVAL', 'incomplete');
+  const outcome = changed(rows, index, change, time);
+  if (outcome.result.body?.$case !== 'rejected') dropSpentKeys(rows, time.sec);
+  return outcome;
+}
+
+function changed(
+  rows: Rows,
+  index: number,
+  change: NonNullable<ChangeInvitations['change']>,
+  time: Time,
+): ApplyOutcome {
   if (change.$case === 'add') return add(rows, index, change.value, time.sec);
   if (change.$case === 'redeem') return redeem(rows, index, change.value, time);
+  if (change.$case === 'dropKeys') return done(index);
   const found = listOf(rows).find(({ id }) => id === change.value);
   if (found === undefined) return refused(index, 'ENOENT', `there is no invitation ${change.value}`);
   replace(rows, asRevoked(found));
   return done(index);
+}
+
+/** Whether an invitation admits no further newcomer, but still has the content key for one. */
+export const hasSpentKey = (invitation: Invitation, nowSec: number): boolean =>
+  stateOf(invitation, nowSec) !== 'open' &&
+  (invitation.wrappedContentKey ?? invitation.client?.sealedContentKey ?? []).length > 0;
+
+/** The copies of the uses stay, because only their claims open them. */
+export function dropSpentKeys(rows: Rows, nowSec: number): void {
+  if (levelOf(rows.read(CLUSTER_KEY, CLUSTER)) < LEVEL.wrappedKeys) return;
+  for (const spent of listOf(rows).filter((each) => hasSpentKey(each, nowSec))) {
+    replace(rows, { ...withoutContentKey(spent), uses: spent.uses });
+  }
 }
 
 /** After a recovery. The lost history may have used or revoked any invitation. */
@@ -106,6 +132,8 @@ export async function readInvitations(source: RowSource): Promise<readonly Invit
 export const withoutContentKey = (invitation: Invitation): Invitation => ({
   ...invitation,
   client: invitation.client && { ...invitation.client, sealedContentKey: new Uint8Array() },
+  wrappedContentKey: undefined,
+  uses: invitation.uses.map(({ name, claimHash }) => ({ name, claimHash })),
 });
 
 const asRevoked = (invitation: Invitation): Invitation => ({
@@ -161,7 +189,7 @@ function redeem(rows: Rows, index: number, { id, use, label = 'key' }: Redemptio
 const listOf = (rows: Rows): readonly Invitation[] =>
   rows.read(INVITATIONS_KEY, INVITATIONS)?.invitations ?? [];
 
-function replace(rows: Rows, changed: Invitation): void {
-  const invitations = listOf(rows).map((each) => (each.id === changed.id ? changed : each));
+function replace(rows: Rows, next: Invitation): void {
+  const invitations = listOf(rows).map((each) => (each.id === next.id ? next : each));
   rows.write(INVITATIONS_KEY, INVITATIONS, { invitations });
 }

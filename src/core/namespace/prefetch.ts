@@ -68,6 +68,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'changeInvitations':
       return [CLUSTER_KEY, CLIENTS_KEY, INVITATIONS_KEY];
     case 'raiseLevel':
+      return [CLUSTER_KEY, INVITATIONS_KEY];
     case 'setVotersGoal':
     case 'setGarbageHold':
       return [CLUSTER_KEY];

@@ -184,6 +184,7 @@ export const invitationsRequest: Rule<InvitationsRequest> = message({
         creator: free,
         uses: free,
         revoked: free,
+        wrappedContentKey: free,
       }),
       revoke: anId,
     }),

@@ -37,7 +37,9 @@ export function checkClearText(
 ): void {
   if (flags.insecure === true || isLoopback(listen)) return;
   const remedy =
-    flags.httpCert === undefined ? 'name a certificate with --http-cert and --http-key' : `leave out ${tlsFlag} no`;
+    flags.httpCert === undefined
+      ? 'name a certificate with --http-cert and --http-key'
+      : `leave out ${tlsFlag} no`;
   throw usageError(
     `other machines can reach ${protocol} at ${listen}, and secrets and files would travel in the clear`,
     `${remedy}; or behind a proxy with TLS, add --insecure, which keeps the login`,

@@ -7,8 +7,10 @@ import type { RedeemReply, RedeemRequest, ServerAddress } from '../../gen/ringfs
 import { dialProblem } from '../../io/grpc/port-probe.ts';
 import type { AdminHandlers } from '../../io/grpc/server.ts';
 import { formatClientKey, issueClientKey } from '../../io/tls/client-key.ts';
+import { derive } from '../../io/tls/cluster-key.ts';
 import type { Guest } from '../../io/tls/guest.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
+import { keyWrapOf } from '../../io/tls/key-wrap.ts';
 import type { Timers } from '../../ports/clock.ts';
 import { checkLevel } from '../../server/meta/check-level.ts';
 import { manageInvitations } from '../../server/meta/invitations/manage-invitations.ts';
@@ -36,7 +38,7 @@ type Refused = { readonly $case: 'refused'; readonly value: string };
 export function enrolmentHandlers(
   components: EnrolmentComponents,
 ): Pick<AdminHandlers, 'invitations' | 'links' | 'redeem' | 'revokeOwnKey' | 'keepVoters' | 'evict'> {
-  const { timers } = components;
+  const { timers, keys } = components;
   const refusing = <Result>(
     act: (meta: MetaRole) => Promise<Result>,
   ): Promise<{ result: Result | Refused | NotLeader }> =>
@@ -49,7 +51,8 @@ export function enrolmentHandlers(
   return {
     invitations: (request, { who }) =>
       refusing(async ({ replica, server }) => {
-        const parts = { replica, timers, flush: () => server.flushMounts() };
+        const byCluster = keys?.clusterKey?.invitationWrap;
+        const parts = { replica, timers, byCluster, flush: () => server.flushMounts() };
         return {
           $case: 'invitations' as const,
           value: await manageInvitations(parts, request, who?.name ?? ''),
@@ -137,7 +140,12 @@ async function welcome(
     return refusal({ reason, hint: askForAnother(newcomer) });
   }
   const dial = (address: string): Promise<string | undefined> => dialProblem(address, DIAL_TIMEOUT_MS);
-  const result = await redeem({ replica, timers, nodes: () => server.nodeStates(), dial }, newcomer);
+  const byClaim = keyWrapOf(derive(Buffer.from(claim), 'content key of a use'));
+  const wraps = { byCluster: key.invitationWrap, byClaim };
+  const result = await redeem(
+    { replica, timers, nodes: () => server.nodeStates(), dial, ...wraps },
+    newcomer,
+  );
   if (result.$case !== 'welcome') return result;
   const { name, client, nowMs } = result.value;
   if (request.dryRun) {

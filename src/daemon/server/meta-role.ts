@@ -12,6 +12,7 @@ import { memoryBudget } from '../../io/os/memory-budget.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { keepDroppingKeys } from '../../server/meta/invitations/content-keys.ts';
 import { leasesFor } from '../../server/meta/limits.ts';
 import { Dumps, dumpOf } from '../../server/meta/maintenance/dumps.ts';
 import { MetaServer } from '../../server/meta/meta-server.ts';
@@ -37,6 +38,8 @@ interface Parts {
   readonly readPoints: ReadPoints;
   readonly retention: Retention;
   readonly voters: VoterKeeper;
+  /** Ends the work that has no object of its own. */
+  readonly stopping: AbortController;
 }
 
 /** A replica of the metadata and its server, composed with the disk and network of this machine. */
@@ -145,8 +148,10 @@ export class MetaRole {
       { leasesMax: leasesFor(memoryBudget().shares.leaseBytes) },
     );
     const voters = new VoterKeeper({ replica, timers, logger, audit, nodes: () => server.nodeStates() });
+    const stopping = new AbortController();
+    keepDroppingKeys({ replica, timers, logger, signal: stopping.signal });
     return new MetaRole(
-      { replica, server, transport, blockNodes, blocks, readPoints, retention, voters },
+      { replica, server, transport, blockNodes, blocks, readPoints, retention, voters, stopping },
       options,
     );
   }
@@ -177,6 +182,7 @@ export class MetaRole {
   quiesce(): void {
     this.server.stop();
     this.voters.stop();
+    this.#parts.stopping.abort();
     this.#parts.blockNodes.close();
     void this.#parts.blocks.close();
     this.#parts.readPoints.close();

@@ -7,12 +7,14 @@ import {
   sign,
 } from 'node:crypto';
 import { type Principal, uriOf } from '../../core/rules/access.ts';
+import type { KeyWrap } from '../../ports/key-wrap.ts';
 import type { TlsIdentity } from '../../ports/transport-keys.ts';
 import { type Authority, type CertificateDraft, fingerprintOf, issueCertificate } from './certificate.ts';
 import { formatClientToken, parseClientToken } from './client-token.ts';
 import { isContentKey } from './content-key.ts';
 import { KeyError } from './key-error.ts';
 import { whyNoKey } from './key-text.ts';
+import { keyWrapOf } from './key-wrap.ts';
 import { formatLinkSecret, parseLinkSecret } from './link-secret.ts';
 
 /**
@@ -48,6 +50,8 @@ export const isClusterKey = (text: string): boolean =>
   text.trimStart().startsWith(PREFIX) || (text.includes(`\n${PREFIX}`) && !text.includes('-----BEGIN'));
 
 export class ClusterKey {
+  /** For the content keys in the records of invitations. A rotation ends those invitations. */
+  readonly invitationWrap: KeyWrap;
   /** The newest first. */
   readonly #authorities: readonly Authority[];
   readonly #tokenSecrets: readonly Uint8Array[];
@@ -60,6 +64,7 @@ export class ClusterKey {
     this.#authorities = secrets.map(authorityOf);
     this.#tokenSecrets = secrets.map((secret) => derive(secret, 'tokens of clients'));
     this.#linkKeys = secrets.map((secret) => derive(secret, 'secrets of links'));
+    this.invitationWrap = keyWrapOf(derive(secrets[0]!, 'records of invitations'));
   }
 
   /** Reads the text of a key file. Throws KeyError. */

@@ -1,12 +1,5 @@
-import {
-  createCipheriv,
-  createDecipheriv,
-  createPublicKey,
-  type KeyObject,
-  randomBytes,
-  verify,
-  X509Certificate,
-} from 'node:crypto';
+import { createPublicKey, type KeyObject, randomBytes, verify, X509Certificate } from 'node:crypto';
+import type { KeyWrap } from '../../ports/key-wrap.ts';
 import type { TlsKeys } from '../../ports/transport-keys.ts';
 import { type CertificateDraft, draftCertificate, fingerprintOf } from './certificate.ts';
 import {
@@ -18,6 +11,7 @@ import {
   derive,
   signingKeyOf,
 } from './cluster-key.ts';
+import { keyWrapOf } from './key-wrap.ts';
 
 /**
  * A guest is the holder of an invitation. Its certificate opens connections to the servers, but
@@ -29,9 +23,6 @@ export const SEED_BYTES = 16;
 export const GUEST_GRACE_MS: number = 30 * 86_400_000;
 
 const URI_PREFIX = 'ringfs://guest/';
-const CIPHER = 'aes-256-gcm';
-const NONCE_BYTES = 12;
-const TAG_BYTES = 16;
 
 export interface GuestPass {
   /** The secret of the invitation. It never reaches a server. */
@@ -104,24 +95,11 @@ export function guestOf(der: Uint8Array | undefined): Guest | undefined {
   };
 }
 
-const sealingKeyOf = ({ seed }: GuestPass): Uint8Array => derive(seed, 'content key of an invitation');
+const sealOf = ({ seed }: GuestPass): KeyWrap => keyWrapOf(derive(seed, 'content key of an invitation'));
 
 /** Encrypts the line of a content key, so that servers can keep it for the guest. */
-export function sealFor(pass: GuestPass, line: string): Uint8Array {
-  const nonce = randomBytes(NONCE_BYTES);
-  const cipher = createCipheriv(CIPHER, sealingKeyOf(pass), nonce);
-  const text = Buffer.concat([cipher.update(line, 'utf8'), cipher.final()]);
-  return Buffer.concat([nonce, cipher.getAuthTag(), text]);
-}
+export const sealFor = (pass: GuestPass, line: string): Uint8Array => sealOf(pass).wrap(Buffer.from(line));
 
 /** Throws if `sealed` was changed. */
-export function unseal(pass: GuestPass, sealed: Uint8Array): string {
-  const decipher = createDecipheriv(CIPHER, sealingKeyOf(pass), sealed.subarray(0, NONCE_BYTES), {
-    authTagLength: TAG_BYTES,
-  });
-  decipher.setAuthTag(sealed.subarray(NONCE_BYTES, NONCE_BYTES + TAG_BYTES));
-  return Buffer.concat([
-    decipher.update(sealed.subarray(NONCE_BYTES + TAG_BYTES)),
-    decipher.final(),
-  ]).toString();
-}
+export const unseal = (pass: GuestPass, sealed: Uint8Array): string =>
+  Buffer.from(sealOf(pass).unwrap(sealed)).toString();

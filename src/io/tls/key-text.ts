@@ -18,7 +18,7 @@ export function keyTextOf(bytes: Uint8Array): string {
 const CAUSES: readonly (readonly [sign: RegExp, cause: string])[] = [
   [/^\s*$/, 'it is empty'],
   [/rfs1\./, "it has text before 'rfs1.'; a key stands alone on its line, without quotes"],
-  [/^rfi1-/m, 'it has an invitation, and no key; redeem it with: ringfs join INVITATION'],
+  [/^rfi1-/m, 'it has an invitation, and no key; redeem it with: ringfs join [DIR] <FILE'],
   [/^rft1\./m, 'it has a token for gateways, and no key; make one with: ringfs client add NAME'],
   [/^\s*rfsc1\.\S*\s*$/, 'it has only the content key, and not the key of the cluster or of a client'],
   [/OPENSSH|^ssh-/m, 'it is a key of SSH'],

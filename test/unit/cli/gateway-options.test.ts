@@ -18,7 +18,12 @@ const aloneWith = (...args: string[]): ReturnType<typeof gatewayOptionsOf> =>
 const KEYS = { hasClusterKey: true } as KeyRing;
 
 const withKey = (...args: string[]): ReturnType<typeof gatewayOptionsOf> =>
-  gatewayOptionsOf(serverValues(['--id=g1', '--roles=gateway', '--servers=h1:1', ...args]), '1', undefined, KEYS);
+  gatewayOptionsOf(
+    serverValues(['--id=g1', '--roles=gateway', '--servers=h1:1', ...args]),
+    '1',
+    undefined,
+    KEYS,
+  );
 
 describe('the settings of a gateway', () => {
   let dir = '';
@@ -159,7 +164,15 @@ describe('the settings of a gateway', () => {
     assert.equal(local?.listen, undefined);
     assert.throws(() => optionsFor('--s3-listen', '0.0.0.0:9000'), /needs access keys/);
     assert.throws(() => optionsFor('--s3-listen', '127.evil.example:9000'), /needs access keys/);
-    const shared = optionsFor('--s3-listen', '0.0.0.0:9000', '--s3-keys', 'k', '--s3-root', '/s3', '--insecure');
+    const shared = optionsFor(
+      '--s3-listen',
+      '0.0.0.0:9000',
+      '--s3-keys',
+      'k',
+      '--s3-root',
+      '/s3',
+      '--insecure',
+    );
     assert.deepEqual(shared?.s3, { listen: '0.0.0.0:9000', root: '/s3', keysFile: 'k' });
     assert.throws(() => optionsFor('--s3-root', '/s3'), /--s3-listen is missing/);
     assert.throws(() => optionsFor('--http-listen', 'none'), /would serve nothing/);

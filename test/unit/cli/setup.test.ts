@@ -5,7 +5,7 @@ import { withServers } from '../../../src/cli/commands/mount-servers.ts';
 import { defaultDeviceOf, type Network, rankAddresses } from '../../../src/cli/setup/address.ts';
 import { serverText, unitText } from '../../../src/cli/setup/file-texts.ts';
 import type { Installation } from '../../../src/cli/setup/installation.ts';
-import { invitationIn } from '../../../src/cli/setup/join.ts';
+import { invitationIn } from '../../../src/cli/setup/invitation-input.ts';
 import { COMMAND, HELPERS, serverFile } from '../../../src/cli/setup/layout.ts';
 import type { Entry, MachineView } from '../../../src/cli/setup/machine-view.ts';
 import { planMember } from '../../../src/cli/setup/plan-member.ts';

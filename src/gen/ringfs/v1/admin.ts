@@ -766,6 +766,8 @@ export interface Welcome {
   rejoins: boolean;
   /** every block node must be started with this number of copies */
   replicas: number;
+  /** of the invitation */
+  usesMax?: number | undefined;
 }
 
 export interface RedeemRefusal {
@@ -5879,6 +5881,7 @@ function createBaseWelcome(): Welcome {
     holdsMetadata: false,
     rejoins: false,
     replicas: 0,
+    usesMax: undefined,
   };
 }
 
@@ -5907,6 +5910,9 @@ export const Welcome: MessageFns<Welcome> = {
     }
     if (message.replicas !== 0) {
       writer.uint32(64).uint32(message.replicas);
+    }
+    if (message.usesMax !== undefined) {
+      writer.uint32(72).uint32(message.usesMax);
     }
     return writer;
   },
@@ -5986,6 +5992,14 @@ export const Welcome: MessageFns<Welcome> = {
             }
 
             message.replicas = reader.uint32();
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.usesMax = reader.uint32();
             continue;
           }
         }

@@ -1225,6 +1225,8 @@ export interface Invitation {
   creator: string;
   uses: InvitationUse[];
   revoked: boolean;
+  /** From level 7, in place of `sealed_content_key`: that text, encrypted with the cluster key. */
+  wrappedContentKey?: Uint8Array | undefined;
 }
 
 /** The rights are those of ClientRights. */
@@ -1250,6 +1252,8 @@ export interface InvitationUse {
   name: string;
   /** 32 hexadecimal digits of the hash of the newcomer's claim. It is also the key id of a client. */
   claimHash: string;
+  /** From level 7: the sealed content key, encrypted with the claim, for a repetition. */
+  wrappedContentKey?: Uint8Array | undefined;
 }
 
 /** Oldest first; also the invitations row. */
@@ -1265,6 +1269,9 @@ export interface ChangeInvitations {
     /** id */
     { $case: "revoke"; value: string }
     | { $case: "redeem"; value: Redemption }
+    | //
+    /** level 7: only drops the content keys that no newcomer can get any more */
+    { $case: "dropKeys"; value: boolean }
     | undefined;
 }
 
@@ -10332,7 +10339,17 @@ export const ClientList: MessageFns<ClientList> = {
 };
 
 function createBaseInvitation(): Invitation {
-  return { id: "", client: undefined, usesMax: 0, expiresSec: 0, createdSec: 0, creator: "", uses: [], revoked: false };
+  return {
+    id: "",
+    client: undefined,
+    usesMax: 0,
+    expiresSec: 0,
+    createdSec: 0,
+    creator: "",
+    uses: [],
+    revoked: false,
+    wrappedContentKey: undefined,
+  };
 }
 
 export const Invitation: MessageFns<Invitation> = {
@@ -10360,6 +10377,9 @@ export const Invitation: MessageFns<Invitation> = {
     }
     if (message.revoked !== false) {
       writer.uint32(64).bool(message.revoked);
+    }
+    if (message.wrappedContentKey !== undefined) {
+      writer.uint32(74).bytes(message.wrappedContentKey);
     }
     return writer;
   },
@@ -10439,6 +10459,14 @@ export const Invitation: MessageFns<Invitation> = {
             }
 
             message.revoked = reader.bool();
+            continue;
+          }
+          case 9: {
+            if (tag !== 74) {
+              break;
+            }
+
+            message.wrappedContentKey = reader.bytes();
             continue;
           }
         }
@@ -10599,7 +10627,7 @@ export const InvitedClient: MessageFns<InvitedClient> = {
 };
 
 function createBaseInvitationUse(): InvitationUse {
-  return { name: "", claimHash: "" };
+  return { name: "", claimHash: "", wrappedContentKey: undefined };
 }
 
 export const InvitationUse: MessageFns<InvitationUse> = {
@@ -10609,6 +10637,9 @@ export const InvitationUse: MessageFns<InvitationUse> = {
     }
     if (message.claimHash !== "") {
       writer.uint32(18).string(message.claimHash);
+    }
+    if (message.wrappedContentKey !== undefined) {
+      writer.uint32(26).bytes(message.wrappedContentKey);
     }
     return writer;
   },
@@ -10640,6 +10671,14 @@ export const InvitationUse: MessageFns<InvitationUse> = {
             }
 
             message.claimHash = reader.string();
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.wrappedContentKey = reader.bytes();
             continue;
           }
         }
@@ -10720,6 +10759,9 @@ export const ChangeInvitations: MessageFns<ChangeInvitations> = {
       case "redeem":
         Redemption.encode(message.change.value, writer.uint32(34).fork()).join();
         break;
+      case "dropKeys":
+        writer.uint32(40).bool(message.change.value);
+        break;
     }
     return writer;
   },
@@ -10767,6 +10809,14 @@ export const ChangeInvitations: MessageFns<ChangeInvitations> = {
             }
 
             message.change = { $case: "redeem", value: Redemption.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.change = { $case: "dropKeys", value: reader.bool() };
             continue;
           }
         }

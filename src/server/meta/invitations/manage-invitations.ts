@@ -5,15 +5,19 @@ import { readCluster } from '../../../core/namespace/read.ts';
 import type { Invitations, InvitationsRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
+import type { KeyWrap } from '../../../ports/key-wrap.ts';
 import { checkGrant, checkLevel } from '../check-level.ts';
 import { clusterTime } from '../context.ts';
 import { directoryAt } from '../directory-at.ts';
 import { proposeOrFail } from '../propose.ts';
 import type { Replica } from '../replica.ts';
+import { wrapsKeys } from './content-keys.ts';
 
 export interface ManageInvitationsComponents {
   readonly replica: Replica;
   readonly timers: Timers;
+  /** Undefined without a cluster key. */
+  readonly byCluster: KeyWrap | undefined;
   /** Has mounts send their pending changes. */
   readonly flush: () => Promise<unknown>;
 }
@@ -54,12 +58,13 @@ export async function manageInvitations(
 
 /** Throws FsError ENOENT, ENOTDIR if the path of a client leads to no directory. */
 async function completed(
-  { replica, flush }: ManageInvitationsComponents,
+  components: ManageInvitationsComponents,
   wanted: Invitation,
   creator: string,
 ): Promise<Invitation> {
-  const invitation = { ...wanted, creator, uses: [] };
-  const { client } = wanted;
+  const { replica, flush } = components;
+  const invitation = await withWrappedKey(components, { ...wanted, creator, uses: [] });
+  const { client } = invitation;
   if (client !== undefined) await checkGrant(replica.state, client);
   // A newcomer that joins a client gets the directory of that client.
   if (client?.subtree === undefined || client.joins !== undefined) return invitation;
@@ -69,4 +74,16 @@ async function completed(
   const { path } = client.subtree;
   const ino = await directoryAt(replica.state, path, 'be the path of a client');
   return { ...invitation, client: { ...client, subtree: { path, ino } } };
+}
+
+/** No dump has the cluster key, so a dump and the invitation do not reveal the content key. */
+async function withWrappedKey(
+  { replica, byCluster }: ManageInvitationsComponents,
+  invitation: Invitation,
+): Promise<Invitation> {
+  const sealed = invitation.client?.sealedContentKey ?? new Uint8Array();
+  if (sealed.length === 0 || byCluster === undefined || !(await wrapsKeys(replica))) {
+    return { ...invitation, wrappedContentKey: undefined };
+  }
+  return { ...withoutContentKey(invitation), wrappedContentKey: byCluster.wrap(sealed) };
 }

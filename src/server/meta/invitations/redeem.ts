@@ -8,10 +8,11 @@ import type { Timers } from '../../../ports/clock.ts';
 import { clusterTime } from '../context.ts';
 import { proposeCommand } from '../propose.ts';
 import type { Replica } from '../replica.ts';
+import { type KeyWraps, sealedKeyOf, wrapsKeys } from './content-keys.ts';
 import { votersFirst } from './manage-invitations.ts';
 import { placeOf } from './new-server.ts';
 
-export interface RedeemComponents {
+export interface RedeemComponents extends KeyWraps {
   readonly replica: Replica;
   readonly timers: Timers;
   readonly nodes: () => Promise<readonly BlockNodeState[]>;
@@ -44,10 +45,13 @@ export const askForAnother = ({ server }: Pick<Newcomer, 'server'>): string =>
  * writes nothing. Throws what `Replica.propose` throws.
  */
 export async function redeem(components: RedeemComponents, newcomer: Newcomer): Promise<Result> {
-  const { replica, timers } = components;
+  const { replica, timers, byClaim } = components;
   const { result, isNew } = await judge(components, newcomer);
   if (result.$case !== 'welcome' || !isNew || newcomer.dryRun) return result;
-  const use = { name: result.value.name, claimHash: newcomer.claimHash };
+  const sealed = result.value.client?.sealedContentKey ?? new Uint8Array();
+  const wrappedContentKey =
+    sealed.length > 0 && (await wrapsKeys(replica)) ? byClaim.wrap(sealed) : undefined;
+  const use = { name: result.value.name, claimHash: newcomer.claimHash, wrappedContentKey };
   const { outcome } = await proposeCommand(replica, {
     $case: 'changeInvitations',
     value: {
@@ -87,9 +91,16 @@ async function judge(
     return { result: refusal(explained(verdict, invitation, { ...newcomer, name })) };
   }
   const isNew = verdict === 'first';
+  const cluster = await readCluster(replica.state);
+  const sealedContentKey = sealedKeyOf(components, invitation, claimHash);
+  if (client !== undefined && cluster?.contentKey !== undefined && sealedContentKey.length === 0) {
+    const reason = 'the invitation was used before the cluster was upgraded, and has no content key any more';
+    return { result: refusal({ reason, hint: `${askForAnother(newcomer)} ${name}` }) };
+  }
   const welcome: Welcome = {
-    ...{ name, client, keyFile: '', servers: votersFirst(replica), nowMs: msOfInstant(now) },
-    ...{ holdsMetadata: false, rejoins: false, replicas: (await readCluster(replica.state))?.replicas ?? 0 },
+    ...{ client: client && { ...client, sealedContentKey }, usesMax: invitation.usesMax },
+    ...{ name, keyFile: '', servers: votersFirst(replica), nowMs: msOfInstant(now) },
+    ...{ holdsMetadata: false, rejoins: false, replicas: cluster?.replicas ?? 0 },
   };
   if (server === undefined) return { result: { $case: 'welcome', value: welcome }, isNew };
   const known = {

@@ -1,6 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { INVITATIONS_MAX, KEPT_SEC, USES_MAX } from '../../../../src/core/namespace/invitations.ts';
+import {
+  hasSpentKey,
+  INVITATIONS_MAX,
+  KEPT_SEC,
+  USES_MAX,
+} from '../../../../src/core/namespace/invitations.ts';
 import { CLIENTS_KEY, CLUSTER_KEY, INVITATIONS_KEY } from '../../../../src/core/namespace/keys.ts';
 import { LEVEL, rowsVersionOf } from '../../../../src/core/namespace/level.ts';
 import { CLIENTS, CLUSTER, INVITATIONS } from '../../../../src/core/namespace/rows.ts';
@@ -101,6 +106,38 @@ describe('invitations in the state machine', () => {
       records().map(({ client }) => client?.sealedContentKey.length),
       [0, 0],
     );
+  });
+
+  it('drop the content key with their last use or their expiry, and keep the copy of a use', () => {
+    const { change, add, redeem, records } = site();
+    const wrapped = {
+      client: { ...CLIENT, sealedContentKey: new Uint8Array() },
+      wrappedContentKey: Uint8Array.of(2),
+    };
+    const kept = (): boolean[] => records().map((each) => hasSpentKey(each, Infinity));
+    add(1, { ...wrapped, usesMax: 2 });
+    add(2, wrapped);
+    add(3, { client: CLIENT });
+    const use = { name: 'a', claimHash: 'a'.repeat(32), wrappedContentKey: Uint8Array.of(3) };
+    change({ $case: 'redeem', value: { id: idOf(1), use } });
+    change({ $case: 'dropKeys', value: true }, EXPIRY - 1);
+    assert.deepEqual(kept(), [true, true, true]);
+    redeem(1, 'b', 'b');
+    assert.deepEqual(kept(), [false, true, true]);
+    change({ $case: 'dropKeys', value: true }, EXPIRY);
+    assert.deepEqual([kept(), records()[0]!.uses[0]!.wrappedContentKey?.[0]], [[false, false, false], 3]);
+    change({ $case: 'revoke', value: idOf(1) });
+    assert.equal(records()[0]!.uses[0]!.wrappedContentKey, undefined);
+  });
+
+  it('keep the content key at level 6, as servers of 0.4.0 do, until the level is raised', () => {
+    const { apply, add, redeem, records } = site(rowsVersionOf(LEVEL.invitations));
+    const lengths = (): unknown => records().map(({ client }) => client?.sealedContentKey.length);
+    for (const n of [1, 2]) add(n, { client: CLIENT });
+    redeem(1, 'a', 'a');
+    assert.deepEqual(lengths(), [1, 1]);
+    apply({ $case: 'raiseLevel', value: { level: LEVEL.wrappedKeys } });
+    assert.deepEqual(lengths(), [0, 1]);
   });
 
   it('are limited, and only closed ones make room', () => {
