@@ -163,7 +163,7 @@ describe('ringfs join', () => {
     const typed = await laptop.run(`script -qec '${join} --dry-run' /dev/null <many`);
     assert.match(typed, /Invitation: .*would write \/etc\/ringfs\/client.key/s);
     assert.doesNotMatch(typed, /may have seen/);
-    assert.match(await host1.run('ringfs invite list'), /open +0 of 20/);
+    assert.match(await host1.run('ringfs invite list'), /open\W+0 of 20/);
   });
 
   it('takes a single use out of its arguments, and says how to end it if it stays unused', async () => {

@@ -75,8 +75,8 @@ export function gatewayOptionsOf(
 /** A certificate serves each protocol that other machines reach. Throws CliError. */
 function hasTls(values: ServerValues, protocol: 's3' | 'redis'): boolean {
   const [wanted, listen] = [values[`${protocol}Tls`], values[`${protocol}Listen`]];
-  if (wanted === undefined)
-    return values.httpCert !== undefined && listen !== undefined && !isLoopback(listen);
+  const isReachable = listen !== undefined && !isLoopback(listen);
+  if (wanted === undefined) return isReachable && values.httpCert !== undefined;
   if (wanted && listen === undefined) {
     throw usageError(`--${protocol}-listen is missing`, `name the address, or leave --${protocol}-tls out`);
   }

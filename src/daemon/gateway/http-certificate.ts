@@ -26,7 +26,7 @@ export function certificateFilesOf(flags: {
 }
 
 /**
- * For a protocol without TLS. Throws CliError if other machines reach it, and --insecure is missing.
+ * For a protocol without TLS. Throws CliError if other machines reach it without --insecure.
  * `tlsFlag` can switch its TLS off although there is a certificate.
  */
 export function checkClearText(
