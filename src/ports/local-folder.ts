@@ -13,7 +13,7 @@ export interface InnerDisk {
 export interface LocalEntry {
   readonly type: 'file' | 'directory' | 'symlink';
   readonly size: number;
-  /** Permission bits. */
+  /** Permission bits. With an access list, those that give no user more than the list does. */
   readonly mode: number;
   /** Last change of the content, in whole milliseconds. */
   readonly mtimeMs: number;

@@ -4,7 +4,10 @@ import type { InnerDisk, LocalEntry } from '../ports/local-folder.ts';
 export interface RemoteEntry {
   readonly type: 'file' | 'directory' | 'symlink';
   readonly size: number;
+  /** With an access list, these are the bits that give no user more than the list does. */
   readonly mode: number;
+  /** The bits of the inode, if it has an access list. */
+  readonly listedMode?: number;
   readonly mtimeMs: number;
   /** See `versionOf`. */
   readonly version: string;

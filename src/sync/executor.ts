@@ -1,10 +1,12 @@
 import { createHash } from 'node:crypto';
 import { unreachable } from '../base/assert.ts';
-import { FsError } from '../base/errno.ts';
+import { FsError, unless } from '../base/errno.ts';
 import { instantOfMs } from '../base/instant.ts';
+import { modeWithoutListAt } from '../client/files/access-list.ts';
 import { type FileInfo, versionOf } from '../client/files/file-info.ts';
 import type { Files } from '../client/files/files.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
+import { modeAfterChmod } from '../core/access/copied-mode.ts';
 import type { Clock } from '../ports/clock.ts';
 import {
   LocalChanged,
@@ -114,7 +116,10 @@ export class Executor {
       if (remote !== undefined) await files.remove(path, { ifVersion: remote.version });
       await files.symlink(local.target ?? '', path);
     }
-    index.set(path, syncedEntry(local, remoteState(await files.stat(path, { followLinks: false }))));
+    index.set(
+      path,
+      syncedEntry(local, await this.#remoteState(path, await files.stat(path, { followLinks: false }))),
+    );
   }
 
   async #uploadFile(path: string, local: ExaminedEntry, remote: RemoteEntry | undefined): Promise<void> {
@@ -122,14 +127,24 @@ export class Executor {
     const digester = new Digester(local.size);
     this.#sender ??= new PieceSender(files, index.entries);
     const sender = this.#sender;
+    const known = remote?.type === 'file' ? index.entries.get(path) : undefined;
+    const keepsMode = known?.local.mode === local.mode;
+    const chmod = remote?.type !== 'file' || keepsMode ? {} : { mode: remoteMode(remote, local.mode) };
     const prepare = async (file: OpenFile): Promise<void> => {
       const content = this.#c.local.read(path, local.stamp);
       this.sentBytes += await sender.send(file, content, digester);
-      await file.setAttributes({ mode: local.mode, mtime: instantOfMs(local.mtimeMs) });
+      await file.setAttributes({ ...chmod, mtime: instantOfMs(local.mtimeMs) });
     };
     const options = { ifVersion: remote?.version ?? null, followLinks: false, mode: local.mode, prepare };
-    const info = await files.write(path, [], options);
-    index.set(path, syncedEntry(local, remoteState(info), digester.result()));
+    const state = await this.#remoteState(path, await files.write(path, [], options));
+    // The next comparison must still see a chmod in the cluster.
+    const mode = keepsMode ? known.remote.mode : state.mode;
+    index.set(path, syncedEntry(local, { ...state, mode }, digester.result()));
+  }
+
+  async #remoteState(path: string, info: FileInfo): Promise<SyncedEntry['remote']> {
+    const mode = (await modeWithoutListAt(this.#c.files, path, info).catch(unless('ENOENT'))) ?? info.mode;
+    return { mode: mode & 0o777, mtimeMs: info.modified.getTime(), version: info.version };
   }
 
   // From the cluster ------------------------------------------------------------------------------
@@ -137,11 +152,16 @@ export class Executor {
   async #download({ path, local: here, remote }: StepOf<'download'>): Promise<void> {
     const { local, index } = this.#c;
     if (remote.type === 'file') {
-      const { staged, content, startHash } = await this.#receive(path, remote, here?.size);
+      const known = index.entries.get(path);
+      const keepsMode = here?.type === 'file' && known?.remote.mode === remote.mode;
+      const wanted = keepsMode ? { ...remote, mode: here.mode } : remote;
+      const { staged, content, startHash } = await this.#receive(path, wanted, here?.size);
       // A log that grows would fill the trash with its own beginnings.
-      const contained = startHash === index.entries.get(path)?.hash;
+      const contained = startHash === known?.hash;
       const placed = await this.#place(staged, path, here && { stamp: here.stamp, contained });
-      return index.set(path, syncedEntry(placed, remote, content));
+      // The next comparison must still see a local chmod.
+      const mode = keepsMode && here.mode !== known.local.mode ? known.local.mode : placed.mode;
+      return index.set(path, syncedEntry({ ...placed, mode }, remote, content));
     }
     if (remote.type === 'symlink') {
       const link = await local.symlink(remote.target ?? '', path, here && { stamp: here.stamp });
@@ -251,7 +271,7 @@ export class Executor {
     if (Object.keys(setRemote).length > 0) {
       const { mode, mtimeMs } = setRemote;
       const request = {
-        ...(mode === undefined ? {} : { mode }),
+        ...(mode === undefined ? {} : { mode: remoteMode(remote, mode) }),
         ...(mtimeMs === undefined ? {} : { mtime: instantOfMs(mtimeMs) }),
       };
       await files.setAttributes(path, request, { followLinks: false });
@@ -261,11 +281,9 @@ export class Executor {
   }
 }
 
-const remoteState = ({ mode, modified, version }: FileInfo): SyncedEntry['remote'] => ({
-  mode: mode & 0o777,
-  mtimeMs: modified.getTime(),
-  version,
-});
+/** The mode that a file in the cluster gets if its local copy has got the mode `wanted`. */
+const remoteMode = ({ mode, listedMode = mode }: RemoteEntry, wanted: number): number =>
+  modeAfterChmod(listedMode, mode, wanted);
 
 function syncedEntry(
   { type, size, target, mode, mtimeMs, stamp, settled, disk }: LocalEntry,

@@ -155,9 +155,11 @@ class Planner {
   #both(path: string, local: ExaminedEntry, remote: RemoteEntry, synced: SyncedEntry | undefined): void {
     const sameHere = localUnchanged(local, synced);
     const sameThere = remoteUnchanged(remote, synced);
-    if (sameHere && !sameThere) this.#add({ action: 'download', path, local, remote });
-    else if (sameThere && !sameHere) this.#add({ action: 'upload', path, local, remote });
-    else if (sameHere || local.type === 'directory') this.#attributes(path, local, remote, synced);
+    if (sameHere !== sameThere) {
+      this.#add({ action: sameHere ? 'download' : 'upload', path, local, remote });
+      // New content leaves a chmod of the other side alone. The next comparison passes that on.
+      this.again ||= sameHere ? local.mode !== synced?.local.mode : remote.mode !== synced?.remote.mode;
+    } else if (sameHere || local.type === 'directory') this.#attributes(path, local, remote, synced);
     else {
       this.#add({ action: 'reconcile', path, local, remote });
       this.again = true;

@@ -1,3 +1,5 @@
+import { unless } from '../base/errno.ts';
+import { modeWithoutListAt } from '../client/files/access-list.ts';
 import type { Files, NamedFile } from '../client/files/files.ts';
 import type { Listing, Unsyncable } from '../ports/local-folder.ts';
 import type { RemoteEntry } from './entries.ts';
@@ -6,7 +8,15 @@ export async function listRemote(files: Files, directory: string): Promise<Listi
   const entries = new Map<string, RemoteEntry | Unsyncable>();
   for await (const file of files.list(directory)) {
     // A name that is not valid UTF-8 may look like a valid one. Then neither is synced.
-    if (entries.get(file.name)?.type !== 'unsyncable') entries.set(file.name, entryOf(file));
+    if (entries.get(file.name)?.type === 'unsyncable') continue;
+    const entry = entryOf(file);
+    if (entry.type === 'unsyncable' || file.hasAccessList !== true) entries.set(file.name, entry);
+    else {
+      const mode = await modeWithoutListAt(files, `${directory}/${file.name}`, file).catch(unless('ENOENT'));
+      if (mode !== undefined) {
+        entries.set(file.name, { ...entry, mode: mode & 0o777, listedMode: entry.mode });
+      }
+    }
   }
   return entries;
 }

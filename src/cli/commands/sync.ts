@@ -4,6 +4,7 @@ import { parseMountInfo } from '../../../mount/mount-point.ts';
 import { contactAdvice, noServersError } from '../../admin/no-servers.ts';
 import { askServers } from '../../admin/server-statuses.ts';
 import { isConflictName } from '../../base/conflict-name.ts';
+import { modeWithoutListAt } from '../../client/files/access-list.ts';
 import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
 import { keyFileInUse } from '../../daemon/keys.ts';
 import { WrongPartner } from '../../daemon/sync/sync-partner.ts';
@@ -70,7 +71,8 @@ export async function runSync(
   try {
     await using files = await connect({ servers: addresses, keyFile: keyFileInUse() });
     // The first run reports what is wrong with the directory.
-    const directoryMode = (await files.stat(`/${remote}`).catch(() => undefined))?.mode;
+    const top = await files.stat(`/${remote}`).catch(() => undefined);
+    const directoryMode = top && (await modeWithoutListAt(files, `/${remote}`, top));
     const open = (): SyncedFolder => new SyncedFolder(files, local, remote, { ...options, directoryMode });
     if (flags.dryRun === true) reportPlan(await open().compare(), flags);
     else await syncFolder(open(), { flags, bar, stopped });

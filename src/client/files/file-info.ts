@@ -59,6 +59,8 @@ export interface FileInfo {
   readonly allocatedBytes: number;
   /** Permission bits, with setuid, setgid and sticky. */
   readonly mode: number;
+  /** Set if it has an access list. The group's bits of `mode` are then the mask of that list. */
+  readonly hasAccessList?: true;
   readonly uid: number;
   readonly gid: number;
   /** Number of names of the inode. */
@@ -82,6 +84,7 @@ export function infoOf(attr: Attr): FileInfo {
     size,
     allocatedBytes: chargedBytes(attr),
     mode: mode & 0o7777,
+    ...(attr.hasAccessAcl && { hasAccessList: true }),
     uid,
     gid,
     links: nlink,

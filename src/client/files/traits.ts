@@ -1,9 +1,9 @@
 import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { isOfContent, modeInOtherGroup } from '../../core/access/copied-mode.ts';
 import { copyModeOf } from '../../core/namespace/conflict-nodes.ts';
 import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import { isOfContent } from '../vfs/ops/write-over.ts';
 import { textOf } from './file-info.ts';
 import type { Work } from './tree.ts';
 
@@ -101,10 +101,4 @@ async function giveOwner({ tree, ctx }: Work, attr: Attr, { uid, gid }: Traits):
     tree.files.setattr(ctx, attr.ino as Ino, owner).catch(unless('EPERM'));
   const given = attr.uid === uid ? undefined : await give({ uid, gid });
   return given ?? (attr.gid === gid ? undefined : await give({ gid })) ?? attr;
-}
-
-/** Members of the old group become others, and the other way round. Both get what both had. */
-function modeInOtherGroup(mode: number): number {
-  const common = mode & (mode >> 3) & 0o7;
-  return (mode & 0o700) | (common << 3) | common;
 }

@@ -5,6 +5,7 @@ import { DiskFolder } from '../../io/folder/disk-folder.ts';
 import { FileMap } from '../../io/folder/file-map.ts';
 import { holdsLock, lockFile } from '../../io/folder/lock-file.ts';
 import { Trash, type TrashedFile } from '../../io/folder/trash.ts';
+import { localModeWithoutList } from '../../io/os/local-rights.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { RingFs } from '../../library/index.ts';
 import { STATE_DIRECTORY } from '../../ports/local-folder.ts';
@@ -122,7 +123,7 @@ export class SyncedFolder {
    * DamagedMap, WrongPartner and LockHeld.
    */
   async run(onScan?: (scan: Scan) => void, kept?: RemoteTree): Promise<FolderResult> {
-    const mode = modeOfTop(statSync(this.folder).mode);
+    const mode = modeOfTop(localModeWithoutList(Buffer.from(this.folder), statSync(this.folder).mode));
     if (this.directory !== '') await this.files.mkdir(this.directory, { parents: true, mode });
     const mounts = this.mounts();
     this.#checkDisks(mounts);

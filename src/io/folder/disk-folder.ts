@@ -17,6 +17,7 @@ import {
 import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { msOfInstant, utimesSeconds } from '../../base/instant.ts';
+import { modeAfterChmod } from '../../core/access/copied-mode.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type EntryAttributes,
@@ -30,6 +31,7 @@ import {
   type Unsyncable,
 } from '../../ports/local-folder.ts';
 import { FOLDER_READ_BYTES, MTIME_GRANULARITY_MS } from '../limits.ts';
+import { localModeWithoutList, passOnRights } from '../os/local-rights.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { unlessCode } from '../os/system-errors.ts';
 import { FolderPaths, lstatOf, type Reached, sameInode, whileWritable } from './folder-paths.ts';
@@ -113,7 +115,7 @@ export class DiskFolder implements LocalFolder {
     const disk = this.#paths.diskOf(parent, absolute, stats);
     const common = {
       size: Number(stats.size),
-      mode: Number(stats.mode) & 0o777,
+      mode: shownMode(absolute, stats),
       mtimeMs,
       stamp: stampOf(stats),
       settled: Math.abs(msOfInstant(this.#c.clock.wallTime()) - mtimeMs) > MTIME_GRANULARITY_MS,
@@ -206,6 +208,7 @@ export class DiskFolder implements LocalFolder {
   }
 
   async place({ id }: StagedFile, relative: string, old: Replaced | undefined): Promise<LocalEntry> {
+    if (old !== undefined) this.#keepRights(id, relative, old.stamp);
     const trashed =
       old === undefined || old.contained === true ? undefined : this.#reserve(relative, old.stamp);
     const { parent, absolute, stats } = this.#check(relative, old?.stamp);
@@ -214,6 +217,16 @@ export class DiskFolder implements LocalFolder {
       renameSync(id, absolute);
     });
     return this.#stat(relative);
+  }
+
+  /** A staged file gets the rights of the file that it replaces, and then its own mode. */
+  #keepRights(id: string, relative: string, expected: string): void {
+    const { absolute, stats } = this.#check(relative, expected);
+    const staged = lstatSync(id);
+    if (stats?.isFile() !== true || !staged.isFile()) return;
+    chmodSync(id, 0o600);
+    passOnRights(Buffer.from(absolute), Buffer.from(id));
+    chmodSync(id, modeAfterChmod(lstatSync(id).mode, shownMode(absolute, stats), staged.mode));
   }
 
   /** Undefined if there is no trash. */
@@ -277,8 +290,11 @@ export class DiskFolder implements LocalFolder {
 
   async setAttributes(relative: string, { mode, mtimeMs }: Partial<EntryAttributes>): Promise<void> {
     const { absolute } = this.#paths.entry(relative);
-    if (lstatSync(absolute).isSymbolicLink()) throw new LocalChanged(relative);
-    if (mode !== undefined) chmodSync(absolute, mode);
+    const stats = lstatSync(absolute, { bigint: true });
+    if (stats.isSymbolicLink()) throw new LocalChanged(relative);
+    if (mode !== undefined) {
+      chmodSync(absolute, modeAfterChmod(Number(stats.mode), shownMode(absolute, stats), mode));
+    }
     if (mtimeMs !== undefined) lutimesSync(absolute, utimesSeconds(mtimeMs), utimesSeconds(mtimeMs));
   }
 
@@ -297,6 +313,11 @@ export class DiskFolder implements LocalFolder {
 const CANNOT_SYNC = ['EINVAL', 'EROFS', 'ENOSYS', 'ENOTSUP'];
 
 const codeOf = (thrown: unknown): string | undefined => (thrown as NodeJS.ErrnoException).code;
+
+function shownMode(absolute: string, stats: BigIntStats): number {
+  const mode = Number(stats.mode) & 0o777;
+  return stats.isSymbolicLink() ? mode : localModeWithoutList(Buffer.from(absolute), mode);
+}
 
 const stampOf = ({ ino, size, mtimeNs, ctimeNs }: BigIntStats): string =>
   `${ino}-${size}-${mtimeNs}-${ctimeNs}`;

@@ -88,6 +88,17 @@ export function getXattr(
   return Buffer.from(scratch.subarray(0, length));
 }
 
+let probeXattr: ReturnType<typeof ownFunction> | null = null;
+
+/** False also after any failure. It throws nothing, because a scan asks it for each file. */
+export function hasXattr(path: Uint8Array, name: Uint8Array): boolean {
+  if (probeXattr === null) {
+    probeXattr =
+      process.platform === 'linux' ? ownFunction('getxattr', 'long', () => [P, P, P, 'size_t']) : undefined;
+  }
+  return probeXattr !== undefined && Number(probeXattr(cString(path), cString(name), scratch, 0)) >= 0;
+}
+
 export function listXattrs(path: Uint8Array): Buffer[] {
   const list = scratch.toString('latin1', 0, calls.listxattr(cString(path), scratch, scratch.length));
   return list.split('\0').flatMap((name) => (name === '' ? [] : Buffer.from(name, 'latin1')));

@@ -1,6 +1,7 @@
 import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
+import { ACCESS_LIST } from '../../../client/files/access-list.ts';
 import type { SourceEntry } from '../../../client/files/copy-tree.ts';
 import { type FileInfo, textOf } from '../../../client/files/file-info.ts';
 import type { FilePath, Files } from '../../../client/files/files.ts';
@@ -75,6 +76,17 @@ export async function makeTargetDirectory(
   await files.mkdir(target, { mayExist: true, mode: 0o700 });
   const excess = (old?.mode ?? 0) & ~mode & 0o077;
   if (old !== undefined && excess !== 0) await files.setAttributes(target, { mode: old.mode & ~excess });
+}
+
+/** The list comes first. Without it, its mask in the mode would become the rights of the group. */
+export async function setRights(
+  files: Files,
+  target: FilePath,
+  list: Uint8Array | undefined,
+  attributes: { readonly mode: number; readonly mtime?: Instant },
+): Promise<void> {
+  if (list !== undefined) await files.xattrs.set(target, ACCESS_LIST, list);
+  await files.setAttributes(target, attributes);
 }
 
 /**

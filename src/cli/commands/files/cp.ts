@@ -1,10 +1,9 @@
 import { posix } from 'node:path';
 import type { Ino } from '../../../base/ids.ts';
 import { instantOfMs } from '../../../base/instant.ts';
+import { accessListAt, modeWithoutListAt } from '../../../client/files/access-list.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
-import { textOf } from '../../../client/files/file-info.ts';
 import type { Files } from '../../../client/files/files.ts';
-import { ACL_ACCESS_NAME } from '../../../core/namespace/posix-acl.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import {
@@ -13,14 +12,13 @@ import {
   makeTargetDirectory,
   prepareTargetFile,
   replaceLink,
+  setRights,
   type TreeFile,
   treeFiles,
 } from './cluster-files.ts';
 import { type Errand, errandsOf, joinPath } from './paths.ts';
 import { atPath, type Session, withFiles } from './session.ts';
 import { Transfer, type TransferFlags } from './transfer.ts';
-
-const ACCESS_LIST = textOf(ACL_ACCESS_NAME);
 
 export interface CpFlags extends TransferFlags {
   readonly recursive?: boolean;
@@ -85,21 +83,25 @@ class ClusterCopy implements CopyEnds<TreeFile> {
   }
 
   async makeDirectory(entry: TreeFile): Promise<void> {
-    await makeTargetDirectory(this.#files, this.#to, entry);
+    const mode = await modeWithoutListAt(this.#files, joinPath(this.#from, entry.path), entry);
+    await makeTargetDirectory(this.#files, this.#to, { ...entry, mode });
   }
 
-  async finishDirectory({ path: below, mode, modified }: TreeFile): Promise<void> {
+  async finishDirectory(entry: TreeFile): Promise<void> {
+    const { path: below, mode, modified } = entry;
+    const list = await accessListAt(this.#files, joinPath(this.#from, below), entry);
     const mtime = instantOfMs(modified.getTime());
-    const target = joinPath(this.#to, below);
-    // Without the list, its mask would become the rights of the group.
-    const list = await this.#files.xattrs.get(joinPath(this.#from, below), ACCESS_LIST);
-    if (list !== undefined) await this.#files.xattrs.set(target, ACCESS_LIST, list);
-    await this.#files.setAttributes(target, { mode, mtime });
+    await setRights(this.#files, joinPath(this.#to, below), list, { mode, mtime });
   }
 
-  async copyFile({ path: below, size }: TreeFile, onBytes: (count: number) => void): Promise<boolean> {
-    await prepareTargetFile(this.#files, this.#to, below);
-    await this.#files.copy(joinPath(this.#from, below), joinPath(this.#to, below), { preserve: true });
+  async copyFile(
+    { path: below, size, modified }: TreeFile,
+    onBytes: (count: number) => void,
+  ): Promise<boolean> {
+    const old = await prepareTargetFile(this.#files, this.#to, below);
+    const options =
+      old === undefined ? { preserve: true } : { attributes: { mtime: instantOfMs(modified.getTime()) } };
+    await this.#files.copy(joinPath(this.#from, below), joinPath(this.#to, below), options);
     onBytes(size);
     return true;
   }

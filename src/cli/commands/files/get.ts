@@ -1,7 +1,9 @@
 import { chmod, lstat, mkdir, open, readlink, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
 import { utimesSeconds } from '../../../base/instant.ts';
+import { accessListAt, modeWithoutListAt } from '../../../client/files/access-list.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
 import { crc32 } from '../../../content/checksum.ts';
+import { localList, passOnRights, setLocalRights } from '../../../io/os/local-rights.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { type TreeFile, treeFiles } from './cluster-files.ts';
@@ -9,7 +11,7 @@ import { type ListingSession, withGaps } from './gaps.ts';
 import { errandsOf, joinPath, linkInTheWay } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
 import { reasonOf } from './session.ts';
-import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
+import { counted, followsChmod, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
 /** Only its owner reads a file or a directory that is not complete. */
 const PRIVATE_FILE_MODE = 0o600;
@@ -62,7 +64,8 @@ class Download implements CopyEnds<TreeFile> {
     return Buffer.concat([Buffer.from(this.#to), below]);
   }
 
-  async makeDirectory({ path: below }: TreeFile): Promise<void> {
+  async makeDirectory(entry: TreeFile): Promise<void> {
+    const { path: below } = entry;
     const target = this.#local(below);
     try {
       await mkdir(target, { mode: PRIVATE_DIRECTORY_MODE });
@@ -70,13 +73,24 @@ class Download implements CopyEnds<TreeFile> {
       const exists = (error as NodeJS.ErrnoException).code === 'EEXIST' && (await stat(target)).isDirectory();
       if (!exists) throw new CliError(printable(`${target.toString()}: ${reasonOf(error)}`));
       if (below.length > 0 && (await lstat(target)).isSymbolicLink()) throw linkInTheWay(target);
+      // Until the copy is complete, the directory is no more open than its source.
+      const { mode } = await stat(target);
+      const allowed = await modeWithoutListAt(this.#session.files, joinPath(this.#from, below), entry);
+      const excess = mode & ~allowed & 0o077;
+      if (excess !== 0) await chmod(target, mode & 0o7777 & ~excess);
     }
   }
 
-  async finishDirectory({ path: below, mode, modified }: TreeFile): Promise<void> {
-    const target = this.#local(below);
-    await chmod(target, mode);
-    const time = utimesSeconds(modified.getTime());
+  async #giveRights(target: Buffer, entry: TreeFile): Promise<void> {
+    const list = await accessListAt(this.#session.files, joinPath(this.#from, entry.path), entry);
+    const isOutdated = entry.hasAccessList === true && list === undefined;
+    setLocalRights(target, isOutdated ? entry.mode & 0o7700 : entry.mode, list);
+  }
+
+  async finishDirectory(entry: TreeFile): Promise<void> {
+    const target = this.#local(entry.path);
+    await this.#giveRights(target, entry);
+    const time = utimesSeconds(entry.modified.getTime());
     await utimes(target, time, time);
   }
 
@@ -89,7 +103,17 @@ class Download implements CopyEnds<TreeFile> {
       sameTime(old.mtimeMs, file.modified.getTime()) &&
       (await hasSameContent(this.#session, joinPath(this.#from, file.path), file, target))
     ) {
-      if ((old.mode & 0o7777) !== file.mode) await chmod(target, file.mode);
+      const source = {
+        mode: file.mode,
+        hasList: file.hasAccessList === true,
+        changedMs: file.changed.getTime(),
+      };
+      const own = {
+        mode: old.mode & 0o7777,
+        hasList: localList(target) !== undefined,
+        changedMs: old.ctimeMs,
+      };
+      if (followsChmod(source, own)) await chmod(target, file.mode);
       return false;
     }
     if (old?.isDirectory() === true) throw new CliError('the target is a directory');
@@ -105,6 +129,9 @@ class Download implements CopyEnds<TreeFile> {
     ]);
     try {
       await this.#fill(part, file, onBytes);
+      // The rename replaces a symbolic link itself.
+      if ((await lstat(target).catch(() => undefined))?.isFile() === true) passOnRights(target, part);
+      else await this.#giveRights(part, file);
       await rename(part, target);
     } catch (error) {
       await rm(part, { force: true });
@@ -118,7 +145,6 @@ class Download implements CopyEnds<TreeFile> {
     await using local = await open(part, 'wx', PRIVATE_FILE_MODE);
     const content = this.#session.files.read(joinPath(this.#from, file.path));
     for await (const piece of counted(content, onBytes)) await local.writeFile(piece);
-    await local.chmod(file.mode);
     const time = utimesSeconds(file.modified.getTime());
     await local.utimes(time, time);
   }

@@ -2,9 +2,13 @@ import { createReadStream } from 'node:fs';
 import { lstat, readdir, readlink, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { msOfInstant } from '../../../base/instant.ts';
+import { ACCESS_LIST } from '../../../client/files/access-list.ts';
 import type { CopyEnds, SourceEntry } from '../../../client/files/copy-tree.ts';
 import { fileTypeOf } from '../../../client/files/file-info.ts';
 import type { Files } from '../../../client/files/files.ts';
+import type { OpenFile } from '../../../client/files/open-file.ts';
+import { modeWithoutList } from '../../../core/access/copied-mode.ts';
+import { localList } from '../../../io/os/local-rights.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
@@ -14,18 +18,21 @@ import {
   makeTargetDirectory,
   prepareTargetFile,
   replaceLink,
+  setRights,
 } from './cluster-files.ts';
 import { errandsOf, joinPath } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
 import { atPath, reasonOf, type Session, withFiles } from './session.ts';
-import { counted, sameTime, Transfer, type TransferFlags } from './transfer.ts';
+import { counted, followsChmod, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
 /** Size of one piece of a file that is read. It is large enough that a block takes few steps. */
 const READ_BYTES = 1024 * 1024;
 
 interface LocalEntry extends SourceEntry {
   readonly mode: number;
+  readonly list: Uint8Array | undefined;
   readonly mtime: Instant;
+  readonly changedMs: number;
 }
 
 /** Copies local files and directories into the tree of the cluster. */
@@ -88,16 +95,19 @@ class Upload implements CopyEnds<LocalEntry> {
   }
 
   async makeDirectory(entry: LocalEntry): Promise<void> {
-    await makeTargetDirectory(this.#files, this.#to, entry);
+    await makeTargetDirectory(this.#files, this.#to, {
+      ...entry,
+      mode: modeWithoutList(entry.mode, entry.list),
+    });
   }
 
-  async finishDirectory({ path: below, mode, mtime }: LocalEntry): Promise<void> {
-    await this.#files.setAttributes(joinPath(this.#to, below), { mode, mtime });
+  async finishDirectory({ path: below, mode, list, mtime }: LocalEntry): Promise<void> {
+    await setRights(this.#files, joinPath(this.#to, below), list, { mode, mtime });
   }
 
   async copyFile(entry: LocalEntry, onBytes: (count: number) => void): Promise<boolean> {
     const target = joinPath(this.#to, entry.path);
-    const { mode, mtime } = entry;
+    const { mode, list, mtime } = entry;
     const old = await prepareTargetFile(this.#files, this.#to, entry.path);
     if (
       old?.type === 'file' &&
@@ -105,11 +115,24 @@ class Upload implements CopyEnds<LocalEntry> {
       sameTime(old.modified.getTime(), msOfInstant(mtime)) &&
       (await hasSameContent(this.#session, target, old, this.#local(entry.path)))
     ) {
-      if (old.mode !== mode) await this.#files.setAttributes(target, { mode });
+      const rights = {
+        mode: old.mode,
+        hasList: old.hasAccessList === true,
+        changedMs: old.changed.getTime(),
+      };
+      if (followsChmod({ ...entry, hasList: list !== undefined }, rights)) {
+        await this.#files.setAttributes(target, { mode });
+      }
       return false;
     }
     const local = createReadStream(this.#local(entry.path), { highWaterMark: READ_BYTES });
-    await this.#files.write(target, counted(local, onBytes), { attributes: { mode, mtime } });
+    // A file that exists keeps its rights. A new one follows the default list of its directory.
+    const prepare = async (file: OpenFile): Promise<void> => {
+      if (old === undefined && list !== undefined) await file.setXattr(ACCESS_LIST, list);
+      // A write clears the set-id bits.
+      await file.setAttributes(old === undefined && mode > 0o777 ? { mode, mtime } : { mtime });
+    };
+    await this.#files.write(target, counted(local, onBytes), { mode: modeWithoutList(mode, list), prepare });
     return true;
   }
 
@@ -124,7 +147,9 @@ async function localInfo(
   below: Uint8Array,
   look: typeof stat | typeof lstat,
 ): Promise<LocalEntry> {
-  const { mode, size, mtimeNs } = await look(file, { bigint: true });
+  const { mode, size, mtimeNs, ctimeMs } = await look(file, { bigint: true });
   const type = fileTypeOf(Number(mode));
-  return { path: below, type, size: Number(size), mode: Number(mode) & 0o7777, mtime: instantOf(mtimeNs) };
+  const list = type === 'symlink' ? undefined : localList(file);
+  const times = { mtime: instantOf(mtimeNs), changedMs: Number(ctimeMs) };
+  return { path: below, type, size: Number(size), mode: Number(mode) & 0o7777, list, ...times };
 }

@@ -119,3 +119,16 @@ export async function* counted(
     onBytes(piece.length);
   }
 }
+
+interface Rights {
+  readonly mode: number;
+  readonly hasList: boolean;
+  readonly changedMs: number;
+}
+
+/**
+ * Whether an equal file shall get the mode of its source. A target keeps its own rights, unless the
+ * source has changed later. A mode cannot stand for an access list.
+ */
+export const followsChmod = (source: Rights, target: Rights): boolean =>
+  source.mode !== target.mode && source.changedMs > target.changedMs && !source.hasList && !target.hasList;

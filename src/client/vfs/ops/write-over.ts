@@ -1,6 +1,7 @@
 import { toBinary } from '../../../base/bytes.ts';
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { isOfContent } from '../../../core/access/copied-mode.ts';
 import { knownLevel, LEVEL } from '../../../core/namespace/level.ts';
 import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Overwrite } from '../../../ports/file-system.ts';
@@ -9,10 +10,6 @@ import * as op from '../op.ts';
 import type { OpenFile } from '../open-file.ts';
 import { interruptible } from '../wait.ts';
 import { commitExpected, touchedAttr } from './make.ts';
-
-/** Whether an extended attribute describes the content of its file, or gives it privileges. */
-export const isOfContent = (name: string): boolean =>
-  /^(?:user\.s3\.|user\.mime_type$|security\.capability$)/.test(name);
 
 /** Whether the cluster can replace all content of an inode in one operation. */
 export const keepsInodes = ({ core }: VfsContext): boolean =>

@@ -4,6 +4,7 @@ import { asFsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
+import { modeWithoutListAt } from '../../../client/files/access-list.ts';
 import { type FileInfo, infoOf, nameTest } from '../../../client/files/file-info.ts';
 import { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
@@ -181,12 +182,19 @@ class Archive {
     return path.subarray(this.#root.length + 1);
   }
 
+  async #modeOf(path: Uint8Array, info: FileInfo): Promise<number> {
+    const mode = await modeWithoutListAt(this.#files, path, info).catch(unless('ENOENT', 'EACCES'));
+    return 0o777 & (mode ?? info.mode & 0o700);
+  }
+
   async *#member(path: Uint8Array, info: FileInfo): AsyncGenerator<Member, void> {
     const [tree, signal] = [this.#tree, this.#signal];
     const name = this.#nameOf(path);
     this.#lacking.avoid(name);
     if (info.type === 'directory') {
-      yield { name: concatBytes([name, SLASH]), lastModified: zipTime(info.modified) };
+      // Its owner must be able to unpack the entries.
+      const mode = (await this.#modeOf(path, info)) | 0o700;
+      yield { name: concatBytes([name, SLASH]), lastModified: zipTime(info.modified), mode };
     }
     // A shared link shows no symbolic link.
     if (info.type === 'symlink' && tree.followLinks !== false) {
@@ -204,7 +212,14 @@ class Archive {
         else if (code !== 'ENOENT' || !(await isDeleted(tree, info, signal))) throw thrown;
       });
     if (file === undefined) return;
-    const { size, modified } = infoOf(await file.hold());
-    yield { name, lastModified: zipTime(modified), size, input: file.stream(0, size) };
+    const held = infoOf(await file.hold());
+    const { size, modified } = held;
+    yield {
+      name,
+      lastModified: zipTime(modified),
+      mode: await this.#modeOf(path, held),
+      size,
+      input: file.stream(0, size),
+    };
   }
 }

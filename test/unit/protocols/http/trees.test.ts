@@ -7,10 +7,13 @@ import path from 'node:path';
 import { buffer } from 'node:stream/consumers';
 import { after, before, describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import { Files } from '../../../../src/client/files/files.ts';
+import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
 import type { HttpRequest, HttpStream } from '../../../../src/ports/http.ts';
 import { archiveTree } from '../../../../src/protocols/http/routes/tree.ts';
 import { GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
 import { bytes, ROOT, settle } from '../../../support/mount/vfs-fixture.ts';
+import { acl } from '../../../support/namespace/acls.ts';
 
 let fixture: GatewayFixture;
 before(async () => {
@@ -132,6 +135,23 @@ print(*((i.filename, i.external_attr >> 28 == 10, z.read(i)) for i in z.infolist
       return await open(...args);
     });
     await assert.rejects(fixture.ask('/v1/archive/moving'));
+  });
+
+  it('gives no entry a more open mode than its source has', async () => {
+    const { meta, vfs } = fixture.other;
+    const files = new Files({ meta, files: vfs }, { uid: 0, gid: 0 });
+    await files.mkdir('/modes/private', { parents: true, mode: 0o700 });
+    for (const mode of [0o600, 0o4755, 0o666]) await files.write(`/modes/${mode.toString(8)}`, '', { mode });
+    const shared = formatAcl(acl('u::rw-,u:7:rw-,g::---,m::rw-,o::---'));
+    await files.xattrs.set('/modes/666', 'system.posix_acl_access', shared);
+    const list = `import io, sys, zipfile
+for i in zipfile.ZipFile(io.BytesIO(sys.stdin.buffer.read())).infolist():
+    print(i.filename, '%o' % (i.external_attr >> 16))`;
+    const { body: input } = await fixture.ask('/v1/archive/modes');
+    assert.equal(
+      execFileSync('python3', ['-c', list], { input, encoding: 'utf8' }),
+      '4755 100755\n600 100600\n666 100600\nprivate/ 40700\n',
+    );
   });
 
   it('gives the nearest year to a time that ZIP cannot hold', async () => {
