@@ -48,15 +48,17 @@ export class OpenFile {
 
   /**
    * Creates a file without a name (O_TMPFILE). It is deleted when it is closed, unless `link` or
-   * `linkOver` has given it a name. Forget one lookup of its inode after the close.
+   * `linkOver` has given it a name. Forget one lookup of its inode after the close. With O_EXCL in
+   * `flags`, it can get no name.
    */
   static async unnamed(
     tree: Tree,
     ctx: OpContext,
     directory: Ino,
     mode: number,
+    flags = 0,
   ): Promise<{ readonly file: OpenFile; readonly attr: Attr }> {
-    const { handle, attr } = await tree.files.tmpfile(ctx, directory, mode, O_WRONLY);
+    const { handle, attr } = await tree.files.tmpfile(ctx, directory, mode, O_WRONLY | flags);
     return { file: new OpenFile(tree, ctx, attr.ino as Ino, handle, true), attr };
   }
 

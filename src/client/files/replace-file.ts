@@ -1,5 +1,5 @@
-import { FsError } from '../../base/errno.ts';
-import { isDirectory, isRegular } from '../../base/posix.ts';
+import { asFsError, FsError } from '../../base/errno.ts';
+import { isDirectory, isRegular, O_EXCL } from '../../base/posix.ts';
 import { W_OK, X_OK } from '../../core/access/permission.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller } from '../../ports/file-system.ts';
@@ -94,7 +94,11 @@ export async function replaceFile(
     old === undefined ? fresh.caller : { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
   const mode = old === undefined ? fresh.mode : modeOfCopy(old);
   const { file } = await atPlace(entry, options.place, ({ parent }) =>
-    OpenFile.unnamed(tree, { caller, signal }, parent, mode),
+    OpenFile.unnamed(tree, { caller, signal }, parent, mode).catch((thrown: unknown) => {
+      if (old === undefined || asFsError(thrown).code !== 'EACCES') throw thrown;
+      // A file that can get no name needs no right to change the directory.
+      return OpenFile.unnamed(tree, { caller, signal }, parent, mode, O_EXCL);
+    }),
   );
   let lookups = 1;
   try {

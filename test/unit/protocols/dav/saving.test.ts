@@ -1,10 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it, type TestContext } from 'node:test';
 import { FsError } from '../../../../src/base/errno.ts';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { ACL_TAG, ACL_UNDEFINED_ID, formatAcl, parseAcl } from '../../../../src/core/namespace/posix-acl.ts';
 import { basic } from '../../../support/mount/dav-client.ts';
 import { DavFixture } from '../../../support/mount/dav-fixture.ts';
-import { text } from '../../../support/mount/vfs-fixture.ts';
+import { bytes, ROOT, text } from '../../../support/mount/vfs-fixture.ts';
 import { until } from '../../../support/processes/test-cluster.ts';
 
 const ACCESS = 'system.posix_acl_access';
@@ -55,6 +56,19 @@ describe('a save through WebDAV', () => {
       await site.alice.put('tmp', 'new');
       await save();
       await assertSaved();
+    });
+  }
+
+  for (const way of ['PUT', 'COPY over it', 'MOVE over it']) {
+    it(`reaches the other names of the file: ${way}`, async () => {
+      await document();
+      await site.alice.put('tmp', 'new');
+      const { vfs } = site.gateway.other;
+      await vfs.link(ROOT, (await site.files.stat('/doc')).ino as Ino, ROOT_INO, bytes('link'));
+      await ways[way]!();
+      await assertSaved();
+      assert.equal(await site.files.readText('/link'), 'new');
+      assert.equal(await site.files.exists('/tmp'), way !== 'MOVE over it');
     });
   }
 

@@ -63,7 +63,7 @@ export async function copy(call: Call): Promise<HttpReply> {
 /** The `user.` attributes, with the dead properties. Those of S3 describe one object. */
 const isCopied = (name: string): boolean => name.startsWith('user.') && !name.startsWith('user.s3.');
 
-function contentOf(work: Work, source: Attr): Pick<NewContent, 'content' | 'mode' | 'prepare'> {
+export function contentOf(work: Work, source: Attr): Pick<NewContent, 'content' | 'mode' | 'prepare'> {
   const prepare = async (file: OpenFile): Promise<void> => {
     await copyRange(work, source, { start: 0, end: source.size }, { file, offset: 0 });
     for (const { name, value } of await xattrsOf(work, source, isCopied)) await file.setXattr(name, value);

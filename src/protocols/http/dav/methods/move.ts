@@ -1,3 +1,4 @@
+import { unless } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
@@ -20,8 +21,9 @@ import {
   type Resource,
   shownAs,
 } from '../resource.ts';
-import { ownerAt } from '../save.ts';
+import { ownerAt, save } from '../save.ts';
 import { traitsOfDocument } from '../vacated-names.ts';
+import { contentOf } from './copy.ts';
 
 /** MOVE: a rename. The locks of the source end, as RFC 4918 (7.6) wants. */
 export async function move(call: Call): Promise<HttpReply> {
@@ -36,10 +38,36 @@ export async function move(call: Call): Promise<HttpReply> {
     { resource: destination, kind: isOverFile ? 'write' : 'remove' },
   ]);
   const ended = [...locks.on(source.attr.ino), ...(await locks.below(call, source.attr))];
+  if (isOverFile && destination.attr.nlink > 1 && (await traitsToKeep(call, source, destination))) {
+    await saveIntoLinked(call, source, destination);
+    await locks.end(ended);
+    return empty(204);
+  }
   if (isRegular(source.attr)) await moveFile(call, source, destination);
   else await moveOver(call, from, isDirectory(source.attr), destination);
   await locks.end([...ended, ...locks.on(destination.attr?.ino)]);
   return empty(destination.attr === undefined ? 201 : 204);
+}
+
+/** A rename would leave the other names of the document with the old content. */
+async function saveIntoLinked(call: Call, source: Existing, destination: Resource): Promise<void> {
+  const { attr } = source;
+  await rightsOfTree(call.tree, call.ctx.signal)?.rename(entryOf(source), entryOf(destination), 0);
+  const content = contentOf(call, attr);
+  await save(call, destination, {
+    ...content,
+    async prepare(file) {
+      await content.prepare?.(file);
+      await file.setAttributes({ mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec } });
+    },
+    check: (current) => permit(call, source, [{ resource: current, kind: 'write' }]),
+  });
+  const { parent, name } = entryOf(source);
+  const copied = { ino: attr.ino as Ino, version: attr.version };
+  // Another request may have given the source new content, which then stays.
+  await call.tree.files
+    .unlink({ caller: call.ctx.caller }, parent, name, copied)
+    .catch(unless('EAGAIN', 'ENOENT'));
 }
 
 /** A file that it replaces passes on its locks, and after a save its traits too. */
