@@ -2,6 +2,7 @@ import { TaskGroup } from '../base/async.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Random } from '../base/random.ts';
 import { formOf } from '../content/block-form.ts';
+import { withCompressed } from '../content/compressed-block.ts';
 import type { BackupPage, Bundle } from '../gen/ringfs/v1/backup.ts';
 import { BlockLost } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
@@ -61,8 +62,13 @@ export class BlockSender {
 
   async page(page: BackupPage): Promise<BlockId> {
     const block = this.#c.repository.blockOfPage(page);
-    await this.block(block.id, async () => block);
+    await this.made(block);
     return block.id;
+  }
+
+  /** `block` for one that the backup has made itself. */
+  made(block: HashedBlock): Promise<void> {
+    return this.block(block.id, async () => ({ ...block, ...withCompressed(block.data) }));
   }
 
   /** Resolves when an index has all blocks but the lost ones. */

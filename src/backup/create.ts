@@ -32,7 +32,9 @@ import { addReceipts } from './receipts.ts';
 import { type Entry, Repository } from './repository.ts';
 import { type Base, TreeSaver, type TreeSaverComponents } from './tree-saver.ts';
 
-export interface CreateComponents extends LockComponents, Pick<TreeSaverComponents, 'fetch' | 'signal'> {
+export interface CreateComponents
+  extends LockComponents,
+    Pick<TreeSaverComponents, 'fetch' | 'blocks' | 'trims' | 'signal'> {
   readonly snapshots: SnapshotService;
   readonly versions: Pick<VersionService, 'holding' | 'changed' | 'setMilestone'>;
   readonly cluster: Marker & { readonly epoch: string };
@@ -97,14 +99,16 @@ export async function createBackup(
     if (!adopts) checkOwner(backups, origin);
     const repository = await Repository.open(store, marker, c.key);
     const last = backups.findLast((each) => knows(origin, each) && each.root === directory.ino);
-    const whole = await wholeBase(repository, last, signal);
+    // Entries that are taken over would bring the packs of an untrimmed backup along.
+    const whole = await wholeBase(repository, c.trims && last?.trimmed !== true ? undefined : last, signal);
     const sender = new BlockSender({ ...c, repository, lock });
     const baseMoment = (await unlessGone(snapshots.find('-0s', signal)))?.moment ?? 0;
     const save = async (snapshot: Snapshot): Promise<Created> => {
       const tree = snapshots.open(snapshot);
       const base = whole && (await unlessGone(baseOf(c, whole, snapshot)));
       const onProgress = (done: BackupSums): void => c.onProgress(done, sender.sent.bytes);
-      const before = base && (await repository.rootOf(whole!));
+      // Without `before`, a trimmed backup would read all small files to learn their blocks.
+      const before = whole && (base || c.trims) ? await repository.rootOf(whole) : undefined;
       const { omittedPaths, ...saved } = await saveTree(
         { ...c, repository, sender, tree, base, onProgress },
         directory,
@@ -118,6 +122,7 @@ export async function createBackup(
         path: directory.path,
         root: directory.ino,
         subtree: directory.subtree,
+        trimmed: c.trims || undefined,
         identity: marker.identity,
         epoch,
         addresses: c.addresses,
@@ -189,7 +194,7 @@ async function saveTree(
     Buffer.from(directory.path.replace(/\/$/, '')),
     before,
   );
-  assert(root !== undefined, 'only files are omitted');
+  assert(root !== undefined, 'the top is never omitted');
   const { omitted, unreadable } = saver;
   const top = { ...root, omitted: omitted.count === 0 ? undefined : omitted };
   const page = fromHex(await sender.page({ entries: [top], extents: [], xattrs: [] }));

@@ -6,6 +6,8 @@ export const BUNDLE_BLOCKS_MAX = 8_192;
 export const BUNDLES_IN_FLIGHT_MAX = 4;
 /** Blocks that are read from the cluster, or restored to it, at a time. */
 export const BLOCKS_IN_FLIGHT_MAX = 16;
+/** To read so many bytes between two small blocks costs less than a second request. */
+export const GAP_BYTES_MAX = 64 * KIB;
 /** A killed backup sends again what it has stored in this time. */
 export const INDEX_INTERVAL_MS = 30_000;
 /** With it, an index is smaller than the largest block. */

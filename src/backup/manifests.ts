@@ -28,6 +28,10 @@ export type Source = Pick<BackupManifest, 'path' | 'root' | 'subtree'>;
 export const isSameSource = (a: Source, b: Source): boolean =>
   a.path === b.path && (a.subtree === b.subtree || a.root === b.root);
 
+/** Releases up to 0.4.0 have saved whole packs and blocks for a part of the tree too. */
+export const hasForeignBytes = ({ path, subtree, trimmed }: BackupManifest): boolean =>
+  trimmed !== true && (path !== '/' || subtree !== '');
+
 export interface Manifests {
   /** Those of one directory are in the order in which they were made. */
   readonly backups: readonly Backup[];

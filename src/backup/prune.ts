@@ -10,7 +10,7 @@ import { Catalog } from './catalog.ts';
 import { DamageCheck } from './damage.ts';
 import { LIVE_PART_MIN } from './limits.ts';
 import { Lock, type LockComponents } from './lock.ts';
-import { type Backup, objectNames } from './manifests.ts';
+import { type Backup, hasForeignBytes, isSameSource, objectNames } from './manifests.ts';
 import type { Marker } from './marker.ts';
 import { allBackups, provenBlocks } from './prune-proof.ts';
 import { readObject } from './read-object.ts';
@@ -64,8 +64,9 @@ async function pruneWith(c: PruneComponents, keeping: Keeping, lock: Lock | unde
     },
   );
   const needed = index.bundlesOf(blocks);
+  const livePartMin = endsForeignBytes([...removed.keys()], kept) ? 1 : LIVE_PART_MIN;
   const isSparse = (bundle: Bundle): boolean =>
-    listedBytes(bundle) < LIVE_PART_MIN * bundle.size && bundle.blocks.every(({ id }) => index.has(idOf(id)));
+    listedBytes(bundle) < livePartMin * bundle.size && bundle.blocks.every(({ id }) => index.has(idOf(id)));
   const pruned = { removed: [...removed.keys()], kept: kept.length, spared };
   if (lock === undefined) {
     return {
@@ -99,6 +100,12 @@ async function pruneWith(c: PruneComponents, keeping: Keeping, lock: Lock | unde
   await lock.delete(stored.filter((name) => !stays.has(name)));
   await catalog.update(objectNames(kept, indexes), catalogued);
   return { ...pruned, bytes: bundles.reduce((sum, { size }) => sum + size, 0) };
+}
+
+/** Whether a directory loses its last backup with foreign bytes. Then no unused block may stay. */
+function endsForeignBytes(removed: readonly Backup[], kept: readonly Backup[]): boolean {
+  const staying = kept.filter(hasForeignBytes);
+  return removed.some((gone) => hasForeignBytes(gone) && !staying.some((each) => isSameSource(each, gone)));
 }
 
 /** New bundles with the listed blocks of these. Each was read back. */

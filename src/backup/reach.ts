@@ -2,6 +2,7 @@ import { forEachLimited } from '../base/async.ts';
 import type { BlockId } from '../base/ids.ts';
 import { isDirectory } from '../base/posix.ts';
 import type { BackupPage } from '../gen/ringfs/v1/backup.ts';
+import type { Extent } from '../gen/ringfs/v1/namespace.ts';
 import { DamageError } from './backup-error.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 import { idOf, type Repository } from './repository.ts';
@@ -23,6 +24,7 @@ export async function reachOf(
   repository: Repository,
   tops: readonly Uint8Array[],
   signal?: AbortSignal,
+  onExtent?: (extent: Extent) => void,
 ): Promise<Reach> {
   const blocks = new Set<BlockId>();
   const lostPages = new Set<BlockId>();
@@ -31,7 +33,10 @@ export async function reachOf(
   const pages = new Set(tops.map(idOf));
   const todo = [...pages];
   const note = ({ entries, extents }: BackupPage): void => {
-    for (const { blockId } of extents) if (blockId.length > 0) blocks.add(idOf(blockId));
+    for (const extent of extents) {
+      if (extent.blockId.length > 0) blocks.add(idOf(extent.blockId));
+      onExtent?.(extent);
+    }
     for (const entry of entries) {
       if (!isDirectory(entry.attr!) && entry.attr!.nlink > 1) linked.add(entry.attr!.ino);
       if (entry.last !== undefined) note({ ...entry.last, entries: [] });

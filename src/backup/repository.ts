@@ -1,17 +1,18 @@
+import { forEachLimited } from '../base/async.ts';
 import { toHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX } from '../base/limits.ts';
 import { blockOfForm } from '../content/block-form.ts';
 import { hashBlock } from '../content/block-hash.ts';
-import { withCompressed } from '../content/compressed-block.ts';
 import { ContentCipher } from '../content/content-cipher.ts';
-import { type BackupEntry, type BackupManifest, BackupPage } from '../gen/ringfs/v1/backup.ts';
+import { type BackupEntry, type BackupManifest, BackupPage, type Bundle } from '../gen/ringfs/v1/backup.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import type { ContentKey } from '../ports/transport-keys.ts';
 import { BackupError, DamageError } from './backup-error.ts';
 import { BlockIndex } from './block-index.ts';
+import { BLOCKS_IN_FLIGHT_MAX, GAP_BYTES_MAX } from './limits.ts';
 import type { Marker } from './marker.ts';
 import { decoded } from './named-objects.ts';
 import { readObject } from './read-object.ts';
@@ -81,6 +82,31 @@ export class Repository {
     }
   }
 
+  /** Reads neighbours in a bundle with one request. It leaves out what only `block` can judge. */
+  async smallBlocks(ids: Iterable<BlockId>): Promise<Map<BlockId, HashedBlock>> {
+    const runs: { name: string; offset: number; length: number; blocks: Bundle['blocks'] }[] = [];
+    for (const { name, blocks } of this.index.bundlesOf(ids)) {
+      for (const block of blocks.toSorted((a, b) => a.offset - b.offset)) {
+        let run = runs.at(-1);
+        if (run?.name !== name || block.offset > run.offset + run.length + GAP_BYTES_MAX) {
+          run = { name, offset: block.offset, length: 0, blocks: [] };
+          runs.push(run);
+        }
+        run.length = block.offset + block.size - run.offset;
+        run.blocks.push(block);
+      }
+    }
+    const found = new Map<BlockId, HashedBlock>();
+    await forEachLimited(runs, BLOCKS_IN_FLIGHT_MAX, async (run) => {
+      const bytes = await readObject(this.store, run.name, { offset: run.offset, length: run.length });
+      for (const { id, offset, size } of run.blocks) {
+        const block = bytes && blockOfForm(idOf(id), bytes.subarray(offset - run.offset).subarray(0, size));
+        if (block !== undefined) found.set(block.id, block);
+      }
+    });
+    return found;
+  }
+
   async #anyCopy(id: BlockId): Promise<HashedBlock> {
     let problem = `no index has the block ${id}`;
     for (const { bundle, offset, size } of this.index.locationsOf(id)) {
@@ -102,17 +128,25 @@ export class Repository {
     }
     bytes.writeUInt32LE(encoded.length);
     bytes.set(encoded, LENGTH_BYTES);
-    return this.#cipher === undefined
-      ? { ...hashBlock(bytes), ...withCompressed(bytes) }
-      : hashBlock(this.#cipher.encrypt(bytes));
+    return this.blockOf(bytes);
+  }
+
+  /** The block that a client of the cluster would make of this content. */
+  blockOf(content: Uint8Array): HashedBlock {
+    return hashBlock(this.#cipher?.encrypt(content) ?? content);
+  }
+
+  /** The reverse of `blockOf`. Encryption may have added zeros. */
+  contentOf({ data }: HashedBlock): Uint8Array {
+    return this.#cipher?.decrypt(0, data) ?? data;
   }
 
   async page(id: BlockId): Promise<BackupPage> {
-    const { data } = await this.block(id);
+    const content = this.contentOf(await this.block(id));
     const page = decoded((bytes) => {
       const length = Buffer.from(bytes.subarray(0, LENGTH_BYTES)).readUInt32LE();
       return BackupPage.decode(bytes.subarray(LENGTH_BYTES, LENGTH_BYTES + length));
-    }, this.#cipher?.decrypt(0, data) ?? data);
+    }, content);
     if (page === undefined || page.entries.some(({ attr }) => attr === undefined)) {
       throw new DamageError(`the block ${id} is no page`);
     }

@@ -159,7 +159,7 @@ class Restore {
 
   async #build(staging: Ino): Promise<void> {
     const found = await this.#c.present.lookup(staging, BUILDING, this.#c.signal);
-    await this.#restorer.findLinks(this.#entry);
+    await this.#restorer.survey(this.#entry);
     await this.#restorer.restore(
       { ...this.#entry, name: BUILDING },
       bytesOfNames(this.#to),

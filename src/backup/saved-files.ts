@@ -1,7 +1,12 @@
 import { compareBytes } from '../base/bytes.ts';
 import { isDirectory } from '../base/posix.ts';
 import type { TreeEntry } from '../client/tree/entries.ts';
+import type { Attr } from '../gen/ringfs/v1/namespace.ts';
 import type { Entry } from './repository.ts';
+
+/** A cluster that was put back to an older disk may use a version again, at another time. */
+const isSameVersion = (a: Attr, b: Attr): boolean =>
+  a.ino === b.ino && a.version === b.version && a.ctimeSec === b.ctimeSec && a.ctimeNsec === b.ctimeNsec;
 
 /** The files of one directory in the last backup. Those that have not changed need not be read. */
 export class SavedFiles {
@@ -18,7 +23,7 @@ export class SavedFiles {
     for (const entry of entries) {
       const saved = await this.#find(entry.name);
       if (saved === undefined || isDirectory(saved.attr)) continue;
-      if (saved.attr.ino === entry.ino && saved.attr.version === entry.attr?.version) same.set(entry, saved);
+      if (entry.attr !== undefined && isSameVersion(saved.attr, entry.attr)) same.set(entry, saved);
     }
     return same;
   }

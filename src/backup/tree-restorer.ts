@@ -5,6 +5,7 @@ import { type Copy, inParts, TreeBuilder } from '../client/tree/builder.ts';
 import { entriesOf } from '../client/tree/entries.ts';
 import type { NewInode, OpQueue } from '../client/tree/op-queue.ts';
 import * as op from '../client/vfs/op.ts';
+import { BlockUses } from '../content/used-ranges.ts';
 import type { BackupSums, BackupXattr } from '../gen/ringfs/v1/backup.ts';
 import type { Attr, Extent, Owner } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
@@ -23,6 +24,8 @@ export interface TreeRestorerComponents {
   readonly blocks: BlockRestorer;
   /** The owner of all copies, for a client whose key has one. */
   readonly squash: Owner | undefined;
+  /** The blocks of the backup may have bytes of other files, which the cluster must not get. */
+  readonly trims: boolean;
   readonly signal: AbortSignal | undefined;
   /** If set, damaged files and pages are left out. The index must know all damage. */
   readonly onDamage: ((path: Uint8Array) => void) | undefined;
@@ -54,9 +57,14 @@ export class TreeRestorer {
     this.builder = new TreeBuilder(components.queue, components.squash);
   }
 
-  /** Must come before `restore`. */
-  async findLinks(top: Entry): Promise<void> {
-    this.#severalNames = (await reachOf(this.#c.repository, top.pages, this.#c.signal)).linked;
+  /** Finds the hard links, and the blocks to trim. Must come before `restore`. */
+  async survey(top: Entry): Promise<void> {
+    const { repository, blocks, trims, signal } = this.#c;
+    const uses = new BlockUses();
+    const onExtent = trims ? (extent: Extent): void => uses.add(extent) : undefined;
+    for (const extent of top.last?.extents ?? []) onExtent?.(extent);
+    this.#severalNames = (await reachOf(repository, top.pages, signal, onExtent)).linked;
+    blocks.usedRanges = uses.partlyUsed();
   }
 
   /** `parent` must hand down neither a group nor an access list. `found` has the name already. */
@@ -127,7 +135,7 @@ export class TreeRestorer {
     const { queue, blocks, signal, onProgress } = this.#c;
     signal?.throwIfAborted();
     if (blocks.uncommittedBytes >= UNCOMMITTED_BYTES_MAX) await queue.flush();
-    for (const extent of extents) await blocks.prepare(extent, path);
+    await blocks.prepare(extents, path);
     await this.builder.write(copy, extents);
     onProgress({ ...this.sums, bytes: this.sums.bytes + copy.end });
   }

@@ -7,9 +7,11 @@ import { chunksOf, xattrsOf } from '../client/tree/inode-rows.ts';
 import { type SourceEntry, type SourceTree, sourceTree, withContent } from '../client/tree/source-tree.ts';
 import type { BackupEntry, BackupSums } from '../gen/ringfs/v1/backup.ts';
 import type { Attr } from '../gen/ringfs/v1/namespace.ts';
+import type { BlockReader } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { MetaService } from '../ports/meta-service.ts';
 import type { BlockSender } from './block-sender.ts';
+import { OwnContent } from './own-content.ts';
 import { PageWriter } from './page-writer.ts';
 import { addPath, noPaths } from './path-list.ts';
 import { type Entry, idOf, type Repository } from './repository.ts';
@@ -30,6 +32,10 @@ export interface TreeSaverComponents {
   readonly base: Base | undefined;
   /** As the cluster stores it. */
   readonly fetch: (id: BlockId) => Promise<HashedBlock>;
+  /** Gives content without encryption. */
+  readonly blocks: BlockReader;
+  /** Only bytes of the saved files may reach the place. */
+  readonly trims: boolean;
   readonly signal: AbortSignal | undefined;
   readonly onProgress: (sums: BackupSums) => void;
 }
@@ -37,6 +43,8 @@ export interface TreeSaverComponents {
 /** A purge has taken the file out of the snapshot since it was listed. */
 const isGap = (error: unknown): boolean =>
   error instanceof FsError && ['ESTALE', 'ENODATA'].includes(error.code);
+
+const isDenial = (error: unknown): boolean => error instanceof FsError && error.code === 'EACCES';
 
 function add(sums: BackupSums, { files, directories, bytes }: BackupSums): void {
   sums.files += files;
@@ -49,7 +57,8 @@ const sumsOf = ({ sums, attr }: BackupEntry): BackupSums =>
 
 /**
  * Turns a tree into pages. It does not enter a directory that is the same as in the last backup.
- * It omits purged files, and files with a block that the sender knows to be lost.
+ * It omits purged files, files with a block that is known to be lost, and each entry below the top
+ * that the client's key may not read.
  */
 export class TreeSaver {
   readonly omitted = noPaths();
@@ -57,21 +66,25 @@ export class TreeSaver {
   unreadable = 0;
   readonly #c: TreeSaverComponents;
   readonly #source: SourceTree;
+  readonly #own: OwnContent | undefined;
   readonly #done: BackupSums = { files: 0, directories: 0, bytes: 0 };
 
   constructor(components: TreeSaverComponents) {
     this.#c = components;
-    this.#source = sourceTree(components.tree, 'copy', components);
+    this.#own = components.trims ? new OwnContent(components) : undefined;
+    const onPage = (entries: readonly SourceEntry[]): void => this.#own?.expect(entries);
+    this.#source = sourceTree(components.tree, 'copy', { signal: components.signal, onPage });
   }
 
-  /** `before`: a directory in the last backup, if the base has it too. Undefined: omitted. */
+  /** `before`: a directory in the last backup. A base must have it too. Undefined: omitted. */
   async save(source: SourceEntry, path: Uint8Array, before?: Entry): Promise<BackupEntry | undefined> {
     const { attr } = source;
     this.#c.signal?.throwIfAborted();
     const entry =
       attr &&
       (await this.#save(source, attr, path, before).catch((error: unknown) => {
-        if (isDirectory(attr) || !isGap(error)) throw error;
+        const mayLack = isDenial(error) ? source.name.length > 0 : isGap(error) && !isDirectory(attr);
+        if (!mayLack) throw error;
         return undefined;
       }));
     if (entry === undefined && attr !== undefined) this.unreadable++;
@@ -132,6 +145,7 @@ export class TreeSaver {
         page.filter((entry) => !same.has(entry)),
         signal,
       );
+      this.#own?.expect(others);
       for (const entry of page) {
         const old = same.get(entry);
         yield old === undefined
@@ -141,21 +155,22 @@ export class TreeSaver {
     }
   }
 
-  /** The subdirectories that both the last backup and the base have there, by their inodes. */
+  /** The subdirectories that the last backup has there, and the base too if there is one. */
   async #knownDirectories(before: Entry): Promise<Map<number, Entry>> {
     const { repository, base, signal } = this.#c;
     const [saved, known] = [new Map<number, Entry>(), new Map<number, Entry>()];
-    if (base === undefined || before.attr.nlink === 2) return known;
+    if (before.attr.nlink === 2) return known;
     try {
       for await (const entry of repository.entriesOf(before)) {
         if (isDirectory(entry.attr)) saved.set(entry.attr.ino, entry);
       }
+      if (base === undefined) return saved;
       for await (const { ino, type } of entriesOf({ tree: base.tree, ino: before.attr.ino }, signal)) {
         if (type === S_IFDIR && saved.has(ino)) known.set(ino, saved.get(ino)!);
       }
     } catch (error) {
       // History may drop the moment at any time.
-      if (!isGap(error)) throw error;
+      if (!isGap(error) && !isDenial(error)) throw error;
     }
     return known;
   }
@@ -164,8 +179,10 @@ export class TreeSaver {
   async #saveContent({ firstChunk }: SourceEntry, attr: Attr, pages: PageWriter): Promise<boolean> {
     const { tree, signal, sender, fetch, onProgress } = this.#c;
     let isWhole = true;
-    for await (const { extents } of chunksOf(tree, attr, signal, firstChunk)) {
-      for (const extent of extents) {
+    for await (const chunk of chunksOf(tree, attr, signal, firstChunk)) {
+      const extents = this.#own === undefined ? chunk.extents : await this.#own.save(chunk);
+      isWhole &&= extents !== undefined;
+      for (const extent of extents ?? []) {
         signal?.throwIfAborted();
         const id = idOf(extent.blockId);
         if (id !== '') await sender.block(id, () => fetch(id));

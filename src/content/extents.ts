@@ -3,7 +3,7 @@ import { FsError } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
 import type { Pins } from '../base/pins.ts';
 import type { Extent } from '../gen/ringfs/v1/namespace.ts';
-import type { BlockService } from '../ports/block-service.ts';
+import type { BlockReader } from '../ports/block-service.ts';
 
 /** Bytes of a file, as a view. They must not be changed. */
 export interface Piece {
@@ -39,7 +39,7 @@ function complete(data: Uint8Array, id: BlockId, length: number): Uint8Array {
  * if a block lacks bytes of an extent.
  */
 export async function fetchExtents(
-  core: { readonly blocks: BlockService },
+  core: { readonly blocks: BlockReader },
   extents: readonly Extent[],
   signal?: AbortSignal,
   pins?: Pins,

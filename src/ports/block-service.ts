@@ -48,9 +48,14 @@ export interface BlockService {
   close(): Promise<void>;
 }
 
+export type BlockReader = Pick<BlockService, 'read'>;
+
 /** All block nodes have answered, and none has the block. Another attempt is useless. */
 export class BlockLost extends FsError {
+  readonly id: BlockId;
+
   constructor(id: BlockId, cause?: unknown) {
     super('EIO', `no good copy of block ${id}`, { cause });
+    this.id = id;
   }
 }

@@ -73,7 +73,8 @@ function run(seed: number): Promise<void> {
         return result;
       };
       await site.make('/out/', '/src/', '/src/a/', '/src/a/b/', '/src/a/b/f', '/src/c/', '/src/c/g');
-      await backups.create();
+      const create = () => backups.create({ trims: seed % 2 === 1 });
+      await create();
       for (let [round, count] = [0, 0]; round < ROUNDS; round++) {
         for (const { id } of await backups.backups()) {
           if (!expected.has(id)) expected.set(id, await site.tree('/src'));
@@ -93,10 +94,10 @@ function run(seed: number): Promise<void> {
           await change(backups, await site.tree('/src'), count++);
           await site.cluster.timers.sleep(random.below(2) * random.below(1_500));
         }
-        await sometimesKilled(() => backups.create());
+        await sometimesKilled(create);
       }
       await store.delete([[...store.objects.keys()].find((name) => name.startsWith('index/'))!]);
-      await backups.create();
+      await create();
       await backups.prune(1);
       assert.equal((await backups.verify()).damagedBlocks, 0, `seed ${seed}, after a lost index`);
     },

@@ -37,19 +37,23 @@ export type SourceTree = TreeWalker<Pick<SourceEntry, 'ino'>, SourceEntry>;
 interface SourceOptions {
   readonly signal?: AbortSignal | undefined;
   readonly omissions?: Omissions | undefined;
+  /** Hears of each page of a copy, also of one that is read ahead. */
+  readonly onPage?: ((entries: readonly SourceEntry[]) => void) | undefined;
 }
 
 /** Walks a tree of the past. The survey comes first, and so finds the moved entries. */
 export function sourceTree(
   past: MetaService,
   purpose: 'survey' | 'copy',
-  { signal, omissions }: SourceOptions,
+  { signal, omissions, onPage }: SourceOptions,
 ): SourceTree {
   return new TreeWalker<Pick<SourceEntry, 'ino'>, SourceEntry>({
     async *list({ ino }) {
       for await (const page of pagesOf({ tree: past, ino }, signal)) {
         if (purpose === 'survey') await omissions?.findMoved(page);
-        yield purpose === 'survey' ? page : await withContent(past, page, signal);
+        const entries = purpose === 'survey' ? page : await withContent(past, page, signal);
+        onPage?.(entries);
+        yield entries;
       }
     },
     enters: ({ ino, type }) => type === S_IFDIR && omissions?.reasonFor(ino) === undefined,

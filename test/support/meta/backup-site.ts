@@ -1,6 +1,8 @@
 import assert from 'node:assert/strict';
+import { hash } from 'node:crypto';
 import { type CreateComponents, createBackup } from '../../../src/backup/create.ts';
-import { type Backup, readManifests } from '../../../src/backup/manifests.ts';
+import { type Backup, hasForeignBytes, readManifests } from '../../../src/backup/manifests.ts';
+import type { Marker } from '../../../src/backup/marker.ts';
 import { prune } from '../../../src/backup/prune.ts';
 import { Repository } from '../../../src/backup/repository.ts';
 import { restore } from '../../../src/backup/restore.ts';
@@ -10,15 +12,16 @@ import { fromHex, toHex } from '../../../src/base/bytes.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
+import { ContentCipher } from '../../../src/content/content-cipher.ts';
 import type { Extent } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { BlockRange } from '../../../src/ports/block-service.ts';
 import type { HashedBlock } from '../../../src/ports/block-store.ts';
 import type { MetaService } from '../../../src/ports/meta-service.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../src/ports/object-store.ts';
+import type { ContentKey } from '../../../src/ports/transport-keys.ts';
 import * as op from '../namespace/namespace-ops.ts';
 import { MemoryObjectStore } from '../objects/memory-object-store.ts';
 import type { HistorySite } from './history-site.ts';
-
-const MARKER = { identity: 'one', contentKey: '' };
 
 /** A repository in memory, for the directory /src of a cluster in virtual time. */
 export class BackupSite {
@@ -29,17 +32,45 @@ export class BackupSite {
   readonly random;
   /** The next run is killed after so many writes. */
   writesLeft = Number.POSITIVE_INFINITY;
+  /** The blocks that restores have put. */
+  readonly restored = new Map<BlockId, HashedBlock>();
+  readonly #key: ContentKey | undefined;
+  readonly #marker: Marker;
+  readonly #cipher: ContentCipher | undefined;
   #runs = 0;
 
-  constructor(site: HistorySite, seed = 1) {
+  constructor(site: HistorySite, seed = 1, key?: ContentKey) {
     this.site = site;
     this.random = seededRandom(seed);
+    this.#key = key;
+    this.#marker = { identity: 'one', contentKey: key?.id ?? '' };
+    this.#cipher = key && new ContentCipher(key.secret);
+    // A backup and a restore may put the same bytes into other blocks.
+    site.textOfExtent = (extent) => hash('sha256', this.bytesOf(extent));
   }
 
   extent(offset: number, length = 100): Extent {
-    const block = hashBlock(this.random.bytes(length));
+    return this.extentWith(offset, this.random.bytes(length));
+  }
+
+  /** In a new block. */
+  extentWith(offset: number, content: Uint8Array): Extent {
+    const block = hashBlock(this.#cipher?.encrypt(content) ?? content);
     this.ring.set(block.id, block);
-    return { ...op.inline(offset, ''), length, blockId: fromHex(block.id), blockLength: length };
+    const place = { blockId: fromHex(block.id), blockLength: block.data.length };
+    return { ...op.inline(offset, ''), length: content.length, ...place };
+  }
+
+  contentOf({ data }: HashedBlock): Uint8Array {
+    return this.#cipher?.decrypt(0, data) ?? data;
+  }
+
+  bytesOf({ blockId, blockOffset: offset, length, inline }: Extent): Uint8Array {
+    return blockId.length === 0 ? inline : this.#read(toHex(blockId) as BlockId, { offset, length });
+  }
+
+  #read(id: BlockId, { offset, length }: BlockRange): Uint8Array {
+    return this.contentOf(this.ring.get(id) ?? this.restored.get(id)!).subarray(offset, offset + length);
   }
 
   /** Of a new process. All earlier ones have ended, unless a test says otherwise. */
@@ -63,10 +94,12 @@ export class BackupSite {
       self: { holder: 'a test', process: `${this.#runs++}`, hasEnded: () => true },
       snapshots: admin.snapshots,
       versions: admin.versions,
-      cluster: { ...MARKER, epoch: '' },
+      cluster: { ...this.#marker, epoch: '' },
       addresses: ['a:1'],
-      marker: MARKER,
-      key: undefined,
+      marker: this.#marker,
+      key: this.#key,
+      trims: true,
+      blocks: { read: async (id: BlockId, range: BlockRange) => this.#read(id, range) },
       signal: undefined,
       fetch: async (id: BlockId) => this.ring.get(id)!,
       onProgress: () => undefined,
@@ -136,15 +169,20 @@ export class BackupSite {
     const rest = {
       owner: { uid: 0, gid: 0 },
       squash: undefined,
+      trims: hasForeignBytes(backup),
       onDamage: damaged && ((path: Uint8Array) => damaged.add(op.text(path))),
       signal: undefined,
       onProgress: () => undefined,
     };
-    const components = { ...rest, repository, present, put: async ({ id }: HashedBlock) => void put.add(id) };
+    const store = async (block: HashedBlock): Promise<void> => {
+      put.add(block.id);
+      this.restored.set(block.id, block);
+    };
+    const components = { ...rest, repository, present, put: store };
     return await restore(components, await repository.rootOf(backup), [op.bytes(to.slice(1))]);
   }
 
   #open(): Promise<Repository> {
-    return Repository.open(this.store, MARKER, undefined);
+    return Repository.open(this.store, this.#marker, this.#key);
   }
 }

@@ -5,7 +5,13 @@ import { seededRandom } from '../../../src/base/random.ts';
 import type { HistoryComponents } from '../../../src/client/files/history/components.ts';
 import { History } from '../../../src/client/files/history/history.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import { type Attr, type ClientRights, Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import {
+  type Attr,
+  type ClientRights,
+  Command,
+  type Extent,
+  type Op,
+} from '../../../src/gen/ringfs/v1/namespace.ts';
 import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import * as op from '../namespace/namespace-ops.ts';
 import { MetaCluster } from './meta-cluster.ts';
@@ -26,6 +32,8 @@ export class HistorySite {
   readonly user: MetaClient;
   readonly admin: MetaClient;
   readonly history: History;
+  /** What `tree` compares of an extent. */
+  textOfExtent = ({ blockId, inline }: Extent): string => `${toHex(blockId)}${op.text(inline)}`;
 
   constructor(level?: number) {
     this.cluster = new MetaCluster({ members: 2, level });
@@ -168,9 +176,7 @@ export class HistorySite {
     const ino = attr.ino as Ino;
     const chunks = isRegular(attr) && attr.size > 0 ? (await this.user.getChunks(ino, 0, 16)).chunks : [];
     const extents = chunks.flatMap((chunk) => chunk.extents);
-    const parts = extents.map(
-      ({ offset, blockId, inline }) => `${offset}:${toHex(blockId)}${op.text(inline)}`,
-    );
+    const parts = extents.map((extent) => `${extent.offset}:${this.textOfExtent(extent)}`);
     const xattrs: string[] = [];
     for (const name of attr.hasXattrs ? await this.user.listxattr(ino) : []) {
       xattrs.push(`${op.text(name)}=${toHex(await this.user.getxattr(ino, name))}`);

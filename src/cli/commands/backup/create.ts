@@ -9,6 +9,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { attrIn, namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { clientRoot } from '../../../client/files/tree.ts';
+import { identityOfClient } from '../../../core/access/person.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../../text/cli-error.ts';
@@ -157,6 +158,9 @@ async function tellCluster({ meta }: TreeClient, backup: Backup, signal: AbortSi
   });
 }
 
+const seesOnlyPart = ({ rights }: TreeClient): boolean =>
+  rights !== undefined && (rights.subtree !== undefined || identityOfClient(rights) !== undefined);
+
 async function prepare(
   place: Place,
   client: TreeClient,
@@ -184,6 +188,8 @@ async function prepare(
       addresses: members.flatMap(({ address }) => address || []),
       sourceTimeMs: await sourceTimeOf(client, allowStale),
       fetch: (id) => blocks.getStored(id),
+      blocks,
+      trims: path !== '/' || seesOnlyPart(client),
       onProgress: ({ files, bytes }, sent) =>
         place.bar.show(0, 0, `${numbered(files, 'file')}, ${formatBytes(bytes)}; sent ${formatBytes(sent)}`),
     },

@@ -1,3 +1,4 @@
+import { hasForeignBytes } from '../../../backup/manifests.ts';
 import { checkContentKey } from '../../../backup/marker.ts';
 import { planRestore, type RestoreComponents, restore } from '../../../backup/restore.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
@@ -43,6 +44,7 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
     present: client.meta,
     put: (block) => client.blocks.putStored(block),
     squash: client.rights?.squash,
+    trims: backup.trimmed !== true && (hasForeignBytes(backup) || entry.attr.ino !== backup.root),
     owner,
     signal,
     onDamage: flags.stopAtDamage === true ? undefined : (path) => damaged.add(treePathText(path)),

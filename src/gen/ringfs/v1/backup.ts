@@ -41,6 +41,8 @@ export interface BackupManifest {
   addresses: string[];
   /** the directory of the client's key, which `path` calls /; empty: the whole tree */
   subtree: string;
+  /** its blocks have only bytes of its files */
+  trimmed?: boolean | undefined;
 }
 
 export interface BackupSums {
@@ -127,6 +129,7 @@ function createBaseBackupManifest(): BackupManifest {
     milestones: [],
     addresses: [],
     subtree: "",
+    trimmed: undefined,
   };
 }
 
@@ -176,6 +179,9 @@ export const BackupManifest: MessageFns<BackupManifest> = {
     }
     if (message.subtree !== "") {
       writer.uint32(122).string(message.subtree);
+    }
+    if (message.trimmed !== undefined) {
+      writer.uint32(128).bool(message.trimmed);
     }
     return writer;
   },
@@ -311,6 +317,14 @@ export const BackupManifest: MessageFns<BackupManifest> = {
             }
 
             message.subtree = reader.string();
+            continue;
+          }
+          case 16: {
+            if (tag !== 128) {
+              break;
+            }
+
+            message.trimmed = reader.bool();
             continue;
           }
         }

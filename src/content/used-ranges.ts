@@ -1,0 +1,86 @@
+import { assert } from '../base/assert.ts';
+import { firstIndexWhere } from '../base/bisect.ts';
+import { concatBytes } from '../base/bytes.ts';
+import { getOrInsert } from '../base/get-or-insert.ts';
+import type { BlockId } from '../base/ids.ts';
+import type { Extent } from '../gen/ringfs/v1/namespace.ts';
+import { blockOf } from './extents.ts';
+
+type Use = Pick<Extent, 'blockOffset' | 'length'>;
+
+/** The extents that lie in each block. Inline extents are left out. */
+export function extentsByBlock(extents: Iterable<Extent>): Map<BlockId, Extent[]> {
+  const byBlock = new Map<BlockId, Extent[]>();
+  for (const extent of extents) {
+    const id = blockOf(extent);
+    if (id !== undefined) getOrInsert(byBlock, id, () => []).push(extent);
+  }
+  return byBlock;
+}
+
+/**
+ * The bytes of one block that some extents use. The other bytes may be removed content, or may
+ * belong to other files. A **trimmed block** has only the used bytes, in their order.
+ */
+export class UsedRanges {
+  /** Of the trimmed block. */
+  readonly length: number = 0;
+  /** Sorted and apart. `at` is the place in the trimmed block. */
+  readonly #ranges: { readonly from: number; to: number; readonly at: number }[] = [];
+
+  constructor(uses: readonly Use[]) {
+    for (const { blockOffset: from, length } of uses.toSorted((a, b) => a.blockOffset - b.blockOffset)) {
+      const last = this.#ranges.at(-1);
+      if (last !== undefined && from <= last.to) last.to = Math.max(last.to, from + length);
+      else this.#ranges.push({ from, to: from + length, at: this.length });
+      const range = this.#ranges.at(-1)!;
+      this.length = range.at + range.to - range.from;
+    }
+  }
+
+  /** From the first used byte to the last one. */
+  get span(): Use {
+    const { from } = this.#ranges[0]!;
+    return { blockOffset: from, length: this.#ranges.at(-1)!.to - from };
+  }
+
+  /** `data` is the content of the block from `start` on. */
+  trim(data: Uint8Array, start = 0): Uint8Array {
+    return concatBytes(this.#ranges.map(({ from, to }) => data.subarray(from - start, to - start)));
+  }
+
+  /** The place of a use in the trimmed block. */
+  placeOf({ blockOffset, length }: Use): number {
+    const range = this.#ranges[firstIndexWhere(this.#ranges, ({ to }) => to >= blockOffset + length)];
+    assert(range !== undefined && range.from <= blockOffset, 'the trimmed block has each use');
+    return range.at + blockOffset - range.from;
+  }
+}
+
+/** Collects the extents of many files, and finds the blocks that they use only in part. */
+export class BlockUses {
+  /** Null: one extent uses the whole block. */
+  readonly #uses = new Map<BlockId, { readonly blockLength: number; readonly all: Use[] } | null>();
+
+  add(extent: Extent): void {
+    const { blockOffset, length, blockLength } = extent;
+    const id = blockOf(extent);
+    if (id === undefined) return;
+    if (length === blockLength) this.#uses.set(id, null);
+    else if (!this.#uses.has(id)) this.#uses.set(id, { blockLength, all: [] });
+    this.#uses.get(id)?.all.push({ blockOffset, length });
+  }
+
+  partlyUsed(): Map<BlockId, UsedRanges> {
+    const partly = new Map<BlockId, UsedRanges>();
+    for (const [id, uses] of this.#uses) {
+      const used = uses && new UsedRanges(uses.all);
+      if (used !== null && used.length < uses!.blockLength) partly.set(id, used);
+    }
+    return partly;
+  }
+}
+
+/** Whether these extents of one block use each of its bytes. */
+export const usesWholeBlock = (extents: readonly Extent[]): boolean =>
+  new UsedRanges(extents).length === extents[0]!.blockLength;
