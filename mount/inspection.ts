@@ -1,3 +1,4 @@
+import type { Squash } from '../src/client/vfs/squash/identity.ts';
 import { unescape as unescapeUrl } from 'node:querystring';
 import type { MemoryStatus } from '../src/gen/ringfs/v1/admin.ts';
 import type { Timers } from '../src/ports/clock.ts';
@@ -28,6 +29,8 @@ export interface MountDescription {
   readonly directory?: string | undefined;
   /** The squash options. Absent in earlier releases, which squash no user. */
   readonly squash?: string | undefined;
+  /** What the key makes of the users. `squash` has only what the options add to that. */
+  readonly keySquash?: Squash | undefined;
   /** Absent in earlier releases, whose mounts are soft. */
   readonly isHard?: boolean | undefined;
   /** Absent in earlier releases. */

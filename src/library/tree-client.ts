@@ -1,3 +1,4 @@
+import { isDeepStrictEqual } from 'node:util';
 import { VERSION } from '../base/version.ts';
 import { blockAddresses } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
@@ -10,6 +11,7 @@ import type { ClientIntent } from '../client/state/kinds.ts';
 import { kernelInodesFor } from '../client/vfs/limits.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
 import { ContentCipher } from '../content/content-cipher.ts';
+import { identityOfClient } from '../core/access/person.ts';
 import type { MemoryShares } from '../core/memory/shares.ts';
 import type { ClientCounts } from '../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
@@ -58,6 +60,8 @@ export interface TreeClientOptions {
   readonly at?: string | undefined;
   /** The directory of `tree` that `files` shows as its root, for a mount. */
   readonly directory?: string | undefined;
+  /** A mount calls `files` as the person of its key, with her present ids. See withSquash(). */
+  readonly mapsCallers?: boolean | undefined;
 }
 
 /** Limit of the first search for a server, even if operations may wait longer. */
@@ -112,6 +116,8 @@ export class TreeClient {
   readonly steps: readonly PathStep[];
   /** Of a client with a key of its own. */
   readonly rights: ClientRights | undefined;
+  /** As a server has last told them. The object stays the same until they change. */
+  presentRights: ClientRights | undefined;
   readonly clusterId: string;
   /** The cache on disk, if there is one. */
   readonly leafCache: LeafCache | undefined;
@@ -139,6 +145,7 @@ export class TreeClient {
     this.files = files;
     this.steps = steps;
     this.rights = rights;
+    this.presentRights = rights;
     this.meta = meta;
     this.tree = tree;
     this.blocks = blocks;
@@ -190,8 +197,10 @@ export class TreeClient {
     const patience = new Patience(timers);
     const waits = { operationTimeoutMs: timeoutMs, isHard: patience.isHard };
     const contact = new FirstContact(metaConnector(keys), addresses);
+    let follow: MetaClientComponents['onRights'];
+    const onRights = (rights: ClientRights): void => follow?.(rights);
     const meta = new MetaClient(
-      { connector: contact.connector, timers, random: systemRandom, logger, onSession, intents },
+      { connector: contact.connector, timers, random: systemRandom, logger, onSession, onRights, intents },
       {
         addresses,
         clientName,
@@ -255,7 +264,7 @@ export class TreeClient {
     const files = new Vfs(
       { meta: tree, blocks, timers, logger, lineageOf, intents },
       {
-        owner: rights?.squash,
+        owner: options.mapsCallers === true && rights && identityOfClient(rights) ? undefined : rights?.squash,
         root: steps.at(-1)?.ino,
         isHard: waits.isHard,
         isPrompt: () => mayWorkAhead === true && !meta.worksAhead,
@@ -265,6 +274,11 @@ export class TreeClient {
       },
     );
     const client = new TreeClient(cluster, { meta, tree, blocks, files, leafCache, steps, patience });
+    follow = (told) => {
+      if (isDeepStrictEqual(told, client.presentRights)) return;
+      client.presentRights = told;
+      saved.update({ rights: told });
+    };
     return client;
   }
 

@@ -1,5 +1,4 @@
 import { rightsIn } from '../../../src/client/vfs/squash/file-rights.ts';
-import { KnownDirectories } from '../../../src/client/vfs/squash/known-directories.ts';
 import type { Rights } from '../../../src/core/access/rights.ts';
 import { callerGroups } from '../../caller-groups.ts';
 import type { HandlerContext, Request } from './handler.ts';
@@ -16,7 +15,7 @@ const isExempt = ({ ctx }: Request, { fileSystem }: HandlerContext): boolean =>
 function rightsOf({ ctx }: Request, { fileSystem }: HandlerContext): Rights {
   const { uid, gid, pid } = ctx.caller;
   const isInGroup = (group: number): boolean => group === gid || callerGroups(pid).includes(group);
-  return rightsIn(fileSystem, new KnownDirectories(), ctx, { uid, gid, isInGroup });
+  return rightsIn(fileSystem, ctx, { uid, gid, isInGroup });
 }
 
 /**

@@ -18,6 +18,7 @@ import {
   leaveOwnMount,
   problemOfPaths,
 } from '../../daemon/mount/own-mount.ts';
+import { bindingText } from '../../daemon/mount/key-binding.ts';
 import type { RunningMount } from '../../daemon/mount/serve-mount.ts';
 import { checkTakeover, takeOver } from '../../daemon/mount/take-over.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
@@ -154,7 +155,7 @@ function makeFolder(folder: string): void {
 }
 
 function announce(
-  { driver, mode, limits, sharedWith }: RunningMount,
+  { driver, mode, limits, sharedWith, keySquash }: RunningMount,
   settings: MountSettings,
   { link, json }: Foreground,
   warnings: readonly string[] = [],
@@ -164,6 +165,7 @@ function announce(
   const ready = {
     driver,
     mode,
+    ...(keySquash && { access: bindingText(keySquash) }),
     ...(warnings.length > 0 && { warnings }),
     ...(limits.length > 0 && { limits }),
     ...(sharedWith === undefined ? {} : { sharedWith }),

@@ -119,7 +119,7 @@ export function foregroundArguments({
 
 export function printReady(
   { mountPoint, addresses }: MountSettings,
-  { driver, mode, limits, sharedWith, log, warnings, waiting }: Record<string, unknown>,
+  { driver, mode, limits, sharedWith, log, warnings, waiting, access }: Record<string, unknown>,
   json = false,
 ): void {
   if (waiting !== undefined) {
@@ -141,7 +141,7 @@ export function printReady(
       ? `${driverText(driver, limits)}${log === undefined ? '' : `, log ${String(log)}`}`
       : `the same file system as ${String(sharedWith)}`;
   const line = json
-    ? `ready ${JSON.stringify({ mount: mountPoint, driver, mode, servers: addresses, log, sharedWith, limits })}`
-    : `ready: ${mountPoint} is mounted, ${modeText(mode)}${how}`;
+    ? `ready ${JSON.stringify({ mount: mountPoint, driver, mode, servers: addresses, log, sharedWith, limits, access })}`
+    : `ready: ${mountPoint} is mounted, ${modeText(mode)}${access === undefined ? '' : `${String(access)}, `}${how}`;
   process.stdout.write(`${line}\n`);
 }

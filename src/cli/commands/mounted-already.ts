@@ -10,6 +10,7 @@ import {
 } from '../../../mount/mount-point.ts';
 import { splitSource } from '../../../mount/source.ts';
 import { squashText } from '../../client/vfs/squash/identity.ts';
+import { checkOptionsOfKey, squashBeyond } from '../../daemon/mount/key-binding.ts';
 import { squashOf } from '../../daemon/mount/options/parse.ts';
 import type { ParsedOptions } from '../../daemon/mount/options/table.ts';
 import { durableOf } from '../../daemon/mount/write-mode.ts';
@@ -17,6 +18,9 @@ import { CliError } from '../../text/cli-error.ts';
 import { describeMount, directoryOf } from '../local-mounts.ts';
 
 /** What `ringfs mount` does with a directory that is mounted. */
+
+const wantedSquash = (told: MountDescription | undefined, options: ParsedOptions): string =>
+  squashText(squashBeyond(told?.keySquash, squashOf(options)));
 
 /**
  * Implements `mount -o remount`: changes the flags that the kernel has for the mount point. Throws
@@ -46,9 +50,10 @@ export async function remount(mountPoint: string, options: ParsedOptions): Promi
       `to change that, run: ringfs mount --replace ${mountPoint} -o durable=${durable}`,
     );
   }
+  checkOptionsOfKey(told?.keySquash, options);
   const has = told?.squash ?? squashText(undefined);
   const namesSquash = (options.rootSquash ?? options.allSquash) !== undefined;
-  if (namesSquash ? has !== squashText(squashOf(options)) : has.startsWith('all_') && !options.noDev) {
+  if (namesSquash ? has !== wantedSquash(told, options) : has.startsWith('all_') && !options.noDev) {
     throw new CliError(
       `${mountPoint} is mounted with ${has}`,
       'to change that, unmount it and mount it again',
@@ -79,8 +84,9 @@ export async function describeIfRepeated(
     servers.split(',').some((address) => known.includes(address)) &&
     directoryOf(mounted, told) === path.resolve(directory) &&
     told.keyFile === (options.key && path.resolve(options.key)) &&
-    (told.squash ?? squashText(undefined)) === squashText(squashOf(options)) &&
+    (told.squash ?? squashText(undefined)) === wantedSquash(told, options) &&
     hasFlags(mounted, options);
+  if (isSame) checkOptionsOfKey(told.keySquash, options);
   return isSame ? told : undefined;
 }
 

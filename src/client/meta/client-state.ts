@@ -325,6 +325,7 @@ export class ClientState {
     this.leader.learnTopology(reply.value);
     this.#recordSession();
     this.#learnRights(reply.value.rights);
+    if (reply.value.rights !== undefined) this.#c.onRights?.(reply.value.rights);
     return reply.value;
   }
 

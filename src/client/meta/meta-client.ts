@@ -173,6 +173,11 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.topology(signal);
   }
 
+  /** The answer goes to `onRights`. Throws FsError. */
+  async askRights(): Promise<void> {
+    await this.#state.topology(undefined, { withoutNodes: true });
+  }
+
   /**
    * The block nodes of `topology`, with a rough usage. Only their changes travel. Throws FsError.
    */

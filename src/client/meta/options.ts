@@ -1,3 +1,4 @@
+import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { Random } from '../../base/random.ts';
 import type { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -26,6 +27,8 @@ export interface MetaClientComponents {
    * cluster has answered the goodbye. Must not throw.
    */
   readonly onSession?: ((ticket: SessionTicket | undefined) => void) | undefined;
+  /** Gets the rights of a client with a key of its own, whenever a server tells them. */
+  readonly onRights?: ((rights: ClientRights) => void) | undefined;
 }
 
 export interface MetaClientOptions {

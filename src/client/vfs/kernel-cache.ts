@@ -75,6 +75,10 @@ export class KernelCache {
     await this.#invalidated?.();
   }
 
+  references(ino: number): number {
+    return this.#lookups.get(ino) ?? 0;
+  }
+
   lookedUp(ino: number): void {
     const lookups = this.#lookups.get(ino) ?? 0;
     this.#lookups.set(ino, lookups + 1);

@@ -208,11 +208,28 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
   }
 
   tryGetattr(ino: Ino, caller?: Caller): Attr | undefined {
-    const cached = this.#isReady ? this.#core.meta.cached?.attr(this.#real(ino)) : undefined;
-    const attr = cached && this.#core.tryView(cached);
+    const attr = this.cachedAttr(ino);
     if (attr !== undefined) this.#stats.note('getattr', 0, 'ok');
     if (attr !== undefined && caller !== undefined) this.load.operation(caller, attr.ino);
     return attr;
+  }
+
+  /** See KnownFiles, for the next three methods too. */
+  cachedAttr(ino: Ino): Attr | undefined {
+    const cached = this.#isReady ? this.#core.meta.cached?.attr(this.#real(ino)) : undefined;
+    return cached && this.#core.tryView(cached);
+  }
+
+  cachedLookup(parent: Ino, name: Uint8Array): Attr | null | undefined {
+    return this.#isReady ? this.#core.meta.cached?.lookup(this.#real(parent), name) : undefined;
+  }
+
+  isOpen(ino: Ino): boolean {
+    return this.#core.inodes.isOpen(ino);
+  }
+
+  references(ino: Ino): number {
+    return this.#core.kernel.references(ino);
   }
 
   setattr(ctx: OpContext, ino: Ino, request: SetAttrRequest, handle?: FileHandle): Promise<Attr> {

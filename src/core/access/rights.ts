@@ -36,8 +36,8 @@ export interface Inodes {
   lookup(parent: Ino, name: Uint8Array): Promise<Attr | undefined>;
   /** The value of the attribute. It is asked only of inodes with `hasAccessAcl`. */
   accessList(ino: Ino): Promise<Uint8Array | undefined>;
-  /** The directories above `ino` that the user may have passed without the right to search them. */
-  uncheckedAbove?(ino: Ino): readonly Ino[];
+  /** Whether the user may get to the inode. Without it, the walk to the inode was checked. */
+  readonly reaches?: ((attr: Attr, rights: Rights) => boolean | Promise<boolean>) | undefined;
 }
 
 interface Entry {
@@ -74,10 +74,9 @@ export class Rights {
 
   /** `wanted` has the bits of access(2). With 0, the inode only has to be within reach. */
   async access(ino: Ino, wanted: number): Promise<Attr> {
-    for (const above of this.#inodes.uncheckedAbove?.(ino) ?? []) {
-      await this.#require(await this.#inodes.getattr(above), X_OK);
-    }
     const attr = await this.#inodes.getattr(ino);
+    const reaches = this.#isAdmitted || (this.#inodes.reaches?.(attr, this) ?? true);
+    if (reaches !== true && !(await reaches)) throw new FsError('EACCES');
     await this.#require(attr, wanted);
     return attr;
   }

@@ -13,6 +13,7 @@ import { processKeys } from '../../io/tls/process-keys.ts';
 import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
 import { logSwitches } from '../../io/unstable/switches.ts';
 import { TreeClient } from '../../library/tree-client.ts';
+import { squashBeyond, squashOfKey } from './key-binding.ts';
 import { commonOptions } from './options/compare.ts';
 import type { ParsedOptions } from './options/table.ts';
 
@@ -32,7 +33,9 @@ export function servedFileSystem(
   steps = own,
 ): ServedFileSystem | undefined {
   if (!options.shareCache) return undefined;
-  const { squash, key: keyFile } = options;
+  const { key: keyFile } = options;
+  // Mounts share only with the same key, so its own mapping is the same for all.
+  const squash = squashBeyond(squashOfKey(rights), options.squash);
   const root = rights?.subtree && { path: rights.subtree.path, ino: meta.snapshots.numberOf(ROOT_INO) };
   return {
     clusterId,
@@ -70,6 +73,7 @@ export async function connect(
     worksAhead: durable === 'fsync' && mount.at === undefined,
     mayWorkAhead: mount.at === undefined,
     outlastsSilentMounts: true,
+    mapsCallers: true,
     without: switchedOff(mount),
     at: mount.at,
     directory: splitSource(mount.source).directory,

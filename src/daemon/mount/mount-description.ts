@@ -6,6 +6,7 @@ import { pathOfSteps } from '../../client/files/subdirectory.ts';
 import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
 import { memoryStatus } from '../../io/os/memory-budget.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
+import { squashesOf } from './key-binding.ts';
 import type { Survival } from './survival.ts';
 
 /** What a mount tells of itself, to commands of its owner. */
@@ -39,6 +40,7 @@ export function describer(
 ): () => Promise<MountDescription> {
   const { meta, blocks, files: vfs } = client;
   const files = { keyFile: key && path.resolve(key), logFile: log && path.resolve(log) };
+  const squashes = squashesOf(client, squash);
   return async () => ({
     version: VERSION,
     pid: process.pid,
@@ -46,7 +48,8 @@ export function describer(
     addresses: meta.servers.addresses,
     clusterId: client.clusterId,
     directory: pathOfSteps(client.steps),
-    squash: squashText(squash),
+    squash: squashText(squashes().ofOptions),
+    keySquash: squashes().ofKey,
     isHard: hard,
     mode,
     ...files,

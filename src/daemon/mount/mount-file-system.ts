@@ -19,6 +19,7 @@ import type { TreeClient } from '../../library/tree-client.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Caller, FileSystem, WholeFileSystem } from '../../ports/file-system.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { type Squashes, squashesOf } from './key-binding.ts';
 
 interface FileSystemComponents {
   readonly timers: Timers;
@@ -44,9 +45,10 @@ export function fileSystemOf(
   device: () => string | undefined,
 ): AnsweringFileSystem {
   const { files, meta, tree, rights } = client;
-  const { snapshotDirectory, squash } = options;
+  const { snapshotDirectory } = options;
+  const squashes = squashesOf(client, options.squash);
   const listName = new TextEncoder().encode(snapshotDirectory);
-  const past = snapshotDirectory === undefined ? undefined : pastOf(client, options, components, device);
+  const past = snapshotDirectory === undefined ? undefined : pastOf(client, options, components, device, squashes);
   const shown = past === undefined ? files : withPast(files, past, listName);
   // The inodes of a mount with `at` are not those of the present.
   if (tree !== meta) return shown;
@@ -58,7 +60,7 @@ export function fileSystemOf(
     versions: meta.versions,
     quotasOf: (target, signal) => meta.quotas.applyingTo(target, signal),
     past: past && { files: past, listName },
-    userOf: (caller) => userOf(caller, squash),
+    userOf: (caller) => userOf(caller, squashes()),
     owner: rights?.squash,
     hasKey: processKeys() !== undefined,
   });
@@ -67,9 +69,10 @@ export function fileSystemOf(
 
 function pastOf(
   { files, meta, blocks }: TreeClient,
-  { noSuid, noDev, squash, snapshotDirectory = '' }: ShownOptions,
+  { noSuid, noDev, snapshotDirectory = '' }: ShownOptions,
   { timers, logger, intents }: FileSystemComponents,
   device: () => string | undefined,
+  squashes: () => Squashes,
 ): PastFiles {
   // A remount, or a second mount of this file system, can have other flags.
   const hidesPrivileges = (): boolean => {
@@ -81,7 +84,7 @@ function pastOf(
       present: files,
       workingDirectories,
       isMakingName: (thread) => isMakingName(thread, snapshotDirectory),
-      userOf: (caller) => userOf(caller, squash),
+      userOf: (caller) => userOf(caller, squashes()),
       clock: timers,
       intents,
       snapshots: meta.snapshots,
@@ -92,17 +95,21 @@ function pastOf(
 }
 
 /** The uid and gid of `caller` are squashed already. /proc is read at most once. */
-function userOf({ uid, gid, pid }: Caller, squash: Squash | undefined): User {
+function userOf({ uid, gid, pid }: Caller, { ofKey, ofOptions }: Squashes): User {
+  const squash = ofKey?.users === 'person' ? ofKey : (ofOptions ?? ofKey);
   let known: readonly number[] | undefined;
   const read = (): readonly number[] | undefined =>
-    squash?.users === 'all'
-      ? []
+    squash !== undefined && squash.users !== 'root'
+      ? (squash.groups ?? [])
       : callerStatus(pid)?.groups.map((group) => (group === 0 ? (squash?.gid ?? 0) : group));
   return { uid, gid, groups: () => (known ??= read()) };
 }
 
-export const squashing = (
-  files: AnsweringFileSystem,
-  squash: Squash | undefined,
-  intents?: IntentLog,
-): FileSystem => (squash === undefined ? files : withSquash(files, squash, callerGroups, intents));
+/** The options map a caller first. The key maps the result, so that the options can only narrow it. */
+export function squashing(files: AnsweringFileSystem, client: TreeClient, squash: Squash | undefined): FileSystem {
+  const squashes = squashesOf(client, squash);
+  const components = { known: client.files, groupsOf: callerGroups };
+  // A key with root's rights can lose them while it is mounted.
+  const bound = client.rights === undefined ? files : withSquash(files, () => squashes().ofKey, components);
+  return squash === undefined ? bound : withSquash(bound, () => squashes().ofOptions, components);
+}

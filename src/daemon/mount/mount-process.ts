@@ -16,6 +16,7 @@ import type { TreeClient } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { endDeadSessions, recordingSessions } from './dead-sessions.ts';
 import type { KeeperLink } from './keeper-link.ts';
+import { checkMountOfKey, squashOfKey } from './key-binding.ts';
 import { cacheOf, clientNameOf, connect, type MountOptions, servedFileSystem } from './mount-client.ts';
 import { chooseDriver, type Driver } from './mount-driver.ts';
 import { linkToMount, type MountLink } from './mount-link.ts';
@@ -81,6 +82,7 @@ async function mountDirectory(
   const close = (): Promise<void> => client.close().finally(() => survival.discard());
   try {
     const below = await stepsTo({ meta: client.meta }, shown);
+    await checkMountOfKey(client, options, driver, [...client.steps, ...below]);
     const part = below.length === 0 ? undefined : { path: pathOfSteps(below), ino: below.at(-1)?.ino };
     const served = { shared: servedFileSystem(client, options), cache: cacheOf(options), kept };
     const own = (): Promise<RunningMount> =>
@@ -96,7 +98,7 @@ async function mountDirectory(
       logger.info({ directory, sharedWith }, 'mounted; the file system is shared with another mount');
       await close();
       const mode = (await servedMounts()).find(({ device }) => device === shared.device)?.shared?.mode;
-      return { ...runningShare(shared, timers, logger), mode };
+      return { ...runningShare(shared, timers, logger), mode, keySquash: squashOfKey(client.rights) };
     });
   } catch (error) {
     await close();
@@ -143,7 +145,7 @@ function checkDriver(driver: Driver, { fuseblk, squash, hard }: MountOptions): v
 }
 
 /** A mount that another process serves. The metrics are there, too. */
-function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger): Omit<RunningMount, 'mode'> {
+function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger): Omit<RunningMount, 'mode' | 'keySquash'> {
   return {
     driver: 'devfuse',
     limits: [],

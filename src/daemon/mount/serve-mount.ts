@@ -19,6 +19,7 @@ import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedRecord } from '../../../mount/serving-process.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { deferred } from '../../base/async.ts';
+import type { Squash } from '../../client/vfs/squash/identity.ts';
 import { memoryBudget } from '../../io/os/memory-budget.ts';
 import type { SystemTimers } from '../../io/os/system-timers.ts';
 import { openEventLoopReader } from '../../io/unstable/event-loop-reader.ts';
@@ -26,6 +27,7 @@ import type { TreeClient } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { MetricsSource } from '../../ports/metrics.ts';
 import { DataKeeper } from './data-keeper.ts';
+import { followGroups, squashOfKey } from './key-binding.ts';
 import { clientNameOf, type MountOptions } from './mount-client.ts';
 import { describer, problemOf } from './mount-description.ts';
 import type { Driver } from './mount-driver.ts';
@@ -47,6 +49,8 @@ export interface RunningMount extends MetricsSource {
   readonly driver: Driver;
   /** Undefined if a process of an earlier release serves the file system. */
   readonly mode: WriteMode | undefined;
+  /** What its key makes of its users. Undefined for a key with root's rights. */
+  readonly keySquash: Squash | undefined;
   /** See limitsOfMount(). */
   readonly limits: readonly string[];
   /** Another mount point of the same file system, if another process serves both. */
@@ -87,7 +91,7 @@ export async function serveMount(
       : vfs;
   const hasLeader = (): boolean => problemOf(client) === undefined;
   const components = {
-    fileSystem: squashing(fileSystem, options.squash, intents),
+    fileSystem: squashing(fileSystem, client, options.squash),
     logger,
     timers,
     profiler,
@@ -117,6 +121,7 @@ export async function serveMount(
   void frontEnd.unmounted.then(() => client.patience.set(false));
   if (mounted !== undefined) void directories?.follow(mounted.device, frontEnd.unmounted, components);
   client.notesReads = () => !((mounted && sparesAccessTimes(mounted.device)) ?? options.noAtime);
+  followGroups(client);
   raisePriority(logger);
   const { mountPoint } = options;
   const converse = (): Conversation => inspection(profiler, describe, (path) => hasUnstored(client, path));
@@ -133,6 +138,7 @@ export async function serveMount(
   return {
     driver,
     mode,
+    keySquash: squashOfKey(client.presentRights),
     limits,
     sharedWith: undefined,
     unmounted,

@@ -125,6 +125,7 @@ function isFor(mount: Client, unsent: Unsent): boolean {
     rights?.subtree?.ino,
     rights?.squash?.uid,
     rights?.squash?.gid,
+    rights?.rootSquash ?? false,
   ];
   if (!isDeepStrictEqual(scopeOf(unsent.rights), scopeOf(mount.rights))) return false;
   return unsent.clusterId === mount.clusterId && ['same', 'recovered'].includes(relation(unsent, mount));

@@ -1,3 +1,4 @@
+import { bindingText } from '../../../daemon/mount/key-binding.ts';
 import type { MountDescription } from '../../../../mount/inspection.ts';
 import { hasWorker, isAlive, type KeptMount } from '../../../../mount/keeper/kept-mount.ts';
 import { keptMount } from '../../../../mount/serving-process.ts';
@@ -26,6 +27,10 @@ function mountFinding(mountPoint: string, told: MountDescription, installed: str
 
 function modeFinding(mountPoint: string, { mode }: MountDescription): Finding[] {
   return mode === undefined ? [] : [ok(`the mount on ${mountPoint} is ${mode.name}: ${mode.reason}`)];
+}
+
+function keyFinding(mountPoint: string, { keySquash }: MountDescription): Finding[] {
+  return keySquash === undefined ? [] : [ok(`the mount on ${mountPoint} is bound: ${bindingText(keySquash)}`)];
 }
 
 /** For a mount that does not answer. Undefined if its processes are not visible here. */
@@ -57,6 +62,7 @@ export async function mountFindings(installed: string): Promise<Finding[]> {
     return [
       mountFinding(mount.mountPoint, { ...told, takeoverLimit }, installed),
       ...modeFinding(mount.mountPoint, told),
+      ...keyFinding(mount.mountPoint, told),
       ...memoryFinding(`the mount on ${mount.mountPoint}`, told.memory),
     ];
   });

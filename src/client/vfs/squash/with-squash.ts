@@ -4,114 +4,144 @@ import { isDirectory, O_TRUNC, withoutSuidSgid } from '../../../base/posix.ts';
 import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
 import { isTrustedXattr, type Rights } from '../../../core/access/rights.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Caller, FileSystem, OpContext, WholeFileSystem } from '../../../ports/file-system.ts';
+import type {
+  Caller,
+  FileSystem,
+  KernelControl,
+  OpContext,
+  SetAttrRequest,
+  WholeFileSystem,
+} from '../../../ports/file-system.ts';
 import { withoutCall } from '../../state/calls.ts';
-import type { IntentLog } from '../../state/intent-log.ts';
-import { rightsIn } from './file-rights.ts';
-import { type GroupsOf, type Squash, squashed } from './identity.ts';
-import { KnownDirectories } from './known-directories.ts';
+import { isPast } from '../past/past-numbers.ts';
+import { SquashedCaller } from './callers.ts';
+import type { KnownFiles } from './file-rights.ts';
+import type { GroupsOf, Squash } from './identity.ts';
+import { isCheckedAtUse } from './reach.ts';
 
-/** An operation whose `ctx` has the mapped caller. Without `rights`, nothing is left to check. */
-type Checked<Args extends unknown[], Result> = (
-  ctx: OpContext,
-  rights: Rights | undefined,
-  ...args: Args
-) => Result;
+export type SquashedFileSystem = WholeFileSystem & Pick<FileSystem, 'ask' | 'access'>;
+
+type Method<Args extends unknown[], Result> = (ctx: OpContext, ...args: Args) => Result;
+
+/**
+ * Makes a method. `run` gets the calls of squashed callers, with the mapped caller in `ctx`. Other
+ * calls go straight to `plain`.
+ */
+type Guard<Checks> = <Args extends unknown[], Result>(
+  plain: Method<Args, Result>,
+  run: (ctx: OpContext, checks: Checks, ...args: Args) => Result,
+) => Method<Args, Result>;
 
 interface Parts {
   readonly files: WholeFileSystem;
-  readonly directories: KnownDirectories;
-  readonly checked: <Args extends unknown[], Result>(
-    run: Checked<Args, Result>,
-  ) => (ctx: OpContext, ...args: Args) => Result;
+  readonly known: KnownFiles;
+  readonly squash: () => Squash | undefined;
+  readonly callerOf: (caller: Caller) => SquashedCaller | undefined;
+  readonly guarded: Guard<SquashedCaller>;
+  readonly checked: Guard<Rights>;
 }
 
 /**
- * Maps callers to the anonymous user, and gives them that user's rights, as an NFS server does.
+ * Maps callers to another user, and gives them that user's rights, as an NFS server does. The
+ * mapping may change, but not from or to `all`.
  *
- * With `root`, the kernel still checks all callers, and these checks take root's privileges away.
- * With `all`, callers also gain rights, which the kernel would deny. The result then has `access`,
- * and so replaces the checks of the kernel.
+ * With `root` and `person`, the kernel still checks all callers, and these checks only take rights
+ * away. With `all`, callers also gain rights, which the kernel would deny. The result then has
+ * `access`, and so replaces the checks of the kernel.
  */
 export function withSquash(
   files: WholeFileSystem & Pick<FileSystem, 'ask'>,
-  squash: Squash,
-  groupsOf: GroupsOf,
-  intents?: IntentLog,
-): FileSystem {
-  const directories = new KnownDirectories(intents);
-  const checked: Parts['checked'] =
-    (run) =>
+  squash: () => Squash | undefined,
+  components: { readonly known: KnownFiles; readonly groupsOf: GroupsOf },
+): SquashedFileSystem {
+  const callerOf: Parts['callerOf'] = (caller) => SquashedCaller.of(files, components, squash(), caller);
+  const guarded: Parts['guarded'] =
+    (plain, run) =>
     (ctx, ...args) => {
-      const user = squashed(squash, ctx.caller, groupsOf);
-      if (user === undefined) return run(ctx, undefined, ...args);
-      const mapped = { ...ctx, caller: { ...ctx.caller, uid: user.uid, gid: user.gid } };
-      return run(mapped, user.uid === 0 ? undefined : rightsIn(files, directories, mapped, user), ...args);
+      const caller = callerOf(ctx.caller);
+      const mapped = caller?.context(ctx) ?? ctx;
+      const isFree = caller === undefined || caller.user.uid === 0;
+      return isFree ? plain.call(files, mapped, ...args) : run(mapped, caller, ...args);
     };
-  const counted = (caller: Caller | undefined): Caller | undefined =>
-    caller && { ...caller, uid: squashed(squash, caller, groupsOf)?.uid ?? caller.uid };
-  const parts = { files, directories, checked };
-  const { ask } = files;
-  const whole: FileSystem = {
+  const checked: Parts['checked'] = (plain, run) =>
+    guarded(plain, (ctx, caller, ...args) => run(ctx, caller.rights(ctx), ...args));
+  const parts = { files, known: components.known, squash, callerOf, guarded, checked };
+  const ask = files.ask?.bind(files);
+  const whole: SquashedFileSystem = {
     ...(ask && {
-      ask: checked(async (ctx, rights, ino: Ino, question: Uint8Array) => {
-        await rights?.access(ino, 0);
+      ask: guarded(ask, async (ctx, caller, ino, question) => {
+        if (caller.isGuest) throw new FsError('EACCES', 'the key of this mount is that of another person');
+        await caller.rights(ctx).access(ino, 0);
         return await ask(ctx, ino, question);
       }),
     }),
-    ...lookups(parts, squash),
+    ...lookups(parts),
     ...creations(parts),
     ...removals(parts),
+    ...attributes(parts),
     ...inodes(parts),
     ...unchecked(parts),
-    tryGetattr: (ino, caller) => files.tryGetattr(ino, counted(caller)),
-    lacksXattr: (ino, name, caller) => files.lacksXattr(ino, name, counted(caller)),
   };
-  if (squash.users === 'root') return whole;
-  const access = checked(async (ctx, rights, ino: Ino, wanted: number) => {
-    const attr = await (rights?.access(ino, wanted) ?? files.getattr(ctx, ino));
+  if (squash()?.users !== 'all') return whole;
+  const runnable = (attr: Attr, wanted: number): void => {
     // Even root runs only files that have an execute bit.
     if ((wanted & X_OK) !== 0 && !isDirectory(attr) && (attr.mode & 0o111) === 0) throw new FsError('EACCES');
-  });
+  };
+  const access = checked(
+    async (ctx, ino: Ino, wanted: number) => runnable(await files.getattr(ctx, ino), wanted),
+    async (_ctx, rights, ino, wanted) => runnable(await rights.access(ino, wanted), wanted),
+  );
   return { ...whole, access };
 }
 
-type Lookups = 'lookup' | 'tryLookup' | 'isLeased' | 'lookupInode' | 'readdir' | 'forget' | 'useKernel';
+type Lookups = 'lookup' | 'tryLookup' | 'isLeased' | 'readdir' | 'useKernel';
 
-function lookups({ files, directories, checked }: Parts, { users }: Squash): Pick<WholeFileSystem, Lookups> {
-  /** See KnownDirectories. If all users are squashed, none of them has a right to the name. */
+function lookups({ files, known, squash, callerOf, guarded }: Parts): Pick<WholeFileSystem, Lookups> {
+  let kernel: KernelControl | undefined;
+  /**
+   * Linux takes a refused lookup for a removal (fuse_dentry_revalidate()). It then detaches all
+   * mounts below that name, and getcwd(3) fails there. So root may find a directory that the kernel
+   * has for other users. It cannot use it: see reach.ts.
+   */
   const lookupClosed = async (ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> => {
-    const attr = users === 'all' ? undefined : await files.lookup(ctx, parent, name).catch(unless('ENOENT'));
-    if (attr !== undefined && directories.expose(attr, parent)) return directories.referenced(attr, parent);
-    if (attr !== undefined) files.forget(attr.ino as Ino, 1);
+    const isShared = squash()?.users === 'root' && !isPast(parent);
+    const attr = isShared ? await files.lookup(ctx, parent, name).catch(unless('ENOENT')) : undefined;
+    if (attr === undefined) throw new FsError('EACCES');
+    const ino = attr.ino as Ino;
+    const isKnown = known.references(ino) > 1 || kernel?.isInherited?.(ino) === true;
+    if (isKnown && isDirectory(attr) && !isPast(ino)) return attr;
+    files.forget(ino, 1);
     throw new FsError('EACCES');
   };
   return {
-    lookup: checked(async (ctx, rights, parent, name) => {
-      const isClosed =
-        rights !== undefined && (await rights.access(parent, X_OK).catch(unless('EACCES'))) === undefined;
-      if (isClosed) return await lookupClosed(ctx, parent, name);
-      return directories.referenced(await files.lookup(ctx, parent, name), parent);
+    lookup: guarded(files.lookup, async (ctx, caller, parent, name) => {
+      const isOpen =
+        caller.surelySearches(parent) ||
+        (await caller.rights(ctx).access(parent, X_OK).catch(unless('EACCES'))) !== undefined;
+      return await (isOpen ? files.lookup(ctx, parent, name) : lookupClosed(ctx, parent, name));
     }),
-    // It does not tell the caller.
-    tryLookup: () => undefined,
-    // A name that the kernel keeps for one user would let all others pass without a lookup.
-    isLeased: () => false,
-    lookupInode: checked(async (ctx, _rights, ino) => {
-      const attr = await files.lookupInode(ctx, ino);
-      return directories.referenced(attr, attr.parent as Ino);
-    }),
-    readdir: checked(async (ctx, _rights, ino, handle, cookie, limit, withAttrs) => {
-      const entries = await files.readdir(ctx, ino, handle, cookie, limit, withAttrs);
-      for (const { attr } of entries) if (attr !== undefined) directories.referenced(attr, ino);
-      return entries;
-    }),
-    forget(ino, count) {
-      directories.forget(ino, count);
-      files.forget(ino, count);
+    tryLookup(parent, name, asker) {
+      if (asker === undefined) return undefined;
+      const caller = callerOf(asker);
+      if (caller?.surelySearches(parent) === false) return undefined;
+      return files.tryLookup(parent, name, caller?.mapped ?? asker);
     },
+    isLeased(entry, attr) {
+      const users = squash()?.users;
+      // Only its own check of a directory makes the kernel notice a recall. See KernelNames.
+      if (users === 'all' || (users !== undefined && attr !== null && !isCheckedAtUse(attr))) return false;
+      return files.isLeased(entry, attr);
+    },
+    readdir: guarded(files.readdir, async (ctx, caller, ino, handle, cookie, limit, withAttrs) => {
+      // An entry with attributes counts as a lookup.
+      const searches =
+        withAttrs &&
+        (caller.surelySearches(ino) ||
+          (await caller.rights(ctx).access(ino, X_OK).catch(unless('EACCES', 'ESTALE'))) !== undefined);
+      return await files.readdir(ctx, ino, handle, cookie, limit, searches);
+    }),
     useKernel(control) {
-      directories.kernel = control;
+      kernel = control;
       files.useKernel(control);
     },
   };
@@ -119,27 +149,27 @@ function lookups({ files, directories, checked }: Parts, { users }: Squash): Pic
 
 type Creations = 'mknod' | 'create' | 'tmpfile' | 'mkdir' | 'symlink' | 'link';
 
-function creations({ files, directories, checked }: Parts): Pick<WholeFileSystem, Creations> {
+function creations({ files, checked }: Parts): Pick<WholeFileSystem, Creations> {
   return {
-    mknod: checked(async (ctx, rights, parent, name, mode, rdev) =>
-      files.mknod(ctx, parent, name, (await rights?.make(parent, mode, rdev)) ?? mode, rdev),
+    mknod: checked(files.mknod, async (ctx, rights, parent, name, mode, rdev) =>
+      files.mknod(ctx, parent, name, await rights.make(parent, mode, rdev), rdev),
     ),
-    create: checked(async (ctx, rights, parent, name, mode, flags) =>
-      files.create(ctx, parent, name, (await rights?.make(parent, mode)) ?? mode, flags),
+    create: checked(files.create, async (ctx, rights, parent, name, mode, flags) =>
+      files.create(ctx, parent, name, await rights.make(parent, mode), flags),
     ),
-    tmpfile: checked(async (ctx, rights, parent, mode, flags) =>
-      files.tmpfile(ctx, parent, (await rights?.make(parent, mode)) ?? mode, flags),
+    tmpfile: checked(files.tmpfile, async (ctx, rights, parent, mode, flags) =>
+      files.tmpfile(ctx, parent, await rights.make(parent, mode), flags),
     ),
-    mkdir: checked(async (ctx, rights, parent, name, mode) => {
-      await rights?.access(parent, W_OK | X_OK);
-      return directories.referenced(await files.mkdir(ctx, parent, name, mode), parent);
+    mkdir: checked(files.mkdir, async (ctx, rights, parent, name, mode) => {
+      await rights.access(parent, W_OK | X_OK);
+      return await files.mkdir(ctx, parent, name, mode);
     }),
-    symlink: checked(async (ctx, rights, parent, name, target) => {
-      await rights?.access(parent, W_OK | X_OK);
+    symlink: checked(files.symlink, async (ctx, rights, parent, name, target) => {
+      await rights.access(parent, W_OK | X_OK);
       return await files.symlink(ctx, parent, name, target);
     }),
-    link: checked(async (ctx, rights, ino, parent, name) => {
-      await rights?.link(ino, parent);
+    link: checked(files.link, async (ctx, rights, ino, parent, name) => {
+      await rights.link(ino, parent);
       return await files.link(ctx, ino, parent, name);
     }),
   };
@@ -149,58 +179,84 @@ type Removals = 'unlink' | 'rmdir' | 'rename';
 
 function removals({ files, checked }: Parts): Pick<WholeFileSystem, Removals> {
   const removal = (method: 'unlink' | 'rmdir'): FileSystem['unlink'] =>
-    checked(async (ctx, rights, parent, name) => {
-      await rights?.remove({ parent, name });
+    checked(files[method], async (ctx, rights, parent, name) => {
+      await rights.remove({ parent, name });
       await files[method](ctx, parent, name);
     });
   return {
     unlink: removal('unlink'),
     rmdir: removal('rmdir'),
-    rename: checked(async (ctx, rights, parent, name, newParent, newName, flags) => {
-      await rights?.rename({ parent, name }, { parent: newParent, name: newName }, flags);
+    rename: checked(files.rename, async (ctx, rights, parent, name, newParent, newName, flags) => {
+      await rights.rename({ parent, name }, { parent: newParent, name: newName }, flags);
       await files.rename(ctx, parent, name, newParent, newName, flags);
     }),
   };
 }
 
-type Inodes = 'open' | 'opendir' | 'setattr' | 'getxattr' | 'listxattr' | 'setxattr' | 'removexattr';
+type Attributes = 'getattr' | 'tryGetattr' | 'setattr';
+
+function attributes({ files, known, callerOf, guarded }: Parts): Pick<WholeFileSystem, Attributes> {
+  /** A directory may be a mount point. fstat(2) has no handle, and its descriptor may be inherited. */
+  const isShown = (caller: SquashedCaller, attr: Attr): boolean =>
+    isDirectory(attr) || caller.surelyReaches(attr) || known.isOpen(attr.ino as Ino);
+  return {
+    getattr: guarded(files.getattr, async (ctx, caller, ino, handle?) => {
+      const attr = await files.getattr(ctx, ino, handle);
+      if (!isShown(caller, attr)) await caller.rights(ctx).access(ino, 0);
+      return attr;
+    }),
+    tryGetattr(ino, asker) {
+      const caller = asker && callerOf(asker);
+      const attr = files.tryGetattr(ino, caller?.mapped ?? asker);
+      return caller === undefined || attr === undefined || isShown(caller, attr) ? attr : undefined;
+    },
+    setattr: guarded(files.setattr, async (ctx, caller, ino, request, handle?) => {
+      const isOpen = handle !== undefined;
+      const allowed = await caller.rights(ctx, isOpen).setattr(ino, request, isOpen);
+      // An owner may name a foreign group that her file has already, as cp -p and sed -i do. The
+      // leader takes no foreign group from a person.
+      const keepsGroup = allowed.gid !== undefined && !caller.user.isInGroup(allowed.gid);
+      return await files.setattr(ctx, ino, keepsGroup ? withoutGroup(allowed) : allowed, handle);
+    }),
+  };
+}
+
+const withoutGroup = ({ gid: _, ...request }: SetAttrRequest): SetAttrRequest => request;
+
+type Inodes = 'open' | 'opendir' | 'readlink' | 'getxattr' | 'listxattr' | 'setxattr' | 'removexattr';
 
 function inodes({ files, checked }: Parts): Pick<WholeFileSystem, Inodes> {
   return {
-    open: checked(async (ctx, rights, ino, flags) => {
-      const attr = await rights?.open(ino, flags);
+    open: checked(files.open, async (ctx, rights, ino, flags) => {
+      const { mode } = await rights.open(ino, flags);
       // The kernel does not ask for this, because it takes root for privileged.
-      if (attr !== undefined && (flags & O_TRUNC) !== 0 && withoutSuidSgid(attr.mode) !== attr.mode) {
+      if ((flags & O_TRUNC) !== 0 && withoutSuidSgid(mode) !== mode) {
         await files.setattr(withoutCall(ctx), ino, { clearSuidSgid: true });
       }
       return await files.open(ctx, ino, flags);
     }),
-    opendir: checked(async (ctx, rights, ino, flags?) => {
-      await rights?.access(ino, R_OK);
+    opendir: checked(files.opendir, async (ctx, rights, ino, flags?) => {
+      await rights.access(ino, R_OK);
       return await files.opendir(ctx, ino, flags);
     }),
-    setattr: checked(async (ctx, rights, ino, request, handle?) => {
-      const allowed =
-        rights === undefined ? request : await rights.setattr(ino, request, handle !== undefined);
-      return await files.setattr(ctx, ino, allowed, handle);
+    readlink: checked(files.readlink, async (ctx, rights, ino) => {
+      await rights.access(ino, 0);
+      return await files.readlink(ctx, ino);
     }),
-    getxattr: checked(async (ctx, rights, ino, name) => {
-      await rights?.getxattr(ino, name);
+    getxattr: checked(files.getxattr, async (ctx, rights, ino, name) => {
+      await rights.getxattr(ino, name);
       return await files.getxattr(ctx, ino, name);
     }),
-    listxattr: checked(async (ctx, rights, ino) => {
-      await rights?.access(ino, 0);
-      return (await files.listxattr(ctx, ino)).filter(
-        (name) => rights === undefined || !isTrustedXattr(name),
-      );
+    listxattr: checked(files.listxattr, async (ctx, rights, ino) => {
+      await rights.access(ino, 0);
+      return (await files.listxattr(ctx, ino)).filter((name) => !isTrustedXattr(name));
     }),
-    setxattr: checked(async (ctx, rights, ino, name, value, options) => {
-      const allowed =
-        rights === undefined ? options : { ...options, clearSgid: await rights.setxattr(ino, name) };
-      await files.setxattr(ctx, ino, name, value, allowed);
+    setxattr: checked(files.setxattr, async (ctx, rights, ino, name, value, options) => {
+      const clearSgid = await rights.setxattr(ino, name);
+      await files.setxattr(ctx, ino, name, value, { ...options, clearSgid });
     }),
-    removexattr: checked(async (ctx, rights, ino, name, ifVersion) => {
-      await rights?.removexattr(ino, name);
+    removexattr: checked(files.removexattr, async (ctx, rights, ino, name, ifVersion?) => {
+      await rights.removexattr(ino, name);
       await files.removexattr(ctx, ino, name, ifVersion);
     }),
   };
@@ -209,26 +265,28 @@ function inodes({ files, checked }: Parts): Pick<WholeFileSystem, Inodes> {
 /** These need no right, or one that was checked when their handle was opened. */
 function unchecked({
   files,
-  checked,
-}: Parts): Omit<WholeFileSystem, Lookups | Creations | Removals | Inodes | 'tryGetattr' | 'lacksXattr'> {
-  const mapped = <Args extends unknown[], Result>(
-    method: (ctx: OpContext, ...args: Args) => Result,
-  ): typeof method => checked((ctx, _rights, ...args: Args) => method(ctx, ...args));
+  callerOf,
+}: Parts): Omit<WholeFileSystem, Lookups | Creations | Removals | Attributes | Inodes> {
+  const mapped =
+    <Args extends unknown[], Result>(method: Method<Args, Result>): Method<Args, Result> =>
+    (ctx, ...args) =>
+      method.call(files, callerOf(ctx.caller)?.context(ctx) ?? ctx, ...args);
   return {
-    getattr: mapped(files.getattr.bind(files)),
-    readlink: mapped(files.readlink.bind(files)),
-    read: mapped(files.read.bind(files)),
-    write: mapped(files.write.bind(files)),
-    seek: mapped(files.seek.bind(files)),
-    fallocate: mapped(files.fallocate.bind(files)),
-    copyFileRange: mapped(files.copyFileRange.bind(files)),
-    flush: mapped(files.flush.bind(files)),
-    fsync: mapped(files.fsync.bind(files)),
-    fsyncdir: mapped(files.fsyncdir.bind(files)),
-    getlk: mapped(files.getlk.bind(files)),
-    setlk: mapped(files.setlk.bind(files)),
-    syncfs: mapped(files.syncfs.bind(files)),
-    statfs: mapped(files.statfs.bind(files)),
+    lookupInode: mapped(files.lookupInode),
+    read: mapped(files.read),
+    write: mapped(files.write),
+    seek: mapped(files.seek),
+    fallocate: mapped(files.fallocate),
+    copyFileRange: mapped(files.copyFileRange),
+    flush: mapped(files.flush),
+    fsync: mapped(files.fsync),
+    fsyncdir: mapped(files.fsyncdir),
+    getlk: mapped(files.getlk),
+    setlk: mapped(files.setlk),
+    syncfs: mapped(files.syncfs),
+    statfs: mapped(files.statfs),
+    lacksXattr: (ino, name, asker) => files.lacksXattr(ino, name, asker && (callerOf(asker)?.mapped ?? asker)),
+    forget: files.forget.bind(files),
     firstPages: files.firstPages.bind(files),
     tryWrite: files.tryWrite.bind(files),
     release: files.release.bind(files),

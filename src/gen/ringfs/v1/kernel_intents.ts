@@ -59,7 +59,7 @@ export interface ListingIntent {
   names: string;
 }
 
-/** A squashed caller has found a directory without the right to search its parent. */
+/** Only 0.4.0 and earlier write it, for a directory that a squashed caller has found in a closed one. */
 export interface ExposedIntent {
   ino: number;
   parent: number;

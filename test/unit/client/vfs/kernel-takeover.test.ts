@@ -178,8 +178,8 @@ describe('a squashed root, when the worker is killed', () => {
     const { vfs } = new Cluster().mount();
     const closed = (await vfs.mkdir(USER, ROOT_INO, bytes('closed'), 0o700)).ino as Ino;
     const inner = (await vfs.mkdir(USER, closed, bytes('inner'), 0o777)).ino as Ino;
-    const workers = new Workers(({ intents }) =>
-      withSquash(vfs, { users: 'root', uid: 99, gid: 99 }, () => [], intents),
+    const workers = new Workers(() =>
+      withSquash(vfs, () => ({ users: 'root', uid: 99, gid: 99 }), { known: vfs, groupsOf: () => [] }),
     );
     return { vfs, closed, inner, workers };
   }
