@@ -1,5 +1,5 @@
-import type { Squash } from '../src/client/vfs/squash/identity.ts';
 import { unescape as unescapeUrl } from 'node:querystring';
+import type { Squash } from '../src/client/vfs/squash/identity.ts';
 import type { MemoryStatus } from '../src/gen/ringfs/v1/admin.ts';
 import type { Timers } from '../src/ports/clock.ts';
 import { ControlClient, type Conversation, type Place } from './control-socket.ts';

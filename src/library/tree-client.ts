@@ -264,7 +264,8 @@ export class TreeClient {
     const files = new Vfs(
       { meta: tree, blocks, timers, logger, lineageOf, intents },
       {
-        owner: options.mapsCallers === true && rights && identityOfClient(rights) ? undefined : rights?.squash,
+        owner:
+          options.mapsCallers === true && rights && identityOfClient(rights) ? undefined : rights?.squash,
         root: steps.at(-1)?.ino,
         isHard: waits.isHard,
         isPrompt: () => mayWorkAhead === true && !meta.worksAhead,

@@ -10,6 +10,7 @@ import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
 import { listenForMetrics, listenOnceFree } from '../../daemon/metrics-listener.ts';
 import { leaveAbandoned, leaveDeadMounts } from '../../daemon/mount/dead-mounts.ts';
 import type { KeeperLink } from '../../daemon/mount/keeper-link.ts';
+import { bindingText } from '../../daemon/mount/key-binding.ts';
 import { notStored } from '../../daemon/mount/mount-link.ts';
 import { startMount } from '../../daemon/mount/mount-process.ts';
 import {
@@ -18,7 +19,6 @@ import {
   leaveOwnMount,
   problemOfPaths,
 } from '../../daemon/mount/own-mount.ts';
-import { bindingText } from '../../daemon/mount/key-binding.ts';
 import type { RunningMount } from '../../daemon/mount/serve-mount.ts';
 import { checkTakeover, takeOver } from '../../daemon/mount/take-over.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';

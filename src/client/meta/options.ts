@@ -1,6 +1,6 @@
-import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { Random } from '../../base/random.ts';
 import type { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
+import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { RpcConnector } from '../../ports/rpc.ts';

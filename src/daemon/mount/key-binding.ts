@@ -14,8 +14,8 @@ import { CliError } from '../../text/cli-error.ts';
 import type { Driver } from './mount-driver.ts';
 import type { ParsedOptions } from './options/table.ts';
 
-/** A change of a person's groups ends no connection, so her mount asks for them at this interval. */
-const GROUPS_POLL_MS = 5_000;
+/** A change of the rights ends no connection, so a mount asks for them at this interval. */
+const RIGHTS_POLL_MS = 5_000;
 
 /** Undefined for a key with root's rights. */
 export function squashOfKey(rights: ClientRights | undefined): Squash | undefined {
@@ -43,7 +43,10 @@ export interface Squashes {
 }
 
 /** The mappings of a running mount. They follow the rights of its key. */
-export function squashesOf(client: Pick<TreeClient, 'presentRights'>, options: Squash | undefined): () => Squashes {
+export function squashesOf(
+  client: Pick<TreeClient, 'presentRights'>,
+  options: Squash | undefined,
+): () => Squashes {
   let rights: ClientRights | undefined;
   let squashes: Squashes = { ofKey: undefined, ofOptions: options };
   return () => {
@@ -77,7 +80,10 @@ export function checkOptionsOfKey(
   const option = (anonUid ?? key.uid) === key.uid ? `anongid=${anonGid}` : `anonuid=${anonUid}`;
   const ids = `${anonUid ?? key.uid}:${anonGid ?? key.gid}`;
   const flag = anonUid === 0 ? '--root' : `--squash ${ids}`;
-  throw refusal(option, `remove anonuid and anongid, or mount with the key of a name from: ringfs client add NAME ${flag}`);
+  throw refusal(
+    option,
+    `remove anonuid and anongid, or mount with the key of a name from: ringfs client add NAME ${flag}`,
+  );
 }
 
 /**
@@ -110,13 +116,13 @@ export async function checkMountOfKey(
   }
 }
 
-/** Keeps `presentRights` of a person up to date, until the process ends. */
-export function followGroups(client: TreeClient): void {
+/** Keeps `presentRights` up to date, until the process ends. */
+export function followRights(client: TreeClient): void {
   if (client.rights === undefined) return;
   const ask = async (): Promise<void> => {
     // After an outage, the new connection brings the rights too.
-    if (client.presentRights?.squash !== undefined) await client.meta.askRights().catch(() => {});
-    followGroups(client);
+    await client.meta.askRights().catch(() => {});
+    followRights(client);
   };
-  setTimeout(() => void ask(), GROUPS_POLL_MS).unref();
+  setTimeout(() => void ask(), RIGHTS_POLL_MS).unref();
 }

@@ -48,7 +48,8 @@ export function fileSystemOf(
   const { snapshotDirectory } = options;
   const squashes = squashesOf(client, options.squash);
   const listName = new TextEncoder().encode(snapshotDirectory);
-  const past = snapshotDirectory === undefined ? undefined : pastOf(client, options, components, device, squashes);
+  const past =
+    snapshotDirectory === undefined ? undefined : pastOf(client, options, components, device, squashes);
   const shown = past === undefined ? files : withPast(files, past, listName);
   // The inodes of a mount with `at` are not those of the present.
   if (tree !== meta) return shown;
@@ -61,7 +62,8 @@ export function fileSystemOf(
     quotasOf: (target, signal) => meta.quotas.applyingTo(target, signal),
     past: past && { files: past, listName },
     userOf: (caller) => userOf(caller, squashes()),
-    owner: rights?.squash,
+    // Other keys map the caller itself.
+    owner: squashes().ofKey === undefined ? rights?.squash : undefined,
     hasKey: processKeys() !== undefined,
   });
   return Object.assign(shown, { ask: questions.ask.bind(questions) });
@@ -105,8 +107,12 @@ function userOf({ uid, gid, pid }: Caller, { ofKey, ofOptions }: Squashes): User
   return { uid, gid, groups: () => (known ??= read()) };
 }
 
-/** The options map a caller first. The key maps the result, so that the options can only narrow it. */
-export function squashing(files: AnsweringFileSystem, client: TreeClient, squash: Squash | undefined): FileSystem {
+/** The options map a caller first. The key maps the result, so no option can lift it. */
+export function squashing(
+  files: AnsweringFileSystem,
+  client: TreeClient,
+  squash: Squash | undefined,
+): FileSystem {
   const squashes = squashesOf(client, squash);
   const components = { known: client.files, groupsOf: callerGroups };
   // A key with root's rights can lose them while it is mounted.

@@ -145,7 +145,11 @@ function checkDriver(driver: Driver, { fuseblk, squash, hard }: MountOptions): v
 }
 
 /** A mount that another process serves. The metrics are there, too. */
-function runningShare(shared: SharedMount, timers: SystemTimers, logger: Logger): Omit<RunningMount, 'mode' | 'keySquash'> {
+function runningShare(
+  shared: SharedMount,
+  timers: SystemTimers,
+  logger: Logger,
+): Omit<RunningMount, 'mode' | 'keySquash'> {
   return {
     driver: 'devfuse',
     limits: [],

@@ -47,9 +47,19 @@ async function start(recipe: Recipe, index: number, far: Side): Promise<Target> 
 }
 
 const peers = options.peers.map((key) => PEERS[key]!);
+if (options.hasSquashed) {
+  // A squashed root can give no file away, and does not own its repositories. All systems get this.
+  Object.assign(process.env, {
+    TAR_OPTIONS: '--no-same-owner',
+    GIT_CONFIG_COUNT: '1',
+    GIT_CONFIG_KEY_0: 'safe.directory',
+    GIT_CONFIG_VALUE_0: '*',
+  });
+}
 const recipes = [
   ringfs('RingFS', `${REPOSITORY}/ringfs`),
-  ...(options.hasSynchronous ? [ringfs(SYNCHRONOUS, `${REPOSITORY}/ringfs`, 'synchronous')] : []),
+  ...(options.hasSynchronous ? [ringfs(SYNCHRONOUS, `${REPOSITORY}/ringfs`, { mode: 'synchronous' })] : []),
+  ...(options.hasSquashed ? [ringfs('RingFS squashed', `${REPOSITORY}/ringfs`, { isSquashed: true })] : []),
   ...options.others.map((command, at) =>
     ringfs(at === 0 ? OTHER_BUILD : `${OTHER_BUILD} ${at + 1}`, command),
   ),

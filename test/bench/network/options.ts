@@ -14,7 +14,8 @@ export const USAGE = `usage: npm run bench -- [OPTION...]
                    all but the first get only a few cases, unless --only names them
   --mbit N         limits the link to so many Mbit/s in each direction; implies --no-write
   --only A,B       groups, or parts of the names of cases; implies --no-write
-  --systems A,B    what runs beside ringfs with write-behind (all but moosefs-sync):
+  --systems A,B    what runs beside ringfs with write-behind (all but moosefs-sync and squashed):
+                   squashed (ringfs with the key of a machine; implies --no-write),
                    synchronous (the other mode of ringfs), ${Object.keys(PEERS).join(', ')}
   --other PATH     the ringfs command of another build, as one more system; may be repeated; no document shows it
   --directory DIR  where the systems keep their files during the run (/var/tmp)
@@ -41,6 +42,7 @@ export interface Options {
   /** Keys of `PEERS`. */
   readonly peers: readonly string[];
   readonly hasSynchronous: boolean;
+  readonly hasSquashed: boolean;
   readonly others: readonly string[];
   readonly directory: string;
   readonly json: string | undefined;
@@ -66,7 +68,10 @@ export function optionsOf(args: string[]): Options | 'help' | 'render' {
   });
   if (values.help) return 'help';
   if (values.render) return 'render';
-  const writes = !values['no-write'] && values.only === undefined && values.mbit === undefined;
+  const systems = [...new Set(values.systems.split(','))];
+  const hasSquashed = systems.includes('squashed');
+  const writes =
+    !values['no-write'] && !hasSquashed && values.only === undefined && values.mbit === undefined;
   const [rttMs, ...farMs] = (values.rtt ?? (writes ? '1,10' : '1')).split(',').map(Number.parseFloat) as [
     number,
     ...number[],
@@ -76,8 +81,7 @@ export function optionsOf(args: string[]): Options | 'help' | 'render' {
   }
   const mbitPerS = values.mbit === undefined ? undefined : Number(values.mbit);
   if (mbitPerS !== undefined && !(mbitPerS >= 1)) throw new Error('--mbit takes a number from 1 on');
-  const systems = [...new Set(values.systems.split(','))];
-  const peers = systems.filter((key) => key !== 'ringfs' && key !== 'synchronous');
+  const peers = systems.filter((key) => !['ringfs', 'synchronous', 'squashed'].includes(key));
   const unknown = peers.find((key) => !Object.hasOwn(PEERS, key));
   if (unknown !== undefined) throw new Error(`no system is named '${unknown}'; see --help`);
   const farPlan = planOf({ only: FAR_CASES.join(','), ...values });
@@ -88,6 +92,7 @@ export function optionsOf(args: string[]): Options | 'help' | 'render' {
     ],
     peers,
     hasSynchronous: systems.includes('synchronous'),
+    hasSquashed,
     others: values.other.map((command) => path.resolve(command)),
     directory: path.resolve(values.directory),
     json: values.json,

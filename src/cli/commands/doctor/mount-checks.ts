@@ -1,9 +1,9 @@
-import { bindingText } from '../../../daemon/mount/key-binding.ts';
 import type { MountDescription } from '../../../../mount/inspection.ts';
 import { hasWorker, isAlive, type KeptMount } from '../../../../mount/keeper/kept-mount.ts';
 import { keptMount } from '../../../../mount/serving-process.ts';
 import { memoryFinding } from '../../../admin/health/cluster-findings.ts';
 import { type Finding, ok, warning } from '../../../admin/health/finding.ts';
+import { bindingText } from '../../../daemon/mount/key-binding.ts';
 import { problemOfSuccession } from '../../../daemon/mount/takeover-checks.ts';
 import { numbered } from '../../../text/output.ts';
 import { describeMount, fileSystemMounts, isOwnMount } from '../../local-mounts.ts';
@@ -30,7 +30,9 @@ function modeFinding(mountPoint: string, { mode }: MountDescription): Finding[] 
 }
 
 function keyFinding(mountPoint: string, { keySquash }: MountDescription): Finding[] {
-  return keySquash === undefined ? [] : [ok(`the mount on ${mountPoint} is bound: ${bindingText(keySquash)}`)];
+  return keySquash === undefined
+    ? []
+    : [ok(`the mount on ${mountPoint} is bound: ${bindingText(keySquash)}`)];
 }
 
 /** For a mount that does not answer. Undefined if its processes are not visible here. */

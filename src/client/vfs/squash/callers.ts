@@ -13,9 +13,9 @@ export class SquashedCaller {
   readonly user: Identity;
   /** The caller for the file system below. */
   readonly mapped: Caller;
-  /** The past and the questions of a guest would be those of the person, so a guest gets neither. */
+  /** A guest would get the person's view of the past, so it gets no past and no answers. */
   readonly isGuest: boolean;
-  /** The kernel may have let the caller pass directories that `user` may not search. See reach.ts. */
+  /** The kernel lets the caller pass directories that `user` may not search. See reach.ts. */
   readonly mayHavePassed: boolean;
   readonly #files: FileSystem;
   readonly #known: KnownFiles;
@@ -29,7 +29,8 @@ export class SquashedCaller {
     this.isGuest = isGuest(squash, caller);
     // A person's mount gives names only of directories that she may search, so other users of it
     // pass no closed one. With `all`, the kernel keeps no names.
-    this.mayHavePassed = uid !== 0 && (squash.users === 'root' || (squash.users === 'person' && caller.uid === 0));
+    this.mayHavePassed =
+      uid !== 0 && (squash.users === 'root' || (squash.users === 'person' && caller.uid === 0));
   }
 
   /** Undefined if the mapping leaves the caller as it is. */
@@ -54,12 +55,16 @@ export class SquashedCaller {
       // Each name of the past needs a LOOKUP.
       if (isPast(attr.ino as Ino)) return !this.isGuest;
       if (!walks || surelyReaches(this.user, attr, this.#known)) return true;
-      return reaches(attr, rights, async (ino) => this.#known.cachedAttr(ino) ?? (await this.#files.getattr(ctx, ino)));
+      return reaches(
+        attr,
+        rights,
+        async (ino) => this.#known.cachedAttr(ino) ?? (await this.#files.getattr(ctx, ino)),
+      );
     };
     return rightsIn(this.#files, ctx, this.user, this.#known, check);
   }
 
-  /** Whether the caller may look names up in the directory. False also if the cache does not tell. */
+  /** Whether the caller may search the directory. False also if the cache does not tell. */
   surelySearches(ino: Ino): boolean {
     const directory = this.#known.cachedAttr(ino);
     return directory !== undefined && surelySearches(this.user, directory) && this.surelyReaches(directory);

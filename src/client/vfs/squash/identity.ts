@@ -35,7 +35,11 @@ export function squashed(squash: Squash, caller: Caller, groupsOf: GroupsOf): Id
   return {
     uid: caller.uid === 0 ? squash.uid : caller.uid,
     gid,
-    isInGroup: (wanted) => wanted === gid || (groups ??= groupsOf(caller.pid).map(mapGroup)).includes(wanted),
+    isInGroup(wanted) {
+      if (wanted === gid) return true;
+      groups ??= groupsOf(caller.pid).map(mapGroup);
+      return groups.includes(wanted);
+    },
   };
 }
 

@@ -17,7 +17,7 @@ import type { KnownFiles } from './file-rights.ts';
 /** The attributes do not tell all directories of the file, so only its LOOKUP can check them. */
 const hasUnknownPlace = (attr: Attr): boolean => attr.parent === 0 && hasUnlistedNames(attr);
 
-/** Whether a use of the inode can be checked. The kernel opens FIFOs, sockets and devices itself. */
+/** Whether the mount can check its use. The kernel opens FIFOs, sockets and devices itself. */
 export const isCheckedAtUse = (attr: Attr): boolean =>
   isDirectory(attr) || ((isRegular(attr) || isSymlink(attr)) && !hasUnknownPlace(attr));
 
@@ -37,7 +37,7 @@ export function surelyReaches(user: Identity, attr: Attr, known: KnownFiles): bo
   return true;
 }
 
-/** Whether the user may search each directory from the root of the file system to one of its names. */
+/** Whether the user may search each directory from the root to one name of the inode. */
 export async function reaches(
   attr: Attr,
   rights: Pick<Rights, 'permits'>,
@@ -48,7 +48,7 @@ export async function reaches(
     let ino = first;
     for (let depth = 0; depth < DIRECTORY_WALK_MAX; depth++) {
       const directory = await getattr(ino as Ino).catch(unless('ESTALE'));
-      // A deleted inode can outlive its directory. Other ways end here if they leave the key's path.
+      // A deleted inode can outlive its directory. A way outside the key's path ends here too.
       if (directory === undefined) return attr.nlink === 0;
       if (!(await rights.permits(directory, X_OK))) return false;
       if (directory.ino === root) return true;
@@ -58,6 +58,7 @@ export async function reaches(
   };
   const directories = directoriesOf(attr);
   if (attr.ino === root || directories.length === 0 || hasUnknownPlace(attr)) return true;
-  for (const { ino } of directories) if (await passes(ino)) return true;
+  // The leader may hide a directory from the key.
+  for (const { ino } of directories) if (await passes(ino).catch(unless('EACCES'))) return true;
   return false;
 }

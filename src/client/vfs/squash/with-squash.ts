@@ -196,7 +196,7 @@ function removals({ files, checked }: Parts): Pick<WholeFileSystem, Removals> {
 type Attributes = 'getattr' | 'tryGetattr' | 'setattr';
 
 function attributes({ files, known, callerOf, guarded }: Parts): Pick<WholeFileSystem, Attributes> {
-  /** A directory may be a mount point. fstat(2) has no handle, and its descriptor may be inherited. */
+  /** A directory may be a mount point. fstat(2) of an inherited descriptor has no handle. */
   const isShown = (caller: SquashedCaller, attr: Attr): boolean =>
     isDirectory(attr) || caller.surelyReaches(attr) || known.isOpen(attr.ino as Ino);
   return {
@@ -285,7 +285,8 @@ function unchecked({
     setlk: mapped(files.setlk),
     syncfs: mapped(files.syncfs),
     statfs: mapped(files.statfs),
-    lacksXattr: (ino, name, asker) => files.lacksXattr(ino, name, asker && (callerOf(asker)?.mapped ?? asker)),
+    lacksXattr: (ino, name, asker) =>
+      files.lacksXattr(ino, name, asker && (callerOf(asker)?.mapped ?? asker)),
     forget: files.forget.bind(files),
     firstPages: files.firstPages.bind(files),
     tryWrite: files.tryWrite.bind(files),

@@ -118,7 +118,11 @@ const TABLE = {
   noAtime: [noAtime, FLAG, 'whether reads move the access time; all but noatime mean relatime'],
   remount: [flag('remount'), COMMAND, 'change ro, suid, dev, exec and atime of a mounted directory'],
   allowOther: [allowOther, SESSION, 'whether other users have access'],
-  rootSquash: [squash('root_squash'), IDENTITY, 'root has the rights of the anonymous user'],
+  rootSquash: [
+    squash('root_squash'),
+    IDENTITY,
+    'root has the rights of the anonymous user; the key of a client can demand it',
+  ],
   allSquash: [squash('all_squash'), IDENTITY, 'every user has the rights of the anonymous user'],
   anonUid: [id('anonuid'), IDENTITY, 'the anonymous user'],
   anonGid: [id('anongid'), IDENTITY, 'the anonymous group'],

@@ -1,7 +1,17 @@
 import { type Mode, modeOption } from '../../../support/processes/mount-mode.ts';
 import type { Recipe } from './recipe.ts';
 
-export const ringfs = (name: string, command: string, mode: Mode = 'write-behind'): Recipe => ({
+interface Variant {
+  readonly mode?: Mode;
+  /** The mounts have the key of a machine, so the cases run as its squashed root. */
+  readonly isSquashed?: boolean;
+}
+
+export const ringfs = (
+  name: string,
+  command: string,
+  { mode = 'write-behind', isSquashed = false }: Variant = {},
+): Recipe => ({
   name,
   programs: [command],
   versionCommand: [command, 'version'],
@@ -24,8 +34,14 @@ export const ringfs = (name: string, command: string, mode: Mode = 'write-behind
     // The status can be ok while only two block nodes have joined.
     const isWhole = '"$0" status "$1" --key "$2" | grep "^ok: 3 of"';
     await site.clients.until('sh', '-c', isWhole, command, addresses.join(','), key);
+    const mountKey = isSquashed ? `${site.folder}/machine.key` : key;
+    if (isSquashed) {
+      const add = `umask 077; "$0" chmod 777 // --servers "$1" --key "$2"
+        "$0" client add bench --machine --servers "$1" --key "$2" >"$3"`;
+      await site.clients.run('sh', '-ec', add, command, addresses.join(','), key, mountKey);
+    }
     for (const directory of site.mountPoints) {
-      const options = `key=${key},nosharecache,${modeOption(mode)},log=${directory}.log`;
+      const options = `key=${mountKey},nosharecache,${modeOption(mode)},log=${directory}.log`;
       await site.clients.run(command, 'mount', addresses.join(','), directory, '-o', options);
     }
   },
