@@ -63,12 +63,18 @@ describe('the names of a cluster', () => {
 
   it('follow a changed group without a command, and audit that', async () => {
     await site.audited({ audit: 'client.groups', target: 'ann', outcome: 'done' });
+    await site.ok('mkdir', '/project');
+    await site.ok('chown', '0:5000', '/project');
+    await site.ok('chmod', '770', '/project');
+    await site.ok('chmod', '755', '/');
+    await site.answers(200, '/v1/list/project', { token: ann });
     site.file('bin/groups', '6000');
+    await site.answers(403, '/v1/list/project', { token: ann });
     await until(
       'her keys have the new group',
       async () => (await stored('ann')).groups.join() === '4001,6000',
     );
-    await site.answers(200, '/v1/login', { token: ann });
+    await site.answers(200, '/v1/list/staff/ann', { token: ann });
   });
 
   it('change their rights and keep their tokens, and doctor lists those that are root', async () => {

@@ -77,7 +77,8 @@ describe('the manual', () => {
     const laptop = site.on('laptop');
     const old = await laptop.run(`${OLD_SHARE}\n${listing('/mnt/nfs')}`);
     await follow('docs/start/from-nfs.md');
-    const moved = (await laptop.run(listing('/'))).split('\n');
+    // Root is squashed now, and cannot enter her home.
+    const moved = (await laptop.run(`runuser -u alice -- sh -e <<'END'\n${listing('/')}\nEND`)).split('\n');
     assert.deepEqual(
       old.split('\n').filter((line) => !moved.includes(line)),
       [],
