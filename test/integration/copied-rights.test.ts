@@ -1,7 +1,9 @@
 import assert from 'node:assert/strict';
+import { randomBytes } from 'node:crypto';
 import {
   chmodSync,
   chownSync,
+  linkSync,
   mkdirSync,
   mkdtempSync,
   readFileSync,
@@ -12,6 +14,7 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { MIB } from '../../src/base/limits.ts';
 import { ACL_ACCESS_NAME, formatAcl } from '../../src/core/namespace/posix-acl.ts';
 import { setXattr } from '../../src/io/os/file-calls.ts';
 import { localList } from '../../src/io/os/local-rights.ts';
@@ -98,6 +101,25 @@ describe('a copy between the cluster and a local disk', () => {
       for (const target of targets) assert.equal(readFileSync(to(target), 'utf8'), 'new');
     });
   }
+
+  it('reaches all names of a file, and counts once in a quota', () => {
+    const [old, fresh] = [randomBytes(5 * MIB), randomBytes(3 * MIB)].map((data) => data.toString('hex'));
+    const link = there('limited/link');
+    linkSync(write(there('limited/file'), old!), link);
+    run('quota', 'set', '//limited', '--bytes', '12M');
+    assert.ok(readFileSync(link, 'utf8') === old);
+    run('put', write(here('fresh'), fresh!), '//limited/file');
+    assert.ok(readFileSync(link, 'utf8') === fresh);
+    const refused = ringfs(
+      'put',
+      write(here('large'), old! + fresh!),
+      '//limited/file',
+      '--data',
+      cluster.data,
+    );
+    assert.match(refused.stderr, /quota/);
+    assert.ok(readFileSync(link, 'utf8') === fresh);
+  });
 
   for (const [name, listed, other] of [
     ['up', here, there],

@@ -63,7 +63,7 @@ async function play(seed: number, source: Source): Promise<[changed: number, kno
   let [changed, known] = [0, 0];
   await compare(inodes.get(ROOT_INO)!);
   for (let sequence = 1; sequence <= COMMITS; sequence++) {
-    const ops = randomCommit(random, [...inodes.values()]);
+    const ops = randomCommit(random, [...inodes.values()], { wholes: true });
     const value = {
       session,
       sequence,

@@ -7,9 +7,10 @@ import * as op from './namespace-ops.ts';
 
 /**
  * One to three operations on the tree with these inodes. Many are refused. Files have at most two
- * chunks, and there are few names, so that operations meet.
+ * chunks, and there are few names, so that operations meet. With `wholes`, some operations
+ * replace all content of a file.
  */
-export function randomCommit(random: Random, inodes: readonly Attr[]): Op[] {
+export function randomCommit(random: Random, inodes: readonly Attr[], { wholes = false } = {}): Op[] {
   const pick = <T>(list: readonly T[]): T => list[random.below(list.length)]!;
   const directories = inodes.filter((attr) => isDirectory(attr) && attr.nlink > 0).map(({ ino }) => ino);
   const files = inodes.filter((attr) => !isDirectory(attr)).map(({ ino }) => ino);
@@ -39,6 +40,12 @@ export function randomCommit(random: Random, inodes: readonly Attr[]): Op[] {
     () => op.setXattr(file(), `user.${name()}`, random.bytes(random.below(4))),
     () => op.removeXattr(file(), `user.${name()}`),
   ];
+  if (wholes) {
+    kinds.push(
+      () => op.write(file(), random.below(4) === 0 ? [] : [extent(offset())], { whole: true }),
+      () => op.copyRange(file(), 0, file(), 0, 0, { whole: true }),
+    );
+  }
   const ops: Op[] = [];
   for (let left = pick([1, 1, 2, 3]); left > 0; left--) {
     const next = pick(kinds)();

@@ -95,7 +95,7 @@ describe('usage', () => {
         const kind = random.below(8);
         if (kind === 0) f.commit([op.setAttr(ino, { uid: random.below(3), gid: random.below(2) })]);
         else if (kind === 1) f.reap(ino, 1);
-        else f.commit(randomCommit(random, inodes));
+        else f.commit(randomCommit(random, inodes, { wholes: true }));
       };
       for (let step = 0; step < 120; step++) {
         if (step === 50) beginCount(f);

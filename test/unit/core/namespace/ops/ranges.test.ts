@@ -3,6 +3,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { CHUNK_SIZE_BYTES, FILE_SIZE_BYTES_MAX, INLINE_BYTES_MAX } from '../../../../../src/base/limits.ts';
 import { blockKey, COUNTERS_KEY, chunkKey } from '../../../../../src/core/namespace/keys.ts';
+import { LEVEL, rowsVersionOf } from '../../../../../src/core/namespace/level.ts';
 import {
   COPY_CHUNKS_PER_COMMIT_MAX,
   COPY_EXTENTS_PER_COMMIT_MAX,
@@ -279,3 +280,25 @@ test('the next chunk of a sparse file is found without reading the hole', async 
     [[0], [far], [far], []],
   );
 });
+
+for (const way of ['copy', 'write'] as const) {
+  const replace = (ino: number, source: number): Op =>
+    way === 'copy'
+      ? copyRange(source, 0, ino, 0, 10, { whole: true, clearSuidSgid: true })
+      : write(ino, [block(0, 10, 'new')], { whole: true, clearSuidSgid: true });
+
+  test(`a whole ${way} leaves nothing of the old content, from its level on`, () => {
+    for (const level of [LEVEL.wholeContent, LEVEL.wholeContent - 1]) {
+      const fs = new NamespaceFixture({}, undefined, rowsVersionOf(level));
+      const [f, source] = [fs.ino(makeNode(1, 'f', REG | 0o4755)), fs.ino(mkfile(1, 'source'))];
+      fs.ok(write(f, [block(0, 100, 'old')]), write(source, [block(0, 10, 'new')]));
+      fs.ok(fallocate(f, 0, 10_000, { reserve: true, keepSize: true }));
+      fs.ok(replace(f, source));
+      const { size, reserved, mode } = fs.attr(f);
+      const [kept, oldRefs] = level === LEVEL.wholeContent ? [10, 0] : [100, 1];
+      assert.deepEqual([size, refs(fs, 'old'), refs(fs, 'new')], [kept, oldRefs, 2]);
+      assert.deepEqual([reserved, mode], [undefined, REG | 0o755]);
+      checkAllocation(fs, f, source);
+    }
+  });
+}
