@@ -91,7 +91,7 @@ describe('WebDAV with real clients, beside a mount', () => {
     assert.equal(statSync(home('timed', 'old')).mtimeMs, 1e12);
     await assertSame(home('rclone'));
     assert.equal(statSync(home('rclone', 'large')).uid, 1001);
-    sh(`cp -r ${tree} ${home('mount')}`);
+    sh(`cp -r ${tree} ${home('mount')}; chown -R 1001:1001 ${home('mount')}`);
     await rclone(`copy --create-empty-src-dirs :webdav:mount ${local}/by-rclone`);
     await assertSame(`${local}/by-rclone`);
     assert.equal(JSON.parse(await rclone('about --quiet --json :webdav:')).total, 64 * MIB);
@@ -109,7 +109,7 @@ describe('WebDAV with real clients, beside a mount', () => {
     sh(`chmod 755 ${own}; mkdir ${point}; install -d -m 775 -g davfs2 ${own}/cache`);
     // Newer kernels refuse its default buffer.
     writeFileSync(config, `cache_dir ${own}/cache\ndelay_upload 0\nbuf_size 64\n`);
-    sh(`cp -r ${tree} ${home('for-davfs')}`);
+    sh(`cp -r ${tree} ${home('for-davfs')}; chown -R 1001:1001 ${home('for-davfs')}`);
     await shAsync(
       `echo ${token} | env -i /sbin/mount.davfs ${url} ${point} -o conf=${config},username=alice >${own}/log 2>&1 || { cat ${own}/log; exit 1; }`,
     );
