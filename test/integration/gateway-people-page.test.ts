@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chownSync, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
@@ -28,7 +28,7 @@ describe('the web page with logins', () => {
   let cluster: TestCluster;
   let browser: Browser;
   let base: string;
-  const tokens = { alice: '', admin: '', reader: '' };
+  const tokens = { alice: '', admin: '', reader: '', bea: '' };
   const run = (...args: string[]): Promise<string> => succeeds(...args, '--data', cluster.data);
   const row = (page: Page, table: string, text: string) => page.locator(`#${table} tr`, { hasText: text });
   const button = (page: Page, name: string) => page.getByRole('button', { name, exact: true });
@@ -311,5 +311,26 @@ describe('the web page with logins', () => {
       .locator('#files .head button:visible, #selected button:visible')
       .allTextContents();
     assert.deepEqual(offered, ['Earlier', 'Deleted', 'Download', 'Versions']);
+  });
+
+  it('opens the home of a person who has the whole tree, and says what she may not do', async (t) => {
+    mkdirSync(cluster.path('home/bea/closed'), { recursive: true });
+    chmodSync(cluster.path('home/bea/closed'), 0o700);
+    writeFileSync(cluster.path('home/bea/shut.txt'), 'x', { mode: 0o600, flush: true });
+    chownSync(cluster.path('home/bea'), ALICE + 1, ALICE + 1);
+    tokens.bea = (
+      await run('client', 'add', 'bea', '--squash', `${ALICE + 1}:${ALICE + 1}`, '--token')
+    ).trim();
+    const page = await logIn(t, 'bea');
+    const refusal = page.locator('#message').getByText('You do not have permission');
+    assert.equal(new URL(page.url()).hash, '#/home/bea/');
+    await page.getByRole('link', { name: 'closed' }).click();
+    await refusal.waitFor();
+    await button(page, 'My home').click();
+    await refusal.waitFor({ state: 'hidden' });
+    await row(page, 'entries', 'shut.txt').getByRole('checkbox').check();
+    await button(page, 'Download').click();
+    await refusal.waitFor();
+    await assertAccessible(page, 'a refusal');
   });
 });

@@ -173,7 +173,8 @@ async function removeEmptyDirectory({ tree, ctx }: Work): Promise<void> {
 export async function removeIdle(context: GatewayContext, signal: AbortSignal): Promise<number> {
   const work = workOf(context, signal);
   const all = await work.tree.meta.lookup(clientRoot(work.tree.meta), UPLOADS, signal);
-  if (all === undefined) return 0;
+  // A gateway with the key of a person leaves the uploads of other gateways to them.
+  if (all === undefined || all.uid !== (context.identity?.uid ?? all.uid)) return 0;
   const removed = await removeIdleUploads(work, all.ino as Ino);
   await removeEmptyDirectory(work);
   return removed;

@@ -121,11 +121,11 @@ describe('PUT', () => {
     assert.equal((await fixture.json<{ type: string }>('/v1/stat/link')).type, 'symlink');
   });
 
-  it('leaves other names of the old file alone', async () => {
+  it('gives the other names of the file the new content too', async () => {
     const ino = await fixture.otherWrites('file', 'old');
     await fixture.other.vfs.link(ROOT, ino, ROOT_INO, bytes('second'));
     await fixture.put('file', 'new');
-    assert.equal(await fixture.otherReads('second'), 'old');
+    assert.equal(await fixture.otherReads('second'), 'new');
   });
 
   it('refuses to replace anything but a regular file', async () => {
