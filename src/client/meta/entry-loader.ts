@@ -84,8 +84,13 @@ export class EntryLoader {
     const isInVain = isHuge || (entry !== undefined && size > cache.limits.attrsMax);
     if (!isInVain && this.#listing.shouldList(directory, isSlow)) {
       // A program that adds names to a large directory only needs to know that they are new.
-      return this.#list(parent, !isSlow || size <= READDIR_ENTRIES_MAX, signal).then(() =>
-        this.#loadLeftOut(parent, name, signal),
+      return this.#list(parent, !isSlow || size <= READDIR_ENTRIES_MAX, signal).then(
+        () => this.#loadLeftOut(parent, name, signal),
+        (error: unknown) => {
+          // A squashed key may be allowed to search a directory, and not to list it.
+          unless('EACCES')(error);
+          this.#listing.wasInVain(parent);
+        },
       );
     }
     return entry
@@ -202,4 +207,5 @@ export class EntryLoader {
   }
 }
 
-const ignoreStale = unless('ESTALE');
+/** These requests only fill the cache. The lookup at the leader gives the real answer. */
+const ignoreStale = unless('ESTALE', 'EACCES');

@@ -1,3 +1,4 @@
+import { unless } from '../../base/errno.ts';
 import { chunkOf } from '../../core/namespace/extents.ts';
 import { bytesWithin, lengthOf, outside } from '../../core/namespace/reservations.ts';
 import { chargedDirectory } from '../../core/namespace/usage/charge.ts';
@@ -38,12 +39,10 @@ async function newBytes(
   // In this order: data leaves the overlay when the layout has it.
   const { gaps } = state.overlay(offset, offset + length);
   const first = chunkOf(offset);
-  const { chunks } = await core.meta.getChunks(
-    state.ino,
-    first,
-    chunkOf(offset + length - 1) - first + 1,
-    signal,
-  );
+  const count = chunkOf(offset + length - 1) - first + 1;
+  // A squashed key may be allowed to write a file, and not to read it. Then all bytes count as new.
+  const { chunks = [] } =
+    (await core.meta.getChunks(state.ino, first, count, signal).catch(unless('EACCES'))) ?? {};
   const unpaid = outside(gaps, state.attr.reserved?.ranges);
   return chunks.reduce((bytes, { extents }) => bytes - bytesWithin(extents, unpaid), lengthOf(unpaid));
 }

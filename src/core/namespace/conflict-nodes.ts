@@ -2,7 +2,8 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { S_IFREG } from '../../base/posix.ts';
-import type { Attr, MakeNode, Owner } from '../../gen/ringfs/v1/namespace.ts';
+import type { Attr, ClientRights, MakeNode, Owner } from '../../gen/ringfs/v1/namespace.ts';
+import { usersOf } from '../rules/permissions/key-rights.ts';
 
 const encoder = new TextEncoder();
 
@@ -37,4 +38,15 @@ export function newNode(
   { uid, gid }: Owner,
 ): MakeNode {
   return { parent, name, mode, uid, gid, rdev: 0, umask: 0, symlinkTarget: EMPTY_BYTES };
+}
+
+/** The node with an owner and a group that a client may give. Another group gains no right. */
+export function nodeOfClient(node: MakeNode, rights: ClientRights | undefined): MakeNode {
+  const users = rights && usersOf(rights);
+  if (users === undefined) return { ...node, ...rights?.squash };
+  const { identity, has } = users;
+  const uid = has(node.uid) ? node.uid : identity.uid;
+  if (identity.isInGroup(node.gid)) return { ...node, uid };
+  const mode = node.mode & ~(0o070 & ~(node.mode << 3));
+  return { ...node, uid, gid: identity.gid, mode };
 }

@@ -48,16 +48,17 @@ export interface RightsRefusal {
 
 /**
  * Why a client with these rights may not make the changes; undefined if it may. `subtree.ts` has
- * the rule for its path.
+ * the rule for its path. `checksPermissions`: the rules of `permissions/` judge its owners.
  */
 export function changesRefusal(
   { name, readOnly, squash }: ClientRights,
   ops: readonly Op[],
+  checksPermissions = false,
 ): RightsRefusal | undefined {
   if (readOnly && ops.some(({ body }) => body !== undefined && !hasSubject(body, 'locks'))) {
     return { code: 'EROFS', reason: `client ${name} may only read` };
   }
-  if (squash === undefined || ops.every((op) => belongsTo(op, squash))) return undefined;
+  if (squash === undefined || checksPermissions || ops.every((op) => belongsTo(op, squash))) return undefined;
   return { code: 'EPERM', reason: `files of client ${name} belong to ${squash.uid}:${squash.gid}` };
 }
 

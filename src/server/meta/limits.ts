@@ -62,6 +62,14 @@ export const DELEGATION_MEMORY_MAX = 4096;
 /** Directories whose parents the leader remembers. Beyond it, all are read again. */
 export const DIRECTORY_PARENTS_MAX = 100_000;
 
+// Squashed keys -----------------------------------------------------------------------------------
+/** Directories whose owners and modes the leader remembers. Each takes about 400 bytes. */
+export const DIRECTORY_ATTRS_MAX = 16_384;
+/** Access lists that the leader remembers. */
+export const ACCESS_LISTS_MAX = 1_024;
+/** Packs for which the leader remembers whether one client may read them whole. */
+export const PACK_VERDICTS_MAX = 256;
+
 // Orphans and block nodes at the meta leader ------------------------------------------------------
 /** Unlinked inodes in the leader's memory. The next scan of the rows finds the others. */
 export const ORPHAN_QUEUE_MAX = 100_000;

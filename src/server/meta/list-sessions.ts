@@ -3,6 +3,7 @@ import type { Principal } from '../../core/rules/access.ts';
 import type { Sessions, SessionsReply, SessionsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientCounts } from '../../gen/ringfs/v1/meta.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
+import { mayKnow } from './access/past-rights.ts';
 import { busiestDirectory } from './busiest-directory.ts';
 import type { LeaderContext, ServerContext } from './context.ts';
 import { InodePaths } from './inode-paths.ts';
@@ -42,10 +43,11 @@ export async function listSessions(
 
 /** A client must not learn the machines and mount points of others, nor names outside its path. */
 async function sessionsFor(
-  { lead, replica, timers }: LeaderContext,
+  ctx: LeaderContext,
   request: SessionsRequest,
   rights: ClientRights | undefined,
 ): Promise<Sessions> {
+  const { lead, replica, timers } = ctx;
   const isWanted = (id: number): boolean =>
     rights === undefined || lead.sessions.get(id)?.client === rights.name;
   const holdings = new SessionHoldings(request, isWanted);
@@ -55,15 +57,18 @@ async function sessionsFor(
   const { sessions, incomplete } = holdings.found;
   const root = rights?.subtree?.ino;
   const paths = new InodePaths(replica.state, root, lead.knownNames);
+  // A client can name any inode as a place of its work.
+  const pathOf = async (ino: number): Promise<string | undefined> =>
+    (await mayKnow({ ...ctx, rights }, ino)) ? await paths.of(ino) : undefined;
   let pathCharacters = 0;
   for (const session of sessions) {
     const places = lead.sessions.get(session.id)?.counts?.load?.busiest?.places ?? [];
     if (places.length === 0 || pathCharacters > PATH_CHARACTERS_MAX) continue;
     const directory = await busiestDirectory(replica.state, lead.parents, places, root);
-    if (directory !== undefined) session.busiestDirectory = await paths.of(directory);
+    if (directory !== undefined) session.busiestDirectory = await pathOf(directory);
     pathCharacters += session.busiestDirectory?.length ?? 0;
   }
-  for (const item of sessions.flatMap(({ items }) => items)) item.path = await paths.of(item.ino);
+  for (const item of sessions.flatMap(({ items }) => items)) item.path = await pathOf(item.ino);
   lead.check();
   const told = sessions.map((session) => {
     const known = lead.sessions.get(session.id);

@@ -20,12 +20,18 @@ export async function readPacked(
 
 /**
  * The same chunk with inline bytes in place of each reference to a pack. A client can read each
- * block whose name it knows, and a pack may have files from outside the client's path. Throws
- * FsError ETIMEDOUT while block nodes are away, and EIO if a pack is lost.
+ * block whose name it knows, and a pack may have files that the client may not read. Packs that
+ * pass `mayName` stay. Throws FsError ETIMEDOUT while block nodes are away, and EIO if a pack is
+ * lost.
  */
-export async function withoutPacks(blocks: BlockService, chunk: Chunk, signal: AbortSignal): Promise<Chunk> {
+export async function withoutPacks(
+  blocks: BlockService,
+  chunk: Chunk,
+  signal: AbortSignal,
+  mayName?: (pack: Uint8Array) => Promise<boolean>,
+): Promise<Chunk> {
   const inlined = async (extent: Extent): Promise<Extent> => {
-    if (!isPacked(extent)) return extent;
+    if (!isPacked(extent) || (await mayName?.(extent.blockId)) === true) return extent;
     const inline = await readPacked(blocks, extent, signal).catch((cause: unknown) => {
       signal.throwIfAborted();
       const code = asFsError(cause).code === 'ETIMEDOUT' ? 'ETIMEDOUT' : 'EIO';

@@ -4,21 +4,26 @@ import { answerKey, sessionGrantsKey } from '../../core/namespace/keys.ts';
 import { findAttrs } from '../../core/namespace/read.ts';
 import { SESSION_GRANTS } from '../../core/namespace/rows.ts';
 import { changesRefusal } from '../../core/rules/client-rights.ts';
+import { only } from '../../core/rules/permissions/reads.ts';
 import { inodesOf } from '../../core/rules/subtree.ts';
 import {
   type Attr,
   type Batch,
   type ChangeFailure,
+  type ClientRights,
   Command,
   type Commit,
   type CommitResult,
   type InoRange,
   type Op,
-  type Precondition,
   type Subtree,
 } from '../../gen/ringfs/v1/namespace.ts';
+import { CheckOrder } from './access/check-order.ts';
+import { type Judged, judgeChanges, type Verdict } from './access/judge-changes.ts';
+import { isSquashed } from './access/permissions.ts';
 import { AccessError } from './access-error.ts';
 import type { LeaderContext, SessionContext } from './context.ts';
+import { outcomeOf, unwrap } from './outcome.ts';
 
 /** Checks requests of clients with keys of their own against their rights. */
 
@@ -90,28 +95,52 @@ export async function insideAmong(ctx: SessionContext, inos: readonly number[]):
   return (await onlyInside(ctx, await findAttrs(ctx.replica.state, inos))).map(({ ino }) => ino);
 }
 
-/** The elements of `attrs` that the client may use. */
+/** The elements of `attrs` that the client may use: they are in its path, and within its reach. */
 export async function onlyInside(ctx: SessionContext, attrs: readonly Attr[]): Promise<readonly Attr[]> {
-  const root = ctx.rights?.subtree?.ino;
-  if (root === undefined) return attrs;
-  const inside: Attr[] = [];
-  for (const attr of attrs) if (await ctx.lead.parents.isInside(attr, root)) inside.push(attr);
-  return inside;
+  const { lead, rights } = ctx;
+  const key = isSquashed(rights) ? await lead.permissions.of(rights) : undefined;
+  const root = rights?.subtree?.ino;
+  const inside = root === undefined ? attrs : await only(attrs, (attr) => lead.parents.isInside(attr, root));
+  return key === undefined ? inside : await only(inside, (attr) => key.reaches(attr));
 }
 
-/** Why the client may not make these changes. Undefined: it may. */
+/** Why the flags of the key do not allow this change. Undefined: they do. */
 async function refusal(
   ctx: SessionContext,
-  ops: readonly Op[],
-  preconditions?: readonly Precondition[],
+  rights: ClientRights,
+  { ops, preconditions }: Judged,
+  checksPermissions: boolean,
 ): Promise<FsError | undefined> {
-  const { rights } = ctx;
-  if (rights === undefined) return undefined;
-  const refused = changesRefusal(rights, ops);
+  const refused = changesRefusal(rights, ops, checksPermissions);
   if (refused !== undefined) return new AccessError(refused.code, refused.reason);
   const { subtree } = rights;
   const outside = subtree && (await firstOutside(ctx, subtree, inodesOf(ops, preconditions)));
   return outside && staleInode(ctx, outside);
+}
+
+/** The verdict on each change of a command. */
+function verdictsOn(
+  ctx: SessionContext,
+  rights: ClientRights,
+  changes: readonly Judged[],
+  after: number,
+): Promise<Verdict[]> {
+  const barrier = rights.subtree && outcomeOf(ctx.replica.readBarrier());
+  const judge = async (earlierBatches: Promise<void>): Promise<Verdict[]> => {
+    if (barrier !== undefined) unwrap(await barrier);
+    const key = await ctx.lead.permissions.of(rights);
+    const verdicts: Verdict[] = [];
+    for (const change of changes) {
+      verdicts.push((await refusal(ctx, rights, change, key !== undefined)) ?? change.ops);
+    }
+    if (key === undefined) return verdicts;
+    const left = changes.map((change, i) => (verdicts[i] === change.ops ? change : { ops: [] }));
+    const judged = await judgeChanges(ctx, key, left, { after, earlierBatches });
+    return verdicts.map((verdict, i) => (verdict instanceof FsError ? verdict : judged[i]!));
+  };
+  if (!isSquashed(rights)) return judge(Promise.resolve());
+  ctx.session.checkOrder ??= new CheckOrder();
+  return ctx.session.checkOrder.run(judge);
 }
 
 /** Whether the answer to a command is stored. Then it has no effect when it arrives again. */
@@ -140,32 +169,34 @@ export async function permitted(
   command: Uint8Array,
 ): Promise<PermittedCommand> {
   const asSent: PermittedCommand = { command, refused: [] };
-  if (ctx.rights === undefined) return asSent;
-  if (ctx.rights.subtree !== undefined) await ctx.replica.readBarrier();
-  if (changes.$case === 'commit') {
-    const { ops, preconditions, login } = changes.value;
-    if (login !== undefined) {
-      throw new AccessError('EACCES', `client ${ctx.rights.name} may not name a login`);
-    }
-    const refused = await refusal(ctx, ops, preconditions);
-    if (refused === undefined || (await isAnswered(ctx, changes.value))) return asSent;
-    throw refused;
+  const { rights } = ctx;
+  if (rights === undefined) return asSent;
+  const { $case, value } = changes;
+  if ($case === 'commit' && value.login !== undefined) {
+    throw new AccessError('EACCES', `client ${rights.name} may not name a login`);
   }
-  const refused = new Map<number, FsError>();
-  for (const [i, { ops }] of changes.value.changes.entries()) {
-    const error = await refusal(ctx, ops);
-    if (error !== undefined) refused.set(i, error);
-  }
-  if (refused.size === 0 || (await isAnswered(ctx, changes.value))) return asSent;
-  for (const error of refused.values()) if (error instanceof AccessError) ctx.noteRefused?.(error.reason);
-  const left = changes.value.changes.map((change, i) =>
-    refused.has(i) ? { ...change, ops: [NO_CHANGE] } : change,
-  );
-  const value = { ...changes.value, changes: left };
-  return {
-    command: encode(Command, { body: { $case: 'batch', value } }),
-    refused: [...refused].map(([change, { errno, reason }]) => ({ change, errno, detail: reason })),
-  };
+  const sent = $case === 'commit' ? [value] : value.changes;
+  const verdicts = await verdictsOn(ctx, rights, sent, value.after ?? 0);
+  const isAsSent = verdicts.every((verdict, i) => verdict === sent[i]!.ops);
+  if (isAsSent || (await isAnswered(ctx, value))) return asSent;
+  if ($case === 'batch') return batchWith(ctx, value, verdicts);
+  const ops = verdicts[0]!;
+  if (ops instanceof FsError) throw ops;
+  // `command` has the fields that the leader sets.
+  const commit = { ...(Command.decode(command).body!.value as Commit), ops };
+  return { command: encode(Command, { body: { $case, value: commit } }), refused: [] };
+}
+
+function batchWith(ctx: SessionContext, batch: Batch, verdicts: readonly Verdict[]): PermittedCommand {
+  const refused: ChangeFailure[] = [];
+  const changes = batch.changes.map((change, i) => {
+    const verdict = verdicts[i]!;
+    if (!(verdict instanceof FsError)) return { ...change, ops: verdict };
+    if (verdict instanceof AccessError) ctx.noteRefused?.(verdict.reason);
+    refused.push({ change: i, errno: verdict.errno, detail: verdict.reason });
+    return { ...change, ops: [NO_CHANGE] };
+  });
+  return { command: encode(Command, { body: { $case: 'batch', value: { ...batch, changes } } }), refused };
 }
 
 /** The result of a batch with the reasons why changes were taken out. */

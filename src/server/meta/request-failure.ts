@@ -47,7 +47,15 @@ export function requestFailure(thrown: unknown, replica: Replica): RequestFailur
   return { reply: errorReply(error.errno, message), level };
 }
 
-const EXPECTED: ReadonlySet<string> = new Set(['ESTALE', 'ENODATA', 'ENOENT', 'ENOTDIR', 'EPIPE', 'EDQUOT']);
+const EXPECTED: ReadonlySet<string> = new Set([
+  'ESTALE',
+  'ENODATA',
+  'ENOENT',
+  'ENOTDIR',
+  'EPIPE',
+  'EDQUOT',
+  'EACCES',
+]);
 
 function errorReply(errno: number, message: string): ReplyBody {
   return { $case: 'error', value: { errno, message } };

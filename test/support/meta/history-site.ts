@@ -5,13 +5,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import type { HistoryComponents } from '../../../src/client/files/history/components.ts';
 import { History } from '../../../src/client/files/history/history.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
-import {
-  type Attr,
-  type ClientRights,
-  Command,
-  type Extent,
-  type Op,
-} from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { Attr, Extent, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import * as op from '../namespace/namespace-ops.ts';
 import { MetaCluster } from './meta-cluster.ts';
@@ -72,23 +66,9 @@ export class HistorySite {
 
   /** A client with a key of its own, which is made now. `path` must be a directory. */
   async clientWith(name: string, path: string, readOnly = false): Promise<MetaClient> {
-    const { network, leader, timers } = this.cluster;
-    const keyId = '1'.repeat(32);
     const subtree = { ino: await this.ino(path), path };
-    const value: ClientRights = {
-      name,
-      keyId,
-      readOnly,
-      subtree,
-      squash: undefined,
-      added: timers.wallTime(),
-    };
-    await leader!.replica.propose(
-      Command.encode({ body: { $case: 'setClient', value: { client: value } } }).finish(),
-    );
-    const principal = { role: 'client', name, keyId } as const;
-    network.listen(`${name}:1`, (peer) => leader!.server.accept(Object.assign(peer, { principal })));
-    const client = this.cluster.client(name, { addresses: [`${name}:1`] });
+    const address = await this.cluster.addressOfKey(name, { readOnly, subtree });
+    const client = this.cluster.client(name, { addresses: [address] });
     await client.topology();
     return client;
   }

@@ -6,9 +6,10 @@ import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../../../src/client/meta/options.ts';
 import { ReadPoints } from '../../../src/client/meta/read-points.ts';
 import { type BlockNodeReport, MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
-import type { BlockNodeInfo } from '../../../src/gen/ringfs/v1/namespace.ts';
+import type { BlockNodeInfo, ClientRights } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { MetaServerComponents } from '../../../src/server/meta/context.ts';
 import { MetaServer, type MetaServerOptions } from '../../../src/server/meta/meta-server.ts';
+import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import { VirtualTimers } from '../clock/virtual-timers.ts';
 import { NamespaceMachine } from '../namespace/namespace-machine.ts';
@@ -138,6 +139,19 @@ export class MetaCluster {
     const client = this.client(name, options);
     await this.timers.until(() => client.stats().leaseHeld, 10_000, 'lease');
     return client;
+  }
+
+  /** Adds a client with these rights. Returns an address at which each stream shows its key. */
+  async addressOfKey(name: string, rights: Partial<ClientRights>): Promise<string> {
+    const keyId = '1'.repeat(32);
+    const added = this.timers.wallTime();
+    const client = { name, keyId, readOnly: false, squash: undefined, added, ...rights };
+    await proposeCommand(this.leader!.replica, { $case: 'setClient', value: { client } });
+    const principal = { role: 'client', name, keyId } as const;
+    this.network.listen(`${name}:1`, (peer) =>
+      this.leader!.server.accept(Object.assign(peer, { principal })),
+    );
+    return `${name}:1`;
   }
 
   /** Ends the session of a silent client, as `ringfs evict` does. It may have expired before. */

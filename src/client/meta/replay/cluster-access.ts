@@ -1,4 +1,5 @@
 import { asFsError, type ErrnoName, errnoName, FsError, unless } from '../../../base/errno.ts';
+import { isDenial } from '../../../core/rules/permissions/key-rights.ts';
 import type { MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type {
   Attr,
@@ -136,14 +137,14 @@ export class ClusterAccess {
 
   /**
    * The next `count` chunks of a file, from `first` on. The leader reads packs for a client with a
-   * path, so a lost pack makes its chunk unreadable for good.
+   * path, so a lost pack makes its chunk unreadable for good. So does a missing permission.
    */
   async chunks(ino: number, first: number, count: number): Promise<readonly Chunk[] | 'unreadable'> {
     const question = { ino, first, count, skipAbsent: true, nextFiles: [] };
     try {
       return (await this.ask('getChunks', question, REPLAY_TRIES_MAX))?.chunks ?? [];
     } catch (error) {
-      if (this.port.isClosed() || !isEio(error)) throw error;
+      if (this.port.isClosed() || !(isEio(error) || isDenial(error))) throw error;
       return 'unreadable';
     }
   }

@@ -1,4 +1,5 @@
 import { totalLength } from '../../../base/bytes.ts';
+import { unless } from '../../../base/errno.ts';
 import { CHUNKS_PER_REQUEST } from '../../../base/limits.ts';
 import { copyModeOf, listedName, newNode } from '../../../core/namespace/conflict-nodes.ts';
 import { chunkOf, extentsIn } from '../../../core/namespace/extents.ts';
@@ -58,7 +59,9 @@ export class ConflictCopies {
     const exists = (await this.#tree.find(parent)) !== undefined;
     const name = await listedName(ino, async (after, limit) =>
       exists
-        ? await this.#tree.cluster.ask('readDir', { ino: parent, after, limit, withAttrs: false })
+        ? await this.#tree.cluster
+            .ask('readDir', { ino: parent, after, limit, withAttrs: false })
+            .catch(unless('EACCES'))
         : undefined,
     );
     return { parent, name };

@@ -3,9 +3,9 @@ import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { S_IFDIR, S_IFMT } from '../../../base/posix.ts';
-import { newNode, unknownName } from '../../../core/namespace/conflict-nodes.ts';
+import { newNode, nodeOfClient, unknownName } from '../../../core/namespace/conflict-nodes.ts';
 import { wholeFileRequests } from '../../../core/namespace/locks/releases.ts';
-import type { Attr, MakeNode, Owner, Time } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr, ClientRights, MakeNode, Owner, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
 import { REPLAY_PATH_DEPTH_MAX, REPLAY_TRIES_MAX } from '../../limits.ts';
 import type { ClusterAccess, Outcome, ReplayCommit } from './cluster-access.ts';
@@ -47,7 +47,7 @@ export class ReplayTree {
   /** False once the cluster has refused a reserved number, because its session has ended. */
   #hasReservedInos: boolean;
   #root: number = ROOT_INO;
-  #squash: Owner | undefined;
+  #rights: ClientRights | undefined;
 
   constructor(cluster: ClusterAccess, places: ReadonlyMap<number, Place>, isOldEpoch: boolean) {
     this.cluster = cluster;
@@ -63,7 +63,7 @@ export class ReplayTree {
   async begin(): Promise<void> {
     const rights = (await this.cluster.ask('topology', {}))?.rights;
     this.#root = rights?.subtree?.ino ?? ROOT_INO;
-    this.#squash = rights?.squash;
+    this.#rights = rights;
   }
 
   /** Undefined if the inode has no name any more. */
@@ -155,7 +155,7 @@ export class ReplayTree {
    * number in the cluster. Undefined: nothing was made.
    */
   async make(node: MakeNode, time: Time, ino?: number, isCopy = false): Promise<Attr | undefined> {
-    const value = { ...node, ...this.#squash, ino: this.#hasReservedInos ? node.ino : undefined };
+    const value = { ...nodeOfClient(node, this.#rights), ino: this.#hasReservedInos ? node.ino : undefined };
     let outcome: Outcome;
     try {
       outcome = await this.commit({ ops: [{ $case: 'makeNode', value }], time });

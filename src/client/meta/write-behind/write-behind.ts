@@ -1,4 +1,5 @@
 import { assert } from '../../../base/assert.ts';
+import { unless } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { isUsable } from '../../../core/coherence/holder.ts';
 import type { AnsweredChangeSet } from '../../../core/namespace/change-set.ts';
@@ -189,7 +190,10 @@ export class WriteBehind {
       const file = missingFile(this.#tree, first);
       if (file !== undefined) yield route.reads.getattr(file, signal);
       const missing = missingRows(this.#tree, first);
-      if (missing?.chunk !== undefined) yield route.reads.getChunks(missing.ino, missing.chunk, 1, signal);
+      if (missing?.chunk !== undefined) {
+        // A squashed key may be allowed to write a file, and not to read it.
+        yield route.reads.getChunks(missing.ino, missing.chunk, 1, signal).catch(unless('EACCES'));
+      }
       if (missing?.xattrs === true) yield route.reads.listxattr(missing.ino, signal);
     }
     const wanting = first && this.#moves.want(first);

@@ -212,7 +212,8 @@ export class Compactor {
     } catch (thrown) {
       if (thrown instanceof PreconditionFailed) return;
       const error = asFsError(thrown);
-      if (error.code === 'ESTALE') return;
+      // A squashed key may be allowed only to read a file, or only to write it.
+      if (error.code === 'ESTALE' || error.code === 'EACCES') return;
       this.#core.logger.warn({ ino: part.ino, errno: error.code, err: error }, 'compaction failed');
     }
   }

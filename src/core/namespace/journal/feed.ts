@@ -20,7 +20,7 @@ import { badCursor, Cursors, type Position } from './cursor.ts';
 import { shownAuthor } from './read.ts';
 import type { Span } from './span.ts';
 import { SPAN_LIMITS, type SpanLimits, Spans } from './spans.ts';
-import { WatchedPath } from './watched-path.ts';
+import { type Watched, WatchedPath } from './watched-path.ts';
 
 export interface FeedLimits extends SpanLimits {
   /** A page ends with the event that passes this size. */
@@ -49,6 +49,7 @@ export function earliestTime(
 interface Reader {
   readonly request: ReadChanges;
   readonly rights: ClientRights | undefined;
+  readonly mayUse: Watched['mayUse'];
   readonly cursors: Cursors;
 }
 
@@ -78,8 +79,8 @@ export class Feed {
    * A page without changes and without `end` whose cursor has not moved asks for a new moment: the
    * changes up to now do not fit into a page.
    */
-  async page(request: ReadChanges, rights?: ClientRights): Promise<ChangesPage> {
-    const reader = { request, rights, cursors: await this.#cursors() };
+  async page(request: ReadChanges, rights?: ClientRights, mayUse?: Watched['mayUse']): Promise<ChangesPage> {
+    const reader = { request, rights, mayUse, cursors: await this.#cursors() };
     const position = reader.cursors.parse(request.cursor);
     const moment = await this.#momentOf(position);
     const earliest = earliestTime(request, rights);
@@ -150,13 +151,18 @@ export class Feed {
 
   /** The changes from the event `first` on. With `cursor`, the page ends before the span. */
   async #changes(
-    { request, rights, cursors }: Reader,
+    { request, rights, mayUse, cursors }: Reader,
     span: Span,
     first: number,
   ): Promise<{ readonly changes: PathChange[]; readonly cursor?: string }> {
     const changes: PathChange[] = [];
     if (first === span.events.length) return { changes };
-    const watched = { root: request.ino, names: request.names, fence: rights?.subtree?.ino ?? ROOT_INO };
+    const watched = {
+      root: request.ino,
+      names: request.names,
+      fence: rights?.subtree?.ino ?? ROOT_INO,
+      mayUse,
+    };
     const path = await WatchedPath.before(span, watched, first);
     const cursorAfter = (at: number): string => {
       const { row, count } = span.events[at]!;

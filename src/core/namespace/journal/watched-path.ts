@@ -3,6 +3,7 @@ import { concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { S_IFDIR, S_IFREG } from '../../../base/posix.ts';
 import { ChangeType, EventKind, type JournalEvent, type PathChange } from '../../../gen/ringfs/v1/journal.ts';
+import { R_OK, X_OK } from '../../access/permission.ts';
 import { isAt, isOfNames, type Node, type Place, replacedBy, type Span, sourceOf } from './span.ts';
 
 /** A path from the directory `root` on. Nothing outside the directory `fence` is told. */
@@ -10,6 +11,8 @@ export interface Watched {
   readonly root: number;
   readonly names: readonly Uint8Array[];
   readonly fence: number;
+  /** Whether the reader has these rights of access(2) to a directory. Undefined: it has all. */
+  readonly mayUse?: ((directory: number, wanted: number) => Promise<boolean>) | undefined;
 }
 
 export type Found = Omit<PathChange, 'author' | 'cursor'>;
@@ -36,6 +39,7 @@ export class WatchedPath {
   #way: Node[] = [];
   /** Cached path of each directory. Null: the directory is not below the watched path. */
   readonly #paths = new Map<number, Path | null>();
+  readonly #listable = new Map<number, boolean>();
 
   private constructor(span: Span, watched: Watched) {
     this.#span = span;
@@ -69,7 +73,8 @@ export class WatchedPath {
   }
 
   async #hasRoot(at: number): Promise<boolean> {
-    const { root, fence } = this.#watched;
+    const { root, fence, mayUse } = this.#watched;
+    if ((await mayUse?.(root, 0)) === false) return false;
     for (let ino = root, depth = 0; ino !== fence; depth++) {
       assert(depth < DEPTH_MAX, 'directories have no cycle');
       if (ino === ROOT_INO || ino === 0) return false;
@@ -80,11 +85,12 @@ export class WatchedPath {
 
   /** Keeps the way up to the directory of the name `depth`, and looks up the rest. */
   async #follow(depth: number, at: number): Promise<void> {
-    const { root, names } = this.#watched;
+    const { root, names, mayUse } = this.#watched;
     const way = depth === 0 ? [{ ino: root, type: S_IFDIR }] : this.#way.slice(0, depth + 1);
     for (const name of names.slice(depth)) {
       const { ino: parent, type } = way.at(-1)!;
-      const next = type === S_IFDIR ? await this.#span.lookup({ parent, name }, at) : undefined;
+      const isOpen = type === S_IFDIR && (await mayUse?.(parent, X_OK)) !== false;
+      const next = isOpen ? await this.#span.lookup({ parent, name }, at) : undefined;
       if (next === undefined) break;
       way.push(next);
     }
@@ -131,7 +137,7 @@ export class WatchedPath {
     const changes: Found[] = [];
     for (const directory of parent === 0 ? event.directories : [{ ino: parent, count: 1 }]) {
       const above = await this.#directoryPath(directory.ino, at);
-      if (above === null) continue;
+      if (above === null || !(await this.#mayList(directory.ino))) continue;
       for (const name of await this.#span.namesOf(ino, directory, at)) {
         changes.push(found(type, { above, name }, event));
       }
@@ -141,7 +147,15 @@ export class WatchedPath {
 
   async #pathOf({ parent, name }: Place, at: number): Promise<Path | null> {
     const above = await this.#directoryPath(parent, at);
-    return above && { above, name };
+    return above && (await this.#mayList(parent)) ? { above, name } : null;
+  }
+
+  async #mayList(directory: number): Promise<boolean> {
+    const { mayUse } = this.#watched;
+    if (mayUse === undefined) return true;
+    const isListable = this.#listable.get(directory) ?? (await mayUse(directory, R_OK | X_OK));
+    this.#listable.set(directory, isListable);
+    return isListable;
   }
 
   /** Names are searched only for directories that are inside. */
@@ -154,11 +168,14 @@ export class WatchedPath {
     };
     const walked: number[] = [];
     let path = known(directory);
-    for (let ino = directory; path === undefined; path = known(ino)) {
-      assert(walked.push(ino) < DEPTH_MAX, 'directories have no cycle');
-      ino = await this.#span.parentOf(ino, at);
+    let parent = directory;
+    for (; path === undefined; path = known(parent)) {
+      assert(walked.push(parent) < DEPTH_MAX, 'directories have no cycle');
+      parent = await this.#span.parentOf(parent, at);
     }
     for (const ino of walked.reverse()) {
+      if (path !== null && !(await this.#mayList(parent))) path = null;
+      parent = ino;
       path = path && { above: path, name: await this.#span.nameOf(ino, at) };
       this.#paths.set(ino, path);
     }

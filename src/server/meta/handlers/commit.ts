@@ -40,7 +40,11 @@ export async function commit(ctx: SessionContext, request: CommitRequest): Promi
   const decoded = checkCommand(request.command, ctx.session.id);
   const { space, coherence, mirror } = ctx.lead;
   if (mirror.row?.writer === ctx.session.id && importsInodes(decoded)) checkImports(ctx.replica);
-  const answer = space.admit(request, decoded.value, () => commitAdmitted(ctx, request, decoded));
+  const answer = space.admit(request, decoded.value, () => {
+    const admitted = commitAdmitted(ctx, request, decoded);
+    if (decoded.$case === 'batch') ctx.session.checkOrder?.noteBatch(admitted);
+    return admitted;
+  });
   if (decoded.$case === 'batch') {
     coherence.returns.add(ctx.session.id, decoded.value.giveBack, answer);
     for (const { ino } of decoded.value.reliesOn) coherence.downgrades.of(ctx.session.id)?.used(ino);

@@ -9,6 +9,8 @@ import { getFileStarts, nextChunks, getChunks as readChunks } from '../../../cor
 import { referenceCounts } from '../../../core/namespace/read-reclaim.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { GetChunksReply, GetChunksRequest } from '../../../gen/ringfs/v1/meta.ts';
+import type { Chunk } from '../../../gen/ringfs/v1/namespace.ts';
+import { isSquashed } from '../access/permissions.ts';
 import type { SessionContext } from '../context.ts';
 import { leasedRead } from '../leased-read.ts';
 import { withoutPacks } from '../packed-content.ts';
@@ -40,11 +42,11 @@ function leasedLayouts(ctx: SessionContext, request: GetChunksRequest): Promise<
   const { ino, nextFiles } = request;
   return leasedRead(ctx, [ino, ...nextFiles], async () => {
     const { state } = ctx.replica;
-    const reply = await layoutsIn(state, request);
-    const attrs = [reply.attr!, ...reply.nextFiles.map((start) => start.attr!)];
-    // The counts would tell such a client of equal content outside its path.
-    if (ctx.rights?.subtree !== undefined) return { reply: await hidePacks(ctx, reply), attrs };
-    if (request.withReferences !== true) return { reply, attrs };
+    const read = await layoutsIn(state, request);
+    const attrs = [read.attr!, ...read.nextFiles.map((start) => start.attr!)];
+    const reply = ctx.rights === undefined ? read : await hidePacks(ctx, read);
+    // The counts would tell a client with a path of equal content outside of it.
+    if (request.withReferences !== true || ctx.rights?.subtree !== undefined) return { reply, attrs };
     const counts = await referenceCounts(state, reply.chunks[0]?.extents ?? []);
     return { reply: { ...reply, references: { counts } }, attrs };
   });
@@ -68,20 +70,28 @@ export async function layoutsIn(rows: RowSource, request: GetChunksRequest): Pro
   return { chunks, attr, leased: false, nextFiles };
 }
 
-/** Throws FsError EIO, ETIMEDOUT. Next files that cannot be read, or do not fit, are left out. */
+/**
+ * Takes out the names of packs that the client may not read whole. Throws FsError EIO, ETIMEDOUT.
+ * Next files that cannot be read, or do not fit, are left out.
+ */
 export async function hidePacks(
-  { blocks, lead }: SessionContext,
+  { blocks, lead, rights }: SessionContext,
   reply: GetChunksReply,
 ): Promise<GetChunksReply> {
-  const chunks = await Promise.all(reply.chunks.map((chunk) => withoutPacks(blocks, chunk, lead.signal)));
+  const hasPath = rights?.subtree !== undefined;
+  const key = !hasPath && isSquashed(rights) ? await lead.permissions.of(rights) : undefined;
+  if (key === undefined && !hasPath) return reply;
+  const mayName = key && ((pack: Uint8Array) => lead.permissions.mayNamePack(key, pack));
+  const shown = (chunk: Chunk): Promise<Chunk> => withoutPacks(blocks, chunk, lead.signal, mayName);
+  const chunks = await Promise.all(reply.chunks.map(shown));
   const nextFiles: GetChunksReply['nextFiles'] = [];
   let bytes = 0;
   for (const { attr, chunk } of reply.nextFiles) {
-    if (chunk === undefined || bytes >= NEXT_FILES_BYTES_MAX) continue;
-    const inlined = await withoutPacks(blocks, chunk, lead.signal).catch(() => undefined);
-    if (inlined === undefined) break;
+    if (bytes >= NEXT_FILES_BYTES_MAX) break;
+    const inlined = chunk && (await shown(chunk).catch(() => undefined));
+    if (inlined === undefined && chunk !== undefined) break;
     nextFiles.push({ attr, chunk: inlined });
-    bytes += attr?.size ?? 0;
+    for (const { inline } of inlined?.extents ?? []) bytes += inline.length;
   }
   return { ...reply, chunks, nextFiles };
 }

@@ -2,11 +2,13 @@ import { FsError } from '../../../base/errno.ts';
 import { View } from '../../../core/namespace/history/view.ts';
 import { isAutomatic, withdrawnSince } from '../../../core/namespace/history/withdrawn.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
+import { denied } from '../../../core/rules/permissions/key-rights.ts';
 import type { GetGuard, GuardReply } from '../../../gen/ringfs/v1/meta.ts';
+import { rightsAt } from '../access/past-rights.ts';
 import type { SessionContext } from '../context.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
 
-/** Throws FsError ESTALE if the client may not read the inode at this moment. */
+/** Throws FsError ESTALE or EACCES if the client may not read the inode at this moment. */
 export async function getGuard(
   ctx: SessionContext,
   { moment, ino, withAncestors }: GetGuard,
@@ -24,6 +26,9 @@ export async function getGuard(
   if (scope === undefined || !(await lead.past.scopes.has(scope, ino, rights?.subtree === undefined))) {
     throw new FsError('ESTALE', 'no snapshot has this inode');
   }
+  const key = await rightsAt(ctx, snapshot!, scope);
+  const attr = await key?.tree.find(ino);
+  if (attr !== undefined && !(await key!.reaches(attr))) throw denied(attr);
   lead.check();
   return { uid, withdrawn };
 }

@@ -1,6 +1,7 @@
 import { FsError } from '../../../base/errno.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import { listQuotas as readQuotas } from '../../../core/namespace/usage/read.ts';
+import { only } from '../../../core/rules/permissions/reads.ts';
 import {
   type ListQuotas,
   type Quota,
@@ -8,6 +9,8 @@ import {
   QuotaKind,
   type QuotaList,
 } from '../../../gen/ringfs/v1/usage.ts';
+import { mayKnow } from '../access/past-rights.ts';
+import { isSquashed } from '../access/permissions.ts';
 import type { SessionContext } from '../context.ts';
 import { InodePaths } from '../inode-paths.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
@@ -38,8 +41,21 @@ export async function listQuotas(
   return list;
 }
 
-async function page({ lead, replica, rights }: SessionContext, after: QuotaId | undefined): Promise<Quota[]> {
+/** A squashed key sees the quotas of its own users and groups, and those within its reach. */
+async function maySee(ctx: SessionContext, { kind, id }: QuotaId): Promise<boolean> {
+  if (kind === QuotaKind.DIRECTORY) return await mayKnow(ctx, id);
+  const users = (await ctx.lead.permissions.of(ctx.rights))?.users;
+  if (users === undefined || kind === QuotaKind.DEFAULT) return true;
+  return kind === QuotaKind.GROUP ? users.identity.isInGroup(id) : users.has(id);
+}
+
+async function page(ctx: SessionContext, after: QuotaId | undefined): Promise<Quota[]> {
+  const { lead, replica, rights } = ctx;
   const root = rights?.subtree?.ino;
+  if (root === undefined && isSquashed(rights)) {
+    const all = (await readQuotas(replica.state, after)).filter(({ kind }) => kind !== QuotaKind.DEFAULT);
+    return (await only(all, (quota) => maySee(ctx, quota))).slice(0, PAGE_QUOTAS);
+  }
   if (root === undefined) {
     // The default quota is the last row.
     return (await readQuotas(replica.state, after, PAGE_QUOTAS)).filter(
@@ -50,17 +66,22 @@ async function page({ lead, replica, rights }: SessionContext, after: QuotaId | 
   for (const quota of await readQuotas(replica.state, after)) {
     if (quota.kind !== QuotaKind.DIRECTORY || inside.length === PAGE_QUOTAS) break;
     const [attr] = await findAttrs(replica.state, [quota.id]);
-    if (attr !== undefined && (await lead.parents.isInside(attr, root))) inside.push(quota);
+    if (attr === undefined || !(await lead.parents.isInside(attr, root))) continue;
+    if (await maySee(ctx, quota)) inside.push(quota);
   }
   return inside;
 }
 
-async function applyingTo({ lead, rights }: SessionContext, target: QuotaId): Promise<Quota[]> {
+async function applyingTo(ctx: SessionContext, target: QuotaId): Promise<Quota[]> {
+  const { lead, rights } = ctx;
   const { table } = lead.quotas;
   const root = rights?.subtree?.ino;
   const isDirectory = target.kind === QuotaKind.DIRECTORY;
   if (!isDirectory && root !== undefined) {
     throw new FsError('EACCES', 'a client with a path cannot see the usage of users and groups');
+  }
+  if (!isDirectory && !(await maySee(ctx, target))) {
+    throw new FsError('EACCES', `client ${rights?.name} cannot see the usage of other users and groups`);
   }
   const own = table.get(target);
   const above = isDirectory

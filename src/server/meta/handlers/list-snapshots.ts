@@ -6,8 +6,10 @@ import { parseWhen } from '../../../core/namespace/history/when.ts';
 import { SHOWN_SNAPSHOT } from '../../../core/namespace/mirror/row.ts';
 import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
 import { type Predecessors, predecessorsOf } from '../../../core/namespace/paths/predecessors.ts';
+import { only } from '../../../core/rules/permissions/reads.ts';
 import type { ListSnapshots, SnapshotList, TimeSpan } from '../../../gen/ringfs/v1/meta.ts';
-import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Retention, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import { mayKnow } from '../access/past-rights.ts';
 import type { SessionContext } from '../context.ts';
 import { SNAPSHOTS_PER_REPLY_MAX } from '../limits.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
@@ -46,13 +48,15 @@ export async function listSnapshots(ctx: SessionContext, request: ListSnapshots)
     return { snapshots, end, kept, predecessor, schedules: [], pastRows: 0, heldBytes: 0 };
   }
   const history = await lead.past.history.status();
+  const known = async <T extends Schedule | Retention>(all: readonly T[]): Promise<T[]> =>
+    await withPresentPaths(replica.state, await only(all, ({ root }) => mayKnow(ctx, root)));
   return {
     snapshots,
     end,
-    schedules: await withPresentPaths(replica.state, schedules),
+    schedules: await known(schedules),
     pastRows: totals.pastRows,
     heldBytes: totals.heldBytes,
-    history: { ...history, retentions: await withPresentPaths(replica.state, history.retentions) },
+    history: { ...history, retentions: await known(history.retentions) },
   };
 }
 
@@ -80,6 +84,7 @@ class Filter {
   async shown(snapshot: Snapshot): Promise<Snapshot | undefined> {
     const scope = await scopeOf(this.#ctx, snapshot);
     if (scope === undefined || !(await this.#hasWanted(snapshot, scope))) return undefined;
+    if (!(await mayKnow(this.#ctx, scope.root))) return undefined;
     const shown = { ...snapshot, request: EMPTY_BYTES };
     const hasPath = this.#ctx.rights?.subtree !== undefined;
     return hasPath ? { ...shown, root: scope.root, path: '/', silentClients: [], purged: undefined } : shown;

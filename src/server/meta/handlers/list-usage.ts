@@ -7,6 +7,7 @@ import { findAttrs } from '../../../core/namespace/read.ts';
 import { DENTRY } from '../../../core/namespace/rows.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import { scanOwners } from '../../../core/namespace/usage/read.ts';
+import { maySum } from '../../../core/rules/permissions/requests.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { type ListUsage, QuotaKind, type QuotaStatus, type UsagePage } from '../../../gen/ringfs/v1/usage.ts';
 import { AccessError } from '../access-error.ts';
@@ -48,12 +49,22 @@ async function ownersPage({ lead, replica }: SessionContext, { kind, after }: Li
   return { entries, next: EMPTY_BYTES };
 }
 
-async function directoriesPage({ lead, replica }: SessionContext, { ino, after }: ListUsage): Promise<Page> {
+async function directoriesPage(
+  { lead, replica, rights }: SessionContext,
+  { ino, after }: ListUsage,
+): Promise<Page> {
   const [attr] = await findAttrs(replica.state, [ino]);
   if (attr === undefined || attr.nlink === 0) throw new FsError('ESTALE', 'the directory was removed');
   if (!isDirectory(attr)) throw new FsError('ENOTDIR', 'it is not a directory');
   const { names, next } = await subdirectories(replica.state, attr, after);
-  const targets = [ino, ...names.keys()].map((id) => ({ kind: QuotaKind.DIRECTORY, id }));
+  const key = await lead.permissions.of(rights);
+  const closed = new Set<number>();
+  for (const each of key === undefined ? [] : await findAttrs(replica.state, [...names.keys()])) {
+    if (!(await maySum(key!, each))) closed.add(each.ino);
+  }
+  const targets = [ino, ...names.keys()]
+    .filter((id) => !closed.has(id))
+    .map((id) => ({ kind: QuotaKind.DIRECTORY, id }));
   const usages = await lead.usage.usagesOf(targets);
   const [total, ...below] = targets.map((target, i) => lead.quotas.table.statusOf(target, usages[i]!));
   // A directory that was removed meanwhile does not count itself.

@@ -2,6 +2,7 @@ import { isBefore } from '../../../base/instant.ts';
 import { afterRead } from '../../../core/namespace/access-times.ts';
 import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
+import { only } from '../../../core/rules/permissions/reads.ts';
 import type { NoteReadsReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { NoteReads } from '../../../gen/ringfs/v1/namespace.ts';
 import { clusterTime, type SessionContext } from '../context.ts';
@@ -17,7 +18,9 @@ export async function noteReads(ctx: SessionContext, { reads }: NoteReads): Prom
   if (lead.mirror.isReadOnly || levelOf(await ctx.cluster()) < LEVEL.accessTimes) return {};
   await replica.readBarrier();
   const byIno = new Map(reads.map((read) => [read.ino, read]));
-  const attrs = await onlyInside(ctx, await findAttrs(replica.state, [...byIno.keys()]));
+  const inside = await onlyInside(ctx, await findAttrs(replica.state, [...byIno.keys()]));
+  const key = await lead.permissions.of(ctx.rights);
+  const attrs = key === undefined ? inside : await only(inside, (attr) => key.mayRead(attr));
   lead.check();
   const now = clusterTime(timers);
   const moving = attrs.flatMap((attr) => {

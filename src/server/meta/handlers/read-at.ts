@@ -13,9 +13,11 @@ import {
   readdir,
 } from '../../../core/namespace/read.ts';
 import { CHUNK } from '../../../core/namespace/rows.ts';
+import { screened } from '../../../core/rules/permissions/reads.ts';
 import { inodesRead } from '../../../core/rules/subtree.ts';
 import type { FileStart, ReadAt, ReadAtReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import { rightsAt } from '../access/past-rights.ts';
 import type { SessionContext } from '../context.ts';
 import { outcomeOf, unwrap } from '../outcome.ts';
 import { scopeOf } from '../snapshots/scope-of.ts';
@@ -31,7 +33,8 @@ export type Read = NonNullable<ReadAt['read']>;
 export async function readAt(ctx: SessionContext, request: ReadAt): Promise<ReadAtReply> {
   const { replica, lead } = ctx;
   await replica.readBarrier();
-  const scope = await scopeOf(ctx, await requireSnapshot(ctx, request));
+  const snapshot = await requireSnapshot(ctx, request);
+  const scope = await scopeOf(ctx, snapshot);
   if (scope === undefined) throw gone(request);
   const view = new View(replica.state, scope.moment);
   const read = request.read!;
@@ -49,7 +52,9 @@ export async function readAt(ctx: SessionContext, request: ReadAt): Promise<Read
   for (const start of await guessedBy(view, read)) {
     if (await lead.past.scopes.hasInode(scope, start.attr!, ifUnknown)) ahead.push(start);
   }
-  const outcome = await outcomeOf(answerFrom(ctx, view, read, ahead));
+  const key = await rightsAt(ctx, snapshot, scope);
+  const answer = (): ReturnType<typeof answerFrom> => answerFrom(ctx, view, read, ahead);
+  const outcome = await outcomeOf(key === undefined ? answer() : screened(key, read, answer));
   // A purge notes itself in the snapshot before it forgets a row.
   const mayHaveGaps = isMoment(request) || (await requireSnapshot(ctx, request)).purged === true;
   // Rows are forgotten one by one, but only after their version, or after their moment.
@@ -128,7 +133,7 @@ export async function answerFrom(
       checkChunkRange(value);
       const layout = await layoutsIn(view, { ...value, nextFiles: [] });
       const reply = { ...layout, nextFiles, leased: true };
-      return { $case, value: ctx.rights?.subtree === undefined ? reply : await hidePacks(ctx, reply) };
+      return { $case, value: await hidePacks(ctx, reply) };
     }
     case 'getXattr':
       return { $case, value: { value: await getxattr(view, value.ino, value.name) } };

@@ -1,22 +1,27 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { isBefore } from '../../../base/instant.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
 import { View } from '../../../core/namespace/history/view.ts';
 import { shownAuthor } from '../../../core/namespace/journal/read.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import { changedDirectories } from '../../../core/namespace/versions/changed.ts';
 import { listDeleted } from '../../../core/namespace/versions/deleted.ts';
-import { END } from '../../../core/namespace/versions/path-spans.ts';
+import { END, type PathSpan, spansOf } from '../../../core/namespace/versions/path-spans.ts';
 import type { Reader } from '../../../core/namespace/versions/reader.ts';
 import { momentBeforeRemoval } from '../../../core/namespace/versions/removal.ts';
 import { listVersions } from '../../../core/namespace/versions/versions.ts';
+import { denied } from '../../../core/rules/permissions/key-rights.ts';
 import type {
   CountLinks,
+  PathEvent,
   ReadVersions,
   ReadVersionsReply,
   Visitor,
 } from '../../../gen/ringfs/v1/versions.ts';
+import { closedPeriods, mayKnow } from '../access/past-rights.ts';
 import type { SessionContext } from '../context.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
 import { checkInside, onlyInside } from '../permission.ts';
@@ -40,9 +45,44 @@ export async function readVersions(ctx: SessionContext, request: ReadVersions): 
   }
   const visited = await asVisitor(ctx, request.visitor);
   const answer = await answerTo(visited, request.names, question, hasAllChanges);
+  const shown = await screenedAnswer(ctx, request, answer);
   await lead.leases.allSettled(0);
   lead.check();
-  return { answer };
+  return { answer: shown };
+}
+
+/** Leaves out the times in which the permissions of the client did not let it pass the path. */
+async function screenedAnswer(
+  ctx: SessionContext,
+  { names, visitor }: ReadVersions,
+  answer: ReadVersionsReply['answer'],
+): Promise<ReadVersionsReply['answer']> {
+  const key = await ctx.lead.permissions.of(ctx.rights);
+  if (key === undefined || answer === undefined) return answer;
+  const { $case, value } = answer;
+  // These two have only numbers of inodes and of their links.
+  if ($case === 'links' || $case === 'changed') return answer;
+  const root = visitor === undefined || visitor.root === ROOT_INO ? key.tree.root : visitor.root;
+  if (!(await mayKnow(ctx, root))) throw denied({ ino: root });
+  const closed = await closedPeriods(ctx, key, { root, names }, $case === 'versions' ? 0 : R_OK | X_OK);
+  const isOpen = (index: number): boolean => !closed.some(({ born, died }) => born <= index && index <= died);
+  if ($case === 'removal') return isOpen(value.moment) ? answer : { $case, value: { moment: 0 } };
+  // A read of its moment tells the target of a former link, if the client may see it.
+  const shown = (event: PathEvent): PathEvent =>
+    event.attr === undefined || event.isCurrent || key.users.has(event.attr.uid)
+      ? event
+      : { ...event, attr: { ...event.attr, symlinkTarget: EMPTY_BYTES } };
+  if ($case === 'versions') {
+    return {
+      $case,
+      value: { ...value, events: value.events.filter(({ index }) => isOpen(index)).map(shown) },
+    };
+  }
+  // The page is about the last directory with the path.
+  const last = (await spansOf(ctx.replica.state, root, names).next()).value as PathSpan | undefined;
+  const isClosed = closed.some(({ born, died }) => last && born <= last.born && last.died <= died);
+  const page = isClosed ? { events: [], next: undefined } : value;
+  return { $case, value: { ...page, events: page.events.map(shown) } };
 }
 
 /** Narrows the rights of the client. Throws FsError ESTALE for a directory outside its own. */

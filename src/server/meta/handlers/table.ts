@@ -1,5 +1,7 @@
 import { inodesRead } from '../../../core/rules/subtree.ts';
 import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
+import { checkedRequest } from '../access/checked-request.ts';
+import { isSquashed } from '../access/permissions.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from '../context.ts';
 import { isRead, shownRead } from '../mirror/shown-read.ts';
 import { checkInside } from '../permission.ts';
@@ -65,6 +67,8 @@ type Handler<C extends string> = {
 /** Requests that ClientStream handles, because they open the session or keep it alive. */
 type StreamRequest = 'hello' | 'ping' | 'recallAck' | 'openInodesReply';
 
+type HandledBody = Exclude<RequestBody, { readonly $case: StreamRequest }>;
+
 const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: Handler<C> } = {
   topology: { needs: 'member', run: topology },
   statFs: { needs: 'leader', run: statFs },
@@ -108,28 +112,35 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   goodbye: { needs: 'session', run: goodbye },
 };
 
-/** Files that a client only reads ahead must not fail its read. `getChunks` leaves them out. */
-const inodesNeeded = (body: RequestBody): readonly number[] =>
-  body.$case === 'getChunks' ? [body.value.ino] : inodesRead(body);
+/** Files that a client only reads ahead must not fail its read. The handlers leave them out. */
+function inodesNeeded(body: RequestBody): readonly number[] {
+  if (body.$case === 'getXattrs') return [];
+  return body.$case === 'getChunks' ? [body.value.ino] : inodesRead(body);
+}
 
 /** Runs the handler of a request. `contexts` throws if the client may not make this request. */
 export async function handle(
-  body: Exclude<RequestBody, { readonly $case: StreamRequest }>,
+  body: HandledBody,
   contexts: { readonly [N in keyof Contexts]: () => Contexts[N] },
 ): Promise<ReplyBody> {
-  const { needs, run } = HANDLERS[body.$case];
-  // The type of HANDLERS ensures that request, handler and context fit together.
-  const untyped = run as (ctx: ServerContext, request: unknown) => Promise<unknown>;
-  const context: ServerContext = contexts[needs]();
-  const hasPath = context.rights?.subtree !== undefined;
-  if (hasPath && body.$case === 'getXattrs') {
-    return { $case: body.$case, value: await getXattrsInside(context as SessionContext, body.value) };
-  }
-  const inos = hasPath ? inodesNeeded(body) : [];
+  const context: ServerContext = contexts[HANDLERS[body.$case].needs]();
+  const inos = context.rights?.subtree === undefined ? [] : inodesNeeded(body);
   if (inos.length > 0) await checkInside(context as LeaderContext, inos);
-  const answer = (): Promise<unknown> => untyped(context, body.value);
-  const value = await (isRead(body) ? shownRead(context as SessionContext, body, answer) : answer());
+  const reply = await (isSquashed(context.rights)
+    ? checkedRequest(context, body, () => replyTo(context, body))
+    : replyTo(context, body));
   // An inode may have left the subtree before its state was read.
   if (inos.length > 0) await checkInside(context as LeaderContext, inos);
+  return reply;
+}
+
+async function replyTo(context: ServerContext, body: HandledBody): Promise<ReplyBody> {
+  if (context.rights?.subtree !== undefined && body.$case === 'getXattrs') {
+    return { $case: body.$case, value: await getXattrsInside(context as SessionContext, body.value) };
+  }
+  // The type of HANDLERS ensures that request, handler and context fit together.
+  const untyped = HANDLERS[body.$case].run as (ctx: ServerContext, request: unknown) => Promise<unknown>;
+  const answer = (): Promise<unknown> => untyped(context, body.value);
+  const value = await (isRead(body) ? shownRead(context as SessionContext, body, answer) : answer());
   return { $case: body.$case, value } as ReplyBody;
 }

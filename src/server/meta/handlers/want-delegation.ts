@@ -1,6 +1,9 @@
 import { isDirectory } from '../../../base/posix.ts';
+import { W_OK, X_OK } from '../../../core/access/permission.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
+import { only } from '../../../core/rules/permissions/reads.ts';
 import type { WantDelegation, WantDelegationReply } from '../../../gen/ringfs/v1/meta.ts';
+import { isSquashed } from '../access/permissions.ts';
 import type { SessionContext } from '../context.ts';
 
 /** Delegates directories if the policy allows it. */
@@ -9,9 +12,20 @@ export async function wantDelegation(
   { ino, changesEntries, inos }: WantDelegation,
 ): Promise<WantDelegationReply> {
   if (!ctx.lead.coherence.admission.accepts(ctx.session.id)) return {};
-  if (inos.length > 0) await wantTree(ctx, inos);
+  const all = inos.length > 0 ? inos : [ino];
+  const wanted = isSquashed(ctx.rights) ? await writable(ctx, all) : all;
+  if (wanted.length === 0) return {};
+  if (inos.length > 0) await wantTree(ctx, wanted);
   else await wantOne(ctx, ino, changesEntries);
   return {};
+}
+
+/** A holder can stall other clients, so a key asks only for directories that it may change. */
+async function writable({ lead, replica, rights }: SessionContext, inos: number[]): Promise<number[]> {
+  const key = await lead.permissions.of(rights);
+  if (key === undefined) return inos;
+  const attrs = await only(await findAttrs(replica.state, inos), (attr) => key.may(attr, W_OK | X_OK));
+  return attrs.map((attr) => attr.ino);
 }
 
 /** Recalls nothing. A client that changes the entries next gets the reply after the grant. */

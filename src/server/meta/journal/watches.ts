@@ -3,6 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import { type Instant, isBefore } from '../../../base/instant.ts';
 import { readHistory } from '../../../core/namespace/history/read.ts';
 import { earliestTime, Feed } from '../../../core/namespace/journal/feed.ts';
+import type { Watched } from '../../../core/namespace/journal/watched-path.ts';
 import { type ChangesPage, ChangesUpTo, type ReadChanges } from '../../../gen/ringfs/v1/journal.ts';
 import type { ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
 import { type FlushComponents, flushHolders } from '../leader/coherence/flush-holders.ts';
@@ -20,6 +21,9 @@ export interface WatchesComponents extends FlushComponents {
   readonly signal: AbortSignal;
   readonly ticker: Pick<Ticker, 'changed' | 'cut'>;
 }
+
+/** The permissions of the reader as they are now. A request may wait for seconds. */
+type Permitted = () => Promise<Watched['mayUse']>;
 
 /** Answers the requests for changes, for one term of the leader. Between two it keeps nothing. */
 export class Watches {
@@ -42,9 +46,13 @@ export class Watches {
   }
 
   /** A refusal is part of the page. Throws FsError EAGAIN, and what Replica.propose throws. */
-  async read(request: ReadChanges, rights: ClientRights | undefined): Promise<ChangesPage> {
+  async read(
+    request: ReadChanges,
+    rights: ClientRights | undefined,
+    permitted: Permitted,
+  ): Promise<ChangesPage> {
     try {
-      if (request.cursor !== '') return await this.#next(request, rights);
+      if (request.cursor !== '') return await this.#next(request, rights, permitted);
       return await this.#first(earliestTime(request, rights), request.upTo === ChangesUpTo.NOW);
     } catch (error) {
       if (!(error instanceof FsError) || error.code === 'EAGAIN') throw error;
@@ -62,12 +70,18 @@ export class Watches {
     return await this.#feed.first(await ticker.cut());
   }
 
-  async #next(request: ReadChanges, rights: ClientRights | undefined): Promise<ChangesPage> {
+  async #next(
+    request: ReadChanges,
+    rights: ClientRights | undefined,
+    permitted: Permitted,
+  ): Promise<ChangesPage> {
     const { timers, signal, ticker } = this.#c;
     const endMs = timers.nowMs() + WAIT_MS;
     for (let { cursor } = request; ; ) {
       const moments = this.#moments;
-      const page = await this.#reads.run(() => this.#feed.page({ ...request, cursor }, rights));
+      const page = await this.#reads.run(async () =>
+        this.#feed.page({ ...request, cursor }, rights, await permitted()),
+      );
       if (!page.end && page.changes.length === 0 && page.cursor === cursor) await ticker.cut();
       if (request.upTo !== ChangesUpTo.NEXT || !page.end || page.changes.length > 0) return page;
       if (moments === this.#moments) await this.#nextMoment(endMs - timers.nowMs());

@@ -1,16 +1,19 @@
+import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import type { ChangedInode } from '../../../core/namespace/types.ts';
 import { isInside } from '../../../core/rules/subtree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import { DIRECTORY_PARENTS_MAX } from '../limits.ts';
+import { DIRECTORY_ATTRS_MAX, DIRECTORY_PARENTS_MAX } from '../limits.ts';
 
 /**
- * The parents of the directories that quotas and clients with a path need. A move of a directory
- * changes its entry when it is applied. Without both, this costs nothing.
+ * The parents of the directories that quotas and restricted clients need, and the attributes of the
+ * last used ones. A change of a directory changes its entry when it is applied. Without quotas and
+ * such clients, this costs nothing.
  */
 export class DirectoryParents {
   readonly #getattr: (ino: number) => Promise<Attr | undefined>;
   readonly #parents = new Map<number, number>();
+  readonly #attrs = new LruMap<number, Attr>(DIRECTORY_ATTRS_MAX);
   /** Reads in progress. A change of the directory removes its read, whose result may be older. */
   readonly #reads = new Map<number, Promise<void>>();
 
@@ -38,6 +41,16 @@ export class DirectoryParents {
     }
   }
 
+  /** Undefined: there is no such directory. A removed one is known for a while. */
+  async attrOf(directory: number): Promise<Attr | undefined> {
+    for (;;) {
+      const attr = this.#attrs.get(directory);
+      if (attr !== undefined || this.#parents.get(directory) === 0) return attr;
+      this.#trim();
+      await this.#load(directory);
+    }
+  }
+
   /** Runs only before a question. `isInside` needs a whole path, which may exceed the limit. */
   #trim(): void {
     if (this.#parents.size >= DIRECTORY_PARENTS_MAX) this.#parents.clear();
@@ -52,6 +65,7 @@ export class DirectoryParents {
         if (this.#reads.get(directory) !== read) return;
         this.#reads.delete(directory);
         this.#parents.set(directory, attr?.parent ?? 0);
+        if (attr !== undefined) this.#attrs.set(directory, attr);
       },
       (error: unknown) => {
         if (this.#reads.get(directory) === read) this.#reads.delete(directory);
@@ -64,11 +78,12 @@ export class DirectoryParents {
 
   /** A command was applied that changed these inodes. */
   changed(inodes: readonly ChangedInode[]): void {
-    if (this.#parents.size === 0 && this.#reads.size === 0) return;
+    if (this.#parents.size + this.#attrs.size + this.#reads.size === 0) return;
     for (const { attr } of inodes) {
       if (!isDirectory(attr)) continue;
       this.#reads.delete(attr.ino);
       if (this.#parents.has(attr.ino)) this.#parents.set(attr.ino, attr.parent);
+      if (this.#attrs.has(attr.ino)) this.#attrs.set(attr.ino, attr);
     }
   }
 }

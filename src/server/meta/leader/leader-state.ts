@@ -11,6 +11,7 @@ import type { BlockService } from '../../../ports/block-service.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { RunningTime } from '../../../ports/running-time.ts';
+import { Permissions } from '../access/permissions.ts';
 import { type KnownNames, noKnownNames } from '../inode-paths.ts';
 import { BLOCK_NODE_ALIVE_MS, REST_AFTER_MS, SESSIONS_AWAKE_MAX } from '../limits.ts';
 import { MirrorState } from '../mirror/mirror-state.ts';
@@ -87,6 +88,7 @@ export class LeaderState {
   readonly coherence: Coherence;
   readonly gracePeriod: GracePeriod;
   readonly parents: DirectoryParents;
+  readonly permissions: Permissions;
   /** `ringfs top` asks for the same paths again and again. */
   readonly knownNames: KnownNames = noKnownNames();
   readonly reaper: OrphanReaper;
@@ -125,6 +127,8 @@ export class LeaderState {
       await this.#untilReadable();
       return (await findAttrs(state, [ino]))[0];
     });
+    const untilReadable = (): Promise<void> => this.#untilReadable();
+    this.permissions = new Permissions({ state, parents: this.parents, untilReadable });
     this.sentRows = new SentRows(components.random);
     this.leases = new LeaseTable({ timers }, options);
     this.lockHolders = new LockHolders(timers);

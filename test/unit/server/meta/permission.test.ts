@@ -330,6 +330,7 @@ describe('a client with a path', () => {
 describe('a batch with a change that the rights do not allow', () => {
   it('loses only that change, and later commits do not wait for it', async () => {
     const fixture = await leaderFixture();
+    await (await fixture.client(false)).commit([setAttr(ROOT, { mode: 0o777 })]);
     const client = await fixture.clientWith({ squash: { uid: 1, gid: 1 } });
     const mine = (name: string): Op => makeNode(ROOT, name, REG, { uid: 1, gid: 1 });
     const { body } = await batch(client, [[mine('a')], [mkfile(ROOT, 'of root')], [mine('b')]]);

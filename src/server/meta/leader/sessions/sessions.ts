@@ -23,6 +23,7 @@ import type { NoteReads } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { RecallCredit } from '../../../../gen/ringfs/v1/usage.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
+import type { CheckOrder } from '../../access/check-order.ts';
 import {
   ABSENCE_MS_MAX,
   SESSION_SWEEP_INTERVAL_MS,
@@ -92,6 +93,8 @@ export interface Session extends NamedSession {
   /** The subdirectories that its mount points show. */
   mounted?: readonly number[];
   handOvers?: DeferredHandOvers;
+  /** Only with a squashed key. */
+  checkOrder?: CheckOrder;
   /** Of the last ping. */
   counts?: ClientCounts;
   hasLost?: true;
