@@ -78,11 +78,14 @@ describe('a cluster with keys', () => {
   });
 
   it('gives the files of a client with --squash to that user', () => {
+    mkdirSync(cluster.path('hers'));
+    chownSync(cluster.path('hers'), 1234, 1235);
     const mount = mountAs('squashed', '--squash', '1234:1235');
-    writeFileSync(path.join(mount, 'mine'), 'text');
-    const { uid, gid } = statSync(cluster.path('mine'));
+    assert.throws(() => writeFileSync(path.join(mount, 'mine'), 'text'), withCode('EACCES'));
+    writeFileSync(path.join(mount, 'hers/mine'), 'text');
+    const { uid, gid } = statSync(cluster.path('hers/mine'));
     assert.deepEqual([uid, gid], [1234, 1235]);
-    assert.throws(() => chownSync(path.join(mount, 'mine'), 0, 0), withCode('EPERM'));
+    assert.throws(() => chownSync(path.join(mount, 'hers/mine'), 0, 0), withCode('EPERM'));
   });
 
   it('shows a client with --path only that directory', async () => {
@@ -117,6 +120,7 @@ describe('a cluster with keys', () => {
 
   it('keeps uploads in parts and Redis keys of a gateway within the rights of its key', async () => {
     mkdirSync(cluster.path('served'));
+    chownSync(cluster.path('served'), 1234, 1235);
     const key = addClient('gateway', '--path', '/served', '--squash', '1234:1235');
     const port = await freePorts(2);
     const [http, redis] = [`127.0.0.1:${port}`, `127.0.0.1:${port + 1}`];
