@@ -6,20 +6,14 @@ import type { Committed } from '../core.ts';
 import { locksLostError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
-import type { OpenFile } from '../open-file.ts';
 import { readFile } from '../reader.ts';
 import { earlierWrite } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
 import { commitCall, noteWriter } from './commit-call.ts';
 import { seekHole } from './seek.ts';
+import { type CopyEnd, shareableLength } from './shareable-range.ts';
 import { write } from './write.ts';
-
-/** Source or destination of a copy. */
-export interface CopyEnd {
-  readonly file: OpenFile;
-  readonly offset: number;
-}
 
 /**
  * copy_file_range(2). Both files are flushed first. Then one commit gives the destination the
@@ -27,8 +21,8 @@ export interface CopyEnd {
  * own.
  *
  * Returns the number of bytes copied. It may be less than `length`, and is 0 only at the end of the
- * source. Throws EOPNOTSUPP if the destination would get too many extents. Then the kernel copies
- * the bytes.
+ * source. Throws EOPNOTSUPP if the destination would get too many extents, or blocks with other
+ * bytes of the source. Then the kernel copies the bytes.
  */
 export async function copyRange(
   ctx: VfsContext,
@@ -53,13 +47,17 @@ export async function copyRange(
     return await write(ctx, to.file, to.offset, concatBytes(data), { append: false });
   }
   if (source !== target) await interruptible(writeBack.flush(source), signal);
+  const shared = await shareableLength(ctx, from, to, length);
+  if (shared < Math.min(length, ctx.core.options.blockSizeBytes)) {
+    throw new FsError('EOPNOTSUPP', 'the range has only a part of a block');
+  }
   if (to.file.saved.locksLost) throw locksLostError();
   const change = op.copyRange({
     ino: target.ino,
     offset: to.offset,
     source: source.ino,
     sourceOffset: from.offset,
-    length,
+    length: shared,
     clearSuidSgid: caller.uid !== 0,
   });
   noteWriter(ctx, target);

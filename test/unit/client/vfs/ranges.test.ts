@@ -219,6 +219,40 @@ describe('copyFileRange', () => {
     assert.equal((await vfs.getattr(ROOT, g.ino)).allocatedBytes, 1550);
   });
 
+  it('gives a file with other readers no block that has bytes outside the range', async () => {
+    const { vfs, meta } = new Cluster().mount(SMALL);
+    const f = await createFile(vfs, 'f');
+    const data = Uint8Array.from({ length: 640 }, (_, i) => (i * 7 + (i >> 6)) & 0xff);
+    await vfs.write(ROOT, f.ino, f.handle, 0, data);
+    await vfs.setattr(ROOT, f.ino, { mode: 0o640 });
+    const other = (await vfs.mkdir(ROOT, ROOT_INO, bytes('other'), 0o755)).ino as Ino;
+    const targets = [
+      [other, { mode: 0o640 }],
+      [ROOT_INO, { mode: 0o644 }],
+      [ROOT_INO, { mode: 0o640, gid: 5 }],
+      [ROOT_INO, { mode: 0o600, uid: 5 }],
+    ] as const;
+    const ranges = [
+      [10, 20, 'EOPNOTSUPP'],
+      [0, 63, 'EOPNOTSUPP'],
+      [10, 5000, 'EOPNOTSUPP'],
+      [64, 200, 192],
+      [64, 128, 128],
+      [128, 5000, 512],
+      [0, 640, 640],
+    ] as const;
+    for (const [at, [parent, rights]] of targets.entries()) {
+      for (const [offset, length, expected] of ranges) {
+        const g = await createFile(vfs, `${at}-${offset}-${length}`, O_RDWR, parent);
+        await vfs.setattr(ROOT, g.ino, rights);
+        const copy = vfs.copyFileRange(ROOT, { ...f, offset }, { ...g, offset: 0 }, length);
+        assert.equal(await copy.catch(({ code }: FsError) => code), expected, `${at}: ${offset}, ${length}`);
+        const { chunks } = await meta.getChunks(g.ino, 0, 1);
+        assert.ok((chunks[0]?.extents ?? []).every((extent) => extent.length === extent.blockLength));
+      }
+    }
+  });
+
   it('reads and writes a small file, without a commit of its own', async () => {
     const { vfs, meta } = new Cluster().mount(SMALL);
     const [f, g] = [await createFile(vfs, 'f'), await createFile(vfs, 'g')];
