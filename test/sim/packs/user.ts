@@ -78,7 +78,13 @@ export class User {
         handle: opened.handle,
         offset: this.#random.below(source.node.content.length),
       };
-      const length = await this.#vfs.copyFileRange(ROOT, from, { ino, handle, offset }, 50_000);
+      const length = await this.#vfs
+        .copyFileRange(ROOT, from, { ino, handle, offset }, 50_000)
+        .catch((error: unknown) => {
+          // The kernel would copy the bytes.
+          if (error instanceof FsError && error.code === 'EOPNOTSUPP') return 0;
+          throw error;
+        });
       writeAt(node, offset, source.node.content.subarray(from.offset, from.offset + length));
       await this.#close(source, opened.handle);
     }

@@ -122,6 +122,9 @@ export class User {
     const to = { ino: target, offset: 5000, handle: (await vfs.open(this.#ctx, target, O_RDWR)).handle };
     try {
       await vfs.copyFileRange(this.#ctx, from, to, 3000);
+    } catch (error) {
+      // The kernel would copy the bytes, which is a write like the others.
+      if (!(error instanceof FsError && error.code === 'EOPNOTSUPP')) throw error;
     } finally {
       for (const { ino, handle } of [from, to]) await vfs.release(ino, handle);
     }
