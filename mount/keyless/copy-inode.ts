@@ -1,10 +1,9 @@
 import { chmodSync, chownSync, fstatSync, ftruncateSync, readSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
-import { toBinary } from '../../src/base/bytes.ts';
 import { FsError } from '../../src/base/errno.ts';
 import { MIB } from '../../src/base/limits.ts';
-import { isDirectory, S_ISGID, S_ISUID } from '../../src/base/posix.ts';
 import type { NamedValue } from '../../src/client/tree/inode-rows.ts';
+import { needsRoot } from '../../src/client/tree/restore/own-copy.ts';
 import { isContentRecord } from '../../src/core/namespace/paths/content-record.ts';
 import { aclKindOf } from '../../src/core/namespace/posix-acl.ts';
 import type { Attr, Owner } from '../../src/gen/ringfs/v1/namespace.ts';
@@ -60,21 +59,14 @@ export function takeOwner(fd: number, old: Owner): Owner {
   return ownerNow();
 }
 
-/** The mode of a copy that may have another owner. It lets nobody in whom the old one kept out. */
-export function modeOfCopy(old: Attr, { uid, gid }: Owner): number {
-  const mode = old.mode & 0o7777;
-  if (gid === old.gid) return uid === old.uid || isDirectory(old) ? mode : mode & ~(S_ISUID | S_ISGID);
-  const common = old.hasAccessAcl ? 0 : (mode >> 3) & mode & 0o7;
-  return (mode & 0o1700) | (common << 3) | common;
-}
-
 /** An access list may take the owner's right to write, which the other attributes need. */
 export function copyXattrs(fd: number, xattrs: readonly NamedValue[], withLists: boolean): void {
   const isList = ({ name }: NamedValue): boolean => aclKindOf(name) !== undefined;
   const plain = xattrs.filter((each) => !isList(each) && !isContentRecord(each.name));
   for (const { name, value } of [...plain, ...(withLists ? xattrs.filter(isList) : [])]) {
-    const needsRoot = /^(security|trusted)\./.test(toBinary(name));
-    tolerating(needsRoot ? ['EPERM', 'EACCES', 'EOPNOTSUPP'] : [], () => setXattr(pathOfFd(fd), name, value));
+    tolerating(needsRoot(name) ? ['EPERM', 'EACCES', 'EOPNOTSUPP'] : [], () =>
+      setXattr(pathOfFd(fd), name, value),
+    );
   }
 }
 

@@ -4,6 +4,7 @@ import { FsError } from '../../src/base/errno.ts';
 import { fileType, isDirectory, isRegular, isSymlink } from '../../src/base/posix.ts';
 import { entriesOf, type TreeEntry } from '../../src/client/tree/entries.ts';
 import { xattrsOf } from '../../src/client/tree/inode-rows.ts';
+import { modeOfOwnCopy } from '../../src/client/tree/restore/own-copy.ts';
 import type { CopierComponents, OwnCopier, Placing } from '../../src/client/tree/restore/own-rights.ts';
 import type { Ancestor } from '../../src/client/tree/restore/past-copy.ts';
 import type { StagingName } from '../../src/client/tree/staging.ts';
@@ -16,7 +17,7 @@ import {
   renameToFree,
   withErrno,
 } from '../../src/io/os/file-calls.ts';
-import { copyContent, copyTimes, copyXattrs, modeOfCopy, setMode, takeOwner } from './copy-inode.ts';
+import { copyContent, copyTimes, copyXattrs, setMode, takeOwner } from './copy-inode.ts';
 import { closing, closingLater, openEntry, reopen, tolerating } from './descriptors.ts';
 import type { MountedTree } from './mounted-tree.ts';
 import { PRIVATE, withStaging } from './staging-directory.ts';
@@ -129,7 +130,7 @@ export class MountedCopier implements OwnCopier {
     copyXattrs(fd, xattrs, hasLists);
     // The group bits of a file with an access list are its mask.
     const lostList = attr.hasAccessAcl && !hasLists ? 0o077 : 0;
-    if (!isSymlink(attr)) setMode(fd, modeOfCopy(attr, owner) & ~lostList);
+    if (!isSymlink(attr)) setMode(fd, modeOfOwnCopy(attr, owner) & ~lostList);
     copyTimes(pathOfFd(fd), attr);
   }
 

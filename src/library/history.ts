@@ -1,6 +1,10 @@
+import { unless } from '../base/errno.ts';
 import type { HistoryComponents } from '../client/files/history/components.ts';
 import { History } from '../client/files/history/history.ts';
-import type { Owner } from '../gen/ringfs/v1/namespace.ts';
+import { openPast } from '../client/files/history/past.ts';
+import { treePath } from '../client/files/tree-path.ts';
+import { identityOfClient } from '../core/access/person.ts';
+import type { Owner, Snapshot } from '../gen/ringfs/v1/namespace.ts';
 import { systemRandom } from '../io/os/system-random.ts';
 import type { TreeClient } from './tree-client.ts';
 
@@ -15,6 +19,7 @@ export const historyComponents = (
   random: systemRandom,
   owner,
   squash: rights?.squash,
+  user: rights && identityOfClient(rights),
   readOnly:
     tree === meta
       ? rights?.readOnly
@@ -26,3 +31,31 @@ export const historyComponents = (
 /** The past of the files of a client. */
 export const historyOf = (client: TreeClient, owner: Owner): History =>
   new History(historyComponents(client, owner));
+
+/** Throws EACCES or ENOENT if the key is a person's, and she may not enter the snapshot. */
+async function enter(client: TreeClient, snapshot: Snapshot, signal?: AbortSignal): Promise<Snapshot> {
+  const { name, path } = snapshot;
+  const components = historyComponents(client, { uid: 0, gid: 0 });
+  if (components.user !== undefined) await openPast(components, name, treePath(path).names, signal);
+  return snapshot;
+}
+
+/** For a connection that shows the past `at`. Throws as `enter` does. */
+export async function requireEntrance(client: TreeClient, at: string | undefined): Promise<void> {
+  if (at !== undefined && client.rights !== undefined) {
+    await enter(client, await client.meta.snapshots.find(at));
+  }
+}
+
+/** Without those that a person may not enter. */
+export async function openSnapshots(
+  client: TreeClient,
+  snapshots: readonly Snapshot[],
+  signal?: AbortSignal,
+): Promise<Snapshot[]> {
+  const open: Snapshot[] = [];
+  for (const snapshot of snapshots) {
+    if (await enter(client, snapshot, signal).catch(unless('EACCES', 'ENOENT'))) open.push(snapshot);
+  }
+  return open;
+}

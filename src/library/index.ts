@@ -12,7 +12,7 @@ import { ownClusterAt } from '../io/os/own-clusters.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
 import type { Logger } from '../ports/logger.ts';
-import { historyOf } from './history.ts';
+import { historyOf, requireEntrance } from './history.ts';
 import { type PurgeInfo, type PurgeOptions, purge } from './purge.ts';
 import { Quotas } from './quotas.ts';
 import { Retentions } from './retentions.ts';
@@ -226,6 +226,10 @@ export async function connect(options: ConnectOptions): Promise<RingFs> {
       },
       signal === undefined ? timeout : AbortSignal.any([timeout, signal]),
     );
+    await requireEntrance(client, options.at).catch(async (error: unknown) => {
+      await client.close();
+      throw error;
+    });
     return new RingFs(client, { uid, gid }, release);
   } catch (thrown) {
     release();

@@ -1,7 +1,8 @@
 import { posix } from 'node:path';
 import { dateOf, roundedUp } from '../base/instant.ts';
 import type { CallOptions } from '../client/files/call-options.ts';
-import { named, namesOf, pastOf } from '../client/files/history/past.ts';
+import { named, namesOf, openPast } from '../client/files/history/past.ts';
+import { withRightsOfPerson } from '../client/files/history/person.ts';
 import {
   type CopyingOptions,
   type GapOptions,
@@ -11,7 +12,7 @@ import {
 import { type FilePath, treePath } from '../client/files/tree-path.ts';
 import type { RestoreSums } from '../client/tree/restore/past-copy.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
-import { historyComponents } from './history.ts';
+import { historyComponents, openSnapshots } from './history.ts';
 import type { TreeClient } from './tree-client.ts';
 
 export type { RestoreSums };
@@ -86,7 +87,8 @@ export class Snapshots {
 
   /** Oldest first. */
   async list({ signal }: CallOptions = {}): Promise<SnapshotInfo[]> {
-    return oldestFirst(await this.#client.meta.snapshots.list({}, signal));
+    const all = await this.#client.meta.snapshots.list({}, signal);
+    return oldestFirst(await openSnapshots(this.#client, all, signal));
   }
 
   /** Throws ENOENT. */
@@ -102,17 +104,14 @@ export class Snapshots {
    */
   async restore(name: string, options: RestoreOptions = {}): Promise<Restored> {
     const { path = '/', to, signal, onProgress, skipMissing, dryRun } = options;
-    const components = historyComponents(this.#client, this.#owner);
+    const components = withRightsOfPerson(historyComponents(this.#client, this.#owner));
     const restoring = new Restoring(components, { signal, onProgress, skipMissing, dryRun });
     const snapshot = await components.snapshots.find(name, signal);
     const above = treePath(snapshot.path).names;
     return await named(path, options, async (below) => {
       const target = to === undefined ? undefined : await namesOf(to);
-      return await restoring.restore(
-        pastOf(components, snapshot, above.length),
-        [...above, ...below],
-        target,
-      );
+      const names = [...above, ...below];
+      return await restoring.restore(await openPast(components, snapshot.name, names, signal), names, target);
     });
   }
 }

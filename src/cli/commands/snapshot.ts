@@ -1,8 +1,10 @@
 import { posix } from 'node:path';
 import { instantOfMs, utcText } from '../../base/instant.ts';
 import { GapsError } from '../../client/tree/restore/survey.ts';
+import { identityOfClient } from '../../core/access/person.ts';
 import { nameProblem } from '../../core/namespace/history/snapshots.ts';
 import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
+import { openSnapshots } from '../../library/history.ts';
 import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { didOrWould } from '../../text/dry-run.ts';
@@ -57,8 +59,10 @@ export async function runCreate(
 export async function runList(flags: FileFlags): Promise<void> {
   await withSnapshots(flags, {}, async (_, { client }) => {
     const { pastRows, heldBytes, ...lists } = await client.meta.snapshots.overview();
-    const snapshots = oldestFirst(lists.snapshots);
-    const schedules = lists.schedules.map(({ name, path, everySeconds, keep }) => ({
+    const snapshots = oldestFirst(await openSnapshots(client, lists.snapshots));
+    // The path of a schedule may be closed to a person.
+    const isPerson = client.rights !== undefined && identityOfClient(client.rights) !== undefined;
+    const schedules = (isPerson ? [] : lists.schedules).map(({ name, path, everySeconds, keep }) => ({
       name,
       path,
       everySeconds,

@@ -62,6 +62,8 @@ export async function resolve(
     if (follows && attr !== undefined && isSymlink(attr)) {
       if (++followed > SYMLINKS_FOLLOWED_MAX) throw new FsError('ELOOP');
       const target = attr.symlinkTarget;
+      // Only a link of the past that the user may not read has no target.
+      if (target.length === 0) throw new FsError('EACCES');
       if (target[0] === SLASH) {
         directory = await meta.getattr(root, signal);
         above = [];

@@ -3,6 +3,7 @@ import type { Identity } from '../../core/access/person.ts';
 import type { ConditionalFileSystem, OpContext } from '../../ports/file-system.ts';
 import type { LoadSink, LoadUser } from '../../ports/load.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
+import type { PastService } from '../../ports/snapshots.ts';
 import type { WholeFiles } from '../../ports/whole-files.ts';
 
 /** The metadata as front ends see it. They cannot change it but through the VFS. */
@@ -24,7 +25,8 @@ export type TreeMeta = Pick<
   | 'onChange'
   | 'watches'
   | 'readChanges'
->;
+> &
+  Partial<Pick<PastService, 'guardOf'>>;
 
 /** Only a kernel makes these calls. */
 type KernelCalls =

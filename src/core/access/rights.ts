@@ -38,6 +38,10 @@ export interface Inodes {
   accessList(ino: Ino): Promise<Uint8Array | undefined>;
   /** Whether the user may get to the inode. Without it, the walk to the inode was checked. */
   readonly reaches?: ((attr: Attr, rights: Rights) => boolean | Promise<boolean>) | undefined;
+  /** Only in the past: whether later changes leave the user the content or the entries. */
+  admits?(ino: Ino): Promise<boolean>;
+  /** Only in the past: whether the user has lost an attribute, because it was changed since. */
+  hidesXattr?(ino: Ino, name: Uint8Array): Promise<boolean>;
 }
 
 interface Entry {
@@ -147,8 +151,19 @@ export class Rights {
 
   /** The kernel reads access lists and capabilities for its own checks, so those are free. */
   async getxattr(ino: Ino, name: Uint8Array): Promise<void> {
-    if (isTrustedXattr(name)) throw new FsError('ENODATA');
+    if (await this.#isHidden(ino, name)) throw new FsError('ENODATA');
     if (!/^(system|security)\./.test(toBinary(name))) await this.access(ino, R_OK);
+  }
+
+  /** Returns the names that the user gets. */
+  async listxattr(ino: Ino, names: readonly Uint8Array[]): Promise<Uint8Array[]> {
+    const shown: Uint8Array[] = [];
+    for (const name of names) if (!(await this.#isHidden(ino, name))) shown.push(name);
+    return shown;
+  }
+
+  async #isHidden(ino: Ino, name: Uint8Array): Promise<boolean> {
+    return isTrustedXattr(name) || (await this.#inodes.hidesXattr?.(ino, name)) === true;
   }
 
   /** See xattr(7). Returns whether the change clears the set-group-ID bit. */
@@ -200,6 +215,7 @@ export class Rights {
 
   /** Whether the user has these rights to the inode itself. `wanted` has the bits of access(2). */
   async permits(attr: Attr, wanted: number): Promise<boolean> {
+    if (this.#inodes.admits !== undefined && !(await this.#inodes.admits(attr.ino as Ino))) return false;
     if (!attr.hasAccessAcl || attr.uid === this.#user.uid) {
       return permits(this.#user, attr, undefined, wanted);
     }

@@ -120,6 +120,11 @@ export class GatewayContext {
 
   /** The past as the client may see it. Throws EAGAIN, EOPNOTSUPP. */
   get history(): History {
+    const { identity } = this;
+    return identity === undefined ? this.#historyOfPath : this.#historyOfPath.forPerson(identity);
+  }
+
+  get #historyOfPath(): History {
     const { history } = this.#past;
     const { login } = this.caller;
     if (this.#root === undefined && this.#squash === undefined && login === undefined) return history;

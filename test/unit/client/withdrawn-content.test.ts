@@ -1,6 +1,13 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { ROOT_INO } from '../../../src/base/ids.ts';
+import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
+import { isSymlink } from '../../../src/base/posix.ts';
+import { Files } from '../../../src/client/files/files.ts';
+import { asPerson } from '../../../src/client/files/person/as-person.ts';
+import { attrAt } from '../../../src/client/files/resolve.ts';
+import { treePath } from '../../../src/client/files/tree-path.ts';
+import { Vfs } from '../../../src/client/vfs/vfs.ts';
+import { identityOf } from '../../../src/core/access/person.ts';
 import type { OpContext } from '../../../src/ports/file-system.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 import { errnoOf, inodeAt, pastMountOf, textAt } from '../../support/mount/past-mount.ts';
@@ -26,6 +33,35 @@ const WAYS: Record<string, (site: HistorySite) => Way> = {
       xattrs: async (uid, ...place) => (await fs.listxattr(as(uid), await inode(uid, ...place))).map(op.text),
       xattr: async (uid, at, path, name) =>
         op.text(await fs.getxattr(as(uid), await inode(uid, at, path), op.bytes(name))),
+    };
+  },
+  "a person's tree"(site) {
+    const open = async (uid: number, at: string, path: string) => {
+      const user = identityOf(uid, gidOf(uid));
+      const { meta, root } = await site.history.forPerson(user).open(at, treePath(path).names);
+      const files = new Vfs({
+        timers: site.cluster.timers,
+        logger: site.cluster.logger,
+        meta,
+        blocks: site.blocks,
+      });
+      const tree = asPerson({ meta, files, root }, user);
+      return { tree, files: new Files(tree, user), attr: await attrAt(tree, path, false) };
+    };
+    return {
+      async text(uid, at, path) {
+        const { files, attr } = await open(uid, at, path);
+        if (!isSymlink(attr)) return await files.readText(path);
+        return op.text(attr.symlinkTarget) || (await files.stat(path).then(String, errnoOf));
+      },
+      async xattrs(...place) {
+        const { tree, attr } = await open(...place);
+        return (await tree.meta.listxattr(attr.ino as Ino)).map(op.text);
+      },
+      async xattr(uid, at, path, name) {
+        const { tree, attr } = await open(uid, at, path);
+        return op.text(await tree.files.getxattr(as(uid), attr.ino as Ino, op.bytes(name)));
+      },
     };
   },
 };

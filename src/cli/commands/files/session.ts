@@ -7,6 +7,7 @@ import { Files } from '../../../client/files/files.ts';
 import type { ClusterChoice } from '../../../daemon/cluster-choice.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
+import { requireEntrance } from '../../../library/history.ts';
 import { NoServersError, TreeClient } from '../../../library/tree-client.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
 import { RpcError } from '../../../ports/rpc.ts';
@@ -41,6 +42,7 @@ export async function withFiles(flags: FileFlags, work: (session: Session) => Pr
   const client = await connect(addresses, timeoutMs, flags.at);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   try {
+    await requireEntrance(client, flags.at);
     await work({ files: new Files({ meta: client.tree, files: client.files }, owner), client, owner });
   } catch (error) {
     throw await explained(error, addresses);

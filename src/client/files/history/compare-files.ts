@@ -11,6 +11,9 @@ export interface ComparingFiles extends Pick<HistoryComponents, 'blocks' | 'ownR
 /** What differs between two versions. `unknown`: history has not kept one of them. */
 export type Aspect = 'content' | 'mode' | 'owner' | 'mtime' | 'xattrs' | 'unknown';
 
+export const mayRead = async ({ ownRights }: ComparingFiles, { tree, attr }: Version): Promise<boolean> =>
+  (await ownRights?.mayRead(tree, attr)) !== false;
+
 /** Of two inodes of one type. The entries and the time of a directory do not count. */
 export async function differingAspects(
   c: ComparingFiles,
@@ -20,7 +23,7 @@ export async function differingAspects(
   const [a, b] = [first.attr, second.attr];
   if (a.ino === b.ino && a.version === b.version) return [];
   const hasOtherTime = !isDirectory(a) && (a.mtimeSec !== b.mtimeSec || a.mtimeNsec !== b.mtimeNsec);
-  const isReadable = [first, second].every(({ tree, attr }) => c.ownRights?.mayRead(tree, attr) !== false);
+  const isReadable = (await mayRead(c, first)) && (await mayRead(c, second));
   // Of a closed file, only what stat(2) shows can be compared.
   const looksSame = isDirectory(a) || (a.size === b.size && !hasOtherTime);
   const aspects: Readonly<Partial<Record<Aspect, boolean>>> = {
@@ -47,7 +50,7 @@ async function hasSameContent(
   if (!isRegular(a)) return a.rdev === b.rdev && equalBytes(a.symlinkTarget, b.symlinkTarget);
   if (a.size !== b.size) return false;
   if (a.ino === b.ino && a.dataVersion === b.dataVersion) return true;
-  if (c.ownRights !== undefined) return await c.ownRights.haveSameBytes(first, second);
+  if (c.ownRights?.haveSameBytes !== undefined) return await c.ownRights.haveSameBytes(first, second);
   const ring = { blocks: defined(c.blocks, 'the blocks of a comparison'), signal: c.signal };
   for await (const { wanted, found } of layoutDifferences(first, second, c.signal)) {
     if (hasOtherTime || !(await areSameBytes([ring, ring], wanted, found))) return false;

@@ -1,11 +1,11 @@
-import { compareBytes, equalBytes, toBinary } from '../../../base/bytes.ts';
+import { compareBytes, EMPTY_BYTES, equalBytes, toBinary } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { pathBelow } from '../../../base/path-bytes.ts';
-import { S_IFDIR } from '../../../base/posix.ts';
+import { isSymlink, S_IFDIR } from '../../../base/posix.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import { entriesOf, pairedEntries, type TreeEntry } from '../../tree/entries.ts';
 import { type FileInfo, type FileType, fileTypeOf, infoOf, textOf } from '../file-info.ts';
-import { type Aspect, type ComparingFiles, differingAspects } from './compare-files.ts';
+import { type Aspect, type ComparingFiles, differingAspects, mayRead } from './compare-files.ts';
 
 /** Entries that a comparison keeps in memory. Each takes about 1 KiB. */
 const DIFFERENCES_MAX = 1_000_000;
@@ -98,7 +98,7 @@ export class TreeComparison {
     for (let side = this.#sideToOpen(); side !== undefined; side = this.#sideToOpen()) {
       const [directory] = side.closed;
       side.closed.delete(directory!);
-      if (!this.#mayList(side.tree, directory!)) continue;
+      if (!(await this.#mayList(side.tree, directory!))) continue;
       for await (const entry of entriesOf({ tree: side.tree, ino: directory!.ino }, this.#c.signal)) {
         await this.#unpaired(side, placed(directory!, entry));
       }
@@ -117,20 +117,20 @@ export class TreeComparison {
     for (const entry of this.#gone.entries.sort((a, b) => a.path.length - b.path.length)) {
       const partner = come.get(newPlaceOf(entry));
       come.delete(newPlaceOf(entry));
-      if (partner === undefined) this.#add('removed', entry, undefined, []);
+      if (partner === undefined) await this.#add('removed', entry, undefined, []);
       else {
         if (entry.type === S_IFDIR) partners.set(entry.ino, partner.ino);
         await this.#compare(entry, partner, false);
       }
     }
-    for (const entry of come.values()) this.#add('added', undefined, entry, []);
+    for (const entry of come.values()) await this.#add('added', undefined, entry, []);
     for (const [first, second] of this.#moved) {
       await this.#compare(first, second, newPlaceOf(first) !== placeOf(second.parent, second));
     }
   }
 
-  #mayList(tree: MetaService, { attr, path }: Placed): boolean {
-    if (this.#c.ownRights?.mayRead(tree, attr!) !== false) return true;
+  async #mayList(tree: MetaService, { attr, path }: Placed): Promise<boolean> {
+    if (await mayRead(this.#c, { tree, attr: attr! })) return true;
     this.#c.onClosed?.(path);
     return false;
   }
@@ -152,7 +152,9 @@ export class TreeComparison {
   async #compareEntries(first: Placed, second: Placed): Promise<void> {
     const { ino } = first;
     if (first.type !== S_IFDIR || !this.#c.mayDiffer(ino)) return;
-    if (!this.#mayList(this.#c.second, second) || !this.#mayList(this.#c.first, first)) return;
+    if (!(await this.#mayList(this.#c.second, second)) || !(await this.#mayList(this.#c.first, first))) {
+      return;
+    }
     const sides = [
       { tree: this.#c.first, ino },
       { tree: this.#c.second, ino },
@@ -190,21 +192,32 @@ export class TreeComparison {
             { tree: this.#c.first, attr: first.attr },
             { tree: this.#c.second, attr: second.attr },
           );
-    if (isRenamed || aspects.length > 0) this.#add(isRenamed ? 'renamed' : 'changed', first, second, aspects);
+    if (isRenamed || aspects.length > 0) {
+      await this.#add(isRenamed ? 'renamed' : 'changed', first, second, aspects);
+    }
   }
 
-  #add(
+  async #add(
     change: Difference['change'],
     first: Placed | undefined,
     second: Placed | undefined,
     aspects: Aspect[],
-  ): void {
+  ): Promise<void> {
     const { type, path } = (second ?? first)!;
     const from = change === 'renamed' ? first!.path : undefined;
-    const [before, after] = [first?.attr && infoOf(first.attr), second?.attr && infoOf(second.attr)];
+    const [before, after] = [
+      await this.#info(this.#c.first, first),
+      await this.#info(this.#c.second, second),
+    ];
     const texts = { pathText: textOf(path) || '/', fromText: from && textOf(from) };
     this.#found.push({ change, type: fileTypeOf(type), path, from, ...texts, aspects, before, after });
     this.#checkSize();
+  }
+
+  async #info(tree: MetaService, { attr }: Partial<Placed> = {}): Promise<FileInfo | undefined> {
+    if (attr === undefined) return undefined;
+    const hidesTarget = isSymlink(attr) && !(await mayRead(this.#c, { tree, attr }));
+    return infoOf(hidesTarget ? { ...attr, symlinkTarget: EMPTY_BYTES } : attr);
   }
 
   #checkSize(): void {

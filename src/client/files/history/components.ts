@@ -1,6 +1,7 @@
 import type { Ino } from '../../../base/ids.ts';
 import type { Instant } from '../../../base/instant.ts';
 import type { Random } from '../../../base/random.ts';
+import type { Identity } from '../../../core/access/person.ts';
 import type { Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockService } from '../../../ports/block-service.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
@@ -12,7 +13,7 @@ export interface HistoryComponents {
   readonly present: MetaService;
   readonly snapshots: SnapshotService;
   readonly versions: VersionService;
-  /** Only a comparison reads blocks. Undefined with `ownRights`. */
+  /** Only a comparison reads blocks. Undefined without a key. */
   readonly blocks: BlockService | undefined;
   readonly random: Random;
   /** Of the staging directories. */
@@ -24,7 +25,9 @@ export interface HistoryComponents {
   readonly visitor?: Visitor | undefined;
   /** As in `Caller`. */
   readonly login?: string | undefined;
-  /** Of a command without a key, whose trees are those of a mount. */
+  /** The person whose rights hold. Undefined: those of root, or those that a mount enforces. */
+  readonly user?: Identity | undefined;
+  /** Of a person, or of a command without a key, whose trees are those of a mount. */
   readonly ownRights?: OwnRights | undefined;
 }
 

@@ -3,6 +3,7 @@ import { FsError } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { fileType } from '../../../base/posix.ts';
+import type { Identity } from '../../../core/access/person.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { CallOptions } from '../call-options.ts';
 import { failedAt } from '../failed-at.ts';
@@ -21,6 +22,7 @@ import {
   snapshotsOn,
   type When,
 } from './past.ts';
+import { withRightsOfPerson } from './person.ts';
 import {
   type CopyingOptions,
   type GapOptions,
@@ -57,27 +59,39 @@ export interface CloneOptions extends CopyingOptions, ReplaceOptions {}
 
 /**
  * The past of files, from history and from snapshots. All paths are those of the tree. A copy has
- * the old owners, modes, times, extended attributes and hard links, and no content is sent. Every
- * method throws FsError. Those that copy throw GapsError before they change anything.
+ * the old owners, modes, times, extended attributes and hard links, and no content is sent. With a
+ * person's key, it is hers, and she gets only what `.snapshots` would show her.
+ *
+ * Every method throws FsError. Those that copy throw GapsError before they change anything.
  */
 export class History {
+  readonly #given: HistoryComponents;
   readonly #c: HistoryComponents;
 
   /** @internal */
   constructor(components: HistoryComponents) {
-    this.#c = components;
+    this.#given = components;
+    this.#c = withRightsOfPerson(components);
+  }
+
+  /**
+   * The past as `user` finds it on a mount.
+   * @internal
+   */
+  forPerson(user: Identity): History {
+    return user.uid === 0 ? this : new History({ ...this.#given, user });
   }
 
   /**
    * The past as a key for a directory has it. With `squash`, all copies get that owner.
    * @internal
    */
-  forVisitor(visitor: Visitor, squash = this.#c.squash, login?: string): History {
-    const { versions, snapshots } = this.#c;
+  forVisitor(visitor: Visitor, squash = this.#given.squash, login?: string): History {
+    const { versions, snapshots } = this.#given;
     const asked = { root: snapshots.numberOf(visitor.root), added: visitor.added, name: login };
     const isConfined = visitor.root !== ROOT_INO;
     return new History({
-      ...this.#c,
+      ...this.#given,
       squash,
       login,
       ...(isConfined && { visitor, versions: versions.forVisitor(asked) }),

@@ -4,14 +4,17 @@ import type { Ino } from '../../../base/ids.ts';
 import { isBefore } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isDirectory, isSymlink } from '../../../base/posix.ts';
+import type { Identity } from '../../../core/access/person.ts';
 import { sessionOf } from '../../../core/namespace/history/snapshots.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
+import { Sight, type View } from '../../vfs/questions/sight.ts';
 import type { CallOptions } from '../call-options.ts';
 import { failedAt } from '../failed-at.ts';
 import { textOf } from '../file-info.ts';
-import { resolve } from '../resolve.ts';
+import { checkedMeta } from '../person/checked-meta.ts';
+import { resolve, type TreeNames } from '../resolve.ts';
 import { clientRoot } from '../tree.ts';
 import { type FilePath, pathText, splitNames, treePath } from '../tree-path.ts';
 import type { HistoryComponents } from './components.ts';
@@ -40,7 +43,7 @@ export const namesOf = (path: FilePath): Promise<Names> => named(path, {}, async
 
 /** A slash after a symbolic link means its present target, which may be deleted. */
 export async function followedNames(
-  c: Pick<HistoryComponents, 'present' | 'visitor'>,
+  c: Present,
   path: FilePath,
   signal: AbortSignal | undefined,
 ): Promise<Names> {
@@ -56,23 +59,58 @@ export async function followedNames(
 
 /** A tree, and the directory at which paths begin. */
 export interface Rooted {
-  readonly meta: MetaService;
+  readonly meta: TreeNames['meta'];
   readonly root: Ino;
 }
 
 /** A snapshot or a moment, in which a path of the tree is wanted. */
 export interface Past extends Rooted {
+  /** It makes no checks. */
+  readonly meta: MetaService;
+  /** As in HistoryComponents. */
+  readonly user: Identity | undefined;
   readonly snapshot: Snapshot;
   /** So many names of the path lead to `root`. */
   readonly depth: number;
 }
 
-export const presentOf = ({ present, visitor }: Pick<HistoryComponents, 'present' | 'visitor'>): Rooted => ({
-  meta: present,
+type Present = Pick<HistoryComponents, 'present' | 'visitor' | 'user'>;
+
+const checkedFor = (user: Identity | undefined, meta: MetaService): Rooted['meta'] =>
+  user === undefined ? meta : checkedMeta(meta, user);
+
+export const presentOf = ({ present, visitor, user }: Present): Rooted => ({
+  meta: checkedFor(user, present),
   root: visitor?.root ?? clientRoot(present),
 });
 
-/** Throws ENOENT if there is no such snapshot or moment, or if the path is outside it. */
+/** What a person finds of the past of a path. Throws EACCES as `Sight.of` does. */
+export async function sightOf(
+  c: HistoryComponents,
+  user: Identity,
+  names: Names,
+  signal: AbortSignal | undefined,
+  wanted = 0,
+): Promise<Sight> {
+  const { present, snapshots, visitor } = c;
+  const anchor = await present.getattr(presentOf(c).root, signal);
+  const root = async (): Promise<Ino> => snapshots.numberOf(anchor.ino as Ino);
+  const components = { present, snapshots, listName: undefined, added: visitor?.added, root, user, signal };
+  return await Sight.of(components, anchor, names, wanted);
+}
+
+const pastIn = ({ snapshot, depth, tree, top }: View, user: Identity): Past => ({
+  snapshot,
+  depth,
+  meta: tree,
+  root: top,
+  user,
+});
+
+/**
+ * Throws ENOENT if there is no such snapshot or moment, or if the path is outside it. A person
+ * gets EACCES if the path is closed to her, now or at that time.
+ */
 export async function openPast(
   c: HistoryComponents,
   at: When,
@@ -81,6 +119,11 @@ export async function openPast(
 ): Promise<Past> {
   if (at instanceof Date && Number.isNaN(at.getTime())) throw new FsError('EINVAL', 'the date is invalid');
   const name = at instanceof Date ? at.toISOString() : at;
+  if (c.user !== undefined) {
+    const view = await (await sightOf(c, c.user, names, signal)).at(name);
+    if (view instanceof FsError) throw view;
+    return pastIn(view, c.user);
+  }
   const [snapshot] =
     c.visitor === undefined ? [await c.snapshots.find(name, signal)] : await listed(c, name, signal);
   if (snapshot === undefined) throw new NoSuchSnapshot(`there is no snapshot or moment ${name}`);
@@ -95,6 +138,7 @@ export async function* snapshotsOn(
   names: Names,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Past, void> {
+  if (c.user !== undefined) return yield* await snapshotsFor(c, c.user, names, signal);
   const all = (await listed(c, undefined, signal)).filter((snapshot) => sessionOf(snapshot) === undefined);
   const directories = all.length === 0 ? [] : await directoriesOn(c, names, signal);
   for (const snapshot of all.sort((a, b) => b.moment - a.moment)) {
@@ -103,7 +147,26 @@ export async function* snapshotsOn(
   }
 }
 
-export const pastOf = ({ snapshots }: HistoryComponents, snapshot: Snapshot, depth: number): Past => ({
+async function snapshotsFor(
+  c: HistoryComponents,
+  user: Identity,
+  names: Names,
+  signal: AbortSignal | undefined,
+): Promise<Past[]> {
+  const sight = await sightOf(c, user, names, signal);
+  const pasts: Past[] = [];
+  for (const name of await sight.snapshotNames()) {
+    const view = await sight.at(name);
+    if (view instanceof FsError) continue;
+    view.tree.dropCache();
+    pasts.push(pastIn(view, user));
+  }
+  return pasts.sort((a, b) => b.snapshot.moment - a.snapshot.moment);
+}
+
+/** The caller checks that a person may reach the directory of the snapshot. */
+export const pastOf = ({ snapshots, user }: HistoryComponents, snapshot: Snapshot, depth: number): Past => ({
+  user,
   snapshot,
   depth,
   meta: snapshots.open(snapshot),
@@ -163,5 +226,6 @@ export async function attrInPast(
   names: Names,
   signal: AbortSignal | undefined,
 ): Promise<Attr | undefined> {
-  return names.length < past.depth ? undefined : await attrIn(past, names.slice(past.depth), signal);
+  const tree = { meta: checkedFor(past.user, past.meta), root: past.root };
+  return names.length < past.depth ? undefined : await attrIn(tree, names.slice(past.depth), signal);
 }

@@ -166,8 +166,8 @@ export class Restoring {
   async #bringBack(names: Names, at: When, now: Attr | undefined, end?: number): Promise<Restored> {
     const past = await openPast(this.#c, at, names, this.#signal);
     const old = await this.#source(past, names);
-    // The other name of a hard link may be outside the directory of a visitor by now.
-    const relinks = this.#c.visitor === undefined;
+    // The other name of a hard link may be out of the reach of a visitor or a person by now.
+    const relinks = this.#c.visitor === undefined && this.#c.user === undefined;
     const rules = { relinks, omissions: await this.#omissions(old, now, end) };
     if (now === undefined) return await this.#copy(past, old, names, undefined, rules);
     if (!isDirectory(old)) throw new FsError('EEXIST', 'a directory has its name now');
@@ -279,6 +279,7 @@ export class Restoring {
       present,
       squash,
       ownRights,
+      person: ownRights?.person,
       signal,
       skipMissing,
       onProgress,

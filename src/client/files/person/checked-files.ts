@@ -4,7 +4,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { O_ACCMODE, O_RDONLY } from '../../../base/posix.ts';
 import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
 import type { Identity } from '../../../core/access/person.ts';
-import { isTrustedXattr, type Rights } from '../../../core/access/rights.ts';
+import type { Rights } from '../../../core/access/rights.ts';
 import type { FileHandle, OpContext } from '../../../ports/file-system.ts';
 import type { FileChange, Marks, WholeFiles } from '../../../ports/whole-files.ts';
 import type { Tree, TreeFiles } from '../tree.ts';
@@ -122,8 +122,8 @@ function inodes({ meta, files, user, checked, writable }: Parts): Pick<TreeFiles
       await rights.getxattr(ino, name);
       return await files.getxattr(ctx, ino, name);
     }),
-    listxattr: checked(async (ctx, _rights, ino) =>
-      (await files.listxattr(ctx, ino)).filter((name) => !isTrustedXattr(name)),
+    listxattr: checked(
+      async (ctx, rights, ino) => await rights.listxattr(ino, await files.listxattr(ctx, ino)),
     ),
     setxattr: checked(async (ctx, rights, ino, name, value, options) => {
       const clearSgid = !(await isMaking(ctx, ino, name)) && (await rights.setxattr(ino, name));

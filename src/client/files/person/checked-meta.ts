@@ -1,10 +1,11 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
-import { isDirectory } from '../../../base/posix.ts';
+import { isDirectory, isSymlink } from '../../../base/posix.ts';
 import { permits, R_OK, X_OK } from '../../../core/access/permission.ts';
 import type { Identity } from '../../../core/access/person.ts';
-import { isTrustedXattr, type Rights } from '../../../core/access/rights.ts';
+import type { Rights } from '../../../core/access/rights.ts';
+import type { DirEntry } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { StaleTree } from '../../../ports/meta-service.ts';
 import type { TreeMeta } from '../tree.ts';
@@ -18,7 +19,7 @@ export function checkedMeta(meta: TreeMeta, user: Identity): TreeMeta {
   const { root, isPast, settings } = meta;
   const readChanges = meta.readChanges?.bind(meta);
   // It has no `usage`, because a sum counts what she cannot see. Callers walk instead.
-  return {
+  const checked: TreeMeta = {
     ...(root !== undefined && { root }),
     ...(isPast !== undefined && { isPast }),
     ...(settings !== undefined && { settings }),
@@ -35,6 +36,34 @@ export function checkedMeta(meta: TreeMeta, user: Identity): TreeMeta {
     now: () => meta.now(),
     onChange: (listener) => meta.onChange(listener),
     watches: (ino, version) => meta.watches(ino, version),
+  };
+  if (isPast !== true) return checked;
+  return { ...checked, ...withoutClosedTargets(checked, (signal) => rightsOver(meta, user, signal)) };
+}
+
+/** The target of a link is its content, and comes with its attributes. A closed one is empty. */
+function withoutClosedTargets(
+  meta: TreeMeta,
+  rightsOf: (signal?: AbortSignal) => Rights,
+): Pick<TreeMeta, 'getattr' | 'lookup' | 'readdir'> {
+  const shown = async (attr: Attr, signal?: AbortSignal): Promise<Attr> =>
+    !isSymlink(attr) || (await rightsOf(signal).permits(attr, R_OK))
+      ? attr
+      : { ...attr, symlinkTarget: EMPTY_BYTES };
+  return {
+    getattr: async (ino, signal) => await shown(await meta.getattr(ino, signal), signal),
+    async lookup(parent, name, signal) {
+      const attr = await meta.lookup(parent, name, signal);
+      return attr && (await shown(attr, signal));
+    },
+    async readdir(ino, after, limit, withAttrs, signal) {
+      const page = await meta.readdir(ino, after, limit, withAttrs, signal);
+      const entries: DirEntry[] = [];
+      for (const entry of page.entries) {
+        entries.push({ ...entry, attr: entry.attr && (await shown(entry.attr, signal)) });
+      }
+      return { ...page, entries };
+    },
   };
 }
 
@@ -76,7 +105,7 @@ function reads(meta: TreeMeta, rightsOf: (signal?: AbortSignal) => Rights): Pick
       );
     },
     listxattr: async (ino, signal) =>
-      (await meta.listxattr(ino, signal)).filter((name) => !isTrustedXattr(name)),
+      await rightsOf(signal).listxattr(ino, await meta.listxattr(ino, signal)),
   };
 }
 

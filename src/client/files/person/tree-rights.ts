@@ -3,11 +3,15 @@ import type { Ino } from '../../../base/ids.ts';
 import type { Identity } from '../../../core/access/person.ts';
 import { type Inodes, Rights } from '../../../core/access/rights.ts';
 import { ACL_ACCESS_NAME } from '../../../core/namespace/posix-acl.ts';
+import { admits, type GuardedTree, hiddenFrom, hidesXattr } from '../../vfs/past/admission.ts';
 import type { Tree, TreeMeta } from '../tree.ts';
+
+const isGuarded = <T extends Pick<TreeMeta, 'guardOf'>>(meta: T): meta is T & GuardedTree =>
+  meta.guardOf !== undefined;
 
 /** The checks for one call. `meta` must not be checked itself. */
 export function rightsOver(
-  meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'getxattr'>,
+  meta: Pick<TreeMeta, 'getattr' | 'lookup' | 'getxattr' | 'guardOf'>,
   user: Identity,
   signal?: AbortSignal,
 ): Rights {
@@ -16,7 +20,15 @@ export function rightsOver(
     lookup: (parent, name) => meta.lookup(parent, name, signal),
     accessList: (ino) => meta.getxattr(ino, ACL_ACCESS_NAME, signal).catch(unless('ENODATA')),
   };
-  return new Rights(inodes, user);
+  if (!isGuarded(meta)) return new Rights(inodes, user);
+  const ofPast: Pick<Inodes, 'admits' | 'hidesXattr'> = {
+    admits: (ino) => admits({ tree: meta, ino }, user, signal),
+    async hidesXattr(ino, name) {
+      const hidden = await hiddenFrom({ tree: meta, ino }, user, signal);
+      return hidden === undefined || hidesXattr(hidden, name);
+    },
+  };
+  return new Rights({ ...inodes, ...ofPast }, user);
 }
 
 /** For a front end that wants to refuse before it begins. Undefined: the tree is that of root. */

@@ -42,56 +42,75 @@ export async function fillIn(
   now: Attr,
   stagingName: StagingName,
 ): Promise<RestoreOutcome> {
-  const { present, omissions, ownRights, signal, path = EMPTY_BYTES, onProgress } = components;
+  const { present, ownRights, signal, path = EMPTY_BYTES, onProgress } = components;
   const top = { old, now, path };
-  if (!mayList(components, top)) throw new FsError('EACCES', 'you may not list it, now or at that time');
+  if (!(await mayList(components, top))) {
+    throw new FsError('EACCES', 'you may not list it, now or at that time');
+  }
   const survey = new Survey(components);
+  /** The directory for the staging one. A person may be unable to write in the top one. */
+  let home = (await ownRights?.mayFill(now.ino)) === false ? undefined : now;
   await compare(components, top, {
     async lacks(pair, entries) {
       await findOmissions(components, pair, entries);
-      const mayPlace = ownRights?.mayFill(pair.now.ino);
+      const mayPlace = await ownRights?.mayFill(pair.now.ino);
+      if (mayPlace === true) home ??= pair.now;
       for (const entry of entries) await survey.add(entry, pathBelow(pair.path, entry.name), mayPlace);
     },
   });
   refuseGaps(survey, components);
   if (components.dryRun === true) return nothingCopied(survey);
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries);
-  if (ownRights !== undefined) {
+  if (ownRights?.copier !== undefined) {
     const own = ownRights.copier({ ...components, onCopied }, stagingName);
     if (survey.entries > 0) await compare(components, top, ownVisitor(ownRights, own));
     return { ...own.sums, skipped: survey.gaps };
   }
+  if (home === undefined) return nothingCopied(survey);
   await components.beforePlacing?.({ top: now.ino });
-  const staging = new Staging(present, now, stagingName, signal);
+  const staging = new Staging(present, home, stagingName, signal);
+  const copier = new PastCopy({ ...components, onCopied }, staging.queue);
+  await staging.during(() => commitCopies(components, survey.entries > 0, top, staging, copier));
+  await present.durable();
+  return { ...copier.sums, skipped: survey.gaps };
+}
+
+async function commitCopies(
+  components: RestoreComponents,
+  lacksAny: boolean,
+  top: Pair,
+  staging: Staging,
+  copier: PastCopy,
+): Promise<void> {
+  const { past, omissions, ownRights, person, signal } = components;
   const { queue } = staging;
-  const copier = new PastCopy({ ...components, onCopied }, queue);
   let topAsBefore = false;
   const visitor: Visitor = {
     async lacks(pair, entries) {
-      for (const entry of await withContent(components.past, entries, signal)) {
-        if (omissions?.reasonFor(entry.ino) === undefined) await place(copier, staging, entry, pair.now);
+      if ((await ownRights?.mayFill(pair.now.ino)) === false) return;
+      for (const entry of await withContent(past, entries, signal)) {
+        if (omissions?.reasonFor(entry.ino) !== undefined) continue;
+        const isClosed = entry.attr !== undefined && (await person?.mayCopy(past, entry.attr)) === false;
+        if (!isClosed || components.skipMissing !== true) await place(copier, staging, entry, pair.now);
       }
     },
     async hasNoOthers(pair, hasLacked) {
+      if (person !== undefined && person.user.uid !== pair.now.uid) return;
       if (pair === top) topAsBefore = true;
       else if (hasLacked) await queue.add(() => withTimes(pair.now.ino, pair.old));
     },
   };
-  await staging.during(async () => {
-    if (survey.entries > 0) await compare(components, top, visitor);
-    // The staging directory changes the times of the top one.
-    const last = [...staging.removal(), ...(topAsBefore ? [withTimes(now.ino, old)] : [])];
-    for (const op of last) await queue.add(() => op);
-    await queue.flush();
-  });
-  await present.durable();
-  return { ...copier.sums, skipped: survey.gaps };
+  if (lacksAny) await compare(components, top, visitor);
+  // The staging directory changes the times of the top one.
+  const last = [...staging.removal(), ...(topAsBefore ? [withTimes(top.now.ino, top.old)] : [])];
+  for (const op of last) await queue.add(() => op);
+  await queue.flush();
 }
 
 function ownVisitor(rights: OwnRights, copier: OwnCopier): Visitor {
   return {
     async lacks({ now }, entries) {
-      if (rights.mayFill(now.ino)) await copier.place(entries, now.ino);
+      if (await rights.mayFill(now.ino)) await copier.place(entries, now.ino);
     },
     async hasNoOthers({ old, now }, hasLacked) {
       if (hasLacked) copier.setTimes(now.ino, old);
@@ -99,8 +118,12 @@ function ownVisitor(rights: OwnRights, copier: OwnCopier): Visitor {
   };
 }
 
-const mayList = ({ past, present, ownRights }: RestoreComponents, { old, now }: Pair): boolean =>
-  ownRights === undefined || (ownRights.mayRead(present, now) && ownRights.mayRead(past, old));
+const mayList = async (
+  { past, present, ownRights }: RestoreComponents,
+  { old, now }: Pair,
+): Promise<boolean> =>
+  ownRights === undefined ||
+  ((await ownRights.mayRead(present, now)) && (await ownRights.mayRead(past, old)));
 
 async function findOmissions(c: RestoreComponents, pair: Pair, lacking: readonly TreeEntry[]): Promise<void> {
   const { omissions } = c;
@@ -135,7 +158,7 @@ async function compare(c: RestoreComponents, pair: Pair, visitor: Visitor): Prom
     else if (now === undefined) lacking.push(old);
     else if (old.type === S_IFDIR && now.type === S_IFDIR) {
       const below = { old: old.attr!, now: now.attr!, path: pathBelow(pair.path, old.name) };
-      if (mayList(c, below)) await compare(c, below, visitor);
+      if (await mayList(c, below)) await compare(c, below, visitor);
     }
     hasLacked ||= now === undefined;
     hasOthers ||= now === undefined && c.omissions?.reasonFor(old!.ino) !== undefined;

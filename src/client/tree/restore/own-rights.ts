@@ -1,24 +1,30 @@
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Entry } from '../../../ports/file-system.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { Version } from '../differences.ts';
 import type { TreeEntry } from '../entries.ts';
 import type { StagingName } from '../staging.ts';
-import type { Ancestor, BuilderComponents, RestoreSums } from './past-copy.ts';
+import type { Ancestor, BuilderComponents, CopyingPerson, RestoreSums } from './past-copy.ts';
 
-/**
- * Stands in for commits and blocks where a command has only the rights of its user, and works
- * through a mount. Every method throws FsError.
- */
+/** The rights of a user who is not root, for a restore or a comparison. Methods throw FsError. */
 export interface OwnRights {
   /** Whether the user may read a file, or list and search a directory. */
-  mayRead(tree: MetaService, attr: Attr): boolean;
+  mayRead(tree: MetaService, attr: Attr): boolean | Promise<boolean>;
   /** `mayRead`, for an inode that the user could also make. */
-  mayCopy(tree: MetaService, attr: Attr): boolean;
+  mayCopy(tree: MetaService, attr: Attr): boolean | Promise<boolean>;
   /** Whether the user may add entries to a directory of the present. */
-  mayFill(directory: number): boolean;
-  /** Of two regular files of one size. */
-  haveSameBytes(first: Version, second: Version): Promise<boolean>;
-  copier(components: CopierComponents, staging: StagingName): OwnCopier;
+  mayFill(directory: number): boolean | Promise<boolean>;
+  /** Without a key, it stands in for blocks. For two regular files of one size. */
+  haveSameBytes?(first: Version, second: Version): Promise<boolean>;
+  /** Without a key, it stands in for commits. */
+  copier?(components: CopierComponents, staging: StagingName): OwnCopier;
+  /** With a key, no kernel checks the commits. */
+  readonly person?: PersonRights;
+}
+
+export interface PersonRights extends CopyingPerson {
+  /** Throws unless she may remove the entry. Returns its inode, if there is one. */
+  remove(entry: Entry): Promise<Attr | undefined>;
 }
 
 export type CopierComponents = Pick<

@@ -1,13 +1,17 @@
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
+import type { Identity } from '../../../core/access/person.ts';
 import type { Attr, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import { inParts, TreeBuilder } from '../builder.ts';
-import { chunksOf, xattrsOf } from '../inode-rows.ts';
+import { chunksOf, type NamedValue, xattrsOf } from '../inode-rows.ts';
 import type { NewInode, OpQueue } from '../op-queue.ts';
 import { type SourceEntry, type SourceTree, sourceTree } from '../source-tree.ts';
 import type { Omissions } from './omissions.ts';
+import { ownCopyOf } from './own-copy.ts';
+
+const OWNER_WRITES = 0o200;
 
 export interface RestoreSums {
   /** All names that are no directories. */
@@ -30,6 +34,15 @@ export interface BuilderComponents {
   /** A hard link that still has another name gets its names back, unless it has changed. */
   readonly relinks?: boolean | undefined;
   readonly omissions?: Omissions | undefined;
+  readonly person?: CopyingPerson | undefined;
+}
+
+/** A user with a key, who gets only what she could copy with `cp -a`. */
+export interface CopyingPerson {
+  readonly user: Identity;
+  mayCopy(tree: MetaService, attr: Attr): Promise<boolean>;
+  /** The extended attributes that she may read. */
+  xattrsOf(tree: MetaService, attr: Attr, signal: AbortSignal | undefined): Promise<NamedValue[]>;
 }
 
 /** A directory of the past, of which only one entry is wanted. */
@@ -66,6 +79,10 @@ export class PastCopy {
       if (this.#c.skipMissing === true) return;
       throw new FsError('ENODATA', 'history has given up a file of that moment meanwhile');
     }
+    if (ancestors.length === 0 && (await this.#c.person?.mayCopy(this.#c.past, attr)) === false) {
+      if (this.#c.skipMissing === true) return;
+      throw new FsError('EACCES', 'a file of that moment was closed meanwhile');
+    }
     const known = await this.#copyOf(attr);
     if (known !== undefined) await this.#builder.link(known, parent, entry.name);
     else await this.#build(attr, entry, parent, ancestors);
@@ -97,9 +114,12 @@ export class PastCopy {
     parent: NewInode,
     ancestors: readonly Ancestor[],
   ): Promise<void> {
-    const { past, signal, onTree } = this.#c;
+    const { past, signal, onTree, person } = this.#c;
     const [outer, ...inner] = ancestors;
-    const copy = await this.#builder.make(attr, parent, entry.name);
+    const own = person && ownCopyOf(person.user, attr, await person.xattrsOf(past, attr, signal));
+    // She must be able to write her copy until it is finished.
+    const first = own === undefined ? attr : { ...own.attr, mode: own.attr.mode | OWNER_WRITES };
+    const copy = { ...(await this.#builder.make(first, parent, entry.name)), attr: own?.attr ?? attr };
     const made = copy.inode;
     if (isDirectory(attr)) {
       this.#directories.add(made);
@@ -113,6 +133,6 @@ export class PastCopy {
       }
       this.sums.bytes += attr.size;
     }
-    await this.#builder.finish(copy, await xattrsOf(past, attr, signal));
+    await this.#builder.finish(copy, own?.xattrs ?? (await xattrsOf(past, attr, signal)));
   }
 }

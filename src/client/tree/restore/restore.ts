@@ -7,7 +7,9 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HandOver } from '../../../gen/ringfs/v1/paths.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import * as op from '../../vfs/op.ts';
+import { entriesOf } from '../entries.ts';
 import { makePrivateDirectory, Staging, type StagingName } from '../staging.ts';
+import type { OwnRights } from './own-rights.ts';
 import { type Ancestor, type BuilderComponents, PastCopy, type RestoreSums } from './past-copy.ts';
 import { Refill } from './refill.ts';
 import { type Gaps, GapsError, Survey, type SurveyComponents } from './survey.ts';
@@ -68,17 +70,17 @@ export async function restore(
   const { past, present, ownRights, signal, path = EMPTY_BYTES, onProgress } = components;
   const { parent, name, aside, outside, ancestors = [] } = target;
   const source = { name, ino: attr.ino, type: fileType(attr), attr };
-  if (ownRights?.mayCopy(past, attr) === false) {
+  if ((await ownRights?.mayCopy(past, attr)) === false) {
     const reason = 'you could not read and write it then, or its rights have changed since';
     throw new FsError('EACCES', reason, { path: Buffer.from(path).toString() || '/' });
   }
-  if (ownRights?.mayFill(parent) === false) throw new FsError('EACCES', 'you may not write in its directory');
+  if (ownRights !== undefined) await checkTarget(ownRights, target);
   const survey = new Survey(components);
   await survey.add(source, path);
   refuseGaps(survey, components);
   if (components.dryRun === true) return nothingCopied(survey);
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries + ancestors.length);
-  if (ownRights !== undefined) {
+  if (ownRights?.copier !== undefined) {
     const own = ownRights.copier({ ...components, onCopied }, stagingName);
     await own.place([source], parent, target);
     return { ...own.sums, skipped: survey.gaps };
@@ -102,6 +104,36 @@ export async function restore(
   });
   await present.durable();
   return { ...copier.sums, skipped: survey.gaps };
+}
+
+async function checkTarget(rights: OwnRights, target: RestoreTarget): Promise<void> {
+  const { person } = rights;
+  if (!(await rights.mayFill(target.parent))) {
+    throw new FsError('EACCES', 'you may not write in its directory');
+  }
+  if (person === undefined || target.aside === undefined) return;
+  const old = await person.remove(target);
+  if (target.outside === undefined) return;
+  // The replaced entry would move into a private directory of hers.
+  if (old?.uid !== person.user.uid || !(await rights.mayFill(target.outside))) throw new FsError('EDQUOT');
+}
+
+/** A directory that stays has its entries exchanged, and gets the rights of its copy. */
+async function requireOwnership(
+  components: RestoreComponents,
+  directory: Attr,
+  kept: { has(ino: number): boolean },
+): Promise<void> {
+  const { present, person, signal } = components;
+  if (person === undefined) return;
+  if (directory.uid !== person.user.uid) {
+    throw new FsError('EPERM', 'a client uses a directory in it that belongs to another user');
+  }
+  for await (const { ino, attr } of entriesOf({ tree: present, ino: directory.ino }, signal)) {
+    if (attr !== undefined && isDirectory(attr) && kept.has(ino)) {
+      await requireOwnership(components, attr, kept);
+    }
+  }
 }
 
 /** Waits until the leader has the whole copy. */
@@ -132,16 +164,19 @@ async function replace(
   owner: StagingName,
 ): Promise<void> {
   const { uid, login } = owner;
-  const { present, squash, signal, onTree, lenient, beforePlacing } = components;
+  const { present, squash, signal, onTree, lenient, person } = components;
   const copy = await finishedCopy(components, staging, name);
   const old = await present.lookup(parent, name, signal);
   if (old === undefined) throw new FsError('ENOENT', 'it was removed meanwhile');
+  // As after mv(1), the directory of another user keeps its settings and its clients.
+  const inherits = person === undefined || person.user.uid === old.uid;
+  const beforePlacing = inherits ? components.beforePlacing : undefined;
   // A copy beside the old tree has fitted into all quotas above it.
   const waiveQuota = (error: unknown): undefined => {
     if (lenient !== true || outside !== undefined || asFsError(error).code !== 'EDQUOT') throw error;
   };
   const kept =
-    isDirectory(old) && isDirectory(copy)
+    inherits && isDirectory(old) && isDirectory(copy)
       ? await present.settings?.plan(old.ino, copy.ino, signal).catch(waiveQuota)
       : undefined;
   // The directories above the old entry no longer protect it outside.
@@ -160,6 +195,7 @@ async function replace(
     });
     return;
   }
+  await requireOwnership(components, old, kept);
   const home =
     outside === undefined ? parent : (await present.commit(shelter, { uid, login })).results[0]!.ino;
   const refill = new Refill({

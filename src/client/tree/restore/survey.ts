@@ -17,7 +17,7 @@ export interface Gaps {
   readonly count: number;
   /** Of the first 1,000. */
   readonly paths: readonly string[];
-  /** Only without a key: so many of them were kept, but the user may not read or place them. */
+  /** So many of them were kept, but the user may not read or place them. Absent for root. */
   readonly denied?: number;
 }
 
@@ -66,7 +66,7 @@ export class Survey {
     const { past, omissions, plan, ownRights } = this.#c;
     const reason = omissions?.reasonFor(ino);
     if (reason !== undefined) return plan?.omit(path, reason);
-    if (attr !== undefined && (!mayPlace || ownRights?.mayCopy(past, attr) === false)) {
+    if (attr !== undefined && (!mayPlace || (await ownRights?.mayCopy(past, attr)) === false)) {
       this.gaps.denied = (this.gaps.denied ?? 0) + 1;
       return this.#count(undefined, path);
     }

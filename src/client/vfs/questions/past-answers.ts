@@ -87,7 +87,7 @@ async function confirmed(asking: Asking, view: View, event: PathEvent): Promise<
 /** A moment may be dropped during a question. */
 const ignoreDropped = unless('ESTALE');
 
-export async function versionsPage(asking: Asking, before: number | undefined): Promise<VersionsPage> {
+export function visibleVersions(asking: Asking, before: number | undefined): AsyncIterable<PathEvent> {
   const { versions, names, signal } = asking;
   const check = async (event: PathEvent): Promise<PathEvent | undefined> => {
     // The user may search the present path.
@@ -95,11 +95,15 @@ export async function versionsPage(asking: Asking, before: number | undefined): 
     const view = await viewAt(asking, event.moment);
     return view && (await confirmed(asking, view, event));
   };
-  const { items, last } = await pageOf(checked(versions.versions(names, signal, before), check), PathEvent);
+  return checked(versions.versions(names, signal, before), check);
+}
+
+export async function versionsPage(asking: Asking, before: number | undefined): Promise<VersionsPage> {
+  const { items, last } = await pageOf(visibleVersions(asking, before), PathEvent);
   return { events: items, next: last?.index };
 }
 
-export async function deletedPage(asking: Asking, after: Uint8Array): Promise<DeletedPage> {
+export function visibleDeleted(asking: Asking, after: Uint8Array): AsyncIterable<PathEvent> {
   const { sight, versions, names, signal } = asking;
   const check = async (event: PathEvent): Promise<PathEvent | undefined> => {
     const view = await viewAt(asking, event.moment);
@@ -111,7 +115,11 @@ export async function deletedPage(asking: Asking, after: Uint8Array): Promise<De
       event,
     );
   };
-  const { items, last } = await pageOf(checked(versions.deleted(names, signal, after), check), PathEvent);
+  return checked(versions.deleted(names, signal, after), check);
+}
+
+export async function deletedPage(asking: Asking, after: Uint8Array): Promise<DeletedPage> {
+  const { items, last } = await pageOf(visibleDeleted(asking, after), PathEvent);
   return { events: items, next: last?.name };
 }
 

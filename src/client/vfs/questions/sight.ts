@@ -1,12 +1,14 @@
 import { asFsError, FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { type Instant, isBefore } from '../../../base/instant.ts';
 import { LruMap } from '../../../base/lru-map.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { X_OK } from '../../../core/access/permission.ts';
+import { sessionOf } from '../../../core/namespace/history/snapshots.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
-import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
-import { admits, allows, type User } from '../past/admission.ts';
+import { NoSuchSnapshot, type PastService, type SnapshotService } from '../../../ports/snapshots.ts';
+import { admits, allows, type Reader } from '../past/admission.ts';
 import { isUnused } from '../past/past-attributes.ts';
 
 /** Views whose metadata one question keeps. Events of one moment mostly come together. */
@@ -17,11 +19,13 @@ export type Names = readonly Uint8Array[];
 export interface SightComponents {
   readonly present: MetaService;
   readonly snapshots: SnapshotService;
-  /** The name of `.snapshots`. */
-  readonly listName: Uint8Array;
+  /** The name of `.snapshots`. Undefined: no entry hides the past of its directory. */
+  readonly listName: Uint8Array | undefined;
+  /** As in Visitor. */
+  readonly added?: Instant | undefined;
   /** Of the mount, with its number in the past. */
   readonly root: () => Promise<Ino>;
-  readonly user: User;
+  readonly user: Reader;
   readonly signal: AbortSignal | undefined;
 }
 
@@ -86,7 +90,7 @@ export class Sight {
     const entrances = new Map<number, Ino>();
     for (const [depth, attr] of directories.entries()) {
       if (isUnused(attr) || !(await allows(present, user, attr, X_OK, signal))) continue;
-      const real = await present.lookup(attr.ino as Ino, listName, signal);
+      const real = listName && (await present.lookup(attr.ino as Ino, listName, signal));
       if (real === undefined) entrances.set(depth, attr.ino as Ino);
     }
     return new Sight(c, names, entrances);
@@ -137,14 +141,15 @@ export class Sight {
       if (view !== undefined && !(view instanceof FsError)) return view;
       failure ??= view;
     }
-    return failure ?? new FsError('ENOENT', `there is no snapshot ${when}`);
+    return failure ?? new NoSuchSnapshot(`there is no snapshot ${when}`);
   }
 
   /** Undefined: no snapshot of this name has the directory. */
   async #enter(name: string, depth: number, ino: Ino): Promise<View | undefined> {
-    const { snapshots, signal } = this.#c;
+    const { snapshots, added, signal } = this.#c;
     const [snapshot] = await snapshots.list({ name, ino, byPath: true }, signal);
-    if (snapshot === undefined) return undefined;
+    if (snapshot === undefined || sessionOf(snapshot) !== undefined) return undefined;
+    if (added !== undefined && isBefore(snapshot.time!, added)) return undefined;
     const top = (snapshot.predecessor as Ino | undefined) ?? snapshots.numberOf(ino);
     const tree = snapshots.open(snapshot);
     const closed = (): FsError =>
