@@ -1,4 +1,4 @@
-import { asFsError, FsError } from '../../base/errno.ts';
+import { FsError, unless } from '../../base/errno.ts';
 import { isDirectory, isRegular, O_EXCL } from '../../base/posix.ts';
 import { W_OK, X_OK } from '../../core/access/permission.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
@@ -88,22 +88,13 @@ export async function replaceFile(
   // These checks save the upload. They are made again at the end.
   await requireAccess(tree, old?.ino ?? entry.parent, old === undefined ? W_OK | X_OK : W_OK, signal);
   await options.check?.(old);
-  // Mostly the new file has the rights of the old one from the start, which saves commits.
-  const fresh = newMode('file', options.caller, options.mode);
-  const caller =
-    old === undefined ? fresh.caller : { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
-  const mode = old === undefined ? fresh.mode : modeOfCopy(old);
-  const { file } = await atPlace(entry, options.place, ({ parent }) =>
-    OpenFile.unnamed(tree, { caller, signal }, parent, mode).catch((thrown: unknown) => {
-      if (old === undefined || asFsError(thrown).code !== 'EACCES') throw thrown;
-      // A file that can get no name needs no right to change the directory.
-      return OpenFile.unnamed(tree, { caller, signal }, parent, mode, O_EXCL);
-    }),
+  const { file, caller, isNameable } = await atPlace(entry, options.place, ({ parent }) =>
+    openUnnamed(tree, parent, old, options),
   );
   let lookups = 1;
   try {
     await fill(file, options);
-    const successor = new Successor({ tree, ctx: { caller } }, file, await file.attributes());
+    const successor = new Successor({ tree, ctx: { caller } }, file, await file.attributes(), isNameable);
     const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
     // This step ignores `signal`. Otherwise, a caller that gives up now would not know the outcome.
     const replaced = await atPlace(target, options.place, (place) =>
@@ -114,6 +105,24 @@ export async function replaceFile(
   } finally {
     await file.close().finally(() => tree.files.forget(file.ino, lookups));
   }
+}
+
+async function openUnnamed(
+  tree: Tree,
+  parent: Entry['parent'],
+  old: Attr | undefined,
+  options: NewContent,
+): Promise<{ readonly file: OpenFile; readonly caller: Caller; readonly isNameable: boolean }> {
+  const open = async ({ caller, mode }: ReturnType<typeof newMode>, flags = 0) => {
+    const { file } = await OpenFile.unnamed(tree, { caller, signal: options.signal }, parent, mode, flags);
+    return { file, caller, isNameable: flags !== O_EXCL };
+  };
+  if (old === undefined) return await open(newMode('file', options.caller, options.mode));
+  // Mostly the new file has the rights of the old one from the start, which saves commits.
+  const owner = { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
+  const opened = await open({ caller: owner, mode: modeOfCopy(old) }).catch(unless('EACCES', 'EPERM'));
+  // A file that can get no name needs no right to change the directory.
+  return opened ?? (await open({ caller: options.caller, mode: 0o600 }, O_EXCL));
 }
 
 /** Repeats `work` at a new place if the directory was removed. */

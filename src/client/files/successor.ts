@@ -38,14 +38,16 @@ export class Successor {
   readonly #file: OpenFile;
   /** The file as its writer has left it. */
   readonly #written: Attr;
+  readonly #isNameable: boolean;
   /** The attributes that it has taken from an old file. */
   #taken: Traits['xattrs'] = [];
 
-  constructor(work: Work, file: OpenFile, written: Attr) {
+  constructor(work: Work, file: OpenFile, written: Attr, isNameable: boolean) {
     this.#work = work;
     this.#unchecked = { ...work, tree: unchecked(work.tree) };
     this.#file = file;
     this.#written = written;
+    this.#isNameable = isNameable;
   }
 
   get ino(): Ino {
@@ -64,7 +66,7 @@ export class Successor {
       tree.files.linkOver(ctx, this.ino, entry.parent, entry.name, expected);
     if (!isRegular(old)) return await takeName();
     const changes = await this.#changesTo(old);
-    if (old.nlink === 1) {
+    if (old.nlink === 1 && this.#isNameable) {
       try {
         if (await this.#follow(old, changes)) return await takeName();
       } catch (thrown) {

@@ -5,6 +5,7 @@ import type { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { O_APPEND, O_WRONLY } from '../../../src/base/posix.ts';
 import { seededRandom } from '../../../src/base/random.ts';
+import { Files } from '../../../src/client/files/files.ts';
 import { newNode, nodeOfClient } from '../../../src/core/namespace/conflict-nodes.ts';
 import type { ClientRights, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { all } from '../../support/meta/history-site.ts';
@@ -173,4 +174,34 @@ it('a conflict copy that cannot keep its group gives the new one only the rights
   const rights = { name: 'a', keyId: '', readOnly: false, added: undefined, ...PERSON };
   const { uid, gid, mode } = nodeOfClient(node, rights);
   assert.deepEqual([uid, gid, mode], [ALICE, ALICE, op.REG | 0o644]);
+});
+
+describe('a save with the key of a person', () => {
+  it('needs only the right to write the file, and changes no right', () =>
+    withKey(PERSON, async ({ admin, mount, make, commit }) => {
+      for (const directoryMode of [0o777, 0o1777, 0o755]) {
+        const name = directoryMode.toString(8);
+        const directory = await make(1, name, op.DIR | directoryMode, BOB);
+        for (const [uid, gid, mode] of [
+          [BOB, STAFF, 0o660],
+          [BOB, BOB, 0o602],
+          [ALICE, BOB, 0o640],
+          [ALICE, ALICE, 0o600],
+        ] as const) {
+          const ino = await make(directory, `${mode}`, op.REG | mode, uid, gid);
+          await commit(
+            op.write(ino, [op.inline(0, 'the old one')]),
+            op.setXattr(ino, 'user.comment', op.bytes('kept')),
+          );
+          const path = `/${name}/${mode}`;
+          await new Files({ meta: mount.meta, files: mount.vfs }, AS_ALICE.caller).write(path, 'new');
+          const now = await admin.files.stat(path);
+          assert.deepEqual(
+            [await admin.files.readText(path), now.uid, now.gid, now.mode],
+            ['new', uid, gid, mode],
+          );
+          assert.deepEqual(await admin.files.xattrs.list(path), ['user.comment']);
+        }
+      }
+    }));
 });
