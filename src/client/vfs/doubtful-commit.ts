@@ -3,6 +3,7 @@
  * repeat its appends, and overwrite what other mounts have written since.
  */
 import { totalLength } from '../../base/bytes.ts';
+import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { MIB } from '../../base/limits.ts';
 import { fetchExtents } from '../../content/extents.ts';
@@ -60,7 +61,10 @@ async function hasAppends(core: Components, state: InodeState, doubt: DoubtfulCo
   let seen: Buffer = Buffer.alloc(0);
   while (from < end) {
     const to = Math.min(end, from - (from % blockSizeBytes) + blockSizeBytes);
-    const [chunk] = (await core.meta.getChunks(ino, chunkOf(from), 1)).chunks;
+    const layout = await core.meta.getChunks(ino, chunkOf(from), 1).catch(unless('EACCES'));
+    // A squashed key may be allowed only to write the file. A second copy is better than none.
+    if (layout === undefined) return false;
+    const [chunk] = layout.chunks;
     const pieces = await fetchExtents(core, extentsIn(chunk?.extents ?? [], from, to));
     // The append may begin in the window before.
     const kept = seen.subarray(-wanted.length);
