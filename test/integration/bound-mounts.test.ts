@@ -72,7 +72,10 @@ describe('a mount with the key of a client', () => {
       assert.match(await refused(`m '' spare ${key} nosharecache,${options}`), expected);
     }
     assert.match(await refused('ringfs mount $S machine -o remount,no_root_squash'), /--root/);
-    assert.match(await refused('m :/bob/public spare alice nosharecache'), /may not enter \/bob/);
+    assert.match(
+      await refused('m :/bob/public spare alice nosharecache'),
+      /\/bob\/public in the cluster: .*permission denied/,
+    );
     await root('ringfs mount $S machine -o remount,root_squash');
   });
 

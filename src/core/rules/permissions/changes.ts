@@ -117,7 +117,7 @@ export class ChangeChecks {
         return await this.#write(value);
       case 'copyRange': {
         const source = await this.#attr(value.source);
-        if (!(await this.#key.mayRead(source))) throw denied(source);
+        if (!(await this.#key.mayRead(source))) throw denied();
         return await this.#write(value);
       }
       case 'setXattr':
@@ -199,7 +199,7 @@ export class ChangeChecks {
     op: T,
   ): Promise<T | undefined> {
     const attr = await this.#attr(op.ino);
-    if (!(await this.#key.may(attr, W_OK))) throw denied(attr);
+    if (!(await this.#key.may(attr, W_OK))) throw denied();
     return op.clearSuidSgid || !this.#losesBits(attr) ? undefined : { ...op, clearSuidSgid: true };
   }
 
@@ -223,7 +223,7 @@ export class ChangeChecks {
     const attr = await this.#attr(ino);
     const key = this.#key;
     if (!(await (flock ? key.mayOpen(attr) : key.may(attr, type === F_RDLCK ? R_OK : W_OK)))) {
-      throw denied(attr);
+      throw denied();
     }
   }
 

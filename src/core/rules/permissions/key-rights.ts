@@ -140,7 +140,7 @@ export class KeyRights {
     const inodes: Inodes = {
       getattr: async (ino) => {
         const attr = await find(ino);
-        if (!(await this.reaches(attr))) throw denied(attr);
+        if (!(await this.reaches(attr))) throw denied();
         return shown(attr);
       },
       lookup: async (parent, name) => {
@@ -166,8 +166,7 @@ class ChecksOfKey extends Rights {
   }
 }
 
-export const denied = ({ ino }: Pick<Attr, 'ino'>): FsError =>
-  new FsError('EACCES', 'permission denied', { cause: new Error(`inode ${ino}`) });
+export const denied = (): FsError => new FsError('EACCES', 'permission denied');
 
 /** Whether an error is the verdict of a check, and not a failure to read the tree. */
 export const isDenial = (error: unknown): error is FsError =>

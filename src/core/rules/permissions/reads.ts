@@ -32,21 +32,21 @@ export async function screened(key: KeyRights, read: Read, run: () => Promise<An
   const { $case, value } = answer;
   switch ($case) {
     case 'lookup':
-      await requireThat(key.may(value.parentAttr!, X_OK), value.parentAttr!);
+      await requireThat(key.may(value.parentAttr!, X_OK));
       return { $case, value: await withListableEdits(key, value.parentAttr!, value) };
     case 'getAttr': {
-      await requireThat(key.reaches(value.attr!), value.attr!);
+      await requireThat(key.reaches(value.attr!));
       const next = value.next && { attrs: await only(value.next.attrs, (attr) => key.reaches(attr)) };
       return { $case, value: await withListableEdits(key, value.attr!, { ...value, next }) };
     }
     case 'readDir': {
-      await requireThat(key.may(value.attr!, R_OK), value.attr!);
+      await requireThat(key.may(value.attr!, R_OK));
       if (await key.permits(value.attr!, X_OK)) return answer;
       const entries = value.entries.map((entry) => ({ ...entry, attr: undefined }));
       return { $case, value: { ...value, entries } };
     }
     case 'getChunks': {
-      await requireThat(key.mayRead(value.attr!), value.attr!);
+      await requireThat(key.mayRead(value.attr!));
       const nextFiles = await only(value.nextFiles, ({ attr }) => key.mayRead(attr!));
       return { $case, value: { ...value, nextFiles } };
     }
@@ -77,8 +77,8 @@ async function withoutHiddenTargets(key: KeyRights, answer: Answer): Promise<Ans
   return answer;
 }
 
-async function requireThat(verdict: Promise<boolean>, attr: Attr): Promise<void> {
-  if (!(await verdict)) throw denied(attr);
+async function requireThat(verdict: Promise<boolean>): Promise<void> {
+  if (!(await verdict)) throw denied();
 }
 
 /** The elements that pass a test, in their order. */
@@ -101,9 +101,9 @@ async function withListableEdits<T extends { readonly entryChanges?: EntryChange
 async function requireXattr(key: KeyRights, ino: number, name: Uint8Array, known?: Attr): Promise<void> {
   const attr = known ?? (await key.tree.find(ino));
   if (attr === undefined) throw new FsError('ESTALE', 'no such inode');
-  await requireThat(key.reaches(attr), attr);
+  await requireThat(key.reaches(attr));
   await key.checks(() => Promise.resolve(attr)).getxattr(ino as Ino, name);
-  if ((await key.tree.hidden?.(attr))?.xattrs.some((each) => equalBytes(each, name))) throw denied(attr);
+  if ((await key.tree.hidden?.(attr))?.xattrs.some((each) => equalBytes(each, name))) throw denied();
 }
 
 const passes = (check: Promise<void>): Promise<boolean> =>
@@ -119,7 +119,7 @@ const passes = (check: Promise<void>): Promise<boolean> =>
 /** A list has the values of all its names, or none. */
 async function screenedList(key: KeyRights, reply: ListXattrReply): Promise<ListXattrReply> {
   const attr = reply.attr!;
-  await requireThat(key.reaches(attr), attr);
+  await requireThat(key.reaches(attr));
   const names = reply.names.filter((name) => !isTrustedXattr(name));
   const readable = await only(names, (name) => passes(requireXattr(key, attr.ino, name, attr)));
   const values = reply.values.filter((_, at) => !isTrustedXattr(reply.names[at]!));

@@ -81,7 +81,7 @@ export async function checkRequest(key: KeyRights, body: RequestBody): Promise<v
     // The handler has its own answer for an inode that does not exist.
     const attr = await key.tree.find(ino);
     if (attr === undefined) continue;
-    if (!(await test(key, attr))) throw denied(attr);
+    if (!(await test(key, attr))) throw denied();
     // Settings pass only between two directories that the key could exchange.
     if (replaces && attr.nlink > 0) await requireRemovable(key, attr);
   }
@@ -89,7 +89,7 @@ export async function checkRequest(key: KeyRights, body: RequestBody): Promise<v
 
 async function requireRemovable(key: KeyRights, attr: Attr): Promise<void> {
   const parent = await key.tree.find(attr.parent);
-  if (parent === undefined) throw denied(attr);
+  if (parent === undefined) throw denied();
   const checks = key.checks(
     () => Promise.resolve(parent),
     () => Promise.resolve(attr),

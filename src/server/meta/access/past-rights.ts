@@ -43,7 +43,7 @@ export async function rightsAt(
 ): Promise<KeyRights | undefined> {
   const present = await ctx.lead.permissions.of(ctx.rights);
   if (present === undefined) return undefined;
-  if (root !== present.tree.root && !(await mayKnow(ctx, root))) throw denied({ ino: root });
+  if (root !== present.tree.root && !(await mayKnow(ctx, root))) throw denied();
   const view = new View(ctx.replica.state, moment);
   const find = async (ino: number): Promise<Attr | undefined> => (await findAttrs(view, [ino]))[0];
   return new KeyRights(present.users, {

@@ -28,7 +28,7 @@ export async function getGuard(
   }
   const key = await rightsAt(ctx, snapshot!, scope);
   const attr = await key?.tree.find(ino);
-  if (attr !== undefined && !(await key!.reaches(attr))) throw denied(attr);
+  if (attr !== undefined && !(await key!.reaches(attr))) throw denied();
   lead.check();
   return { uid, withdrawn };
 }

@@ -63,7 +63,7 @@ async function screenedAnswer(
   // These two have only numbers of inodes and of their links.
   if ($case === 'links' || $case === 'changed') return answer;
   const root = visitor === undefined || visitor.root === ROOT_INO ? key.tree.root : visitor.root;
-  if (!(await mayKnow(ctx, root))) throw denied({ ino: root });
+  if (!(await mayKnow(ctx, root))) throw denied();
   const closed = await closedPeriods(ctx, key, { root, names }, $case === 'versions' ? 0 : R_OK | X_OK);
   const isOpen = (index: number): boolean => !closed.some(({ born, died }) => born <= index && index <= died);
   if ($case === 'removal') return isOpen(value.moment) ? answer : { $case, value: { moment: 0 } };
