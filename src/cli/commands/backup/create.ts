@@ -146,7 +146,9 @@ async function createAndPrune(
   if (backup.omittedFiles === 0 || flags.every !== undefined) return;
   throw new CliError(
     `the backup lacks ${numbered(backup.omittedFiles, 'file')}, and has all others`,
-    'see: ringfs fsck',
+    client.rights && identityOfClient(client.rights)
+      ? 'this key may not read everything; choose a directory with --path, or see: ringfs fsck'
+      : 'see: ringfs fsck',
   );
 }
 
