@@ -84,3 +84,12 @@ export function checkName(name: Uint8Array): void {
     if (byte === 0 || byte === SLASH) throw new FsError('EINVAL', 'slash or zero byte in name');
   }
 }
+
+/**
+ * The new mode of a file, after a copy of it has gone from `shown` to `wanted`. A copy without
+ * the access list shows less than `actual`. An unchanged class keeps its bits, so the mask stays.
+ */
+export function modeAfterChmod(actual: number, shown: number, wanted: number): number {
+  const bitsOf = (bits: number): number => ((shown & bits) === (wanted & bits) ? actual : wanted) & bits;
+  return bitsOf(0o700) | bitsOf(0o070) | bitsOf(0o007);
+}

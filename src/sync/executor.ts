@@ -2,11 +2,11 @@ import { createHash } from 'node:crypto';
 import { unreachable } from '../base/assert.ts';
 import { FsError, unless } from '../base/errno.ts';
 import { instantOfMs } from '../base/instant.ts';
+import { modeAfterChmod } from '../base/posix.ts';
 import { modeWithoutListAt } from '../client/files/access-list.ts';
 import { type FileInfo, versionOf } from '../client/files/file-info.ts';
 import type { Files } from '../client/files/files.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
-import { modeAfterChmod } from '../core/access/copied-mode.ts';
 import type { Clock } from '../ports/clock.ts';
 import {
   LocalChanged,

@@ -25,12 +25,3 @@ export function modeInOtherGroup(mode: number): number {
   const common = mode & (mode >> 3) & 0o7;
   return (mode & 0o700) | (common << 3) | common;
 }
-
-/**
- * The new mode of a file, after a copy of it has gone from `shown` to `wanted`. `shown` comes from
- * `modeWithoutList`. A class that the change leaves alone keeps its bits, so the mask stays.
- */
-export function modeAfterChmod(actual: number, shown: number, wanted: number): number {
-  const bitsOf = (bits: number): number => ((shown & bits) === (wanted & bits) ? actual : wanted) & bits;
-  return bitsOf(0o700) | bitsOf(0o070) | bitsOf(0o007);
-}

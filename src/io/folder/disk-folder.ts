@@ -17,7 +17,7 @@ import {
 import { open, readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { msOfInstant, utimesSeconds } from '../../base/instant.ts';
-import { modeAfterChmod } from '../../core/access/copied-mode.ts';
+import { modeAfterChmod } from '../../base/posix.ts';
 import type { Clock } from '../../ports/clock.ts';
 import {
   type EntryAttributes,
