@@ -3,6 +3,7 @@ import { isAddress } from '../base/address.ts';
 import { Files } from '../client/files/files.ts';
 import type { History } from '../client/files/history/history.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
+import { identityOfClient } from '../core/access/person.ts';
 import type { MemoryShares } from '../core/memory/shares.ts';
 import type { ClusterStamp } from '../gen/ringfs/v1/namespace.ts';
 import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
@@ -13,6 +14,7 @@ import { SystemTimers } from '../io/os/system-timers.ts';
 import { KeyRing } from '../io/tls/key-ring.ts';
 import type { Logger } from '../ports/logger.ts';
 import { historyOf, requireEntrance } from './history.ts';
+import { askingAs, purgeOwn } from './own-purge.ts';
 import { type PurgeInfo, type PurgeOptions, purge } from './purge.ts';
 import { Quotas } from './quotas.ts';
 import { Retentions } from './retentions.ts';
@@ -160,9 +162,14 @@ export class RingFs extends Files {
    * snapshots. It needs the key of the cluster, and cannot be undone. The bytes stay in the files
    * of the servers until `ringfs gc --erase`. Throws EBUSY or EISDIR if the path must be deleted
    * first, and ENOENT.
+   *
+   * With a person's key it forgets only the versions that she owns, and spares all snapshots.
    */
   purge(path: string, options: PurgeOptions = {}): Promise<PurgeInfo> {
-    return purge(this.#client.meta.snapshots, path, options);
+    const { meta, rights } = this.#client;
+    const person = rights && identityOfClient(rights);
+    if (person === undefined) return purge(meta.snapshots, path, options);
+    return purgeOwn(askingAs(meta.snapshots, person.uid), path, options);
   }
 
   /**

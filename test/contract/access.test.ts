@@ -80,6 +80,7 @@ const META: Readonly<Record<MetaCase, string>> = {
   getGuard: 'sca',
   readVersions: 'sca',
   holdTree: 'sca',
+  purgeOwn: 'sca',
   pathSettings: 'sca',
   readChanges: 'sca',
   changeSnapshots: 'a',

@@ -137,6 +137,23 @@ describe('a user without a key, on the mount of root', () => {
     assert.equal(site.asRoot('cat sticky/his; find sticky | sort'), 'new\nsticky\nsticky/d\nsticky/his\n');
   });
 
+  it('purges her own files, and no others', async () => {
+    const { alice, bob } = site;
+    await alice.ok('mkdir -m 777 open/slip; echo tulip >open/slip/hers');
+    await bob.ok('echo rose >open/slip/his');
+    const at = await site.moment();
+    await alice.ok('rm -f open/slip/*');
+    assert.match(
+      await alice.fails('ringfs purge open/slip/his --yes'),
+      /no earlier version of a file of yours/,
+    );
+    assert.match(await alice.fails('ringfs purge home/bob/x --yes'), /permission denied/);
+    assert.match(await alice.fails('ringfs purge open/slip --yes --wait'), /only an administrator/);
+    assert.match(await alice.ok('ringfs purge hers --dry-run', 'open/slip'), /1 version of 1 file/);
+    assert.match(await alice.ok('ringfs purge open/slip --yes'), /1 file.*Only versions that belong to you/s);
+    assert.equal(site.asRoot(`cd open/slip/.snapshots/${at}; cat hers his 2>/dev/null || :`), 'rose\n');
+  });
+
   it('sees her quotas, and stays within them', async () => {
     const { alice, cluster } = site;
     await alice.ok('mkdir -p small/d; head -c 700000 /dev/urandom >small/d/f; chmod 500 small/d', HOME);

@@ -1,11 +1,16 @@
 import { createInterface } from 'node:readline';
 import { erase } from '../../admin/erase.ts';
+import { defined } from '../../base/assert.ts';
+import { FsError } from '../../base/errno.ts';
+import { identityOfClient } from '../../core/access/person.ts';
+import { type AskPurge, askingAs, purgeOwn } from '../../library/own-purge.ts';
 import { type PurgeInfo, purge } from '../../library/purge.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { findServers } from '../find-servers.ts';
-import { NEEDS_KEY, withHints } from './files/hints.ts';
+import { keylessMount, treePathThrough } from '../keyless.ts';
+import { type Hints, messageOf, NEEDS_KEY, withHints } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
 import type { FileFlags } from './files/session.ts';
 
@@ -15,6 +20,8 @@ interface PurgeFlags extends FileFlags {
   readonly lenient?: boolean;
   readonly dryRun?: boolean;
 }
+
+type Confirm = (plan: PurgeInfo) => Promise<boolean>;
 
 const ERASE = 'to take data that is no longer kept off the disks, run: ringfs gc --erase';
 const HINTS = {
@@ -29,23 +36,24 @@ const OUT_OF_REACH =
   'A purge does not reach: the names, copies in other files, caches of mounts and gateways, synced ' +
   'folders, dumps, backups, removed servers, and the free space of disks.';
 
+const ONLY_OWN = 'Only versions that belong to you were purged, and none that a snapshot has.';
+
+const OWN_HINTS: Hints = {
+  ENOENT: 'delete or replace the file first; only an administrator can purge the files of other users',
+  E2BIG: HINTS.E2BIG,
+  EOPNOTSUPP: 'an administrator can run this command with a key',
+};
+
 export async function runPurge(path: string, flags: PurgeFlags): Promise<void> {
   const dryRun = flags.dryRun === true;
   const say = (lines: readonly string[]): void => {
     if (flags.json !== true) process.stdout.write(lines.map((line) => `${printable(line)}\n`).join(''));
   };
-  let purged: PurgeInfo | undefined;
-  await withHints(flags, HINTS, async (session) => {
-    const confirm = async (plan: PurgeInfo): Promise<boolean> => {
-      say(planLines(plan, flags));
-      return !dryRun && (flags.yes === true || (await isConfirmed(flags)));
-    };
-    purged = await purge(session.client.meta.snapshots, await treePathOf(session, path), {
-      confirm,
-      lenient: flags.lenient,
-    });
+  const { purged, isOwn } = await purgeWith(path, flags, async (plan) => {
+    say(planLines(plan, flags));
+    return !dryRun && (flags.yes === true || (await isConfirmed(flags)));
   });
-  if (purged === undefined || !(purged.done || dryRun)) throw new CliError('nothing was purged');
+  if (!(purged.done || dryRun)) throw new CliError('nothing was purged');
   if (purged.done) say([`purged ${purged.path}${flags.wait === true ? '; erasing...' : ''}`]);
   const erasure = purged.done && flags.wait === true ? await erase(findServers(flags)) : undefined;
   const remains = [...purged.remains, ...(erasure?.remains ?? [])];
@@ -53,10 +61,54 @@ export async function runPurge(path: string, flags: PurgeFlags): Promise<void> {
   if (dryRun) return say(['dry run: nothing was purged']);
   const disks =
     erasure === undefined
-      ? 'Its bytes may still be in the files of the servers. To erase them, run: ringfs gc --erase'
+      ? `Its bytes may still be in the files of the servers. To erase them, ${isOwn ? 'an administrator runs' : 'run'}: ringfs gc --erase`
       : `erased the deleted data in the files of ${erasure.erased.join(', ') || 'no server'}`;
-  say([disks, OUT_OF_REACH, ...remains.map((what) => `remains: ${what}`)]);
+  say([disks, ...(isOwn ? [ONLY_OWN] : []), OUT_OF_REACH, ...remains.map((what) => `remains: ${what}`)]);
   if (remains.length > 0) throw new CliError('a part may remain', 'see to that, and run the command again');
+}
+
+interface Purged {
+  readonly purged: PurgeInfo;
+  /** It has taken only the files of the user. */
+  readonly isOwn: boolean;
+}
+
+/** Purges through a mount, with a person's key, or as an administrator. Throws CliError. */
+async function purgeWith(typed: string, flags: PurgeFlags, confirm: Confirm): Promise<Purged> {
+  const mount = await keylessMount(flags, typed);
+  if (mount !== undefined) {
+    const ask: AskPurge = async ({ names, ...value }, signal) => {
+      if (mount.entry.flags.includes('ro')) throw new FsError('EROFS', 'the mount is read-only');
+      return (await mount.ask(names, { $case: 'purge', value }, signal)).answer;
+    };
+    try {
+      return await asOwner(ask, await treePathThrough(mount, typed), flags, confirm);
+    } finally {
+      mount.close();
+    }
+  }
+  let done: Purged | undefined;
+  await withHints(flags, HINTS, async (session) => {
+    const { meta, rights } = session.client;
+    const [path, person] = [await treePathOf(session, typed), rights && identityOfClient(rights)];
+    done =
+      person === undefined
+        ? { purged: await purge(meta.snapshots, path, { confirm, lenient: flags.lenient }), isOwn: false }
+        : await asOwner(askingAs(meta.snapshots, person.uid), path, flags, confirm);
+  });
+  return defined(done, 'the outcome of a purge');
+}
+
+async function asOwner(ask: AskPurge, path: string, flags: PurgeFlags, confirm: Confirm): Promise<Purged> {
+  if (flags.wait === true) {
+    throw new CliError('only an administrator can erase the disks of the servers', 'leave out --wait');
+  }
+  try {
+    return { purged: await purgeOwn(ask, path, { confirm }), isOwn: true };
+  } catch (error) {
+    if (!(error instanceof FsError)) throw error;
+    throw new CliError(messageOf(error), OWN_HINTS[error.code]);
+  }
 }
 
 function planLines(plan: PurgeInfo, { wait }: PurgeFlags): string[] {

@@ -11,8 +11,11 @@ shows what it would do and asks.
 The names of these files stay: in listings of the past, and in what ringfs watch --since tells, with
 the time and the author of each change. They go with the history and the snapshots of that time.
 
-With --wait it then does what ringfs gc --erase does. That can take long, and it ends the grace
-period of all deleted data: older dumps lose these files.
+On a mount without a key, or with a person's key, it takes only the versions that belong to you,
+and none that a snapshot has. The path may then be a directory that exists.
+
+With --wait, which needs the key of the cluster, it then does what ringfs gc --erase does. That can
+take long, and it ends the grace period of all deleted data: older dumps lose these files.
 
 Exit status: 0 done, 1 it failed or a part remains, 2 wrong usage.
 

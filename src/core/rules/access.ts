@@ -98,6 +98,7 @@ export const META_ACCESS: Table<MetaCase> = {
   readVersions: ALL,
   // Their handlers refuse changes by a client that may only read.
   holdTree: ALL,
+  purgeOwn: ALL,
   pathSettings: ALL,
   readChanges: ALL,
   getUsage: ALL,

@@ -69,7 +69,7 @@ import {
   upTo,
 } from './rule.ts';
 import { formsRequest, tiersRequest } from './tiers.ts';
-import { holdTree, pathSettings, readVersions } from './versions.ts';
+import { holdTree, pathSettings, purgeOwn, readVersions } from './versions.ts';
 
 const instant = message({ sec: free, nsec: upTo(999_999_999) });
 
@@ -217,6 +217,7 @@ export const metaRequest = oneOf<NonNullable<MetaRequest['body']>>({
   }),
   readVersions,
   holdTree,
+  purgeOwn,
   pathSettings,
   changeSnapshots: message({
     change: required(

@@ -85,6 +85,7 @@ const READ: Table<RequestBody, readonly number[]> = {
   // These begin at the directory of the client.
   readVersions: none,
   holdTree: none,
+  purgeOwn: none,
   // Its handler judges the place of each change at its time.
   readChanges: none,
   // Only servers or administrators may send these.

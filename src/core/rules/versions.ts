@@ -1,6 +1,6 @@
 import { NAME_BYTES_MAX, READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import type { PathSettingsRequest } from '../../gen/ringfs/v1/paths.ts';
-import type { HoldTree, ReadVersions } from '../../gen/ringfs/v1/versions.ts';
+import type { HoldTree, PurgeOwn, ReadVersions } from '../../gen/ringfs/v1/versions.ts';
 import { SNAPSHOT_REQUEST_BYTES } from '../namespace/limits.ts';
 import { logIndex, login, nothing } from './fields.ts';
 import { PATH_LENGTH_MAX } from './limits.ts';
@@ -42,6 +42,14 @@ export const readVersions: Rule<ReadVersions> = message({
       name: optional(login),
     }),
   ),
+});
+
+export const purgeOwn: Rule<PurgeOwn> = message({
+  root: optional(judgedLater),
+  names: listOf(name, NAMES_MAX),
+  uid: free,
+  request: bytesOf(SNAPSHOT_REQUEST_BYTES),
+  planned: optional(logIndex),
 });
 
 export const holdTree: Rule<HoldTree> = message({

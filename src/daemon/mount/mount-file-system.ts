@@ -60,6 +60,7 @@ export function fileSystemOf(
     snapshots: meta.snapshots,
     versions: meta.versions,
     quotasOf: (target, signal) => meta.quotas.applyingTo(target, signal),
+    purgeOwn: options.readOnly === true ? undefined : (...args) => meta.snapshots.purgeOwn(...args),
     past: past && { files: past, listName },
     userOf: (caller) => userOf(caller, squashes()),
     // Other keys map the caller itself.

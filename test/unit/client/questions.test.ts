@@ -33,6 +33,7 @@ function mountOf(site: HistorySite, groups?: readonly number[]): Ask {
     present: site.user,
     quotasOf: (target) => site.user.quotas.applyingTo(target),
     past: { files: past, listName: op.bytes('.snapshots') },
+    purgeOwn: (request) => snapshots.purgeOwn(request),
     owner: undefined,
     hasKey: true,
   });

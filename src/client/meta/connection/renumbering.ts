@@ -27,6 +27,7 @@ export const OF_THE_PAST: ReadonlySet<unknown> = new Set([
   'listSnapshots',
   'readVersions',
   'holdTree',
+  'purgeOwn',
 ]);
 
 /**

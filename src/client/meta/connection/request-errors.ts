@@ -10,6 +10,7 @@ const FEATURES: Partial<Record<Request, string>> = {
   changeSnapshots: 'snapshots',
   readVersions: 'history',
   holdTree: 'history',
+  purgeOwn: 'purges by owners',
   pathSettings: 'settings of paths',
   readChanges: 'a list of changes',
   getUsage: 'counts of usage',

@@ -14,6 +14,7 @@ import type {
   SnapshotList,
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
+import type { PurgeOwn, PurgeOwnReply } from '../../../gen/ringfs/v1/versions.ts';
 import type {
   FoundSnapshot,
   PastOfDirectory,
@@ -141,6 +142,11 @@ export class SnapshotClient implements SnapshotService {
       const { purged } = await this.#change({ $case: 'purge', value }, signal);
       if (purged !== undefined) return purged;
     }
+  }
+
+  /** The outcome is undefined while the work goes on. The caller then repeats the request. */
+  async purgeOwn(request: PurgeOwn, signal?: AbortSignal): Promise<PurgeOwnReply> {
+    return (await this.#state.requests.ask('purgeOwn', request, this.#state.deadline('purge', signal))).value;
   }
 
   async #change(change: ChangeSnapshots['change'], signal?: AbortSignal): Promise<ChangeSnapshotsReply> {

@@ -4,10 +4,12 @@ import { type Ino, ROOT_INO } from '../../../base/ids.ts';
 import { LOG_INDEX_MAX, NAME_BYTES_MAX } from '../../../base/limits.ts';
 import { checkName } from '../../../base/posix.ts';
 import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
+import { SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
 import { NAMES_MAX } from '../../../core/rules/versions.ts';
-import { MountAnswer, MountQuestion } from '../../../gen/ringfs/v1/mount_questions.ts';
+import { type AskPurge, MountAnswer, MountQuestion } from '../../../gen/ringfs/v1/mount_questions.ts';
 import type { Attr, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import { type QuotaId, QuotaKind, type QuotaStatus } from '../../../gen/ringfs/v1/usage.ts';
+import type { PurgeOwn, PurgeOwnReply } from '../../../gen/ringfs/v1/versions.ts';
 import type { Clock } from '../../../ports/clock.ts';
 import type { Caller, FileSystem, OpContext } from '../../../ports/file-system.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
@@ -36,6 +38,8 @@ export interface QuestionsComponents {
   readonly snapshots: SnapshotService;
   readonly versions: VersionService;
   readonly quotasOf: (target: QuotaId, signal: AbortSignal | undefined) => Promise<QuotaStatus[]>;
+  /** Undefined if the mount is read-only. */
+  readonly purgeOwn: ((request: PurgeOwn, signal?: AbortSignal) => Promise<PurgeOwnReply>) | undefined;
   /** Undefined if the mount has no `.snapshots`, or shows a snapshot. */
   readonly past: { readonly files: PastFiles; readonly listName: Uint8Array } | undefined;
   readonly userOf: (caller: Caller) => User;
@@ -48,8 +52,8 @@ type Question = NonNullable<MountQuestion['question']>;
 type Answer = NonNullable<MountAnswer['answer']>;
 
 /**
- * Answers the commands of users who have no key. No answer changes a file, and none has more than
- * the caller could learn through the kernel, except for the authors of changes.
+ * Answers the commands of users who have no key. No answer changes the present, and none has more
+ * than the caller could learn through the kernel, except for the authors of changes.
  */
 export class Questions {
   readonly #c: QuestionsComponents;
@@ -123,6 +127,8 @@ export class Questions {
     switch ($case) {
       case 'quota':
         return { $case, value: { quotas: await this.#quotas(ctx, ino, names, value), end: true } };
+      case 'purge':
+        return { $case, value: await this.#purge(ctx, ino, names, value) };
       case 'versions':
         return { $case, value: await versionsPage(await asking(), value.before) };
       case 'deleted':
@@ -146,6 +152,16 @@ export class Questions {
     const visitor = { root: snapshots.numberOf(anchor.ino as Ino), added: undefined };
     const versions = isClientRoot ? this.#c.versions : this.#c.versions.forVisitor(visitor);
     return { sight, versions, names, uid: caller.uid, signal };
+  }
+
+  async #purge(ctx: OpContext, ino: Ino, names: Names, question: AskPurge): Promise<PurgeOwnReply> {
+    const { files, present, snapshots, purgeOwn, userOf } = this.#c;
+    if (purgeOwn === undefined) throw new FsError('EROFS', 'the mount is read-only');
+    const [user, anchor] = [userOf(ctx.caller), await files.getattr(ctx, ino)];
+    await directoriesOn({ present, user, signal: ctx.signal }, anchor, names);
+    const isClientRoot = anchor.ino === (present.root ?? ROOT_INO);
+    const root = isClientRoot ? undefined : snapshots.numberOf(anchor.ino as Ino);
+    return await purgeOwn({ ...question, root, names: [...names], uid: user.uid }, ctx.signal);
   }
 
   async #quotas(ctx: OpContext, ino: Ino, names: Names, { kind, id }: QuotaId): Promise<QuotaStatus[]> {
@@ -188,6 +204,12 @@ function decoded(bytes: Uint8Array): { readonly names: Names; readonly question:
   if (names.length > NAMES_MAX) throw new FsError('EINVAL', `a path has at most ${NAMES_MAX} names`);
   for (const name of names) checkName(name);
   const { $case, value } = question;
+  if (
+    $case === 'purge' &&
+    (value.request.length !== SNAPSHOT_REQUEST_BYTES || (value.planned ?? 0) > LOG_INDEX_MAX)
+  ) {
+    throw new FsError('EINVAL', 'the purge is malformed');
+  }
   const index = $case === 'versions' ? value.before : $case === 'links' ? value.moment : undefined;
   if ((index ?? 0) > LOG_INDEX_MAX || ($case === 'deleted' && value.after.length > NAME_BYTES_MAX)) {
     throw new FsError('EINVAL', 'the cursor is invalid');

@@ -56,21 +56,53 @@ export async function formerFiles(
   let stays = [present];
   for (const [depth, text] of names.entries()) {
     stays = stays.concat(rootsOf(snapshots, (own) => own.length === depth && startsWith(names, own)));
-    const name = new TextEncoder().encode(text);
-    const next: Stay[] = [];
-    for (const stay of stays) {
-      for await (const entry of entriesOf(source, stay, withEarlier, name)) next.push(entry);
-    }
-    present = present?.isDirectory === true ? await presentEntry(source, present, name) : undefined;
-    stays = distinct(present === undefined ? next : [present, ...next]);
+    ({ present, stays } = await stepTo(
+      source,
+      { present, stays },
+      new TextEncoder().encode(text),
+      withEarlier,
+    ));
   }
   if (present?.isDirectory === true) {
     throw new FsError('EISDIR', 'it is a directory that exists, and a purge leaves the present alone');
   }
   stays = stays.concat(rootsOf(snapshots, (own) => startsWith(own, names)));
   if (stays.length === 0) throw new FsError('ENOENT', 'neither history nor a snapshot knows this path');
-  const arrivals = await filesBelow(source, stays, withEarlier);
+  const { arrivals } = await filesBelow(source, stays, withEarlier);
   return { files: [...arrivals.keys()].sort((a, b) => a - b), arrivals, present: present?.ino };
+}
+
+/** The files at or below a path, which may be that of a present directory. */
+export interface FilesAt extends Pick<FormerFiles, 'arrivals'> {
+  /** Those that are there now. */
+  readonly staying: ReadonlySet<number>;
+}
+
+/** `formerFiles` from the directory `root` on. Its only FsError is E2BIG. */
+export async function filesAt(
+  source: RowSource,
+  root: number,
+  names: readonly Uint8Array[],
+): Promise<FilesAt> {
+  let step: Step = { present: always(root), stays: [always(root)] };
+  for (const name of names) step = await stepTo(source, step, name, false);
+  return await filesBelow(source, step.stays, false);
+}
+
+/** All that have had a path, and the one that has it now. */
+interface Step {
+  readonly present: Stay | undefined;
+  readonly stays: Stay[];
+}
+
+async function stepTo(source: RowSource, from: Step, name: Uint8Array, withEarlier: boolean): Promise<Step> {
+  const next: Stay[] = [];
+  for (const stay of from.stays) {
+    for await (const entry of entriesOf(source, stay, withEarlier, name)) next.push(entry);
+  }
+  const present =
+    from.present?.isDirectory === true ? await presentEntry(source, from.present, name) : undefined;
+  return { present, stays: distinct(present === undefined ? next : [present, ...next]) };
 }
 
 /** A snapshot keeps no directory above its own. So its path is the only way to it. */
@@ -107,17 +139,15 @@ function distinct(stays: readonly Stay[], seen = new Map<number, Stay[]>()): Sta
   });
 }
 
-async function filesBelow(
-  source: RowSource,
-  tops: readonly Stay[],
-  withEarlier: boolean,
-): Promise<Map<number, number>> {
+async function filesBelow(source: RowSource, tops: readonly Stay[], withEarlier: boolean): Promise<FilesAt> {
+  const staying = new Set<number>();
   const files = new Map<number, number>();
   const seen = new Map<number, Stay[]>();
   const directories: Stay[] = [];
   const add = (stay: Stay): void => {
     if (stay.isDirectory) directories.push(...distinct([stay], seen));
     else files.set(stay.ino, Math.min(stay.arrived, files.get(stay.ino) ?? NEVER));
+    if (!stay.isDirectory && stay.died === NEVER) staying.add(stay.ino);
     if (files.size + seen.size <= INODES_MAX) return;
     throw new FsError('E2BIG', `more than ${INODES_MAX} inodes were below it`);
   };
@@ -125,7 +155,7 @@ async function filesBelow(
   for (let next = directories.pop(); next !== undefined; next = directories.pop()) {
     for await (const entry of entriesOf(source, next, withEarlier)) add(entry);
   }
-  return files;
+  return { arrivals: files, staying };
 }
 
 /** The entries that a directory had during its stay. Live rows come first, as in a View. */

@@ -44,6 +44,7 @@ export const JUDGED_BY: Readonly<Record<RequestBody['$case'], Test | 'answer' | 
   getGuard: 'handler',
   listSnapshots: 'handler',
   readVersions: 'handler',
+  purgeOwn: 'handler',
   readChanges: 'handler',
   // Each read of the snapshot is checked.
   holdTree: 'free',

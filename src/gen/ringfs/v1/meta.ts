@@ -51,7 +51,7 @@ import {
   UsageReply,
   WantCredit,
 } from "./usage.ts";
-import { HoldTree, HoldTreeReply, ReadVersions, ReadVersionsReply } from "./versions.ts";
+import { HoldTree, HoldTreeReply, PurgeOwn, PurgeOwnReply, ReadVersions, ReadVersionsReply } from "./versions.ts";
 
 export interface MetaRequest {
   id: number;
@@ -88,6 +88,7 @@ export interface MetaRequest {
     | { $case: "getGuard"; value: GetGuard }
     | { $case: "readVersions"; value: ReadVersions }
     | { $case: "holdTree"; value: HoldTree }
+    | { $case: "purgeOwn"; value: PurgeOwn }
     | { $case: "pathSettings"; value: PathSettingsRequest }
     | { $case: "readChanges"; value: ReadChanges }
     | { $case: "getUsage"; value: GetUsage }
@@ -169,6 +170,7 @@ export interface MetaReply {
     | { $case: "getGuard"; value: GuardReply }
     | { $case: "readVersions"; value: ReadVersionsReply }
     | { $case: "holdTree"; value: HoldTreeReply }
+    | { $case: "purgeOwn"; value: PurgeOwnReply }
     | { $case: "pathSettings"; value: PathSettingsReply }
     | { $case: "readChanges"; value: ChangesPage }
     | { $case: "getUsage"; value: UsageReply }
@@ -1314,6 +1316,9 @@ export const MetaRequest: MessageFns<MetaRequest> = {
       case "holdTree":
         HoldTree.encode(message.body.value, writer.uint32(1050).fork()).join();
         break;
+      case "purgeOwn":
+        PurgeOwn.encode(message.body.value, writer.uint32(1058).fork()).join();
+        break;
       case "pathSettings":
         PathSettingsRequest.encode(message.body.value, writer.uint32(1082).fork()).join();
         break;
@@ -1631,6 +1636,14 @@ export const MetaRequest: MessageFns<MetaRequest> = {
             message.body = { $case: "holdTree", value: HoldTree.decode(reader, reader.uint32()) };
             continue;
           }
+          case 132: {
+            if (tag !== 1058) {
+              break;
+            }
+
+            message.body = { $case: "purgeOwn", value: PurgeOwn.decode(reader, reader.uint32()) };
+            continue;
+          }
           case 135: {
             if (tag !== 1082) {
               break;
@@ -1872,6 +1885,9 @@ export const MetaReply: MessageFns<MetaReply> = {
         break;
       case "holdTree":
         HoldTreeReply.encode(message.body.value, writer.uint32(1050).fork()).join();
+        break;
+      case "purgeOwn":
+        PurgeOwnReply.encode(message.body.value, writer.uint32(1058).fork()).join();
         break;
       case "pathSettings":
         PathSettingsReply.encode(message.body.value, writer.uint32(1082).fork()).join();
@@ -2266,6 +2282,14 @@ export const MetaReply: MessageFns<MetaReply> = {
             }
 
             message.body = { $case: "holdTree", value: HoldTreeReply.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 132: {
+            if (tag !== 1058) {
+              break;
+            }
+
+            message.body = { $case: "purgeOwn", value: PurgeOwnReply.decode(reader, reader.uint32()) };
             continue;
           }
           case 135: {

@@ -8,7 +8,16 @@
 import { BinaryReader, BinaryWriter } from "@bufbuild/protobuf/wire";
 import { Attr, Snapshot } from "./namespace.ts";
 import { QuotaId, QuotaList } from "./usage.ts";
-import { DeletedPage, FindRemoval, LinkCounts, ListDeleted, ListVersions, Removal, VersionsPage } from "./versions.ts";
+import {
+  DeletedPage,
+  FindRemoval,
+  LinkCounts,
+  ListDeleted,
+  ListVersions,
+  PurgeOwnReply,
+  Removal,
+  VersionsPage,
+} from "./versions.ts";
 
 /** A question is put to an inode that the caller has reached through the kernel. */
 export interface MountQuestion {
@@ -29,6 +38,7 @@ export interface MountQuestion {
     | //
     /** for a directory, `names` counts instead of the id */
     { $case: "quota"; value: QuotaId }
+    | { $case: "purge"; value: AskPurge }
     | undefined;
 }
 
@@ -47,6 +57,7 @@ export interface MountAnswer {
     | { $case: "removal"; value: Removal }
     | { $case: "pasts"; value: PastsPage }
     | { $case: "quota"; value: QuotaList }
+    | { $case: "purge"; value: PurgeOwnReply }
     | undefined;
 }
 
@@ -65,6 +76,12 @@ export interface AboutMount {
   /** empty: the mount does not show the past */
   snapshotDirectory: Uint8Array;
   hasKey: boolean;
+}
+
+/** As PurgeOwn, for the files of the caller. */
+export interface AskPurge {
+  request: Uint8Array;
+  planned?: number | undefined;
 }
 
 export interface AskAttr {
@@ -132,6 +149,9 @@ export const MountQuestion: MessageFns<MountQuestion> = {
         break;
       case "quota":
         QuotaId.encode(message.question.value, writer.uint32(74).fork()).join();
+        break;
+      case "purge":
+        AskPurge.encode(message.question.value, writer.uint32(82).fork()).join();
         break;
     }
     return writer;
@@ -222,6 +242,14 @@ export const MountQuestion: MessageFns<MountQuestion> = {
             message.question = { $case: "quota", value: QuotaId.decode(reader, reader.uint32()) };
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.question = { $case: "purge", value: AskPurge.decode(reader, reader.uint32()) };
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -268,6 +296,9 @@ export const MountAnswer: MessageFns<MountAnswer> = {
         break;
       case "quota":
         QuotaList.encode(message.answer.value, writer.uint32(74).fork()).join();
+        break;
+      case "purge":
+        PurgeOwnReply.encode(message.answer.value, writer.uint32(82).fork()).join();
         break;
     }
     return writer;
@@ -356,6 +387,14 @@ export const MountAnswer: MessageFns<MountAnswer> = {
             }
 
             message.answer = { $case: "quota", value: QuotaList.decode(reader, reader.uint32()) };
+            continue;
+          }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.answer = { $case: "purge", value: PurgeOwnReply.decode(reader, reader.uint32()) };
             continue;
           }
         }
@@ -527,6 +566,63 @@ export const AboutMount: MessageFns<AboutMount> = {
             }
 
             message.hasKey = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseAskPurge(): AskPurge {
+  return { request: new Uint8Array(0), planned: undefined };
+}
+
+export const AskPurge: MessageFns<AskPurge> = {
+  encode(message: AskPurge, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.request.length !== 0) {
+      writer.uint32(10).bytes(message.request);
+    }
+    if (message.planned !== undefined) {
+      writer.uint32(16).uint64(message.planned);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AskPurge {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAskPurge();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.request = reader.bytes();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.planned = longToNumber(reader.uint64());
             continue;
           }
         }

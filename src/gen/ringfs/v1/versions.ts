@@ -185,6 +185,47 @@ export interface HoldTreeReply {
   descent?: Descent | undefined;
 }
 
+/**
+ * Forgets the versions of one user's files in automatic history. Needs level 7. The client sends it again until the
+ * reply has an outcome.
+ */
+export interface PurgeOwn {
+  /** the directory at which `names` begin; absent: that of the client */
+  root?: number | undefined;
+  names: Uint8Array[];
+  /** a person's key may name only its own, and a machine's key any but 0 */
+  uid: number;
+  /** random; the same in each of these messages */
+  request: Uint8Array;
+  /** `index` of the plan; absent: the request only makes a plan */
+  planned?: number | undefined;
+}
+
+export interface PurgeOwnReply {
+  outcome?: OwnPurge | undefined;
+}
+
+/** It has no path, because a file may have moved into a directory that is closed to its owner. */
+export interface OwnPurge {
+  /** the log index at which the plan began */
+  index: number;
+  files: number;
+  versions: number;
+  bytes: number;
+  /** files of the user are at the path now, or below it */
+  exists: boolean;
+  /** they had the path, and have another one now */
+  livingFiles: number;
+  /** they stay, because a snapshot has them */
+  keptVersions: number;
+  /** the first few of these snapshots */
+  snapshots: string[];
+  /** as in PurgeResult */
+  openFiles: number;
+  unplannedFiles: number;
+  silentClients: number;
+}
+
 function createBaseReadVersions(): ReadVersions {
   return { names: [], question: undefined, visitor: undefined };
 }
@@ -1325,6 +1366,310 @@ export const HoldTreeReply: MessageFns<HoldTreeReply> = {
             }
 
             message.descent = Descent.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePurgeOwn(): PurgeOwn {
+  return { root: undefined, names: [], uid: 0, request: new Uint8Array(0), planned: undefined };
+}
+
+export const PurgeOwn: MessageFns<PurgeOwn> = {
+  encode(message: PurgeOwn, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.root !== undefined) {
+      writer.uint32(8).uint64(message.root);
+    }
+    for (const v of message.names) {
+      writer.uint32(18).bytes(v!);
+    }
+    if (message.uid !== 0) {
+      writer.uint32(24).uint32(message.uid);
+    }
+    if (message.request.length !== 0) {
+      writer.uint32(34).bytes(message.request);
+    }
+    if (message.planned !== undefined) {
+      writer.uint32(40).uint64(message.planned);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgeOwn {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePurgeOwn();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.root = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.names.push(reader.bytes());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.uid = reader.uint32();
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.request = reader.bytes();
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.planned = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBasePurgeOwnReply(): PurgeOwnReply {
+  return { outcome: undefined };
+}
+
+export const PurgeOwnReply: MessageFns<PurgeOwnReply> = {
+  encode(message: PurgeOwnReply, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.outcome !== undefined) {
+      OwnPurge.encode(message.outcome, writer.uint32(10).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): PurgeOwnReply {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBasePurgeOwnReply();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.outcome = OwnPurge.decode(reader, reader.uint32());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+};
+
+function createBaseOwnPurge(): OwnPurge {
+  return {
+    index: 0,
+    files: 0,
+    versions: 0,
+    bytes: 0,
+    exists: false,
+    livingFiles: 0,
+    keptVersions: 0,
+    snapshots: [],
+    openFiles: 0,
+    unplannedFiles: 0,
+    silentClients: 0,
+  };
+}
+
+export const OwnPurge: MessageFns<OwnPurge> = {
+  encode(message: OwnPurge, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.index !== 0) {
+      writer.uint32(8).uint64(message.index);
+    }
+    if (message.files !== 0) {
+      writer.uint32(16).uint64(message.files);
+    }
+    if (message.versions !== 0) {
+      writer.uint32(24).uint64(message.versions);
+    }
+    if (message.bytes !== 0) {
+      writer.uint32(32).uint64(message.bytes);
+    }
+    if (message.exists !== false) {
+      writer.uint32(40).bool(message.exists);
+    }
+    if (message.livingFiles !== 0) {
+      writer.uint32(48).uint64(message.livingFiles);
+    }
+    if (message.keptVersions !== 0) {
+      writer.uint32(56).uint64(message.keptVersions);
+    }
+    for (const v of message.snapshots) {
+      writer.uint32(66).string(v!);
+    }
+    if (message.openFiles !== 0) {
+      writer.uint32(72).uint64(message.openFiles);
+    }
+    if (message.unplannedFiles !== 0) {
+      writer.uint32(80).uint64(message.unplannedFiles);
+    }
+    if (message.silentClients !== 0) {
+      writer.uint32(88).uint64(message.silentClients);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OwnPurge {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOwnPurge();
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.index = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.files = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.versions = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.bytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.exists = reader.bool();
+            continue;
+          }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.livingFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.keptVersions = longToNumber(reader.uint64());
+            continue;
+          }
+          case 8: {
+            if (tag !== 66) {
+              break;
+            }
+
+            message.snapshots.push(reader.string());
+            continue;
+          }
+          case 9: {
+            if (tag !== 72) {
+              break;
+            }
+
+            message.openFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.unplannedFiles = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.silentClients = longToNumber(reader.uint64());
             continue;
           }
         }

@@ -30,6 +30,7 @@ import { lookup } from './lookup.ts';
 import { mirror } from './mirror.ts';
 import { noteReads } from './note-reads.ts';
 import { pathSettings } from './path-settings.ts';
+import { purgeOwn } from './purge-own.ts';
 import { readAt } from './read-at.ts';
 import { readChanges } from './read-changes.ts';
 import { readDir } from './read-dir.ts';
@@ -99,6 +100,7 @@ const HANDLERS: { readonly [C in Exclude<RequestBody['$case'], StreamRequest>]: 
   getGuard: { needs: 'session', run: getGuard },
   readVersions: { needs: 'session', run: readVersions },
   holdTree: { needs: 'session', run: holdTree },
+  purgeOwn: { needs: 'session', run: purgeOwn },
   pathSettings: { needs: 'session', run: pathSettings },
   readChanges: { needs: 'session', run: readChanges },
   changeSnapshots: { needs: 'session', run: changeSnapshots },

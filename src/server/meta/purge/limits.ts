@@ -13,3 +13,9 @@ export const PACK_EXTENTS_MAX = 250_000;
 export const MOVED_CHUNKS_MAX = 64;
 /** A step of an erasure is repeated this often, while other changes undo a part of it. */
 export const ERASE_ROUNDS_MAX = 3;
+/** Plans and purges of owners that run at once. Each user of each client has one at most. */
+export const OWN_PURGES_MAX = 4;
+/** Time between the starts of any two of them. Each makes all mounts send their changes. */
+export const OWN_PURGE_GAP_MS = 250;
+/** The work for an owner pauses after this time, and for as long. */
+export const OWN_PURGE_TURN_MS = 10;

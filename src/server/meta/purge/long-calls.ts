@@ -33,8 +33,8 @@ export class LongCalls<T> {
 
   #start(id: string, work: () => Promise<T>): Promise<T> {
     if (this.#running === RUNNING_MAX) throw new FsError('EAGAIN', 'too many purges are under way');
-    this.#running++;
     const call = work();
+    this.#running++;
     this.#calls.set(id, call);
     const ended = (): void => {
       this.#running--;

@@ -30,7 +30,12 @@ export interface PurgeComponents extends Omit<SweeperComponents, 'ticker'>, Reap
 }
 
 /** The version comes first. A reader looks for it last, so it never takes a part for the whole. */
-const TABLES_OF_FILE = [TABLE.pastInode, TABLE.pastChunk, TABLE.pastXattr, TABLE.hold] as const;
+export const TABLES_OF_FILE: readonly number[] = [
+  TABLE.pastInode,
+  TABLE.pastChunk,
+  TABLE.pastXattr,
+  TABLE.hold,
+];
 
 /**
  * Forgets the past of the files that had a path. The entries of directories stay, so a purge that

@@ -8,6 +8,7 @@ import { Pruner } from '../journal/pruner.ts';
 import { Watches } from '../journal/watches.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
 import { SETTING_FLUSH_MS_MAX } from '../limits.ts';
+import { OwnPurges } from '../purge/own-purges.ts';
 import { Purge, type PurgeComponents } from '../purge/purge.ts';
 import { Catalog } from './catalog.ts';
 import { History } from './history.ts';
@@ -34,6 +35,7 @@ export class Past {
   readonly sweeper: Sweeper;
   readonly history: History;
   readonly purge: Purge;
+  readonly ownPurges: OwnPurges;
   readonly snapshots: Snapshots;
   readonly scheduler: Scheduler;
   readonly ofSessions: SessionSnapshots;
@@ -83,6 +85,7 @@ export class Past {
       return await prepare('a purge needs')();
     };
     this.purge = new Purge({ ...shared, prepareChange: preparePurge });
+    this.ownPurges = new OwnPurges({ ...shared, prepareChange: preparePurge });
     const snapshots = new Snapshots({
       ...components,
       sweeper,

@@ -1,0 +1,52 @@
+import { ROOT_INO } from '../../../base/ids.ts';
+import { identityOfClient } from '../../../core/access/person.ts';
+import { covers, type Lifetime } from '../../../core/namespace/history/lifetime.ts';
+import { momentBefore, snapshotOfMoment } from '../../../core/namespace/history/moments.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
+import { pathOfNames } from '../../../core/namespace/paths/names.ts';
+import type { Attr, ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
+import type { PurgeOwn, PurgeOwnReply } from '../../../gen/ringfs/v1/versions.ts';
+import { AccessError } from '../access-error.ts';
+import { checkLevel } from '../check-level.ts';
+import type { SessionContext } from '../context.ts';
+import { InodePaths } from '../inode-paths.ts';
+import { checkInside } from '../permission.ts';
+import { scopeOf } from '../snapshots/scope-of.ts';
+
+/** Throws AccessError, FsError EOPNOTSUPP below level 7, and what OwnPurges throws. */
+export async function purgeOwn(ctx: SessionContext, request: PurgeOwn): Promise<PurgeOwnReply> {
+  const { replica, lead, rights, noteDone } = ctx;
+  const { uid, names, root = rights?.subtree?.ino ?? ROOT_INO } = request;
+  if (rights !== undefined) checkKey(rights, uid);
+  await replica.readBarrier();
+  await checkLevel(replica.state, LEVEL.permissions, 'a purge by an owner needs');
+  await checkInside(ctx, [root]);
+  const above = root === ROOT_INO ? '' : await new InodePaths(replica.state).of(root);
+  const target = `${above ?? `inode ${root}`}${pathOfNames(names)}` || '/';
+  const outcome = await lead.past.ownPurges.ask({
+    ...request,
+    root,
+    client: rights?.name ?? '',
+    mayRead: (version, lifetime) => mayRead(ctx, version, lifetime),
+    mayName: async (snapshot) => (await scopeOf(ctx, snapshot)) !== undefined,
+    onBegin: () => noteDone?.({ action: 'purge', target, details: { uid } }),
+  });
+  return { outcome };
+}
+
+/** The kernel of a machine vouches for its users. A person is one user. */
+function checkKey(rights: ClientRights, uid: number): void {
+  if (rights.readOnly) throw new AccessError('EROFS', `client ${rights.name} may only read`);
+  const own = identityOfClient(rights);
+  if (own === undefined || (rights.squash === undefined ? uid !== 0 : uid === own.uid)) return;
+  throw new AccessError('EPERM', `client ${rights.name} may not purge the files of user ${uid}`);
+}
+
+/** A client with a path has nothing from outside it, or from before its key. */
+async function mayRead(ctx: SessionContext, version: Attr, lifetime: Lifetime): Promise<boolean> {
+  if ((ctx.rights?.subtree?.ino ?? ROOT_INO) === ROOT_INO) return true;
+  const moment = await momentBefore(ctx.replica.state, lifetime.died);
+  if (moment === undefined || !covers(lifetime, moment.index)) return false;
+  const scope = await scopeOf(ctx, snapshotOfMoment(moment));
+  return scope !== undefined && (await ctx.lead.past.scopes.hasInode(scope, version, false));
+}
