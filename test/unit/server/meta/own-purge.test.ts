@@ -143,6 +143,23 @@ describe('a purge by an owner', () => {
       await assert.rejects(purge(await site.clientWith('reader', '/d', true), ALICE, '/'), { code: 'EROFS' });
     }));
 
+  it("takes from a person's key only her uid, and from a machine's key any but that of root", () =>
+    run(async (site) => {
+      const { cluster } = site;
+      const kinds = { person: { squash: { uid: ALICE, gid: ALICE } }, machine: { rootSquash: true } };
+      const outcomes: unknown[] = [];
+      for (const [name, rights] of Object.entries(kinds)) {
+        const client = cluster.client(name, { addresses: [await cluster.addressOfKey(name, rights)] });
+        await give(site, ALICE, '/d/f');
+        await site.later();
+        await site.remove('/d/f');
+        for (const uid of [0, BOB, ALICE]) {
+          outcomes.push(await purge(client, uid, '/d/f').then(({ versions }) => versions, errnoOf));
+        }
+      }
+      assert.deepEqual(outcomes, ['EPERM', 'EPERM', 1, 'EPERM', 'ENOENT', 1]);
+    }));
+
   it('runs once at a time for each user, and is paced', () =>
     run(async (site) => {
       const { timers } = site.cluster;
