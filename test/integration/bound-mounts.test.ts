@@ -129,13 +129,20 @@ describe('a mount with the key of a client', () => {
 
   it('lets a person use her tools, also in the folder of a group', async () => {
     const tools = `set -e; mkdir w; cd w; echo a >f; chmod 640 f; cp -p f g; install -m 600 f h; sed -i s/a/b/ f
-      tar cf ../t.tar .; mkdir ../x; tar xpf ../t.tar -C ../x; cp -a . ../y
+      chgrp 2000 g; tar cf ../t.tar .; mkdir ../x; tar xpf ../t.tar -C ../x; cp -a . ../y; rsync -a . ../z
       git init -q; git add .; git -c user.name=a -c user.email=a@invalid commit -qm all
       sync .; stat -c "%a %u:%g" f ../y/g`;
     const run = (directory: string): Promise<string> =>
       root(`cd ${directory}; ${ALICE} env HOME=/ sh -c '${tools}' 2>&1`);
-    assert.equal(await run('alice/alice'), '640 700:800\n640 700:800\n');
+    assert.equal(await run('alice/alice'), '640 700:800\n640 700:2000\n');
+    assert.equal(await root('stat -c %g mnt/alice/y/g'), '2000\n');
     assert.equal(await run('alice/project'), '640 700:2000\n640 700:2000\n');
+  });
+
+  it('lets a person save her file that has a foreign group', async () => {
+    const script = `echo a >mnt/alice/given; chown 700:9 mnt/alice/given; sync mnt; cd alice/alice
+      ${ALICE} sh -ec 'chgrp 9 given; sed -i s/a/b/ given; cp -p given kept; sync .; cat kept' 2>&1`;
+    assert.equal(await root(script), 'b\n');
   });
 
   it('takes the commands of a person who has no key', async () => {

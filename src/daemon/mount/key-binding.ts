@@ -105,6 +105,7 @@ export async function checkMountOfKey(
       'remove driver=fuse-native, or mount with the key of a name from: ringfs client add NAME --root',
     );
   }
+  // A leader of 0.4.0 checks no permissions.
   const person = key?.users === 'person' && rights !== undefined ? identityOfClient(rights) : undefined;
   if (key === undefined || person === undefined) return;
   const checks = rightsOver(tree, person);

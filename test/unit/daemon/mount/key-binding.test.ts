@@ -1,9 +1,16 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { checkOptionsOfKey, squashesOf, squashOfKey } from '../../../../src/daemon/mount/key-binding.ts';
+import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
+import {
+  checkMountOfKey,
+  checkOptionsOfKey,
+  squashesOf,
+  squashOfKey,
+} from '../../../../src/daemon/mount/key-binding.ts';
 import { parseMountOptions, squashOf } from '../../../../src/daemon/mount/options/parse.ts';
 import type { ClientRights } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { CliError } from '../../../../src/text/cli-error.ts';
+import { bytes, Cluster, USER } from '../../../support/mount/vfs-fixture.ts';
 
 const ROOT: ClientRights = { name: 'a', keyId: '', readOnly: false, added: undefined };
 const MACHINE: ClientRights = { ...ROOT, rootSquash: true };
@@ -36,6 +43,21 @@ describe('the key of a mount', () => {
       const verdicts = [undefined, ROOT, MACHINE, PERSON].map((rights) => verdict(rights, options));
       assert.deepEqual(verdicts, ['ok', 'ok', ofMachine, ofPerson], options);
     }
+  });
+
+  it('shows a person no directory below a closed one, also if the leader does not check that', async () => {
+    const { vfs, meta: tree } = new Cluster().mount();
+    const home = (await vfs.mkdir(USER, ROOT_INO, bytes('home'), 0o700)).ino as Ino;
+    const inner = (await vfs.mkdir(USER, home, bytes('inner'), 0o777)).ino as Ino;
+    const steps = [
+      { name: 'home', ino: home },
+      { name: 'inner', ino: inner },
+    ];
+    const check = (rights: ClientRights, depth: number): Promise<void> =>
+      checkMountOfKey({ rights, tree }, parseMountOptions(''), 'devfuse', steps.slice(0, depth));
+    await assert.rejects(check(PERSON, 2), /may not enter \/home in the cluster/);
+    await check(PERSON, 1);
+    await check(MACHINE, 2);
   });
 
   it('holds against the options of a running mount when its rights change', () => {
