@@ -137,6 +137,32 @@ describe('the history of a person', () => {
       );
     }));
 
+  it('passes the checks of the leader with her own key', () =>
+    HistorySite.run(async (site) => {
+      await make(site, { '/t/': 0o2775, '/t/d/': 0o2775, '/t/d/notes': 0o660, '/t/d/private': 0o600 });
+      await make(site, { '/t/d/closed/': 0o700, '/t/d/closed/f': 0o666, '/t/d/readable': 0o644 });
+      await site.commit(op.setXattr(await site.ino('/t/d/notes'), 'user.a', op.bytes('')));
+      const rights = { squash: { uid: ALICE, gid: ALICE }, groups: { all: [TEAM] } };
+      const key = site.cluster.client('alice', {
+        addresses: [await site.cluster.addressOfKey('alice', rights)],
+      });
+      await key.topology();
+      const alice = site.historyOf(key, { user: identityOf(ALICE, ALICE, [TEAM]) });
+      const at = await site.later();
+      await site.remove('/t/d');
+      await site.later();
+      assert.equal((await alice.undelete('/t/d', { skipMissing: true })).skipped.denied, 3);
+      await alice.restore('/t/d', { at, replace: true, skipMissing: true });
+      await alice.clone('/t/d', '/t/copy');
+      assert.deepEqual(await rightsBelow(site, '/t/copy'), [
+        ` 2775 ${ALICE}:${TEAM}`,
+        `/notes 660 ${ALICE}:${TEAM}`,
+      ]);
+      assert.equal(await site.text('/t/copy/notes'), '/t/d/notes');
+      assert.ok((await alice.diff('/t/d', { from: at })).length > 0);
+      assert.ok((await all(alice.versions('/t/d/notes'))).length > 1);
+    }));
+
   it("leaves the retention with another user's directory that she replaces", () =>
     HistorySite.run(async (site) => {
       await make(site, { '/p/': 0o777, '/p/d/': 0o755, '/p/d/f': 0o644 });

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { afterEach, describe, it } from 'node:test';
 import type { Ino } from '../../../../src/base/ids.ts';
+import { identityOf } from '../../../../src/core/access/person.ts';
 import type { TokenRights } from '../../../../src/protocols/http/login.ts';
 import { errorOf, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
 import { GatewayHistory } from '../../../support/mount/gateway-history.ts';
@@ -60,6 +61,25 @@ describe('the past over HTTP', () => {
     assert.notEqual(old.headers.etag, now.headers.etag);
     assert.equal(await text('/v1/files/d/a.html?at=-0s'), 'two');
     assert.match(await text(`/v1/archive/d?at=${at}`), /a\.html.*one/s);
+  });
+
+  it('gives a person no replaced content that she could not have written', async () => {
+    const at = await start(true);
+    const identity = identityOf(5, 5);
+    rights.set('her', { name: 'her', readOnly: false, owner: { uid: 5, gid: 5 }, root: undefined, identity });
+    const status = async (path: string, method = 'GET'): Promise<number> =>
+      (await gateway.ask(`/v1/${path}`, { method, headers: bearer('her') })).status;
+    assert.deepEqual(
+      [
+        await status(`files/d/a.html?at=${at}`),
+        await status(`restore/d/a.html?at=${at}&replace`, 'POST'),
+        await status(`list/d?at=${at}`),
+        await status('history/d/a.html'),
+      ],
+      [403, 403, 200, 200],
+    );
+    assert.equal(await text('/v1/files/d/a.html?at=-0s', 'her'), 'two');
+    assert.doesNotMatch(await text(`/v1/archive/d?at=${at}`, 'her'), /one/);
   });
 
   it('refuses a time that is not kept, and changes nothing for a request with a time', async () => {
