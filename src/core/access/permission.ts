@@ -13,7 +13,10 @@ export function permits(user: Identity, attr: Attr, acl: Acl | undefined, wanted
   if (user.uid === attr.uid) return grants(attr.mode >> 6);
   // With an access list, the group bits of the mode are its mask.
   const [forGroup, forOthers] = [grants(attr.mode >> 3), grants(attr.mode)];
-  if (acl === undefined) return forGroup !== forOthers && user.isInGroup(attr.gid) ? forGroup : forOthers;
+  // Linux does not look at a list whose mask is empty (acl_permission_check).
+  if (acl === undefined || (attr.mode & 0o070) === 0) {
+    return forGroup !== forOthers && user.isInGroup(attr.gid) ? forGroup : forOthers;
+  }
   const named = acl.find(({ tag, id }) => tag === ACL_TAG.USER && id === user.uid);
   if (named !== undefined) return forGroup && grants(named.perm);
   const groups = acl.filter(({ tag, id }) =>
