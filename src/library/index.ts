@@ -3,7 +3,6 @@ import { isAddress } from '../base/address.ts';
 import { Files } from '../client/files/files.ts';
 import type { History } from '../client/files/history/history.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
-import { identityOfClient } from '../core/access/person.ts';
 import type { MemoryShares } from '../core/memory/shares.ts';
 import type { ClusterStamp } from '../gen/ringfs/v1/namespace.ts';
 import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
@@ -126,6 +125,7 @@ export class RingFs extends Files {
   readonly history: History;
   readonly quotas: Quotas;
   readonly #client: TreeClient;
+  readonly #owner: { readonly uid: number; readonly gid: number };
   readonly #release: () => void;
   readonly #writers: ReadonlySet<OpenFile>;
   #closed: Promise<void> | undefined;
@@ -137,13 +137,14 @@ export class RingFs extends Files {
     release: () => void,
   ) {
     const writers = new Set<OpenFile>();
-    super({ meta: client.tree, files: client.files, writers }, owner);
+    super({ ...client.treeOf(owner), writers }, owner);
     this.#writers = writers;
     this.snapshots = new Snapshots(client, owner);
     this.history = historyOf(client, owner);
     this.quotas = new Quotas(client.meta);
     this.retentions = new Retentions(client);
     this.#client = client;
+    this.#owner = owner;
     this.#release = release;
   }
 
@@ -166,8 +167,8 @@ export class RingFs extends Files {
    * With a person's key it forgets only the versions that she owns, and spares all snapshots.
    */
   purge(path: string, options: PurgeOptions = {}): Promise<PurgeInfo> {
-    const { meta, rights } = this.#client;
-    const person = rights && identityOfClient(rights);
+    const { meta } = this.#client;
+    const person = this.#client.identityOf(this.#owner);
     if (person === undefined) return purge(meta.snapshots, path, options);
     return purgeOwn(askingAs(meta.snapshots, person.uid), path, options);
   }
@@ -233,7 +234,7 @@ export async function connect(options: ConnectOptions): Promise<RingFs> {
       },
       signal === undefined ? timeout : AbortSignal.any([timeout, signal]),
     );
-    await requireEntrance(client, options.at).catch(async (error: unknown) => {
+    await requireEntrance(client, { uid, gid }, options.at).catch(async (error: unknown) => {
       await client.close();
       throw error;
     });

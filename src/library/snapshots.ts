@@ -88,7 +88,7 @@ export class Snapshots {
   /** Oldest first. */
   async list({ signal }: CallOptions = {}): Promise<SnapshotInfo[]> {
     const all = await this.#client.meta.snapshots.list({}, signal);
-    return oldestFirst(await openSnapshots(this.#client, all, signal));
+    return oldestFirst(await openSnapshots(this.#client, this.#owner, all, signal));
   }
 
   /** Throws ENOENT. */

@@ -2,7 +2,9 @@ import { isDeepStrictEqual } from 'node:util';
 import { VERSION } from '../base/version.ts';
 import { blockAddresses } from '../client/blocks/block-addresses.ts';
 import { BlockClient } from '../client/blocks/block-client.ts';
+import { asPerson } from '../client/files/person/as-person.ts';
 import { type PathStep, stepsTo } from '../client/files/subdirectory.ts';
+import type { Tree } from '../client/files/tree.ts';
 import { cacheLimitsFor, getsFor } from '../client/limits.ts';
 import { MetaClient } from '../client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../client/meta/options.ts';
@@ -11,10 +13,10 @@ import type { ClientIntent } from '../client/state/kinds.ts';
 import { kernelInodesFor } from '../client/vfs/limits.ts';
 import { Vfs } from '../client/vfs/vfs.ts';
 import { ContentCipher } from '../content/content-cipher.ts';
-import { identityOfClient } from '../core/access/person.ts';
+import { type Identity, identityOfClient, identityOfProgram } from '../core/access/person.ts';
 import type { MemoryShares } from '../core/memory/shares.ts';
 import type { ClientCounts } from '../gen/ringfs/v1/meta.ts';
-import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
+import type { ClientRights, Owner } from '../gen/ringfs/v1/namespace.ts';
 import { DiskCache, type DiskCacheOptions } from '../io/disk-cache/disk-cache.ts';
 import { blockConnector, metaConnector } from '../io/grpc/connectors.ts';
 import { BLOCK_BUFFERS } from '../io/os/block-buffers.ts';
@@ -153,6 +155,19 @@ export class TreeClient {
     meta.exchangeHealth(blocks.peers);
   }
 
+  /** The user whose permissions a program of `owner` has with this key. Undefined: root. */
+  identityOf({ uid, gid }: Owner): Identity | undefined {
+    const groups = uid === process.getuid?.() ? (process.getgroups?.() ?? []) : [];
+    return identityOfProgram(this.rights, { uid, gid, groups });
+  }
+
+  /** The files as a program of `owner` may use them with this key. */
+  treeOf(owner: Owner): Tree {
+    const tree = { meta: this.tree, files: this.files };
+    const user = this.identityOf(owner);
+    return user === undefined ? tree : asPerson(tree, user);
+  }
+
   #counts(): ClientCounts {
     const { gets, cacheHits, disk } = this.blocks.stats();
     const { changesLost, conflicts } = this.meta.stats();
@@ -265,7 +280,9 @@ export class TreeClient {
       { meta: tree, blocks, timers, logger, lineageOf, intents },
       {
         owner:
-          options.mapsCallers === true && rights && identityOfClient(rights) ? undefined : rights?.squash,
+          options.mapsCallers === true && rights && identityOfClient(rights)
+            ? undefined
+            : rights?.squash && { ...rights.squash, groups: rights.groups?.all },
         root: steps.at(-1)?.ino,
         isHard: waits.isHard,
         isPrompt: () => mayWorkAhead === true && !meta.worksAhead,

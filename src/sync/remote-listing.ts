@@ -9,7 +9,7 @@ export async function listRemote(files: Files, directory: string): Promise<Listi
   for await (const file of files.list(directory)) {
     // A name that is not valid UTF-8 may look like a valid one. Then neither is synced.
     if (entries.get(file.name)?.type === 'unsyncable') continue;
-    const entry = entryOf(file);
+    const entry = entryOf(file, await files.mayRead(file));
     if (entry.type === 'unsyncable' || file.hasAccessList !== true) entries.set(file.name, entry);
     else {
       const mode = await modeWithoutListAt(files, `${directory}/${file.name}`, file).catch(unless('ENOENT'));
@@ -21,7 +21,7 @@ export async function listRemote(files: Files, directory: string): Promise<Listi
   return entries;
 }
 
-function entryOf(file: NamedFile): RemoteEntry | Unsyncable {
+function entryOf(file: NamedFile, isReadable: boolean): RemoteEntry | Unsyncable {
   const { name, rawName, type, size, mode, modified, version, target } = file;
   const refused = (reason: string): Unsyncable => ({
     type: 'unsyncable',
@@ -29,6 +29,7 @@ function entryOf(file: NamedFile): RemoteEntry | Unsyncable {
     directory: type === 'directory',
   });
   if (!Buffer.from(name).equals(rawName)) return refused('the name in the cluster is not valid UTF-8');
+  if (!isReadable) return refused('you may not read it in the cluster');
   if (type !== 'file' && type !== 'directory' && type !== 'symlink') {
     return refused(`a ${type} cannot be synced`);
   }

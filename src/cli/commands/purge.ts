@@ -2,7 +2,6 @@ import { createInterface } from 'node:readline';
 import { erase } from '../../admin/erase.ts';
 import { defined } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
-import { identityOfClient } from '../../core/access/person.ts';
 import { type AskPurge, askingAs, purgeOwn } from '../../library/own-purge.ts';
 import { type PurgeInfo, purge } from '../../library/purge.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
@@ -89,8 +88,8 @@ async function purgeWith(typed: string, flags: PurgeFlags, confirm: Confirm): Pr
   }
   let done: Purged | undefined;
   await withHints(flags, HINTS, async (session) => {
-    const { meta, rights } = session.client;
-    const [path, person] = [await treePathOf(session, typed), rights && identityOfClient(rights)];
+    const { meta } = session.client;
+    const [path, person] = [await treePathOf(session, typed), session.client.identityOf(session.owner)];
     done =
       person === undefined
         ? { purged: await purge(meta.snapshots, path, { confirm, lenient: flags.lenient }), isOwn: false }

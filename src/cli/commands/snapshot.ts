@@ -57,9 +57,9 @@ export async function runCreate(
 }
 
 export async function runList(flags: FileFlags): Promise<void> {
-  await withSnapshots(flags, {}, async (_, { client }) => {
+  await withSnapshots(flags, {}, async (_, { client, owner }) => {
     const { pastRows, heldBytes, ...lists } = await client.meta.snapshots.overview();
-    const snapshots = oldestFirst(await openSnapshots(client, lists.snapshots));
+    const snapshots = oldestFirst(await openSnapshots(client, owner, lists.snapshots));
     // The path of a schedule may be closed to a person.
     const isPerson = client.rights !== undefined && identityOfClient(client.rights) !== undefined;
     const schedules = (isPerson ? [] : lists.schedules).map(({ name, path, everySeconds, keep }) => ({

@@ -1,9 +1,10 @@
 import { raceAbort } from '../../base/async.ts';
 import { concatBytes, EMPTY_BYTES } from '../../base/bytes.ts';
-import { FsError, unless } from '../../base/errno.ts';
+import { asFsError, FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
 import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE } from '../../base/posix.ts';
+import { R_OK, X_OK } from '../../core/access/permission.ts';
 import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
@@ -17,6 +18,7 @@ import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
 import { type DirectoryOptions, makeDirectoryAt } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
+import { rightsOfTree } from './person/tree-rights.ts';
 import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
 import { type NewContent, writeFileAt } from './replace-file.ts';
@@ -54,6 +56,8 @@ export interface WriteFileOptions extends CallOptions {
    * VersionMismatch and changes nothing.
    */
   readonly ifVersion?: string | null | undefined;
+  /** @internal */
+  readonly sourceMode?: number;
   /** Create missing parent directories. */
   readonly parents?: boolean;
   /** If false, throws EEXIST if the path ends at a symbolic link. Default: write to its target. */
@@ -283,6 +287,23 @@ export class Files {
     return (await this.stat(path, options).catch(unless('ENOENT', 'ENOTDIR'))) !== undefined;
   }
 
+  /**
+   * Whether this client may read a file of a listing, or list it if it is a directory.
+   *
+   * @internal
+   */
+  async mayRead({ ino, type }: FileInfo): Promise<boolean> {
+    const rights = type === 'symlink' ? undefined : rightsOfTree(this.#tree);
+    const check = rights?.access(ino as Ino, type === 'directory' ? R_OK | X_OK : R_OK);
+    // The read itself reports a file that is gone.
+    return (
+      (await check?.then(
+        () => true,
+        (thrown: unknown) => asFsError(thrown).code !== 'EACCES',
+      )) ?? true
+    );
+  }
+
   /** Opens an existing file. With `write`, its content can be changed in place. */
   async open(path: FilePath, options: CallOptions & { readonly write?: boolean } = {}): Promise<OpenFile> {
     const flags = options.write === true ? O_RDWR : O_RDONLY;
@@ -298,7 +319,7 @@ export class Files {
    * complete. Throws VersionMismatch, see `ifVersion`.
    */
   async write(path: FilePath, content: Content, options: WriteFileOptions = {}): Promise<FileInfo> {
-    const { signal, mode, ifVersion, parents, followLinks, attributes } = options;
+    const { signal, mode, sourceMode, ifVersion, parents, followLinks, attributes } = options;
     const check = ifVersion === undefined ? undefined : checkVersion.bind(undefined, path, ifVersion);
     const prepare = async (file: OpenFile): Promise<void> => {
       await options.prepare?.(file);
@@ -309,6 +330,7 @@ export class Files {
         content: piecesOf(content, signal),
         caller: this.#caller,
         mode,
+        sourceMode,
         check,
         prepare,
         signal,
@@ -339,9 +361,9 @@ export class Files {
       const same = { mode: attr.mode & 0o7777, mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec } };
       await file.setAttributes({ ...same, ...options.attributes });
     };
-    const mode = modeOfCopy(await source.attributes());
+    const sourceMode = modeOfCopy(await source.attributes());
     const attributes = preserve === true ? undefined : options.attributes;
-    return await this.write(to, [], { mode, ...options, attributes, prepare });
+    return await this.write(to, [], { sourceMode, ...options, attributes, prepare });
   }
 
   /**

@@ -6,12 +6,13 @@ const ASKED = { file: 0o666, directory: 0o777 } as const;
 
 /**
  * What to ask for when an inode is made. Without `mode`, it is what `> file` and mkdir(1) ask of a
- * mount. A mode that the caller names is not subject to a umask.
+ * mount, and for a copy what cp(1) asks. A mode that the caller names is not subject to a umask.
  */
 export function newMode(
   type: keyof typeof ASKED,
   caller: Caller,
   mode: number | undefined,
+  sourceMode: number = ASKED[type],
 ): { readonly caller: Caller; readonly mode: number } {
-  return mode === undefined ? { caller: { umask: UMASK, ...caller }, mode: ASKED[type] } : { caller, mode };
+  return mode === undefined ? { caller: { umask: UMASK, ...caller }, mode: sourceMode } : { caller, mode };
 }

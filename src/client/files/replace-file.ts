@@ -21,6 +21,8 @@ export interface NewContent {
   readonly caller: Caller;
   /** Permission bits of a file that did not exist. Default: see `newMode`. */
   readonly mode?: number | undefined;
+  /** For a copy: the permission bits of its source, which limit that default. */
+  readonly sourceMode?: number | undefined;
   /**
    * Called with the file that is about to be replaced, perhaps several times. It throws if the file
    * must not be replaced. The commit fails if the file changes after the call.
@@ -117,7 +119,7 @@ async function openUnnamed(
     const { file } = await OpenFile.unnamed(tree, { caller, signal: options.signal }, parent, mode, flags);
     return { file, caller, isNameable: flags !== O_EXCL };
   };
-  if (old === undefined) return await open(newMode('file', options.caller, options.mode));
+  if (old === undefined) return await open(newMode('file', options.caller, options.mode, options.sourceMode));
   // Mostly the new file has the rights of the old one from the start, which saves commits.
   const owner = { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
   const opened = await open({ caller: owner, mode: modeOfCopy(old) }).catch(unless('EACCES', 'EPERM'));

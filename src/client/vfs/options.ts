@@ -16,7 +16,9 @@ export interface VfsOptions {
   /** The directory that ROOT_INO stands for. Default: the root of the metadata service. */
   readonly root?: Ino | undefined;
   /** Owner of all new files. This only saves programs an error: the leader refuses others. */
-  readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
+  readonly owner?:
+    | { readonly uid: number; readonly gid: number; readonly groups?: readonly number[] | undefined }
+    | undefined;
   /** As in MetaClientOptions. */
   readonly isHard?: (() => boolean) | undefined;
   /** While it returns true, written data is flushed without the write-back delay. */

@@ -43,3 +43,18 @@ export function identityOfClient({
   if (squash === undefined) return rootSquash === true ? identityOf(ANONYMOUS_ID, ANONYMOUS_ID) : undefined;
   return squash.uid === 0 ? undefined : identityOf(squash.uid, squash.gid, groups?.all);
 }
+
+/**
+ * The user whose permissions a program has with the key of a client. The key of a machine vouches
+ * for an ordinary user, as its mount does. Undefined: the program is root.
+ */
+export function identityOfProgram(
+  rights: Pick<ClientRights, 'squash' | 'groups' | 'rootSquash'> | undefined,
+  { uid, gid, groups }: { readonly uid: number; readonly gid: number; readonly groups: readonly number[] },
+): Identity | undefined {
+  if (rights?.rootSquash !== true || rights.squash !== undefined || uid === 0) {
+    return rights && identityOfClient(rights);
+  }
+  const squashed = (group: number): number => (group === 0 ? ANONYMOUS_ID : group);
+  return identityOf(uid, squashed(gid), groups.map(squashed));
+}

@@ -5,6 +5,7 @@ import { ClusterHistory } from '../../admin/health/cluster-history.ts';
 import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
 import { askForLinks } from '../../admin/links.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
+import { asPerson } from '../../client/files/person/as-person.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
 import { identityOfClient } from '../../core/access/person.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
@@ -283,7 +284,7 @@ export class GatewayProcess implements MetricsSource {
           { meta, files, past: this.#pastOf(this.#client), isSquashed, identity },
           this.#stopping.signal,
         );
-        this.#redis?.serve({ meta, files });
+        this.#redis?.serve(identity === undefined ? { meta, files } : asPerson({ meta, files }, identity));
         const { signal } = this.#stopping;
         this.#tidying = Promise.all([
           this.#gateway.removeAbandonedUploads(this.#timers, signal),

@@ -24,7 +24,16 @@ export class S3ClientKeys implements S3Keys {
     const found = await this.#tokens.named(accessKey);
     const [secret, ...furtherSecrets] = found?.tokens ?? [];
     if (found === undefined || secret === undefined) return undefined;
-    const { name, readOnly, owner, root } = found.rights;
-    return { secret, furtherSecrets, name, mayRead: () => true, mayWrite: () => !readOnly, owner, root };
+    const { name, readOnly, owner, identity, root } = found.rights;
+    return {
+      secret,
+      furtherSecrets,
+      name,
+      mayRead: () => true,
+      mayWrite: () => !readOnly,
+      owner,
+      identity,
+      root,
+    };
   }
 }

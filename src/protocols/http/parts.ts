@@ -5,6 +5,7 @@ import { isDirectory, isRegular } from '../../base/posix.ts';
 import { textOf } from '../../client/files/file-info.ts';
 import { ensureDirectory } from '../../client/files/make-directory.ts';
 import { OpenFile } from '../../client/files/open-file.ts';
+import { unchecked } from '../../client/files/person/as-person.ts';
 import { removeTree } from '../../client/files/remove-tree.ts';
 import type { Entry } from '../../client/files/resolve.ts';
 import type { Work } from '../../client/files/tree.ts';
@@ -22,6 +23,12 @@ import { UPLOAD_IDLE_SECONDS_MAX, UPLOAD_SEARCH_INTERVAL_MS } from './limits.ts'
 /** A directory that is created if it is missing. On a mount, only its owner can look into it. */
 export async function privateDirectory({ tree, ctx }: Work, parent: Ino, name: Uint8Array): Promise<Attr> {
   return (await ensureDirectory(ctx, tree, { parent, name }, 0o700)).attr;
+}
+
+/** The directory of all uploads. It belongs to root, so that no person can open it on a mount. */
+export function uploadsFolder({ tree, ctx }: Work, parent: Ino, name: Uint8Array): Promise<Attr> {
+  const caller = { ...ctx.caller, uid: 0, gid: 0 };
+  return privateDirectory({ tree: unchecked(tree), ctx: { ...ctx, caller } }, parent, name);
 }
 
 /** The parts of an upload, in the byte order of their names. */
@@ -52,7 +59,7 @@ export async function copyRange(
 
 /** Removes an upload with its parts. */
 export async function removeUpload({ tree, ctx }: Work, entry: Entry, ino: Ino): Promise<void> {
-  while (!(await removeTree(ctx, tree, { ...entry, ino }, READDIR_ENTRIES_MAX)).done);
+  while (!(await removeTree(ctx, unchecked(tree), { ...entry, ino }, READDIR_ENTRIES_MAX)).done);
 }
 
 /** The id of an upload is also the name of its directory. */

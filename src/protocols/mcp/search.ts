@@ -27,7 +27,7 @@ export interface Found {
 
 export interface SearchResult {
   readonly found: readonly Found[];
-  /** Why the search ended before the end of the tree. */
+  /** Why the search has not covered the whole tree. */
   readonly incomplete?: string;
 }
 
@@ -41,7 +41,9 @@ export async function search(
   const matches = nameTest(name ?? '');
   let entries = 0;
   let bytes = 0;
-  for await (const file of files.walk(path, { signal })) {
+  let denied = 0;
+  const onDenied = (): void => void denied++;
+  for await (const file of files.walk(path, { signal, onDenied })) {
     signal.throwIfAborted();
     if (++entries > SEARCH_ENTRIES_MAX) {
       return { found, incomplete: `looked at ${SEARCH_ENTRIES_MAX} entries; search a smaller folder` };
@@ -55,12 +57,15 @@ export async function search(
         return { found, incomplete: `read ${SEARCH_BYTES_MAX} bytes; search a smaller folder` };
       }
       bytes += Math.min(file.size, SEARCH_FILE_BYTES_MAX);
-      const match = await firstLineWith(files, file, text.toLowerCase(), signal);
+      const match = await firstLineWith(files, file, text.toLowerCase(), signal).catch((thrown: unknown) => {
+        if (asFsError(thrown).code !== 'EACCES') throw thrown;
+        return onDenied();
+      });
       if (match !== undefined) found.push({ path: pathText, type, ...match });
     }
     if (found.length >= limit) return { found, incomplete: `there may be more than ${limit} results` };
   }
-  return { found };
+  return denied === 0 ? { found } : { found, incomplete: `${denied} files or folders may not be read` };
 }
 
 async function firstLineWith(

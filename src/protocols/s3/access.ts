@@ -1,4 +1,5 @@
 import type { Ino } from '../../base/ids.ts';
+import type { Identity } from '../../core/access/person.ts';
 
 /** What the owner of a key may do. */
 export interface S3Access {
@@ -11,6 +12,8 @@ export interface S3Access {
   mayWrite(bucket: string): boolean;
   /** Owner of new files. Undefined: that of the gateway. */
   readonly owner?: { readonly uid: number; readonly gid: number } | undefined;
+  /** The user whose permissions it has. Undefined: those of the gateway. */
+  readonly identity?: Identity | undefined;
   /** The directory whose subdirectories are the buckets. Undefined: that of the gateway. */
   readonly root?: Ino | undefined;
 }

@@ -117,8 +117,8 @@ export class S3Service implements HttpService {
     return new S3Call(this.#contextOf(access), whileAllowed(whole, timers, verifyAgain), access, signer);
   }
 
-  #contextOf({ owner, root, name }: S3Access): S3Context {
-    const gateway = this.#context.gateway.of({ ...(owner && { owner }), root, name });
+  #contextOf({ owner, identity, root, name }: S3Access): S3Context {
+    const gateway = this.#context.gateway.of({ ...(owner && { owner }), identity, root, name });
     if (root === undefined) return { ...this.#context, gateway };
     this.#roots.add(root);
     return { ...this.#context, gateway, root: '/' };

@@ -13,7 +13,14 @@ async function writing(putError?: FsError) {
   const { meta, vfs, blocks } = cluster.mount(SMALL);
   const ended: string[] = [];
   const close = (): Promise<unknown> => vfs.close().then(() => ended.push('client'));
-  const client = { meta, tree: meta, files: vfs, close } as unknown as TreeClient;
+  const client = {
+    meta,
+    tree: meta,
+    files: vfs,
+    close,
+    identityOf: () => undefined,
+    treeOf: () => ({ meta, files: vfs }),
+  } as unknown as TreeClient;
   const files = new RingFs(client, { uid: 0, gid: 0 }, () => ended.push('process'));
   await files.write('/dir/file', '', { parents: true });
   const file = await (await files.below('/dir')).open('file', { write: true });

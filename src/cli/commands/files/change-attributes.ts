@@ -69,12 +69,13 @@ async function changeAll(paths: readonly string[], flags: AttributeFlags, plan: 
     const list = tells && flags.json === true ? new JsonList() : undefined;
     const bar = new ProgressBar({ quiet: tells, lines: false, delayMs: PROGRESS_DELAY_MS });
     const ctx = { caller: { ...session.owner, pid: 0 } };
+    const { files } = session.client.treeOf(session.owner);
     const apply = async (entry: Entry, isNamed: boolean): Promise<void> => {
       const change = plan(entry, isNamed);
       if (change === undefined || change.from === change.to) return;
       const { request, from, to } = change;
       // By its number, because the name may lead to a symbolic link by now.
-      if (flags.dryRun !== true) await session.client.files.setattr(ctx, entry.ino as Ino, request);
+      if (flags.dryRun !== true) await files.setattr(ctx, entry.ino as Ino, request);
       if (!tells) return;
       await (list?.add({ path: entry.pathText, from, to, ...dryRunJson(flags) }) ??
         write(

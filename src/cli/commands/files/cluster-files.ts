@@ -7,6 +7,7 @@ import { type FileInfo, textOf } from '../../../client/files/file-info.ts';
 import type { FilePath, Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
+import type { WalkOptions } from '../../../client/files/walk-tree.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import type { Instant } from '../../../ports/clock.ts';
@@ -26,13 +27,13 @@ export const instantOf = (ns: bigint): Instant => {
 export async function* treeFiles(
   files: Files,
   root: string,
-  onGap?: (path: Uint8Array) => void,
+  skipping: Pick<WalkOptions, 'onGap' | 'onDenied'> = {},
 ): AsyncGenerator<TreeFile, void> {
   const info = await files.stat(root);
   yield { path: new Uint8Array(0), ...info };
   if (info.type !== 'directory') return;
   const { length } = rootedPath(root);
-  for await (const file of files.walk(root, { directoriesAhead: DIRECTORIES_AHEAD, onGap })) {
+  for await (const file of files.walk(root, { directoriesAhead: DIRECTORIES_AHEAD, ...skipping })) {
     yield { ...file, path: file.path.subarray(length) };
   }
 }

@@ -32,7 +32,7 @@ export async function runDu(paths: readonly string[], flags: DuFlags): Promise<v
 }
 
 async function measure(
-  { files, onGap }: ListingSession,
+  { files, skipping }: ListingSession,
   path: string,
   flags: DuFlags,
   bar: ProgressBar,
@@ -42,7 +42,7 @@ async function measure(
   const usages = files.usages(path, {
     maxDepth: flags.summarize === true ? 0 : flags.maxDepth,
     all: flags.all,
-    onGap,
+    ...skipping,
     onProgress: (seen) => bar.show(0, 0, numbered(seen, 'entry', 'entries')),
     onSilentClients: (count) =>
       warn(`the sums may lack the last changes of ${numbered(count, 'silent mount')}; see: ringfs sessions`),

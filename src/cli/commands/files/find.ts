@@ -40,7 +40,7 @@ export async function runFind(paths: readonly string[], flags: FindFlags): Promi
 
 /** The root itself and everything below it, as find(1) begins. */
 async function* below(
-  { files, onGap }: ListingSession,
+  { files, skipping }: ListingSession,
   path: string,
   maxdepth?: number,
 ): AsyncGenerator<FoundFile, void> {
@@ -50,5 +50,5 @@ async function* below(
   yield { ...root, name: name === '' ? '/' : name, path: rooted.length === 0 ? Buffer.from('/') : rooted };
   if (root.type !== 'directory' || maxdepth === 0) return;
   const depth = maxdepth === undefined ? {} : { depthMax: maxdepth };
-  yield* files.walk(path, { directoriesAhead: DIRECTORIES_AHEAD, onGap, ...depth });
+  yield* files.walk(path, { directoriesAhead: DIRECTORIES_AHEAD, ...skipping, ...depth });
 }

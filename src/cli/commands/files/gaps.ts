@@ -1,3 +1,4 @@
+import type { WalkOptions } from '../../../client/files/walk-tree.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { numbered } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
@@ -5,12 +6,13 @@ import { treePathText } from './paths.ts';
 import { type FileFlags, type Session, withFiles } from './session.ts';
 
 export interface ListingSession extends Session {
-  readonly onGap: (path: Uint8Array) => void;
+  /** For the options of a walk. */
+  readonly skipping: Pick<WalkOptions, 'onGap' | 'onDenied'>;
 }
 
 /**
- * `withFiles` for a command that lists the past. It names each file whose version is gone, goes
- * on, and throws CliError in the end.
+ * `withFiles` for a command that walks. It names each file whose version is gone and each directory
+ * that it may not list, goes on, and throws CliError in the end.
  */
 export async function withGaps(
   flags: FileFlags,
@@ -21,7 +23,15 @@ export async function withGaps(
     gaps++;
     warn(printable(`${treePathText(path)}: this version was purged or not kept`));
   };
-  await withFiles(flags, (session) => work({ ...session, onGap }));
+  let denied = 0;
+  const onDenied = (path: Uint8Array): void => {
+    denied++;
+    warn(printable(`${treePathText(path)}: permission denied`));
+  };
+  await withFiles(flags, (session) => work({ ...session, skipping: { onGap, onDenied } }));
+  if (denied > 0) {
+    throw new CliError(`left out the entries of ${numbered(denied, 'directory', 'directories')}`);
+  }
   if (gaps > 0) {
     throw new CliError(`left out ${numbered(gaps, 'file')}`, 'for other versions, see: ringfs history PATH');
   }

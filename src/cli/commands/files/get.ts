@@ -57,7 +57,7 @@ class Download implements CopyEnds<TreeFile> {
   }
 
   entries(): AsyncGenerator<TreeFile, void> {
-    return treeFiles(this.#session.files, this.#from, this.#session.onGap);
+    return treeFiles(this.#session.files, this.#from, this.#session.skipping);
   }
 
   #local(below: Uint8Array): Buffer {

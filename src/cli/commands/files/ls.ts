@@ -26,7 +26,7 @@ export async function runLs(paths: readonly string[], flags: LsFlags): Promise<v
 }
 
 async function listPath(
-  { files, onGap }: ListingSession,
+  { files, skipping }: ListingSession,
   path: string,
   flags: LsFlags,
   list: JsonList | undefined,
@@ -38,13 +38,13 @@ async function listPath(
   const info = await files.stat(path, { followLinks: flags.directory !== true });
   if (info.type !== 'directory' || flags.directory === true) return await show(encoder.encode(path), info);
   if (flags.recursive === true) {
-    for await (const file of files.walk(path, { onGap })) {
+    for await (const file of files.walk(path, skipping)) {
       if (flags.all === true || !hidden(file.path)) await show(file.path, file);
     }
     return;
   }
   const parent = path.replace(/\/*$/, '/');
-  for await (const file of files.list(path, { onGap })) {
+  for await (const file of files.list(path, skipping)) {
     if (flags.all !== true && file.rawName[0] === DOT) continue;
     await show(list === undefined ? file.rawName : encoder.encode(parent + file.name), file);
   }

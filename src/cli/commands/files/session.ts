@@ -42,8 +42,8 @@ export async function withFiles(flags: FileFlags, work: (session: Session) => Pr
   const client = await connect(addresses, timeoutMs, flags.at);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   try {
-    await requireEntrance(client, flags.at);
-    await work({ files: new Files({ meta: client.tree, files: client.files }, owner), client, owner });
+    await requireEntrance(client, owner, flags.at);
+    await work({ files: new Files(client.treeOf(owner), owner), client, owner });
   } catch (error) {
     throw await explained(error, addresses);
   } finally {

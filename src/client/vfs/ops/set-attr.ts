@@ -35,7 +35,11 @@ export async function setattr(
   if (barrier !== undefined) await interruptible(barrier, signal);
   checkFile(file, request);
   const { owner } = core.options;
-  if (owner && ((request.uid ?? owner.uid) !== owner.uid || (request.gid ?? owner.gid) !== owner.gid)) {
+  const gid = request.gid ?? owner?.gid ?? 0;
+  if (
+    owner &&
+    ((request.uid ?? owner.uid) !== owner.uid || (gid !== owner.gid && owner.groups?.includes(gid) !== true))
+  ) {
     throw new FsError('EPERM', `the files of this client belong to ${owner.uid}:${owner.gid}`);
   }
   if (request.atime !== undefined) core.reads.forget(ino);

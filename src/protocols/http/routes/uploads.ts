@@ -10,7 +10,6 @@ import type { Entry } from '../../../client/files/resolve.ts';
 import type { Work } from '../../../client/files/tree.ts';
 import { clientRoot } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Caller } from '../../../ports/file-system.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
 import { DigestCheck } from '../digest.ts';
@@ -23,13 +22,13 @@ import {
   privateDirectory,
   removeIdleUploads,
   removeUpload,
+  uploadsFolder,
 } from '../parts.ts';
 import { empty, json } from '../replies.ts';
 import { checkedBody } from '../upload.ts';
 
 /** Has the directories of all uploads in parts. Only root can look into it on a mount. */
 const UPLOADS = new TextEncoder().encode('.uploads');
-const ROOT: Caller = { uid: 0, gid: 0, pid: 0 };
 /** Digits of an offset in the name of a part, so that names sort like numbers. */
 const OFFSET_DIGITS = String(FILE_SIZE_BYTES_MAX).length;
 
@@ -91,10 +90,9 @@ async function findUpload(
 
 /** The directory of an upload. The end of another upload may remove its parent meanwhile. */
 async function ensureUpload(work: UploadWork, id: string): Promise<Ino> {
-  const asRoot = { ...work, ctx: { ...work.ctx, caller: { ...ROOT, login: work.ctx.caller.login } } };
   for (let attempt = 1; ; attempt++) {
     try {
-      const all = await privateDirectory(asRoot, clientRoot(work.tree.meta), UPLOADS);
+      const all = await uploadsFolder(work, clientRoot(work.tree.meta), UPLOADS);
       const upload = await privateDirectory(work, all.ino as Ino, Buffer.from(id));
       if (!work.owns(upload)) throw new FsError('EACCES', 'this is the upload of another person');
       return upload.ino as Ino;

@@ -1,5 +1,5 @@
 import { compareBytes, concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
-import { asFsError } from '../../../base/errno.ts';
+import { asFsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { NAME_BYTES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
@@ -111,18 +111,23 @@ async function* keysFrom(
   const base = prefix.slice(0, prefix.lastIndexOf(SLASH) + 1);
   const top = startsWith(from, base) ? await directoryAt(meta, bucket, base, signal) : undefined;
   if (top === undefined) return;
-  const open = (key: Uint8Array, attr: Attr): { key: Uint8Array; parts: AsyncGenerator<KeyPart, void> } => {
+  const open = (key: Uint8Array, attr: Attr): KeyPart & { parts: AsyncGenerator<KeyPart, void> } => {
     const inside = startsWith(from, key) ? from.subarray(key.length) : EMPTY_BYTES;
-    return { key, parts: directoryKeys(meta, attr.ino as Ino, inside, itemsMax + 1, signal) };
+    return { key, attr, parts: directoryKeys(meta, attr.ino as Ino, inside, itemsMax + 1, signal) };
   };
   const isKey = async (key: Uint8Array, attr: Attr): Promise<boolean> =>
     compareBytes(key, from) >= 0 && (await isFolderObject(meta, attr, signal));
   if (base.length > 0 && (await isKey(base, top))) yield { key: base, attr: top };
   const stack = [open(base, top)];
   for (let last = stack.at(-1); last !== undefined; last = stack.at(-1)) {
-    const next = await last.parts.next().catch(ifRemoved({ done: true }));
-    if (next.done === true) {
+    const part = last.parts.next().catch(ifRemoved({ done: true }));
+    const next = await (stack.length === 1 ? part : part.catch(unless('EACCES')));
+    if (next === undefined || next.done === true) {
       stack.pop();
+      // As with find(1), a closed directory shows without its entries.
+      const isNew =
+        next === undefined && compareBytes(last.key, from) >= 0 && !(await isKey(last.key, last.attr));
+      if (isNew) yield { key: last.key, attr: last.attr };
       continue;
     }
     const { attr } = next.value;

@@ -3,6 +3,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { LIST_ENTRIES, REPLACE_TRIES_MAX } from '../../../client/files/limits.ts';
 import { ensureDirectory } from '../../../client/files/make-directory.ts';
+import { unchecked } from '../../../client/files/person/as-person.ts';
 import type { Entry } from '../../../client/files/resolve.ts';
 import type { TreeMeta, Work } from '../../../client/files/tree.ts';
 import { listAll } from '../../../client/vfs/listing.ts';
@@ -66,6 +67,12 @@ export async function existingPath(
   return path;
 }
 
+/** The owner may mark a directory, also if a default access list has taken her right to write. */
+const markingOf = ({ tree, ctx }: Work, directory: Attr): Work => ({
+  tree: tree.person?.user.uid === directory.uid ? unchecked(tree) : tree,
+  ctx,
+});
+
 /** The directory of a path. Creates what is missing. Throws ENOTDIR, and ENOENT or ESTALE. */
 export async function makeImplicit(work: Work, bucket: Attr, names: readonly Uint8Array[]): Promise<Attr> {
   // Without a signal: a directory that does not get its mark would stay.
@@ -74,8 +81,9 @@ export async function makeImplicit(work: Work, bucket: Attr, names: readonly Uin
   for (const name of names) {
     const { attr, created } = await ensureDirectory(ctx, tree, { parent: directory.ino as Ino, name });
     if (created) {
-      await writeXattrs({ tree, ctx }, attr, { [IMPLICIT]: '' });
-      await preferFolder({ tree, ctx }, attr);
+      const marking = markingOf({ tree, ctx }, attr);
+      await writeXattrs(marking, attr, { [IMPLICIT]: '' });
+      await preferFolder(marking, attr);
     }
     if (!isDirectory(attr)) throw new FsError('ENOTDIR');
     directory = attr;
@@ -89,8 +97,12 @@ export async function markFolder(work: Work, { ino }: Attr, described: TextXattr
   const attr = await tree.meta.getattr(ino as Ino, ctx.signal);
   const names = await xattrNames(tree.meta, attr, ctx.signal);
   const old = names.filter((name) => name === IMPLICIT || (isDescription(name) && !(name in described)));
-  await Promise.all([removeXattrs(work, attr, old), writeXattrs(work, attr, { ...described, [FOLDER]: '' })]);
-  await preferFolder(work, attr);
+  const marking = markingOf(work, attr);
+  await Promise.all([
+    removeXattrs(marking, attr, old),
+    writeXattrs(marking, attr, { ...described, [FOLDER]: '' }),
+  ]);
+  await preferFolder(marking, attr);
 }
 
 /**
@@ -121,8 +133,11 @@ export async function removeImplicit(work: Work, bucket: Attr, names: readonly U
       await tree.files.rmdir(ctx, parent, name);
     }
   } catch (thrown) {
-    // Another client has used or removed one of the directories. It goes on from there.
-    if (asFsError(thrown).code !== 'ENOTEMPTY' && !isRemoved(thrown)) throw thrown;
+    // Another client has used or removed one of the directories. It goes on from there. A directory
+    // that this person may not remove stays.
+    if (!['ENOTEMPTY', 'EACCES', 'EPERM'].includes(asFsError(thrown).code) && !isRemoved(thrown)) {
+      throw thrown;
+    }
   }
 }
 

@@ -2,6 +2,7 @@ import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
+import { unchecked } from '../../../client/files/person/as-person.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import { namesBelow } from '../../../core/namespace/paths/names.ts';
 import { chargedBytes } from '../../../core/namespace/reservations.ts';
@@ -42,7 +43,9 @@ async function bytesOf({ tree, ctx }: S3Call, uploads: readonly Upload[]): Promi
   let sum = 0;
   for (let at = 0; at < uploads.length; at += READDIR_ENTRIES_MAX) {
     const inos = uploads.slice(at, at + READDIR_ENTRIES_MAX).map(({ attr }) => attr.ino as Ino);
-    for (const { bytes } of (await tree.meta.usage?.(inos, false, ctx.signal))?.usages ?? []) sum += bytes;
+    for (const { bytes } of (await unchecked(tree).meta.usage?.(inos, false, ctx.signal))?.usages ?? []) {
+      sum += bytes;
+    }
   }
   return sum;
 }

@@ -3,7 +3,6 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { type NewContent, type Replaced, replaceFile } from '../../../client/files/replace-file.ts';
 import type { Entry } from '../../../client/files/resolve.ts';
-import { modeOfCopy } from '../../../client/files/traits.ts';
 import type { TreePath } from '../../../client/files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { S3Call } from '../call.ts';
@@ -19,12 +18,6 @@ import {
 } from './directories.ts';
 import type { TextXattrs } from './text-xattrs.ts';
 
-export const OBJECT_MODE = 0o644;
-
-/** The mode of a new object with the content of these files. It is no more open than any one. */
-export const modeOfObject = (sources: readonly Attr[]): number =>
-  sources.reduce((mode, source) => mode & (modeOfCopy(source) | 0o600), OBJECT_MODE);
-
 /**
  * Gives a key new content, as a whole. The conditions of the request are checked before the content
  * is read, and again by the commit. Missing directories of the key are created when the content is
@@ -33,7 +26,7 @@ export const modeOfObject = (sources: readonly Attr[]): number =>
 export async function storeObject(
   call: S3Call,
   path: TreePath,
-  content: Pick<NewContent, 'content' | 'mode' | 'prepare'>,
+  content: Pick<NewContent, 'content' | 'sourceMode' | 'prepare'>,
 ): Promise<Replaced> {
   const { tree, ctx } = call;
   const name = path.names.at(-1);

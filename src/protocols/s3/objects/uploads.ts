@@ -4,12 +4,13 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import { makeDirectory } from '../../../client/files/make-directory.ts';
+import { unchecked } from '../../../client/files/person/as-person.ts';
 import { type Entry, resolveBelow } from '../../../client/files/resolve.ts';
 import type { Tree } from '../../../client/files/tree.ts';
 import { listAll } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../../ports/file-system.ts';
-import { isUploadId, listPartFiles, privateDirectory, removeIdleUploads } from '../../http/parts.ts';
+import { isUploadId, listPartFiles, removeIdleUploads, uploadsFolder } from '../../http/parts.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_KEYS_PER_PAGE_MAX, UPLOAD_RANDOM_BYTES } from '../limits.ts';
@@ -24,6 +25,9 @@ import { checksumIn, UPLOAD_CHECKSUM, type UploadChecksum } from './upload-check
 const UPLOADS = new TextEncoder().encode('.s3-uploads');
 /** Extended attribute of an upload: `BUCKET/KEY`, percent-encoded as its client has sent it. */
 const TARGET = 'user.s3.target';
+
+/** The directory of an upload is private. The mode of a part only limits that of the object. */
+export const PART_MODE = 0o666;
 
 export interface Upload {
   readonly id: string;
@@ -46,16 +50,21 @@ async function uploadsDirectory(tree: Tree, root: string, signal?: AbortSignal):
   return await tree.meta.lookup((await bucketsRoot(tree, root, signal)).ino as Ino, UPLOADS, signal);
 }
 
+/** A person has only the uploads that she has begun. */
+const isOwn = ({ person }: Tree, upload: Attr): boolean =>
+  person === undefined || person.user.uid === upload.uid;
+
 /** Begins an upload. Its ID begins with the time, because S3 lists the oldest upload first. */
 export async function createUpload(call: S3Call, xattrs: TextXattrs): Promise<string> {
   const { tree, ctx, context } = call;
   const root = await bucketsRoot(tree, context.root, ctx.signal);
-  const parent = (await privateDirectory(call, root.ino as Ino, UPLOADS)).ino as Ino;
+  const parent = (await uploadsFolder(call, root.ino as Ino, UPLOADS)).ino as Ino;
+  const work = { tree: unchecked(tree), ctx };
   const { sec, nsec } = tree.meta.now();
   const time = (sec * 1000 + Math.floor(nsec / 1e6)).toString(16).padStart(12, '0');
   const id = time + toHex(context.random.bytes(UPLOAD_RANDOM_BYTES));
-  const attr = await makeDirectory(ctx, tree, { parent, name: Buffer.from(id) }, 0o700);
-  await writeXattrs(call, attr, { ...xattrs, [TARGET]: `${call.bucketName}/${call.key}` });
+  const attr = await makeDirectory(ctx, work.tree, { parent, name: Buffer.from(id) }, 0o700);
+  await writeXattrs(work, attr, { ...xattrs, [TARGET]: `${call.bucketName}/${call.key}` });
   return id;
 }
 
@@ -65,8 +74,8 @@ export async function findUpload(call: S3Call): Promise<Upload> {
   const id = http.query['uploadId'] ?? '';
   const all = isUploadId(id) ? await uploadsDirectory(tree, context.root, ctx.signal) : undefined;
   if (all === undefined) throw noUpload();
-  const { entry, attr } = await resolveBelow(tree.meta, all, [Buffer.from(id)], ctx.signal);
-  if (entry === undefined || attr === undefined || !isDirectory(attr)) throw noUpload();
+  const { entry, attr } = await resolveBelow(unchecked(tree).meta, all, [Buffer.from(id)], ctx.signal);
+  if (entry === undefined || attr === undefined || !isDirectory(attr) || !isOwn(tree, attr)) throw noUpload();
   // Clients differ in which characters they encode, and several clients may share an upload.
   const key = keyIn(call, await readXattr(tree.meta, attr, TARGET, ctx.signal).catch(ifRemoved(undefined)));
   if (key === undefined || !key.equals(percentDecoded(call.key))) throw noUpload();
@@ -79,9 +88,14 @@ const keyIn = ({ bucketName }: S3Call, target: string | undefined): Buffer | und
     ? percentDecoded(target.slice(bucketName.length + 1))
     : undefined;
 
-/** The uploads to the bucket of the request, in the order of their IDs. */
+/** The uploads of the client to the bucket of the request, in the order of their IDs. */
+export const ownUploads = async (call: S3Call): Promise<Upload[]> =>
+  (await bucketUploads(call)).filter(({ attr }) => isOwn(call.tree, attr));
+
+/** The same of all clients. */
 export async function bucketUploads(call: S3Call): Promise<Upload[]> {
-  const { tree, ctx, context } = call;
+  const { ctx, context } = call;
+  const tree = unchecked(call.tree);
   const parent = (await uploadsDirectory(tree, context.root, ctx.signal))?.ino as Ino | undefined;
   if (parent === undefined) return [];
   const uploads: Upload[] = [];

@@ -1,5 +1,6 @@
 import { z } from 'zod';
 import type { Ino } from '../../../base/ids.ts';
+import { unchecked } from '../../../client/files/person/as-person.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import { copyRange, removeUpload } from '../../http/parts.ts';
 import type { S3Call } from '../call.ts';
@@ -11,13 +12,14 @@ import { readDescribed } from '../objects/description.ts';
 import { layoutXattrs } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { ifRemoved, repeatingReplaced } from '../objects/removed.ts';
-import { modeOfObject, OBJECT_MODE, storeObject } from '../objects/store-object.ts';
+import { storeObject } from '../objects/store-object.ts';
 import { objectChecksum, type UploadChecksum, uploadChecksum } from '../objects/upload-checksum.ts';
 import {
   checksumOfUpload,
   findUpload,
   listParts,
   multipartEtag,
+  PART_MODE,
   type Upload,
   type UploadPart,
 } from '../objects/uploads.ts';
@@ -73,8 +75,10 @@ async function completedBefore(
   wanted: readonly WantedPart[],
 ): Promise<StoredContent | undefined> {
   const found = await call.object(await call.bucket(), call.path());
+  // She may replace a file that she cannot read. The answer has only what she has sent.
+  const { meta } = unchecked(call.tree);
   const stored =
-    found && (await storedContent(call.tree.meta, found.attr, call.http.signal).catch(ifRemoved(undefined)));
+    found && (await storedContent(meta, found.attr, call.http.signal).catch(ifRemoved(undefined)));
   if (stored?.upload !== (call.http.query['uploadId'] ?? '')) return undefined;
   return stored.etag === multipartEtag(wanted.map(etagOfPart)) ? stored : undefined;
 }
@@ -110,11 +114,9 @@ async function complete(call: S3Call, upload: Upload, wanted: readonly WantedPar
   const etag = multipartEtag(parts.map(({ content }) => content.etag ?? ''));
   const content = { etag, checksums, upload: upload.id };
   const described = await readDescribed(tree.meta, upload.attr, http.signal);
-  const mode = modeOfObject(parts.map(({ attr }) => attr));
   await storeObject(call, call.path(), {
     content: [],
-    // Only a part that is the copy of a private file names a mode.
-    mode: mode === OBJECT_MODE ? undefined : mode,
+    sourceMode: parts.reduce((mode, { attr }) => mode & attr.mode, PART_MODE),
     prepare: async (file) => {
       let offset = 0;
       for (const { attr } of parts) {

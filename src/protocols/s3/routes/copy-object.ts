@@ -1,4 +1,5 @@
 import { isDirectory } from '../../../base/posix.ts';
+import { modeOfCopy } from '../../../client/files/traits.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { isNotModified } from '../../http/conditions.ts';
@@ -11,7 +12,7 @@ import { describedBy, readDescribed } from '../objects/description.ts';
 import { isLayout } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { repeatingReplaced } from '../objects/removed.ts';
-import { modeOfObject, storeDirectory, storeObject } from '../objects/store-object.ts';
+import { storeDirectory, storeObject } from '../objects/store-object.ts';
 import { TAGS } from '../objects/tags.ts';
 import { readXattrs, type TextXattrs } from '../objects/text-xattrs.ts';
 import { algorithmNamed, checksumElements, checksumType } from '../request/checksums.ts';
@@ -77,7 +78,7 @@ async function copyOnce(call: S3Call): Promise<HttpReply> {
   const stored = replace ? { ...content, changed: false } : content;
   const { attr } = await storeObject(call, path, {
     content: [],
-    mode: modeOfObject([source]),
+    sourceMode: isDirectory(source) ? undefined : modeOfCopy(source),
     prepare: async (file) => {
       if (size > 0) await copyRange(call, source, { start: 0, end: size }, { file, offset: 0 });
       await describeFile(file, { ...described, ...layout }, stored);

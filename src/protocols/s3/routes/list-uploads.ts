@@ -6,7 +6,7 @@ import { commonPrefix } from '../listing/list-keys.ts';
 import { askedListing } from '../listing/listing-request.ts';
 import { OWNER } from '../objects/bucket.ts';
 import { uploadChecksumElements } from '../objects/upload-checksum.ts';
-import { bucketUploads, checksumOfUpload, findUpload, listParts, type Upload } from '../objects/uploads.ts';
+import { checksumOfUpload, findUpload, listParts, ownUploads, type Upload } from '../objects/uploads.ts';
 import { checksumElements } from '../request/checksums.ts';
 import { pageSize, wholeNumber } from '../request/query-number.ts';
 import { isoTime, xml } from '../xml.ts';
@@ -49,7 +49,7 @@ export async function listUploads(call: S3Call): Promise<HttpReply> {
   const keyMarker = asked.values.get('key-marker') ?? EMPTY_BYTES;
   const idMarker = http.query['upload-id-marker'] ?? '';
   await call.bucket();
-  const uploads = (await bucketUploads(call))
+  const uploads = (await ownUploads(call))
     .filter(({ key }) => startsWith(key, prefix))
     .sort((a, b) => compareBytes(a.key, b.key));
   // An item without an upload is a common prefix.

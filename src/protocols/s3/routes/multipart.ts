@@ -2,7 +2,10 @@ import { createHash } from 'node:crypto';
 import { asFsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
+import { requireAccess } from '../../../client/files/person/tree-rights.ts';
 import { type NewContent, replaceFile } from '../../../client/files/replace-file.ts';
+import { modeOfCopy } from '../../../client/files/traits.ts';
+import { W_OK, X_OK } from '../../../core/access/permission.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { copyRange, removeUpload } from '../../http/parts.ts';
 import type { S3Call } from '../call.ts';
@@ -10,16 +13,17 @@ import { S3Error } from '../errors.ts';
 import { S3_PARTS_MAX } from '../limits.ts';
 import { describeFile } from '../objects/content.ts';
 import { describedBy } from '../objects/description.ts';
+import { existingPath, repeatingRemoved } from '../objects/directories.ts';
 import { checkPartsFit } from '../objects/part-quota.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { repeatingReplaced } from '../objects/removed.ts';
-import { modeOfObject, OBJECT_MODE } from '../objects/store-object.ts';
 import { askedChecksum, checksumXattr } from '../objects/upload-checksum.ts';
 import {
   checksumOfUpload,
   createUpload,
   findUpload,
   noUpload,
+  PART_MODE,
   partName,
   type Upload,
 } from '../objects/uploads.ts';
@@ -35,7 +39,7 @@ export async function createMultipart(call: S3Call): Promise<HttpReply> {
   if (call.path().directory) {
     throw new S3Error('InvalidArgument', 'the key of this object must not end with a slash');
   }
-  await call.bucket();
+  await checkWritable(call);
   const checksum = askedChecksum(headers);
   const id = await createUpload(call, { ...describedBy(headers), ...checksumXattr(checksum) });
   return xml(
@@ -47,6 +51,15 @@ export async function createMultipart(call: S3Call): Promise<HttpReply> {
       'x-amz-checksum-type': checksum.type,
     },
   );
+}
+
+/** Refuses before the parts are sent. The completion checks again. Throws NoSuchBucket, EACCES. */
+async function checkWritable(call: S3Call): Promise<void> {
+  const bucket = await call.bucket();
+  if (call.tree.person === undefined) return;
+  const found = await repeatingRemoved(() => existingPath(call, bucket, call.path().names));
+  const nearest = found.at(-1)?.attr ?? bucket;
+  await requireAccess(call.tree, nearest.ino, isDirectory(nearest) ? W_OK | X_OK : W_OK, call.ctx.signal);
 }
 
 /** UploadPart, and UploadPartCopy if the request names a source. */
@@ -91,8 +104,7 @@ async function storePart(
       ...content,
       prepare,
       caller: ctx.caller,
-      // The directory of an upload is private. The mode of a part limits that of the object.
-      mode: OBJECT_MODE,
+      mode: PART_MODE,
       signal: ctx.signal,
     });
     if (growth <= 0) return;
@@ -140,8 +152,8 @@ async function copyPart(call: S3Call, upload: Upload, number: number): Promise<H
     content: [],
     prepare: async (file) => {
       await copyRange(call, source, range, { file, offset: 0 });
-      const mode = modeOfObject([source]);
-      if (mode !== OBJECT_MODE) await file.setAttributes({ mode });
+      const mode = (modeOfCopy(source) | 0o600) & PART_MODE;
+      if (mode !== PART_MODE) await file.setAttributes({ mode });
       await describeFile(file, {}, { etag, checksums });
     },
   });

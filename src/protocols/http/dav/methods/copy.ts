@@ -4,6 +4,7 @@ import { FsError } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory, isRegular, isSymlink } from '../../../../base/posix.ts';
 import { makeDirectory } from '../../../../client/files/make-directory.ts';
+import { newMode } from '../../../../client/files/new-mode.ts';
 import type { OpenFile } from '../../../../client/files/open-file.ts';
 import { type NewContent, replaceFile } from '../../../../client/files/replace-file.ts';
 import { modeOfCopy, setXattrs, xattrsOf } from '../../../../client/files/traits.ts';
@@ -63,12 +64,12 @@ export async function copy(call: Call): Promise<HttpReply> {
 /** The `user.` attributes, with the dead properties. Those of S3 describe one object. */
 const isCopied = (name: string): boolean => name.startsWith('user.') && !name.startsWith('user.s3.');
 
-export function contentOf(work: Work, source: Attr): Pick<NewContent, 'content' | 'mode' | 'prepare'> {
+export function contentOf(work: Work, source: Attr): Pick<NewContent, 'content' | 'sourceMode' | 'prepare'> {
   const prepare = async (file: OpenFile): Promise<void> => {
     await copyRange(work, source, { start: 0, end: source.size }, { file, offset: 0 });
     for (const { name, value } of await xattrsOf(work, source, isCopied)) await file.setXattr(name, value);
   };
-  return { content: [], mode: modeOfCopy(source), prepare };
+  return { content: [], sourceMode: modeOfCopy(source), prepare };
 }
 
 /** Builds the copy under a hidden name in the folder of the destination, and then renames it. */
@@ -118,7 +119,8 @@ async function copyTree(work: Work, top: Attr, place: Entry, deep: boolean): Pro
       tree.files.forget(ino as Ino, 1);
     } else if (isDirectory(source)) {
       const lent = 0o700 & ~source.mode;
-      const made = await makeDirectory(ctx, tree, to, modeOfCopy(source) | lent);
+      const { caller, mode } = newMode('directory', ctx.caller, undefined, modeOfCopy(source) | lent);
+      const made = await makeDirectory({ ...ctx, caller }, tree, to, mode);
       const parent = made.ino as Ino;
       if (lent !== 0) widened.unshift({ ino: parent, mode: made.mode & 0o7777 & ~lent });
       await setXattrs(work, parent, await xattrsOf(work, source, isCopied));
