@@ -106,7 +106,7 @@ page:
   enabled: true
   # Without one of these two, only kubectl port-forward reaches the page.
   # A Secret of the type kubernetes.io/tls. The Service then speaks HTTPS.
-  tlsSecret: ''
+  tlsSecret: ""
   # The Service speaks plain HTTP, as behind an Ingress with TLS. The login stays.
   insecure: false
   # Further names under which browsers reach it.
