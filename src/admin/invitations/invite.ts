@@ -14,7 +14,7 @@ import { askForClients, type ClusterClient } from '../cluster-client.ts';
 export const LIFE_MS_DEFAULT: number = 24 * 3_600_000;
 /** Each address lengthens the text. One that answers is enough, because it names the leader. */
 const ADDRESSES_MAX = 3;
-const MACHINE: Grant = { readOnly: false, rootSquash: true };
+const MACHINE: Grant = { readOnly: false, rootSquash: true, mayPurge: true };
 
 export interface InvitationWish {
   readonly kind: InvitationKind;

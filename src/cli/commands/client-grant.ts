@@ -32,7 +32,7 @@ export async function grantFor(
     { ...flags, ...(listed !== undefined && { groups }) },
     { name, account },
   );
-  if (!needsPermissions(wanted) || (await hasPermissions(flags))) return wanted;
+  if (!needsPermissions(wanted) || (await hasPermissions(flags))) return { ...wanted, mayPurge: true };
   // As in release 0.4.0, --squash alone names a user without further groups.
   if (flags.squash && flags.user === undefined && listed === undefined) return belowPermissions(wanted);
   const kind = wanted.squash === undefined ? 'a machine whose root is squashed' : 'a person with groups';

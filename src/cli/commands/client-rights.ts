@@ -51,7 +51,8 @@ export function rightsNotice(name: string, { before, wanted, granted, keepsKeys 
   }
   const now = `${name} may ${describeRights(granted)}`;
   if (before === undefined) return now;
-  const ended = keepsKeys === true ? '' : endedText(before.credentials?.all.length ?? 1);
+  const ended =
+    keepsKeys === true ? purgeText(before, granted) : endedText(before.credentials?.all.length ?? 1);
   const sameDirectory = before.subtree?.ino === granted.subtree?.ino;
   if (sameDirectory && describeRights(before) === describeRights(granted)) {
     return `${now}, as before${ended}`;
@@ -62,6 +63,11 @@ export function rightsNotice(name: string, { before, wanted, granted, keepsKeys 
       : `it could ${describeRights(before)}`;
   return `${isWider(before, granted) ? 'MORE RIGHTS: ' : ''}${now}; before, ${earlier}${ended}`;
 }
+
+const purgeText = (before: Grant, after: Grant): string =>
+  before.mayPurge !== true && after.mayPurge === true && !after.readOnly
+    ? '; its users may now purge their own files from history'
+    : '';
 
 function endedText(credentials: number): string {
   if (credentials === 0) return '';

@@ -3,7 +3,15 @@ import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 /** The rights of a name, apart from its keys and tokens. */
 export type Grant = Pick<
   ClientRights,
-  'readOnly' | 'subtree' | 'squash' | 'groups' | 'account' | 'groupsSource' | 'home' | 'rootSquash'
+  | 'readOnly'
+  | 'subtree'
+  | 'squash'
+  | 'groups'
+  | 'account'
+  | 'groupsSource'
+  | 'home'
+  | 'rootSquash'
+  | 'mayPurge'
 >;
 
 /** Every field is present, so a spread of the result replaces all rights. */
@@ -16,6 +24,7 @@ export const grantOf = (rights: Grant): Grant => ({
   groupsSource: rights.groupsSource,
   home: rights.home,
   rootSquash: rights.rootSquash === true ? true : undefined,
+  mayPurge: rights.mayPurge === true ? true : undefined,
 });
 
 /** A directory is the same if its inode is, because its path follows renames. */
@@ -34,8 +43,9 @@ export const belowPermissions = <Rights extends Grant>(rights: Rights): Rights =
   ...grantOf({ readOnly: rights.readOnly, subtree: rights.subtree, squash: rights.squash }),
 });
 
-/** Whether a cluster needs `LEVEL.permissions` to store these rights. */
-export const needsPermissions = (rights: Grant): boolean => !isSameGrant(rights, belowPermissions(rights));
+/** Whether these rights need `LEVEL.permissions`. A lower level drops `mayPurge` without harm. */
+export const needsPermissions = (rights: Grant): boolean =>
+  !isSameGrant({ ...rights, mayPurge: undefined }, belowPermissions(rights));
 
 /** Groups of one person. All clients share one row. Active Directory allows about as many. */
 export const GROUPS_MAX = 1024;

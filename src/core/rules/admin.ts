@@ -105,6 +105,7 @@ const rights = {
   groups: optional(message({ all: listOf(free, GROUPS_MAX) })),
   account: optional(textUpTo(ACCOUNT_LENGTH_MAX)),
   rootSquash: free,
+  mayPurge: free,
   // The leader finds the inode.
   subtree: optional(message({ ino: free, path: textUpTo(PATH_LENGTH_MAX) })),
 };

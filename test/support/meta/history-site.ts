@@ -67,7 +67,7 @@ export class HistorySite {
   /** A client with a key of its own, which is made now. `path` must be a directory. */
   async clientWith(name: string, path: string, readOnly = false): Promise<MetaClient> {
     const subtree = { ino: await this.ino(path), path };
-    const address = await this.cluster.addressOfKey(name, { readOnly, subtree });
+    const address = await this.cluster.addressOfKey(name, { readOnly, subtree, mayPurge: true });
     const client = this.cluster.client(name, { addresses: [address] });
     await client.topology();
     return client;

@@ -1114,7 +1114,11 @@ export interface ClientRights {
     | string
     | undefined;
   /** With `account`: the id of the server or gateway that keeps `groups` fresh. Needs level 7. */
-  groupsSource?: string | undefined;
+  groupsSource?:
+    | string
+    | undefined;
+  /** The client may send PurgeOwn. A name of release 0.4 lacks this right. Needs level 7. */
+  mayPurge?: boolean | undefined;
 }
 
 /** Replaces the rights of a client, and keeps its keys and tokens. Needs level 7. */
@@ -1245,6 +1249,7 @@ export interface InvitedClient {
   groups?: Groups | undefined;
   account?: string | undefined;
   rootSquash?: boolean | undefined;
+  mayPurge?: boolean | undefined;
 }
 
 export interface InvitationUse {
@@ -9421,6 +9426,7 @@ function createBaseClientRights(): ClientRights {
     rootSquash: undefined,
     home: undefined,
     groupsSource: undefined,
+    mayPurge: undefined,
   };
 }
 
@@ -9464,6 +9470,9 @@ export const ClientRights: MessageFns<ClientRights> = {
     }
     if (message.groupsSource !== undefined) {
       writer.uint32(1082).string(message.groupsSource);
+    }
+    if (message.mayPurge !== undefined) {
+      writer.uint32(1088).bool(message.mayPurge);
     }
     return writer;
   },
@@ -9583,6 +9592,14 @@ export const ClientRights: MessageFns<ClientRights> = {
             }
 
             message.groupsSource = reader.string();
+            continue;
+          }
+          case 136: {
+            if (tag !== 1088) {
+              break;
+            }
+
+            message.mayPurge = reader.bool();
             continue;
           }
         }
@@ -10493,6 +10510,7 @@ function createBaseInvitedClient(): InvitedClient {
     groups: undefined,
     account: undefined,
     rootSquash: undefined,
+    mayPurge: undefined,
   };
 }
 
@@ -10524,6 +10542,9 @@ export const InvitedClient: MessageFns<InvitedClient> = {
     }
     if (message.rootSquash !== undefined) {
       writer.uint32(1064).bool(message.rootSquash);
+    }
+    if (message.mayPurge !== undefined) {
+      writer.uint32(1088).bool(message.mayPurge);
     }
     return writer;
   },
@@ -10611,6 +10632,14 @@ export const InvitedClient: MessageFns<InvitedClient> = {
             }
 
             message.rootSquash = reader.bool();
+            continue;
+          }
+          case 136: {
+            if (tag !== 1088) {
+              break;
+            }
+
+            message.mayPurge = reader.bool();
             continue;
           }
         }

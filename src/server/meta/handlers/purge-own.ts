@@ -17,9 +17,9 @@ import { scopeOf } from '../snapshots/scope-of.ts';
 export async function purgeOwn(ctx: SessionContext, request: PurgeOwn): Promise<PurgeOwnReply> {
   const { replica, lead, rights, noteDone } = ctx;
   const { uid, names, root = rights?.subtree?.ino ?? ROOT_INO } = request;
-  if (rights !== undefined) checkKey(rights, uid);
   await replica.readBarrier();
   await checkLevel(replica.state, LEVEL.permissions, 'a purge by an owner needs');
+  if (rights !== undefined) checkKey(rights, uid);
   await checkInside(ctx, [root]);
   const above = root === ROOT_INO ? '' : await new InodePaths(replica.state).of(root);
   const target = `${above ?? `inode ${root}`}${pathOfNames(names)}` || '/';
@@ -37,6 +37,10 @@ export async function purgeOwn(ctx: SessionContext, request: PurgeOwn): Promise<
 /** The kernel of a machine vouches for its users. A person is one user. */
 function checkKey(rights: ClientRights, uid: number): void {
   if (rights.readOnly) throw new AccessError('EROFS', `client ${rights.name} may only read`);
+  if (rights.mayPurge !== true) {
+    const remedy = `an administrator grants that with: ringfs client set ${rights.name}`;
+    throw new AccessError('EPERM', `client ${rights.name} has no right to purge; ${remedy}`);
+  }
   const own = identityOfClient(rights);
   if (own === undefined || (rights.squash === undefined ? uid !== 0 : uid === own.uid)) return;
   throw new AccessError('EPERM', `client ${rights.name} may not purge the files of user ${uid}`);

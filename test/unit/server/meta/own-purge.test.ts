@@ -149,7 +149,9 @@ describe('a purge by an owner', () => {
       const kinds = { person: { squash: { uid: ALICE, gid: ALICE } }, machine: { rootSquash: true } };
       const outcomes: unknown[] = [];
       for (const [name, rights] of Object.entries(kinds)) {
-        const client = cluster.client(name, { addresses: [await cluster.addressOfKey(name, rights)] });
+        const client = cluster.client(name, {
+          addresses: [await cluster.addressOfKey(name, { ...rights, mayPurge: true })],
+        });
         await give(site, ALICE, '/d/f');
         await site.later();
         await site.remove('/d/f');
@@ -158,6 +160,26 @@ describe('a purge by an owner', () => {
         }
       }
       assert.deepEqual(outcomes, ['EPERM', 'EPERM', 1, 'EPERM', 'ENOENT', 1]);
+    }));
+
+  it('is refused to each kind of name of release 0.4.0', () =>
+    run(async (site) => {
+      await give(site, ALICE, '/d/f');
+      const at = await site.later();
+      await site.remove('/d/f');
+      for (const [name, rights] of Object.entries({
+        root: {},
+        person: { squash: { uid: ALICE, gid: ALICE } },
+      })) {
+        const client = site.cluster.client(name, {
+          addresses: [await site.cluster.addressOfKey(name, rights)],
+        });
+        await assert.rejects(purge(client, ALICE, '/d/f'), {
+          code: 'EPERM',
+          message: new RegExp(`ringfs client set ${name}`),
+        });
+      }
+      assert.equal(await read(site, at, '/d/f'), '/d/f of 5');
     }));
 
   it('runs once at a time for each user, and is paced', () =>
