@@ -23,7 +23,7 @@ import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
 import { type NewContent, writeFileAt } from './replace-file.ts';
 import { atPath, attrAt, type Entry, type Place, resolveName, withAttrAt } from './resolve.ts';
-import { accessListOf, modeOfCopy } from './traits.ts';
+import { accessListOf, type SourceMode, sourceModeOf } from './traits.ts';
 import { countRead, type Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
 import { type UsageInfo, type UsageOptions, usagesBelow } from './usage.ts';
@@ -57,7 +57,7 @@ export interface WriteFileOptions extends CallOptions {
    */
   readonly ifVersion?: string | null | undefined;
   /** @internal */
-  readonly sourceMode?: number;
+  readonly sourceMode?: number | SourceMode;
   /** Create missing parent directories. */
   readonly parents?: boolean;
   /** If false, throws EEXIST if the path ends at a symbolic link. Default: write to its target. */
@@ -361,7 +361,7 @@ export class Files {
       const same = { mode: attr.mode & 0o7777, mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec } };
       await file.setAttributes({ ...same, ...options.attributes });
     };
-    const sourceMode = modeOfCopy(await source.attributes());
+    const sourceMode = sourceModeOf({ tree: this.#tree, ctx: this.#ctx(options) }, await source.attributes());
     const attributes = preserve === true ? undefined : options.attributes;
     return await this.write(to, [], { sourceMode, ...options, attributes, prepare });
   }

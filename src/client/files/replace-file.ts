@@ -10,7 +10,7 @@ import { OpenFile } from './open-file.ts';
 import { requireAccess } from './person/tree-rights.ts';
 import { type Entry, resolve } from './resolve.ts';
 import { Successor } from './successor.ts';
-import { modeOfCopy } from './traits.ts';
+import { modeOfCopy, type SourceMode } from './traits.ts';
 import type { Tree, Work } from './tree.ts';
 import type { TreePath } from './tree-path.ts';
 
@@ -22,7 +22,7 @@ export interface NewContent {
   /** Permission bits of a file that did not exist. Default: see `newMode`. */
   readonly mode?: number | undefined;
   /** For a copy: the permission bits of its source, which limit that default. */
-  readonly sourceMode?: number | undefined;
+  readonly sourceMode?: number | SourceMode | undefined;
   /**
    * Called with the file that is about to be replaced, perhaps several times. It throws if the file
    * must not be replaced. The commit fails if the file changes after the call.
@@ -119,7 +119,11 @@ async function openUnnamed(
     const { file } = await OpenFile.unnamed(tree, { caller, signal: options.signal }, parent, mode, flags);
     return { file, caller, isNameable: flags !== O_EXCL };
   };
-  if (old === undefined) return await open(newMode('file', options.caller, options.mode, options.sourceMode));
+  if (old === undefined) {
+    const { caller, mode, sourceMode } = options;
+    const limit = typeof sourceMode === 'function' ? await sourceMode(parent) : sourceMode;
+    return await open(newMode('file', caller, mode, limit));
+  }
   // Mostly the new file has the rights of the old one from the start, which saves commits.
   const owner = { uid: old.uid, gid: old.gid, pid: 0, login: options.caller.login };
   const opened = await open({ caller: owner, mode: modeOfCopy(old) }).catch(unless('EACCES', 'EPERM'));

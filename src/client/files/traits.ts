@@ -1,8 +1,8 @@
 import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import { isOfContent, modeInOtherGroup } from '../../core/access/copied-mode.ts';
+import { isOfContent, modeInOtherGroup, modeOfListedCopy } from '../../core/access/copied-mode.ts';
 import { copyModeOf } from '../../core/namespace/conflict-nodes.ts';
-import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
+import { ACL_ACCESS_NAME, ACL_DEFAULT_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import { textOf } from './file-info.ts';
 import type { Work } from './tree.ts';
@@ -28,6 +28,21 @@ const isTrait = (name: string): boolean =>
 
 /** The permission bits of a copy that does not get the access list of its source. */
 export const modeOfCopy = (source: Attr): number => copyModeOf(source) & 0o777;
+
+/** The permission bits that limit a new copy in a directory, whose default list it will get. */
+export type SourceMode = (directory: Ino) => Promise<number>;
+
+export const sourceModeOf =
+  (work: Work, source: Attr): SourceMode =>
+  async (directory) => {
+    const list = await accessListOf(work, source).catch(unless('ENODATA', 'ESTALE'));
+    if (list === undefined) return modeOfCopy(source);
+    const { tree, ctx } = work;
+    const inherited = await tree.meta
+      .getxattr(directory, ACL_DEFAULT_NAME, ctx.signal)
+      .catch(unless('ENODATA'));
+    return modeOfListedCopy(source.mode, list, inherited);
+  };
 
 /** The mode of a file that replaces `old`, and has the group `gid` and no access list. */
 export function modeOfSuccessor(old: Attr, gid: number): number {

@@ -1,4 +1,4 @@
-import { ACL_TAG, parseAcl } from '../namespace/posix-acl.ts';
+import { ACL_TAG, type Acl, parseAcl } from '../namespace/posix-acl.ts';
 
 /** The rules for copies and successors of files, in the cluster and on local disks. */
 
@@ -18,6 +18,23 @@ export function modeWithoutList(mode: number, list: Uint8Array | undefined): num
     if (tag === ACL_TAG.USER || tag === ACL_TAG.GROUP) others &= perm & mask;
   }
   return (mode & 0o7700) | (group << 3) | others;
+}
+
+/** The entries that the mask limits, and the mask itself as far as `mode` has its bits. */
+const groupClass = (list: Acl, mode: number): string =>
+  list
+    .filter(({ tag }) => tag !== ACL_TAG.USER_OBJ && tag !== ACL_TAG.OTHER)
+    .map(({ tag, id, perm }) => `${tag}:${id}:${perm & (mode >> 3)}`)
+    .join();
+
+/**
+ * The mode to ask for a copy of an inode with the access list `list`, in a directory with the
+ * default list `inherited`. If that gives the copy the same list, the mask can stay.
+ */
+export function modeOfListedCopy(mode: number, list: Uint8Array, inherited: Uint8Array | undefined): number {
+  const [own, next] = [parseAcl(list), inherited && parseAcl(inherited)];
+  const isSame = own !== undefined && next !== undefined && groupClass(own, mode) === groupClass(next, mode);
+  return (isSame ? mode : modeWithoutList(mode, list)) & 0o777;
 }
 
 /** Members of the old group become others, and the other way round. Both get what both had. */

@@ -16,6 +16,7 @@ import { COPY_CHUNKS_PER_COMMIT_MAX } from '../../../src/core/namespace/limits.t
 import { ACL_TAG, ACL_UNDEFINED_ID, formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import { S3Fixture } from '../../support/mount/s3-fixture.ts';
 import { bytes, text } from '../../support/mount/vfs-fixture.ts';
+import { acl } from '../../support/namespace/acls.ts';
 
 const ACCESS = 'system.posix_acl_access';
 const Bucket = 'docs';
@@ -270,6 +271,18 @@ describe('a copy', () => {
         modes.push((await files.stat(`/docs/${source}-${at}`)).mode);
       }
       assert.deepEqual(modes, [0o600, 0o600, 0o644]);
+    });
+
+    it(`of ${way} stays open to the group of a project with a default access list`, async () => {
+      const project = `project-${at}`;
+      await files.mkdir(`/docs/${project}`);
+      const list = formatAcl(acl('u::rwx,u:9:r-x,g::rwx,m::rwx,o::---'));
+      await files.xattrs.set(`/docs/${project}`, 'system.posix_acl_default', list);
+      await files.write(`/docs/${project}/plan`, 'old');
+      await shared(`/docs/${project}/shared`);
+      for (const name of ['plan', 'shared']) await copy(`${project}/${name}`, `${project}/${name}.copy`);
+      assert.deepEqual(await traits(`/docs/${project}/plan.copy`), await traits(`/docs/${project}/plan`));
+      assert.equal((await files.stat(`/docs/${project}/shared.copy`)).mode, 0o600);
     });
   }
 

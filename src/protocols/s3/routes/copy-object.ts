@@ -1,5 +1,5 @@
 import { isDirectory } from '../../../base/posix.ts';
-import { modeOfCopy } from '../../../client/files/traits.ts';
+import { sourceModeOf } from '../../../client/files/traits.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { isNotModified } from '../../http/conditions.ts';
@@ -78,7 +78,7 @@ async function copyOnce(call: S3Call): Promise<HttpReply> {
   const stored = replace ? { ...content, changed: false } : content;
   const { attr } = await storeObject(call, path, {
     content: [],
-    sourceMode: isDirectory(source) ? undefined : modeOfCopy(source),
+    sourceMode: isDirectory(source) ? undefined : sourceModeOf(call, source),
     prepare: async (file) => {
       if (size > 0) await copyRange(call, source, { start: 0, end: size }, { file, offset: 0 });
       await describeFile(file, { ...described, ...layout }, stored);

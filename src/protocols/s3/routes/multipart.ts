@@ -4,7 +4,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { requireAccess } from '../../../client/files/person/tree-rights.ts';
 import { type NewContent, replaceFile } from '../../../client/files/replace-file.ts';
-import { modeOfCopy } from '../../../client/files/traits.ts';
+import { sourceModeOf } from '../../../client/files/traits.ts';
 import { W_OK, X_OK } from '../../../core/access/permission.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { copyRange, removeUpload } from '../../http/parts.ts';
@@ -135,6 +135,13 @@ function sourceRange(header: string | undefined, size: number): { start: number;
   throw new S3Error('InvalidRange', `the source object has ${size} bytes`);
 }
 
+/** The directory whose default list the object of the request will get. */
+async function nearestDirectory(call: S3Call): Promise<Ino> {
+  const bucket = await call.bucket();
+  const found = await repeatingRemoved(() => existingPath(call, bucket, call.path().names.slice(0, -1)));
+  return (found.at(-1)?.attr ?? bucket).ino as Ino;
+}
+
 async function copyPart(call: S3Call, upload: Upload, number: number): Promise<HttpReply> {
   const { attr: source } = await copySource(call);
   if (isDirectory(source)) throw new S3Error('InvalidRequest', 'a directory has no content for a part');
@@ -148,11 +155,11 @@ async function copyPart(call: S3Call, upload: Upload, number: number): Promise<H
     algorithm === undefined
       ? {}
       : { [algorithm]: (await readChecksum(call, source, algorithm, range)) ?? changedMeanwhile() };
+  const mode = ((await sourceModeOf(call, source)(await nearestDirectory(call))) | 0o600) & PART_MODE;
   await storePart(call, upload, number, {
     content: [],
     prepare: async (file) => {
       await copyRange(call, source, range, { file, offset: 0 });
-      const mode = (modeOfCopy(source) | 0o600) & PART_MODE;
       if (mode !== PART_MODE) await file.setAttributes({ mode });
       await describeFile(file, {}, { etag, checksums });
     },

@@ -216,6 +216,17 @@ describe('the permissions of a person at a gateway', () => {
     );
   });
 
+  it('let her copy a folder of a project for her group', async () => {
+    const list = formatAcl(acl('u::rwx,u:9:r-x,g::rwx,m::rwx,o::---'));
+    await dav.files.xattrs.set('p', 'system.posix_acl_default', list);
+    await dav.files.write('p/data/file', '', { parents: true });
+    assert.equal(await dav.alice.copy('p/data', 'p/copy'), 201);
+    assert.deepEqual(
+      [await dav.traits('p/copy'), await dav.traits('p/copy/file')],
+      ['1001:2000 2770', '1001:2000 660'],
+    );
+  });
+
   it('let her copy a folder that nobody may write', async () => {
     await make('p/fixed/', 0o555);
     await make('p/fixed/file', 0o444);

@@ -7,7 +7,7 @@ import { makeDirectory } from '../../../../client/files/make-directory.ts';
 import { newMode } from '../../../../client/files/new-mode.ts';
 import type { OpenFile } from '../../../../client/files/open-file.ts';
 import { type NewContent, replaceFile } from '../../../../client/files/replace-file.ts';
-import { modeOfCopy, setXattrs, xattrsOf } from '../../../../client/files/traits.ts';
+import { setXattrs, sourceModeOf, xattrsOf } from '../../../../client/files/traits.ts';
 import type { Work } from '../../../../client/files/tree.ts';
 import { listAll } from '../../../../client/vfs/listing.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
@@ -69,7 +69,7 @@ export function contentOf(work: Work, source: Attr): Pick<NewContent, 'content' 
     await copyRange(work, source, { start: 0, end: source.size }, { file, offset: 0 });
     for (const { name, value } of await xattrsOf(work, source, isCopied)) await file.setXattr(name, value);
   };
-  return { content: [], sourceMode: modeOfCopy(source), prepare };
+  return { content: [], sourceMode: sourceModeOf(work, source), prepare };
 }
 
 /** Builds the copy under a hidden name in the folder of the destination, and then renames it. */
@@ -119,7 +119,8 @@ async function copyTree(work: Work, top: Attr, place: Entry, deep: boolean): Pro
       tree.files.forget(ino as Ino, 1);
     } else if (isDirectory(source)) {
       const lent = 0o700 & ~source.mode;
-      const { caller, mode } = newMode('directory', ctx.caller, undefined, modeOfCopy(source) | lent);
+      const limit = await sourceModeOf(work, source)(to.parent);
+      const { caller, mode } = newMode('directory', ctx.caller, undefined, limit | lent);
       const made = await makeDirectory({ ...ctx, caller }, tree, to, mode);
       const parent = made.ino as Ino;
       if (lent !== 0) widened.unshift({ ino: parent, mode: made.mode & 0o7777 & ~lent });
