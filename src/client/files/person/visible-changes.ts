@@ -33,8 +33,8 @@ export async function visibleChanges(
   const changes: PathChange[] = [];
   for (const change of page.changes) {
     const isMove = change.type === ChangeType.RENAME || change.type === ChangeType.EXCHANGE;
-    const seesPath = await directories.shows(change.path, change);
-    const seesFrom = isMove ? await directories.shows(change.from, change) : seesPath;
+    const seesPath = await directories.shows(change.path, change.parent, change);
+    const seesFrom = isMove ? await directories.shows(change.from, change.fromParent, change) : seesPath;
     const leaves = change.fileType === S_IFDIR && (isMove || change.type === ChangeType.REMOVE);
     const told = leaves ? { ...change, withEntries: true } : change;
     if (seesPath && seesFrom) changes.push(told);
@@ -46,7 +46,8 @@ export async function visibleChanges(
 /** A move of which one end is hidden. */
 function halfOf(change: PathChange, seesPath: boolean): PathChange {
   const type = seesPath || change.type === ChangeType.EXCHANGE ? ChangeType.CREATE : ChangeType.REMOVE;
-  return { ...change, type, path: seesPath ? change.path : change.from, from: EMPTY_BYTES };
+  const seen = seesPath ? change : { ...change, path: change.from, parent: change.fromParent };
+  return { ...seen, type, from: EMPTY_BYTES, fromParent: 0 };
 }
 
 /** The directories that the changes of one page lie in. */
@@ -65,13 +66,15 @@ class OpenDirectories {
     this.#signal = signal;
   }
 
-  /** `path` begins at the watched path. */
-  async shows(path: Uint8Array, { author }: PathChange): Promise<boolean> {
+  /** `path` begins at the watched path. Its last name was in the directory `parent`. */
+  async shows(path: Uint8Array, parent: number, { author }: PathChange): Promise<boolean> {
     const names = [...this.#watched.names, ...splitNames(path)];
     if (names.length === 0) return true;
     const directory = await this.#open(names.slice(0, -1));
     if (directory === undefined) return false;
-    // A younger directory has only taken the path of the one in which the change was made.
+    // Another directory may have taken the path of the one in which the change was made.
+    if (parent !== 0) return parent === directory.ino;
+    // A leader of RingFS 0.4.0 names no directory. A younger one is another one at least.
     const { sec, nsec } = author?.time ?? { sec: directory.btimeSec, nsec: directory.btimeNsec };
     return path.length === 0 || (sec - directory.btimeSec || nsec - directory.btimeNsec) >= 0;
   }

@@ -8,6 +8,7 @@ export const INO_FIELDS: ReadonlySet<string> = new Set([
   'inos',
   'parent',
   'newParent',
+  'fromParent',
   'source',
   'home',
   'nextFiles',

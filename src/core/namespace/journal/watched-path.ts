@@ -20,10 +20,12 @@ export type Found = Omit<PathChange, 'author' | 'cursor'>;
 /** A path below the watched one. Paths share their beginnings, so deep trees take little memory. */
 interface Path {
   readonly above: Path | undefined;
+  /** The directory at `above`. */
+  readonly parent: number;
   readonly name: Uint8Array;
 }
 
-const TOP: Path = { above: undefined, name: EMPTY_BYTES };
+const TOP: Path = { above: undefined, parent: 0, name: EMPTY_BYTES };
 const SLASH = Uint8Array.of(0x2f);
 /** A tree has no cycle. This ends the walk if damaged rows have one. */
 const DEPTH_MAX = 1 << 20;
@@ -120,7 +122,7 @@ export class WatchedPath {
     const isExchange = kind === EventKind.EXCHANGE;
     if (to && from) {
       const type = isExchange ? ChangeType.EXCHANGE : ChangeType.RENAME;
-      return [{ ...found(type, to, event), from: bytesOf(from) }];
+      return [{ ...found(type, to, event), from: bytesOf(from), fromParent: from.parent }];
     }
     if (to) return replacement(to, replacedBy(event), event, kind !== EventKind.ADD);
     return from ? replacement(from, event, isExchange ? replacedBy(event) : undefined, true) : [];
@@ -139,7 +141,7 @@ export class WatchedPath {
       const above = await this.#directoryPath(directory.ino, at);
       if (above === null || !(await this.#mayList(directory.ino))) continue;
       for (const name of await this.#span.namesOf(ino, directory, at)) {
-        changes.push(found(type, { above, name }, event));
+        changes.push(found(type, { above, parent: directory.ino, name }, event));
       }
     }
     return changes;
@@ -147,7 +149,7 @@ export class WatchedPath {
 
   async #pathOf({ parent, name }: Place, at: number): Promise<Path | null> {
     const above = await this.#directoryPath(parent, at);
-    return above && (await this.#mayList(parent)) ? { above, name } : null;
+    return above && (await this.#mayList(parent)) ? { above, parent, name } : null;
   }
 
   async #mayList(directory: number): Promise<boolean> {
@@ -175,8 +177,8 @@ export class WatchedPath {
     }
     for (const ino of walked.reverse()) {
       if (path !== null && !(await this.#mayList(parent))) path = null;
+      path = path && { above: path, parent, name: await this.#span.nameOf(ino, at) };
       parent = ino;
-      path = path && { above: path, name: await this.#span.nameOf(ino, at) };
       this.#paths.set(ino, path);
     }
     return path;
@@ -200,7 +202,8 @@ function replacement(
 }
 
 function found(type: ChangeType, path: Path, { ino, type: fileType }: Node): Found {
-  return { type, path: bytesOf(path), from: EMPTY_BYTES, ino, fileType, withEntries: false };
+  const places = { path: bytesOf(path), parent: path.parent, from: EMPTY_BYTES, fromParent: 0 };
+  return { type, ...places, ino, fileType, withEntries: false };
 }
 
 function bytesOf(path: Path): Uint8Array {

@@ -170,7 +170,15 @@ export interface PathChange {
   /** a directory was moved here or away, with all that is below it */
   withEntries: boolean;
   /** of the first moment that has the change; absent: none has it yet */
-  momentTime?: Time | undefined;
+  momentTime?:
+    | Time
+    | undefined;
+  /**
+   * The directories that had the last names of `path` and `from`. 0: the path is empty, or the
+   * leader is of RingFS 0.4.0.
+   */
+  parent: number;
+  fromParent: number;
 }
 
 function createBaseJournalRow(): JournalRow {
@@ -815,6 +823,8 @@ function createBasePathChange(): PathChange {
     cursor: "",
     withEntries: false,
     momentTime: undefined,
+    parent: 0,
+    fromParent: 0,
   };
 }
 
@@ -846,6 +856,12 @@ export const PathChange: MessageFns<PathChange> = {
     }
     if (message.momentTime !== undefined) {
       Time.encode(message.momentTime, writer.uint32(74).fork()).join();
+    }
+    if (message.parent !== 0) {
+      writer.uint32(80).uint64(message.parent);
+    }
+    if (message.fromParent !== 0) {
+      writer.uint32(88).uint64(message.fromParent);
     }
     return writer;
   },
@@ -933,6 +949,22 @@ export const PathChange: MessageFns<PathChange> = {
             }
 
             message.momentTime = Time.decode(reader, reader.uint32());
+            continue;
+          }
+          case 10: {
+            if (tag !== 80) {
+              break;
+            }
+
+            message.parent = longToNumber(reader.uint64());
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.fromParent = longToNumber(reader.uint64());
             continue;
           }
         }

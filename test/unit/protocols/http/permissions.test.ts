@@ -99,6 +99,31 @@ describe('the permissions of a person at a gateway', () => {
     );
   });
 
+  it('show no change of a closed folder after an open one has taken its path', async () => {
+    await make('p/open/', 0o770);
+    dav.gateway.cluster.meta.keepHistory(60);
+    const { cursor } = JSON.parse(await text('changes/p'));
+    await dav.files.write(`p/bob/${SECRET}.new`, '');
+    await dav.files.mkdir(`p/bob/${SECRET}.d`);
+    await dav.files.setAttributes(`p/bob/${SECRET}`, { mode: 0o600 });
+    await dav.files.rename(`p/bob/${SECRET}`, 'p/out');
+    await dav.files.rename('p/bob', 'p/old');
+    await dav.files.rename('p/open', 'p/bob');
+    await dav.files.write('p/bob/public', '');
+    dav.gateway.cluster.meta.tick();
+    const paths = async (watched: string): Promise<string[]> =>
+      JSON.parse(await text(`changes/${watched}?since=${cursor}`)).changes.map(
+        ({ type, path }: Record<string, string>) => `${type} ${path}`,
+      );
+    assert.deepEqual(await paths('p'), [
+      'create /p/out',
+      'rename /p/old',
+      'rename /p/bob',
+      'create /p/bob/public',
+    ]);
+    assert.deepEqual(await paths('p/bob'), ['remove /p/bob', 'create /p/bob', 'create /p/bob/public']);
+  });
+
   it('remove an empty folder that she cannot list', async () => {
     await make('p/old/', 0o770);
     await make('p/old/empty/', 0o700);
