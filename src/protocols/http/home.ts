@@ -4,9 +4,15 @@ import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { isDirectory } from '../../base/posix.ts';
 import { resolve } from '../../client/files/resolve.ts';
+import type { Tree } from '../../client/files/tree.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { GatewayContext } from './context.ts';
 import { encodePath } from './path.ts';
+
+interface Found {
+  readonly name: Uint8Array;
+  readonly attr: Attr;
+}
 
 const HOMES = Buffer.from('home');
 const ifAbsent = unless('ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP', 'ESTALE');
@@ -19,16 +25,39 @@ export async function homeOf(context: GatewayContext, signal: AbortSignal): Prom
   const { login, identity } = context;
   if (login?.owner === undefined || identity === undefined || login.root !== undefined) return undefined;
   const { tree } = context;
-  const at = async (...names: Uint8Array[]): Promise<Attr | undefined> =>
-    (await resolve(tree, { names, directory: true }, { followLast: true }, signal).catch(ifAbsent))?.attr;
-  const isHers = (attr: Attr | undefined): boolean => attr?.uid === identity.uid && isDirectory(attr);
   const name = Buffer.from(login.name);
-  for (const names of [[HOMES, name], [name]]) if (isHers(await at(...names))) return encodePath(names);
-  const homes = await at(HOMES);
-  if (homes === undefined) return undefined;
-  const page = await tree.meta
-    .readdir(homes.ino as Ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, true, signal)
-    .catch(ifAbsent);
-  const found = page?.entries.find(({ attr }) => isHers(attr));
+  for (const names of [[HOMES, name], [name]]) {
+    if ((await directoryAt(tree, names, signal))?.uid === identity.uid) return encodePath(names);
+  }
+  const found = await firstHome(tree, identity.uid, signal);
   return found && encodePath([HOMES, found.name]);
 }
+
+/** The first directory in /home that a user owns. */
+export async function firstHome(tree: Tree, uid: number, signal?: AbortSignal): Promise<Found | undefined> {
+  const homes = await directoryAt(tree, [HOMES], signal);
+  return homes && (await firstDirectory(tree, homes, (attr) => attr.uid === uid, signal));
+}
+
+/** It looks only at the first page of the listing. */
+export async function firstDirectory(
+  { meta }: Tree,
+  parent: Attr,
+  fits: (attr: Attr) => boolean | Promise<boolean>,
+  signal?: AbortSignal,
+): Promise<Found | undefined> {
+  const page = await meta
+    .readdir(parent.ino as Ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, true, signal)
+    .catch(ifAbsent);
+  for (const { name, attr } of page?.entries ?? []) {
+    if (attr !== undefined && isDirectory(attr) && (await fits(attr))) return { name, attr };
+  }
+  return undefined;
+}
+
+const directoryAt = async (
+  tree: Tree,
+  names: Uint8Array[],
+  signal?: AbortSignal,
+): Promise<Attr | undefined> =>
+  (await resolve(tree, { names, directory: true }, { followLast: true }, signal).catch(ifAbsent))?.attr;

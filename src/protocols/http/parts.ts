@@ -25,12 +25,6 @@ export async function privateDirectory({ tree, ctx }: Work, parent: Ino, name: U
   return (await ensureDirectory(ctx, tree, { parent, name }, 0o700)).attr;
 }
 
-/** The directory of all uploads. It belongs to root, so that no person can open it on a mount. */
-export function uploadsFolder({ tree, ctx }: Work, parent: Ino, name: Uint8Array): Promise<Attr> {
-  const caller = { ...ctx.caller, uid: 0, gid: 0 };
-  return privateDirectory({ tree: unchecked(tree), ctx: { ...ctx, caller } }, parent, name);
-}
-
 /** The parts of an upload, in the byte order of their names. */
 export async function listPartFiles({ tree, ctx }: Work, upload: Ino): Promise<ListedEntry[]> {
   const parts: ListedEntry[] = [];

@@ -18,7 +18,7 @@ const REQUEST_ENTRIES = 1_024;
 /** A kept entry that has moved further down than this is given up. Usually it was deleted. */
 const SHIFT_ENTRIES_MAX = 2_048;
 /** Parts of uploads that have not ended (docs/reference/gateway.md). They are no files yet. */
-const UPLOADS = '/.uploads';
+const UPLOADS = /^\/\.uploads$|\/\.uploads-\d+$/;
 
 /** The owners that listings have named. Searches and history tell only numbers. @type {Map<number, string>} */
 const userNames = new Map();
@@ -80,7 +80,7 @@ export async function firstEntries(folder, { order, count, kept, at, signal }) {
     const keep = new Set(kept);
     const end = Math.max(count, [...found.keys()].findLastIndex((path) => keep.has(path)) + 1);
     const all = next === null ? found.size : total;
-    const shown = [...found.values()].slice(0, end).filter(({ path }) => path !== UPLOADS);
+    const shown = [...found.values()].slice(0, end).filter(({ path }) => !UPLOADS.test(path));
     return { entries: shown, total: all - Math.min(end, found.size) + shown.length };
   }
 }

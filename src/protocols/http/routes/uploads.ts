@@ -7,7 +7,7 @@ import type { OpenFile } from '../../../client/files/open-file.ts';
 import { unchecked } from '../../../client/files/person/as-person.ts';
 import { replaceFile } from '../../../client/files/replace-file.ts';
 import type { Entry } from '../../../client/files/resolve.ts';
-import type { Work } from '../../../client/files/tree.ts';
+import type { Tree, Work } from '../../../client/files/tree.ts';
 import { clientRoot } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
@@ -22,12 +22,12 @@ import {
   privateDirectory,
   removeIdleUploads,
   removeUpload,
-  uploadsFolder,
 } from '../parts.ts';
 import { empty, json } from '../replies.ts';
 import { checkedBody } from '../upload.ts';
+import { ensureUploadsFolder, findUploadsFolder } from '../uploads-folder.ts';
 
-/** Has the directories of all uploads in parts. Only root can look into it on a mount. */
+/** Has the directories of all uploads in parts. It is closed to other users of a mount. */
 const UPLOADS = new TextEncoder().encode('.uploads');
 /** Digits of an offset in the name of a part, so that names sort like numbers. */
 const OFFSET_DIGITS = String(FILE_SIZE_BYTES_MAX).length;
@@ -64,11 +64,16 @@ interface UploadWork extends Work {
   readonly owns: (upload: Attr) => boolean;
 }
 
-const workOf = ({ tree, caller, login }: GatewayContext, signal?: AbortSignal): UploadWork => ({
+const workOf = ({ tree, caller, login, identity }: GatewayContext, signal?: AbortSignal): UploadWork => ({
   tree: unchecked(tree),
-  ctx: { caller, signal },
+  ctx: { caller: { ...caller, ...(identity && { uid: identity.uid, gid: identity.gid }) }, signal },
   owns: ({ uid }) => uid === (login?.identity?.uid ?? uid),
 });
+
+const usualPlace = ({ meta }: Tree): Entry => ({ parent: clientRoot(meta), name: UPLOADS });
+
+const findFolder = ({ tree, ctx: { signal } }: Work): ReturnType<typeof findUploadsFolder> =>
+  findUploadsFolder({ tree, signal }, usualPlace(tree));
 
 export function checkId(id: string): void {
   if (!isUploadId(id)) {
@@ -81,9 +86,9 @@ async function findUpload(
   { tree, ctx, owns }: UploadWork,
   id: string,
 ): Promise<{ readonly entry: Entry; readonly ino: Ino } | undefined> {
-  const all = await tree.meta.lookup(clientRoot(tree.meta), UPLOADS, ctx.signal);
+  const all = await findFolder({ tree, ctx });
   if (all === undefined) return undefined;
-  const entry = { parent: all.ino as Ino, name: Buffer.from(id) };
+  const entry = { parent: all.attr.ino as Ino, name: Buffer.from(id) };
   const found = await tree.meta.lookup(entry.parent, entry.name, ctx.signal);
   return found && isDirectory(found) && owns(found) ? { entry, ino: found.ino as Ino } : undefined;
 }
@@ -92,7 +97,7 @@ async function findUpload(
 async function ensureUpload(work: UploadWork, id: string): Promise<Ino> {
   for (let attempt = 1; ; attempt++) {
     try {
-      const all = await uploadsFolder(work, clientRoot(work.tree.meta), UPLOADS);
+      const all = await ensureUploadsFolder(work, usualPlace(work.tree));
       const upload = await privateDirectory(work, all.ino as Ino, Buffer.from(id));
       if (!work.owns(upload)) throw new FsError('EACCES', 'this is the upload of another person');
       return upload.ino as Ino;
@@ -130,7 +135,7 @@ export async function putPart(context: GatewayContext, request: HttpRequest): Pr
   try {
     await replaceFile(work.tree, await place(), undefined, {
       content: checkedBody(request, digest),
-      caller: context.caller,
+      caller: work.ctx.caller,
       mode: 0o600,
       place,
       signal: request.signal,
@@ -164,16 +169,17 @@ export async function dropUpload(context: GatewayContext, id: string): Promise<v
 
 /** The directory of all uploads exists only while there are some. */
 async function removeEmptyDirectory({ tree, ctx }: Work): Promise<void> {
-  await tree.files.rmdir(ctx, clientRoot(tree.meta), UPLOADS).catch(unless('ENOTEMPTY', 'ENOENT'));
+  const entry = (await findFolder({ tree, ctx }))?.entry;
+  if (entry === undefined) return;
+  await tree.files.rmdir(ctx, entry.parent, entry.name).catch(unless('ENOTEMPTY', 'ENOENT'));
 }
 
 /** Removes uploads that have had no new part for a week. Returns their number. */
 export async function removeIdle(context: GatewayContext, signal: AbortSignal): Promise<number> {
   const work = workOf(context, signal);
-  const all = await work.tree.meta.lookup(clientRoot(work.tree.meta), UPLOADS, signal);
-  // A gateway with the key of a person leaves the uploads of other gateways to them.
-  if (all === undefined || all.uid !== (context.identity?.uid ?? all.uid)) return 0;
-  const removed = await removeIdleUploads(work, all.ino as Ino);
+  const all = await findFolder(work);
+  if (all === undefined) return 0;
+  const removed = await removeIdleUploads(work, all.attr.ino as Ino);
   await removeEmptyDirectory(work);
   return removed;
 }

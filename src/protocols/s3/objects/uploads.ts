@@ -10,7 +10,8 @@ import type { Tree } from '../../../client/files/tree.ts';
 import { listAll } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../../ports/file-system.ts';
-import { isUploadId, listPartFiles, removeIdleUploads, uploadsFolder } from '../../http/parts.ts';
+import { isUploadId, listPartFiles, removeIdleUploads } from '../../http/parts.ts';
+import { ensureUploadsFolder, findUploadsFolder } from '../../http/uploads-folder.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
 import { S3_KEYS_PER_PAGE_MAX, UPLOAD_RANDOM_BYTES } from '../limits.ts';
@@ -47,7 +48,8 @@ export const noUpload = (): S3Error =>
 
 /** The directory of all uploads. Undefined if there has been none. */
 async function uploadsDirectory(tree: Tree, root: string, signal?: AbortSignal): Promise<Attr | undefined> {
-  return await tree.meta.lookup((await bucketsRoot(tree, root, signal)).ino as Ino, UPLOADS, signal);
+  const parent = (await bucketsRoot(tree, root, signal)).ino as Ino;
+  return (await findUploadsFolder({ tree, signal }, { parent, name: UPLOADS }))?.attr;
 }
 
 /** A person has only the uploads that she has begun. */
@@ -58,12 +60,13 @@ const isOwn = ({ person }: Tree, upload: Attr): boolean =>
 export async function createUpload(call: S3Call, xattrs: TextXattrs): Promise<string> {
   const { tree, ctx, context } = call;
   const root = await bucketsRoot(tree, context.root, ctx.signal);
-  const parent = (await uploadsFolder(call, root.ino as Ino, UPLOADS)).ino as Ino;
-  const work = { tree: unchecked(tree), ctx };
+  const parent = (await ensureUploadsFolder(call, { parent: root.ino as Ino, name: UPLOADS })).ino as Ino;
+  const { uid, gid } = tree.person?.user ?? ctx.caller;
+  const work = { tree: unchecked(tree), ctx: { ...ctx, caller: { ...ctx.caller, uid, gid } } };
   const { sec, nsec } = tree.meta.now();
   const time = (sec * 1000 + Math.floor(nsec / 1e6)).toString(16).padStart(12, '0');
   const id = time + toHex(context.random.bytes(UPLOAD_RANDOM_BYTES));
-  const attr = await makeDirectory(ctx, work.tree, { parent, name: Buffer.from(id) }, 0o700);
+  const attr = await makeDirectory(work.ctx, work.tree, { parent, name: Buffer.from(id) }, 0o700);
   await writeXattrs(work, attr, { ...xattrs, [TARGET]: `${call.bucketName}/${call.key}` });
   return id;
 }

@@ -5,6 +5,7 @@ import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
 import { lockBody, multistatus, setBody, submit } from '../../../support/mount/dav-client.ts';
 import { DavFixture, STAFF } from '../../../support/mount/dav-fixture.ts';
 import { type Answer, type Asked, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
+import { S3Fixture } from '../../../support/mount/s3-fixture.ts';
 import { acl } from '../../../support/namespace/acls.ts';
 
 const SECRET = 'tulip';
@@ -154,6 +155,50 @@ describe('the permissions of a person at a gateway', () => {
     assert.equal(await status('PUT', join), 201);
     assert.equal(await text('files/p/joined'), SECRET);
   });
+
+  for (const [taken, mode, left] of [
+    ['.uploads/', 0o700, 0],
+    ['.uploads/', 0o777, 1],
+    ['.uploads', 0o644, 1],
+  ] as const) {
+    it(`give nobody the parts of others who makes ${taken} with the mode ${mode.toString(8)}`, async () => {
+      await make(taken, mode);
+      assert.equal((await ask(`uploads/${UPLOAD}/0`, { method: 'PUT', body: SECRET })).status, 204);
+      assert.equal(await dav.traits('.uploads'), '0:0 700');
+      assert.equal((await dav.names()).filter((name) => name.startsWith('.uploads.replaced')).length, left);
+      assert.equal(await status('PUT', `files/p/joined?upload=${UPLOAD}&size=5`), 201);
+    });
+  }
+
+  for (const place of ['home/alice', 'p']) {
+    it(`let a gateway with her key keep parts in ${place}, beside those of root`, async (t) => {
+      if (place !== 'p') await make(`${place}/`, 0o700, 1001);
+      await ask(`uploads/${UPLOAD}/0`, { method: 'PUT', body: 'other' }, 'bob');
+      const s3 = await S3Fixture.start();
+      t.after(() => s3.close());
+      const { meta, vfs } = dav.gateway.cluster.mount();
+      s3.http.gateway.serve({ meta, files: vfs, identity: identityOf(1001, STAFF) });
+      const put = async (path: string, body = ''): Promise<number> =>
+        (await s3.http.ask(`/v1/${path}`, { method: 'PUT', body })).status;
+      assert.equal(await put(`uploads/${UPLOAD}/0`, SECRET), 204);
+      assert.equal(
+        await dav.traits(`${place}/.uploads-1001/${UPLOAD}`),
+        `1001:2000 ${place === 'p' ? 2 : ''}700`,
+      );
+      assert.equal(await put(`files/p/joined?upload=${UPLOAD}&size=5`), 201);
+      assert.ok(!(await dav.names(place)).includes('.uploads-1001'));
+
+      const [client, object] = [s3.client(), { Bucket: 'p', Key: 'object' }];
+      const upload = { ...object, UploadId: (await client.createMultipartUpload(object)).UploadId };
+      assert.deepEqual(await dav.names(`${place}/.s3-uploads-1001`), [upload.UploadId]);
+      const { ETag } = await client.uploadPart({ ...upload, PartNumber: 1, Body: SECRET });
+      await client.completeMultipartUpload({
+        ...upload,
+        MultipartUpload: { Parts: [{ PartNumber: 1, ETag }] },
+      });
+      assert.deepEqual([await text('files/p/joined'), await text('files/p/object')], [SECRET, SECRET]);
+    });
+  }
 
   it('let her upload over a file of her group, with its time, and keep its owner', async () => {
     await dav.files.setAttributes('p', { mode: 0o750 });
