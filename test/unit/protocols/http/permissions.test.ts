@@ -264,6 +264,20 @@ describe('the permissions of a person at a gateway', () => {
     assert.equal(await alice.status('DELETE', 'p/link'), 204);
   });
 
+  it('let her lock of a folder stop nobody where she may change nothing', async () => {
+    await make('drop/', 0o1733);
+    await make('p/open/', 0o770);
+    const [bob, lock] = [dav.as('bob'), lockBody()];
+    assert.equal(await dav.alice.status('LOCK', 'drop', {}, lock), 403);
+    assert.equal(await bob.status('LOCK', 'drop', {}, lock), 200);
+    assert.equal(await dav.alice.status('LOCK', 'p', {}, lock), 200);
+    assert.deepEqual(
+      [await bob.put('p/new', ''), await bob.put('p/open/new', ''), await bob.put('p/bob/new', '')],
+      [423, 423, 201],
+    );
+    assert.equal(await bob.status('LOCK', 'p/bob/new', {}, lock), 200);
+  });
+
   it('let her lock and save the document of a colleague in steps', async () => {
     const { alice } = dav;
     const token = String((await alice.ask('LOCK', 'p/doc', {}, lockBody())).headers['lock-token']).slice(

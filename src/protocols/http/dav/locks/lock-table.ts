@@ -4,6 +4,7 @@ import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory } from '../../../../base/posix.ts';
 import type { Place } from '../../../../client/files/resolve.ts';
 import type { Work } from '../../../../client/files/tree.ts';
+import type { Identity } from '../../../../core/access/person.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import { GatewayError } from '../../errors.ts';
@@ -16,13 +17,16 @@ import {
 } from '../limits.ts';
 import type { XmlElement } from '../xml.ts';
 import { ClusterLock } from './cluster-lock.ts';
+import { controls } from './controls.ts';
 
 export interface WantedLock {
   readonly login: string;
+  /** Undefined: root. */
+  readonly user: Identity | undefined;
   /** A lock ends with the login token that took it. */
   readonly isRevoked: () => Promise<boolean>;
   readonly exclusive: boolean;
-  /** The lock also covers everything below a folder. */
+  /** The lock also covers what is below a folder, as far as its user `controls` the folders. */
   readonly deep: boolean;
   /** The client's description of itself. */
   readonly owner: XmlElement | undefined;
@@ -74,11 +78,15 @@ export class LockTable {
   async covering(work: Work, { attr, entry }: Place): Promise<Covering[]> {
     const above =
       this.#deepFolders === 0 ? [] : await directoriesFrom(work, entry?.parent ?? attr?.parent ?? 0);
-    const inherited = above
-      .filter((ino) => ino !== attr?.ino)
-      .flatMap((ino, index) =>
-        this.on(ino).flatMap((lock) => (lock.deep ? { lock, levels: index + 1 } : [])),
-      );
+    const folders = above.filter((ino) => ino !== attr?.ino);
+    const inherited: Covering[] = [];
+    for (const [index, ino] of folders.entries()) {
+      for (const lock of this.on(ino).filter(({ deep }) => deep)) {
+        if (await controls(work, lock.user, folders.slice(0, index))) {
+          inherited.push({ lock, levels: index + 1 });
+        }
+      }
+    }
     return [...this.on(attr?.ino).map((lock) => ({ lock, levels: 0 })), ...inherited];
   }
 

@@ -1,4 +1,5 @@
 import { FsError } from '../../../../base/errno.ts';
+import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
 import { requireAccess } from '../../../../client/files/person/tree-rights.ts';
 import { W_OK } from '../../../../core/access/permission.ts';
@@ -8,6 +9,7 @@ import { empty } from '../../replies.ts';
 import { repeatingStale } from '../../send-file.ts';
 import type { Call } from '../call.ts';
 import { DAV_LOCK_OWNER_LENGTH_MAX, DAV_LOCK_SECONDS_MAX } from '../limits.ts';
+import { controls } from '../locks/controls.ts';
 import { activeLocks, mayUnlock } from '../locks/discovery.ts';
 import { parseIf, tokensIn } from '../locks/if-header.ts';
 import type { Covering, WantedLock } from '../locks/lock-table.ts';
@@ -38,6 +40,7 @@ function wantedIn(call: Call, body: XmlElement): WantedLock {
   }
   return {
     login: call.login,
+    user: call.tree.person?.user,
     isRevoked: call.isRevoked,
     exclusive,
     deep: depthOf(call, '0', 'infinity') === 'infinity',
@@ -61,6 +64,9 @@ async function take(call: Call, wanted: WantedLock): Promise<HttpReply> {
     throw new FsError('EOPNOTSUPP', 'only files and folders have locks');
   }
   if (found.attr !== undefined) await requireAccess(call.tree, attr.ino, W_OK, call.ctx.signal);
+  if (isDirectory(attr) && !(await controls(call, wanted.user, [attr.ino as Ino]))) {
+    throw new FsError('EACCES', 'a lock on a folder needs the right to remove all names in it');
+  }
   await locks.dropLost(attr.ino);
   if (found.attr !== undefined) await permit(call, resource, []);
   const granted = await locks.grant(call, resource, wanted, secondsOf(call));
