@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
 import { identityOf } from '../../../../src/core/access/person.ts';
 import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
-import { lockBody, multistatus, setBody, submit } from '../../../support/mount/dav-client.ts';
+import { DavClient, lockBody, multistatus, setBody, submit } from '../../../support/mount/dav-client.ts';
 import { DavFixture, STAFF } from '../../../support/mount/dav-fixture.ts';
 import { type Answer, type Asked, GatewayFixture } from '../../../support/mount/gateway-fixture.ts';
 import { S3Fixture } from '../../../support/mount/s3-fixture.ts';
@@ -298,6 +298,18 @@ describe('the permissions of a person at a gateway', () => {
       [await dav.traits('p/doc'), await dav.traits('p/notes')],
       ['1002:2000 664', '1001:2000 644'],
     );
+  });
+
+  it('keep the owner of a document that she saves by a MOVE, on a gateway with her key', async (t) => {
+    const open = await GatewayFixture.start();
+    t.after(() => open.close());
+    const { meta, vfs } = dav.gateway.cluster.mount({ owner: { uid: 1001, gid: STAFF } });
+    open.gateway.serve({ meta, files: vfs, identity: identityOf(1001, STAFF) });
+    const hers = new DavClient(open.port, {});
+    await hers.put('p/a.tmp', 'new');
+    assert.equal(await hers.move('p/a.tmp', 'p/doc'), 204);
+    assert.deepEqual([await dav.traits('p/doc'), await text('files/p/doc')], ['1002:2000 664', 'new']);
+    assert.deepEqual(await dav.names('p'), ['bob', 'doc', 'notes', 'shut']);
   });
 
   it('let her copy a folder of a project for her group', async () => {

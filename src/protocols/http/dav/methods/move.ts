@@ -5,7 +5,9 @@ import { textOf } from '../../../../client/files/file-info.ts';
 import { unchecked } from '../../../../client/files/person/as-person.ts';
 import { rightsOfTree } from '../../../../client/files/person/tree-rights.ts';
 import { giveTraits, type Traits, traitsOf } from '../../../../client/files/traits.ts';
+import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
+import type { ServedTree } from '../../context.ts';
 import { empty } from '../../replies.ts';
 import type { Call } from '../call.ts';
 import { destinationOf, moveOver } from '../destination.ts';
@@ -38,8 +40,12 @@ export async function move(call: Call): Promise<HttpReply> {
     { resource: destination, kind: isOverFile ? 'write' : 'remove' },
   ]);
   const ended = [...locks.on(source.attr.ino), ...(await locks.below(call, source.attr))];
-  if (isOverFile && destination.attr.nlink > 1 && (await traitsToKeep(call, source, destination))) {
-    await saveIntoLinked(call, source, destination);
+  if (
+    isOverFile &&
+    !canTakePlace(call, source.attr, destination.attr) &&
+    (await traitsToKeep(call, source, destination))
+  ) {
+    await saveInto(call, source, destination);
     await locks.end(ended);
     return empty(204);
   }
@@ -49,8 +55,14 @@ export async function move(call: Call): Promise<HttpReply> {
   return empty(destination.attr === undefined ? 201 : 204);
 }
 
-/** A rename would leave the other names of the document with the old content. */
-async function saveIntoLinked(call: Call, source: Existing, destination: Resource): Promise<void> {
+/** A rename leaves other names with the old content, and only root can give a file away. */
+function canTakePlace({ tree }: { readonly tree: ServedTree }, file: Attr, document: Attr): boolean {
+  const hasOwner = file.uid === document.uid && file.gid === document.gid;
+  return document.nlink === 1 && (hasOwner || tree.identity === undefined);
+}
+
+/** Saves the source as `PUT` would, and removes it. */
+async function saveInto(call: Call, source: Existing, destination: Resource): Promise<void> {
   const { attr } = source;
   await rightsOfTree(call.tree, call.ctx.signal)?.rename(entryOf(source), entryOf(destination), 0);
   const content = contentOf(call, attr);
