@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { chmodSync, chownSync, existsSync, mkdirSync, statSync, writeFileSync } from 'node:fs';
+import { chmodSync, chownSync, existsSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import type { Browser, Page } from 'playwright-core';
@@ -332,5 +332,17 @@ describe('the web page with logins', () => {
     await button(page, 'Download').click();
     await refusal.waitFor();
     await assertAccessible(page, 'a refusal');
+  });
+
+  it('opens a linked folder at its real path, where history knows its files', async (t) => {
+    mkdirSync(cluster.path('project'));
+    symlinkSync('../../project', cluster.path('home/bea/work'));
+    writeFileSync(cluster.path('project/plan'), 'x', { flush: true });
+    const page = await logIn(t, 'bea');
+    await page.getByRole('link', { name: 'work', exact: true }).click();
+    await row(page, 'entries', 'plan').waitFor();
+    assert.equal(new URL(page.url()).hash, '#/project/');
+    await page.goBack();
+    await row(page, 'entries', 'shut.txt').waitFor();
   });
 });

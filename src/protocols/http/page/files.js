@@ -86,8 +86,12 @@ async function list(kept, signal) {
   const startMs = performance.now();
   changes.listing();
   try {
-    const { entries, total } = await firstEntries(folder, { order, count, kept, at, signal });
+    const { entries, total, realPath } = await firstEntries(folder, { order, count, kept, at, signal });
     if (signal.aborted) return;
+    // History knows files only by their real paths. Without this, it would seem to be empty here.
+    if (realPath !== undefined && at === undefined) {
+      return location.replace(folderHash(realPath.replace(/\/?$/, '/')));
+    }
     if (failed) say('');
     failed = false;
     table.show(entries, folder);

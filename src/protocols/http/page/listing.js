@@ -54,9 +54,10 @@ export const folderHash = (folder, at) => `#${folder}${queryOf(atOf(at))}`;
 /**
  * The first `count` entries. The gateway sorts, because only it sees all entries of a large folder.
  * Further ones are included if new entries have pushed one of the paths `kept` beyond `count`.
+ * `realPath` is set if the folder's path has a symbolic link.
  * @param {string} folder
  * @param {{ order: Order, count: number, kept: string[], at: string | undefined, signal: AbortSignal }} wanted
- * @returns {Promise<{ entries: Entry[], total: number }>}
+ * @returns {Promise<{ entries: Entry[], total: number, realPath: string | undefined }>}
  */
 export async function firstEntries(folder, { order, count, kept, at, signal }) {
   /** An entry that changes between two requests can come twice. @type {Map<string, Entry>} */
@@ -65,8 +66,8 @@ export async function firstEntries(folder, { order, count, kept, at, signal }) {
   if (at !== undefined) query.set('at', at);
   for (let limit = Math.min(count, REQUEST_ENTRIES); ; limit = REQUEST_ENTRIES) {
     query.set('limit', String(limit));
-    /** @type {{ entries: Entry[], next: string | null, total: number }} */
-    const { entries, next, total } = await ask(`/v1/list${folder}?${query}`, { signal });
+    /** @type {{ entries: Entry[], next: string | null, total: number, realPath?: string }} */
+    const { entries, next, total, realPath } = await ask(`/v1/list${folder}?${query}`, { signal });
     for (const entry of entries) {
       const path = `${folder}${entry.encoded}`;
       found.set(path, { ...entry, path, at });
@@ -81,7 +82,7 @@ export async function firstEntries(folder, { order, count, kept, at, signal }) {
     const end = Math.max(count, [...found.keys()].findLastIndex((path) => keep.has(path)) + 1);
     const all = next === null ? found.size : total;
     const shown = [...found.values()].slice(0, end).filter(({ path }) => !UPLOADS.test(path));
-    return { entries: shown, total: all - Math.min(end, found.size) + shown.length };
+    return { entries: shown, total: all - Math.min(end, found.size) + shown.length, realPath };
   }
 }
 

@@ -73,8 +73,15 @@ export async function listDirectory(context: GatewayContext, request: HttpReques
   const path = parsePath(request.rest);
   const limit = numberOf(query['limit'], 'limit', READDIR_ENTRIES_MAX, READDIR_ENTRIES_MAX);
   const from = query['sort'] === undefined ? positionOf(query['after']) : undefined;
-  const { attr } = await find(context.tree, { ...path, directory: true }, { followLast: true }, signal);
-  const shown = encodePath([...context.top, ...path.names]);
+  const names: Uint8Array[] = [];
+  const { attr } = await find(
+    context.tree,
+    { ...path, directory: true },
+    { followLast: true, names },
+    signal,
+  );
+  const [asked, real] = [path.names, names].map((each) => encodePath([...context.top, ...each]));
+  const shown = { path: asked, ...(real !== asked && { realPath: real }) };
   const details = flagOf(query['details'], 'details');
   const described = async (found: readonly Listed[]): Promise<object[]> =>
     (details ? await withOwners(context.overview, await withUsage(context.tree, found, signal)) : found).map(
@@ -82,11 +89,11 @@ export async function listDirectory(context: GatewayContext, request: HttpReques
     );
   if (from === undefined) {
     const page = await sortedPage(context, attr.ino as Ino, limit, request);
-    return json(200, { path: shown, ...page, entries: await described(page.entries) });
+    return json(200, { ...shown, ...page, entries: await described(page.entries) });
   }
   const { entries, end, next } = await listEntries(meta, attr.ino as Ino, from, limit, true, signal);
   return json(200, {
-    path: shown,
+    ...shown,
     entries: await described(await completeEntries(meta, attr.ino as Ino, entries, signal)),
     next: end ? null : `${encodeName(next.after)}/${next.startVersion}`,
   });
