@@ -306,6 +306,6 @@ describe('a cluster that knows its people', () => {
     await refuses(/1 of 2 paths failed/, 'chmod', '600', '/missing', '/team/sub/note');
     assert.match(await described('/outside/file'), / 600$/);
     site.file('alice.key', await site.ok('client', 'key', 'alice'));
-    await fails(/belong to 1001:1002/, 'chown', '0', '/paper', ...site.flags('alice.key'));
+    await fails(/only root gives files away/, 'chown', '0', '/paper', ...site.flags('alice.key'));
   });
 });
