@@ -248,7 +248,7 @@ export interface MetaService {
    */
   seenIndex(): number;
   /** The cluster as this client has last seen it. Undefined with servers of RingFS 0.1.0. */
-  readonly stamp?: { readonly level: number } | undefined;
+  readonly stamp?: { readonly level: number; readonly firstGuardedIno?: number | undefined } | undefined;
   /**
    * Estimate of the cluster's time. It stamps operations, so that times from different machines
    * compare.

@@ -1,8 +1,16 @@
 import { posix } from 'node:path';
-import { unless } from '../base/errno.ts';
+import { FsError, unless } from '../base/errno.ts';
 import type { Files } from '../library/index.ts';
 import { parseRecord, RECORD_FILE, type VolumeRecord } from './layout.ts';
 import { VolumeError } from './volume-error.ts';
+
+/** Whether a directory exists. Throws VolumeError if another user has planted it. */
+export function hasFolder(tree: Files, directory: string): Promise<boolean> {
+  return tree.hasOwnFolder(directory).catch((error: unknown) => {
+    if (!(error instanceof FsError) || error.code !== 'EPERM') throw error;
+    throw new VolumeError('FAILED_PRECONDITION', error.reason);
+  });
+}
 
 /** Undefined if the directory is no volume. Throws VolumeError for a record that is unreadable. */
 export async function readRecord(tree: Files, directory: string): Promise<VolumeRecord | undefined> {
@@ -18,7 +26,7 @@ export async function writeRecord(tree: Files, directory: string, record: Volume
 /** In byte order. A missing directory has none. */
 export async function subdirectories(tree: Files, directory: string): Promise<string[]> {
   const names: string[] = [];
-  if (!(await tree.exists(directory))) return names;
+  if (!(await hasFolder(tree, directory))) return names;
   for await (const { name, type } of tree.list(directory)) if (type === 'directory') names.push(name);
   return names;
 }

@@ -1,8 +1,8 @@
 import { posix } from 'node:path';
-import { unless } from '../base/errno.ts';
+import { FsError, unless } from '../base/errno.ts';
 import type { Files } from '../library/index.ts';
 import { folderOf, handleOf, noVolume, parseStamped, stamped, type VolumeRecord } from './layout.ts';
-import { type OnUnreadable, readRecord, skipping, subdirectories } from './records.ts';
+import { hasFolder, type OnUnreadable, readRecord, skipping, subdirectories } from './records.ts';
 import { invalid, VolumeError } from './volume-error.ts';
 
 /** The time for which a deleted volume can be brought back. */
@@ -38,10 +38,11 @@ export class Trash {
   }
 
   async #prepare(): Promise<void> {
-    await this.#tree.mkdir(this.#root, { parents: true });
     for (const name of [UNFINISHED, DELETED, DOOMED]) {
-      if (await this.#tree.exists(this.#path(name))) continue;
+      if (await hasFolder(this.#tree, this.#path(name))) continue;
       await this.#tree.mkdir(this.#path(name), { parents: true, mode: 0o700 });
+      // Another user may be faster than mkdir, so its result is checked too.
+      if (!(await hasFolder(this.#tree, this.#path(name)))) throw new FsError('ENOENT');
     }
   }
 

@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { posix } from 'node:path';
 import { isDeepStrictEqual } from 'node:util';
-import { FsError } from '../base/errno.ts';
+import { FsError, unless } from '../base/errno.ts';
 import type { RingFs } from '../library/index.ts';
 import { formatBytes } from '../text/output.ts';
 import {
@@ -16,7 +16,14 @@ import {
   type VolumeRecord,
 } from './layout.ts';
 import type { VolumeOptions } from './options.ts';
-import { type OnUnreadable, readRecord, skipping, subdirectories, writeRecord } from './records.ts';
+import {
+  hasFolder,
+  type OnUnreadable,
+  readRecord,
+  skipping,
+  subdirectories,
+  writeRecord,
+} from './records.ts';
 import { Trash } from './trash.ts';
 import { invalid, VolumeError } from './volume-error.ts';
 import { VolumeSnapshots } from './volume-snapshots.ts';
@@ -77,6 +84,7 @@ export class Volumes {
 
   /** A copy that an operator has made under another name is no volume. */
   async #record(name: string): Promise<VolumeRecord | undefined> {
+    if (!(await hasFolder(this.#tree, this.#directoryOf(name)).catch(unless('ENOTDIR')))) return undefined;
     const record = await readRecord(this.#tree, this.#directoryOf(name));
     return record !== undefined && folderOf(record.name) === folderOf(name) ? record : undefined;
   }

@@ -58,7 +58,7 @@ describe('the names of a cluster', () => {
     await site.ok('chmod', '1777', '/open');
     await site.ok('chown', '4444', '/open/home');
     const below = ['client', 'home', 'bea', '--owner', '7:7', '--path', '/open/home/bea'];
-    await fails(/who could replace the home/, ...below, ...site.flags());
+    await fails(/home belongs to the user 4444.*could replace the home/s, ...below, ...site.flags());
   });
 
   it('follow a changed group without a command, and audit that', async () => {

@@ -58,6 +58,7 @@ async function interrupted(
   machine: SetupMachine,
   command: string,
   steps: readonly string[],
+  then = command,
 ): Promise<string> {
   for (const step of steps) {
     const { code, stdout, stderr } = await machine.attempt(
@@ -65,7 +66,7 @@ async function interrupted(
     );
     assert.equal(code, 137, `after '${step}':\n${stdout}${stderr}`);
   }
-  return await machine.run(command);
+  return await machine.run(then);
 }
 
 /** `init` has been interrupted in these steps already. */
@@ -105,7 +106,15 @@ describe('ringfs init', () => {
     assert.ok(steps.includes('write /etc/ringfs/cluster.key'), steps.join('\n'));
     await host1.run(`echo '[Unit]' >/etc/systemd/system/ringfs-gateway.service`);
     const kills = steps.filter((step) => !step.endsWith('gateway.service')).slice(0, -1);
-    const output = await interrupted(host1, init(), kills);
+    for (const step of kills) {
+      await interrupted(host1, init(), [step], 'true');
+      if (step.startsWith('begin')) assert.match(await host1.run('ringfs stat /'), /1777/);
+    }
+    assert.ok(
+      kills.some((step) => step.startsWith('begin')),
+      kills.join('\n'),
+    );
+    const output = await host1.run(init());
     assert.match(output, new RegExp(`^host1 is a server of the cluster, at ${at1}`, 'm'));
     invitations = output.match(/rfi1-\S+/g) ?? [];
     assert.equal(invitations.length, 3);

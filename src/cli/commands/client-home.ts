@@ -1,6 +1,6 @@
 import { posix } from 'node:path';
 import { askForClients, changeRights } from '../../admin/cluster-client.ts';
-import { unless } from '../../base/errno.ts';
+import { FsError, unless } from '../../base/errno.ts';
 import type { FileInfo } from '../../client/files/file-info.ts';
 import { Files } from '../../client/files/files.ts';
 import type { Grant } from '../../core/access/grant.ts';
@@ -28,7 +28,6 @@ import { accountOf, ownerOfText } from './owner-names.ts';
  */
 
 const HOME_MODE = 0o700;
-const OTHERS_WRITE = 0o002;
 const LABEL = 'web';
 
 interface HomeFlags extends ClusterFlags {
@@ -95,22 +94,18 @@ function ownerFor(name: string, text: string | undefined): Owner {
  * user could have made, because its owner could replace the home. Throws CliError.
  */
 async function directoryAt({ files }: Session, { path, owner }: Home): Promise<FileInfo | undefined> {
-  let found: FileInfo | undefined = await files.stat('/');
+  let found: FileInfo | undefined;
   let walked = '';
   for (const name of path.split('/').slice(1)) {
-    const parent: FileInfo = found;
     walked += `/${name}`;
     found = await files.stat(walked, { followLinks: false }).catch(unless('ENOENT'));
-    if (found === undefined) return undefined;
+    if (found === undefined) break;
     if (found.type !== 'directory') throw new CliError(`${walked} is no directory`, 'name another --path');
-    const isForeign = (parent.mode & OTHERS_WRITE) !== 0 && ![0, parent.uid, owner.uid].includes(found.uid);
-    if (isForeign && walked !== path) {
-      throw new CliError(
-        `${walked} belongs to ${ownerText(found)}, who could replace the home`,
-        `name another --path; or first run: ringfs chown 0:0 ${walked}`,
-      );
-    }
   }
+  await files.hasOwnFolder(posix.dirname(path), owner.uid).catch((error: unknown) => {
+    if (!(error instanceof FsError) || error.code !== 'EPERM') throw error;
+    throw new CliError(error.reason, 'its owner could replace the home; or name another --path');
+  });
   return found;
 }
 
@@ -173,8 +168,11 @@ function isWithin(path: string, directory: string): boolean {
   return `${posix.resolve(path)}/`.startsWith(`${posix.resolve(directory)}/`);
 }
 
-async function makeHome({ files, client }: Session, { path, owner }: Home): Promise<void> {
+async function makeHome(session: Session, home: Home): Promise<void> {
+  const [{ files, client }, { path, owner }] = [session, home];
   await files.mkdir(posix.dirname(path), { parents: true });
+  // Another user may have been faster.
+  await directoryAt(session, home);
   // Made by its owner, so that no interruption leaves a directory of somebody else.
   await new Files({ meta: client.tree, files: client.files }, owner).mkdir(path, { mode: HOME_MODE });
   warn(`made ${path} for ${ownerText(await files.stat(path))}`);

@@ -122,6 +122,8 @@ export async function becomeMember(
   machine: MachineView,
   record: MachineRecord,
   flags: DryRunFlags,
+  /** Part of the step that begins a cluster, so a repeated command makes up for it. */
+  onBegin?: () => Promise<void>,
 ): Promise<boolean> {
   const { name, server, mount } = record;
   const running = await runningOf(record);
@@ -131,7 +133,10 @@ export async function becomeMember(
     return new ClusterClient(addresses, CLUSTER_TIMEOUT_MS);
   };
   await execute(planMember(machine, record, running).steps, flags, {
-    begin: async () => beginCluster(await serving()),
+    begin: async () => {
+      await beginCluster(await serving());
+      await onBegin?.();
+    },
     enrol: async () => {
       const own = { id: name, address: server?.advertise ?? '' };
       const { role, isAutomatic } = await enrolServer(await serving(), own, (line) =>

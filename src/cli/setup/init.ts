@@ -73,15 +73,20 @@ async function newCluster(machine: MachineView, flags: SetupFlags): Promise<Mach
   };
 }
 
-/** The root of a client is squashed, so a newcomer could otherwise write nowhere. */
-async function openTop(record: MachineRecord): Promise<void> {
+/**
+ * The root of a client is squashed, so a newcomer could otherwise write nowhere. Returns whether
+ * the top directory is open.
+ */
+async function openTop(record: MachineRecord): Promise<boolean> {
   const flags = { servers: clusterOf(record), timeout: CLUSTER_TIMEOUT_MS / 1000 };
+  let isOpen = false;
   await withFiles(flags, async ({ files }) => {
+    const { size, mode } = await files.stat('/');
     // A directory with entries is in use, and its mode is the administrator's.
-    if ((await files.stat('/')).size > 0) return;
-    await files.setAttributes('/', { mode: TOP_MODE });
-    say('Every user may make files in the top directory, as in /tmp. To end that, run: ringfs chmod 755 /');
+    if (size === 0) await files.setAttributes('/', { mode: TOP_MODE });
+    isOpen = size === 0 || mode === TOP_MODE;
   });
+  return isOpen;
 }
 
 async function printInvitations(record: MachineRecord): Promise<void> {
@@ -118,11 +123,15 @@ export const runInit = (flags: SetupFlags): Promise<void> =>
       ? newCluster(machine, flags)
       : resumed(machine, stored, flags));
     await prepare(machine, await planPreparation(machine, record), record, flags);
-    if (!(await becomeMember(machine, record, flags))) return;
+    let isOpen = false;
+    const onBegin = async (): Promise<void> => {
+      isOpen = await openTop(record);
+    };
+    if (!(await becomeMember(machine, record, flags, onBegin))) return;
     await tellState(record);
-    if (record.state !== 'member') {
-      await openTop(record);
-      await printInvitations(record);
+    if (isOpen) {
+      say('Every user may make files in the top directory, as in /tmp. To end that, run: ringfs chmod 755 /');
     }
+    if (record.state !== 'member') await printInvitations(record);
     say('For more invitations, run: ringfs invite server, or: ringfs invite client');
   });

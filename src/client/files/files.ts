@@ -18,6 +18,7 @@ import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
 import { type DirectoryOptions, makeDirectoryAt } from './make-directory.ts';
 import { OpenFile } from './open-file.ts';
+import { ownFolder } from './own-folder.ts';
 import { rightsOfTree } from './person/tree-rights.ts';
 import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
@@ -138,6 +139,17 @@ export class Files {
     if (!isDirectory(directory)) throw new FsError('ENOTDIR', 'it is not a directory', at(path));
     const followLinks = options.followLinks ?? this.#tree.followLinks ?? true;
     return new Files({ ...this.#tree, root: directory.ino as Ino, followLinks }, this.#caller);
+  }
+
+  /**
+   * Whether a directory with a well-known name exists. Throws EPERM if another user than root or
+   * `uid` has planted it, or a directory above it.
+   *
+   * @internal
+   */
+  async hasOwnFolder(path: FilePath, uid: number = this.#caller.uid): Promise<boolean> {
+    const options = { uid, stamp: this.#tree.meta.stamp };
+    return (await ownFolder(this.#tree, treePath(path), options).catch(unless('ENOENT'))) !== undefined;
   }
 
   /** Follows a symbolic link at the end of the path, unless `followLinks` is false. */

@@ -21,6 +21,7 @@ export type TreeMeta = Pick<
   | 'usage'
   | 'settings'
   | 'stale'
+  | 'stamp'
   | 'now'
   | 'onChange'
   | 'watches'
@@ -67,6 +68,8 @@ export interface Tree {
   readonly files: TreeFiles;
   /** Set by `asPerson`. These `meta` and `files` make no checks. */
   readonly person?: (Pick<Tree, 'meta' | 'files'> & { readonly user: Identity }) | undefined;
+  /** The key of the client is that of a person or a machine. */
+  readonly identity?: Identity | undefined;
   /** Direct reads of metadata count as the load of this user. Without one, they do not count. */
   readonly user?: LoadUser;
   /** The directory at which paths begin. Default: the root of the client. */

@@ -16,11 +16,11 @@ import { suspendClients } from './clients.ts';
 import { skipInos, takeIno } from './counters.ts';
 import { setRetention } from './history/retention.ts';
 import { dropSpentKeys, revokeInvitations } from './invitations.ts';
-import { CLUSTER_KEY, inodeKey } from './keys.ts';
+import { CLUSTER_KEY, COUNTERS_KEY, inodeKey } from './keys.ts';
 import { LEVEL, LEVEL_MAX, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from './level.ts';
 import { revokeLinks } from './links.ts';
 import { done, refused } from './outcome.ts';
-import { ATTR, CLUSTER } from './rows.ts';
+import { ATTR, CLUSTER, COUNTERS } from './rows.ts';
 import type { ApplyOutcome, Rows } from './types.ts';
 import { beginUsage } from './usage/count.ts';
 
@@ -92,7 +92,14 @@ export function raiseLevel(rows: Rows, index: number, { level }: RaiseLevel): Ap
   if (cluster === undefined) return refused(index, 'EINVAL', 'the cluster is not initialised');
   if (level > LEVEL_MAX) return refused(index, 'EINVAL', 'unknown level');
   if (level <= levelOf(cluster)) return done(index, 0, true);
-  rows.write(CLUSTER_KEY, CLUSTER, { ...cluster, formatVersion: rowsVersionOf(level), version: index });
+  const beginsGuard = levelOf(cluster) < LEVEL.permissions && level >= LEVEL.permissions;
+  const guard = beginsGuard && { firstGuardedIno: rows.read(COUNTERS_KEY, COUNTERS)?.nextIno };
+  rows.write(CLUSTER_KEY, CLUSTER, {
+    ...cluster,
+    ...guard,
+    formatVersion: rowsVersionOf(level),
+    version: index,
+  });
   // The command has no time, so the leader drops the keys of expired invitations later.
   dropSpentKeys(rows, 0);
   return { ...done(index), levelRaised: level };

@@ -45,9 +45,18 @@ export const isMadeAtBase = ({ identity }: ClusterStamp): boolean => identity.st
 /** The rows were loaded from a dump, and the first leader has not begun the new epoch yet. */
 export const awaitsEpoch = (cluster: ClusterRow): boolean => cluster.epoch?.id === '';
 
+const guardOf = ({ firstGuardedIno }: ClusterRow | ClusterStamp): Pick<ClusterStamp, 'firstGuardedIno'> =>
+  firstGuardedIno === undefined ? {} : { firstGuardedIno };
+
 /** `index` must be committed. */
 export function stampOf(cluster: ClusterRow, index: number): ClusterStamp {
-  return { identity: identityOf(cluster), epoch: cluster.epoch?.id ?? '', level: levelOf(cluster), index };
+  const stamp = {
+    identity: identityOf(cluster),
+    epoch: cluster.epoch?.id ?? '',
+    level: levelOf(cluster),
+    index,
+  };
+  return { ...stamp, ...guardOf(cluster) };
 }
 
 /**
@@ -78,5 +87,13 @@ export function followed(known: KnownCluster | undefined, seen: ClusterStamp): K
   const { identity, epoch, level, index, logSum } = seen;
   const former = known?.identity === identity ? [...known.formerEpochs, known.epoch] : [];
   const formerEpochs = former.filter((id) => id !== epoch && id !== '').slice(-FORMER_EPOCHS_MAX);
-  return { identity, epoch, level, index, formerEpochs, ...(logSum !== undefined && { logSum }) };
+  return {
+    identity,
+    epoch,
+    level,
+    index,
+    formerEpochs,
+    ...(logSum !== undefined && { logSum }),
+    ...guardOf(seen),
+  };
 }

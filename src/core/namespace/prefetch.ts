@@ -68,7 +68,7 @@ export function prefetchKeys(command: Command): Uint8Array[] {
     case 'changeInvitations':
       return [CLUSTER_KEY, CLIENTS_KEY, INVITATIONS_KEY];
     case 'raiseLevel':
-      return [CLUSTER_KEY, INVITATIONS_KEY];
+      return [CLUSTER_KEY, COUNTERS_KEY, INVITATIONS_KEY];
     case 'setVotersGoal':
     case 'setGarbageHold':
       return [CLUSTER_KEY];

@@ -88,6 +88,7 @@ const known = optional<KnownCluster>(
     index: logIndex,
     formerEpochs: listOf(historyId, FORMER_EPOCHS_MAX),
     logSum: free,
+    firstGuardedIno: free,
   }),
 );
 

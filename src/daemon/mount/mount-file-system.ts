@@ -86,6 +86,7 @@ function pastOf(
     {
       present: files,
       workingDirectories,
+      stamp: () => meta.stamp,
       isMakingName: (thread) => isMakingName(thread, snapshotDirectory),
       userOf: (caller) => userOf(caller, squashes()),
       clock: timers,

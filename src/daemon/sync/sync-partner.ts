@@ -20,6 +20,7 @@ const schema = z.object({
       level: z.number(),
       index: z.number(),
       formerEpochs: z.array(z.string()),
+      firstGuardedIno: z.number().optional(),
     })
     .optional(),
 });

@@ -23,8 +23,6 @@ export interface ServedTree extends Tree {
   readonly past?: GatewayPast;
   /** The key of the gateway has `--squash`, so it cannot choose owners. */
   readonly isSquashed?: boolean;
-  /** The key of the gateway is that of a person or a machine. */
-  readonly identity?: Identity | undefined;
 }
 
 /** State that all requests share. */

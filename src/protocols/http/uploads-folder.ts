@@ -9,6 +9,7 @@ import type { Entry } from '../../client/files/resolve.ts';
 import type { Work } from '../../client/files/tree.ts';
 import { W_OK, X_OK } from '../../core/access/permission.ts';
 import type { Identity } from '../../core/access/person.ts';
+import { isPlanted } from '../../core/access/planted.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { ServedTree } from './context.ts';
 import { firstDirectory, firstHome } from './home.ts';
@@ -51,7 +52,7 @@ async function writableDirectory({ tree, signal }: FolderWork, top: Attr, user: 
   return (await isWritable(top)) ? top : ((await firstDirectory(hers, top, isWritable, signal))?.attr ?? top);
 }
 
-/** Undefined if there is none. */
+/** Undefined if there is none. One that a user has planted has no uploads of a gateway. */
 export async function findUploadsFolder(
   work: FolderWork,
   usual: Entry,
@@ -60,6 +61,9 @@ export async function findUploadsFolder(
   const { identity, meta } = unchecked(work.tree);
   const attr = await meta.lookup(entry.parent, entry.name, work.signal);
   if (attr === undefined || !isDirectory(attr)) return undefined;
+  if (isPlanted(meta.stamp, await meta.getattr(entry.parent, work.signal), attr, identity?.uid ?? 0)) {
+    return undefined;
+  }
   return attr.uid === (identity?.uid ?? attr.uid) ? { entry, attr } : undefined;
 }
 

@@ -145,8 +145,16 @@ export class NodeMount {
       const { id } = parseRecord(await this.run('cat', [], file), file);
       if (id !== parseHandle(handle)?.id) throw noVolume(handle);
     }
-    // A link could lead to another volume, or to the files of the machine.
-    if ((await this.run('realpath', ['-ez'], `${directory}/`)) !== `${directory}\0`) {
+    await this.refuseLinks(handle, '-ez');
+  }
+
+  /**
+   * A link could lead to another volume, or to the files of the machine. With `-mz`, the directory
+   * may be missing. Throws VolumeError.
+   */
+  async refuseLinks(handle: string, flags: '-ez' | '-mz' = '-mz'): Promise<void> {
+    const directory = this.directoryOf(handle);
+    if ((await this.run('realpath', [flags], `${directory}/`)) !== `${directory}\0`) {
       throw invalid(`${handle} leads through a symbolic link`, 'name the directory by its real path');
     }
   }

@@ -23,6 +23,7 @@ export function pastMountOf(site: HistorySite): FileSystem {
       snapshots: site.user.snapshots,
       serve,
       clock: timers,
+      stamp: () => site.user.stamp,
       isMakingName: async () => false,
       userOf: (caller) => ({ ...caller, groups: () => [] }),
       workingDirectories: () => Promise.resolve([]),

@@ -24,7 +24,7 @@ export interface Asking {
   readonly gateway?: number;
 }
 
-/** One server with a key, and gateways with logins. The first gateway serves S3 too. */
+/** One server with a key, and gateways with logins. The first gateway serves S3 and Redis too. */
 export class PeopleSite {
   readonly group: ServerGroup;
   readonly #handles: ServerHandle[] = [];
@@ -34,7 +34,7 @@ export class PeopleSite {
   }
 
   static async make(): Promise<PeopleSite> {
-    return new PeopleSite(await ServerGroup.make(1, 3));
+    return new PeopleSite(await ServerGroup.make(1, 4));
   }
 
   async start(gateways: 1 | 2): Promise<void> {
@@ -43,7 +43,7 @@ export class PeopleSite {
     await this.#handles[0]!.ready();
     for (let at = 0; at < gateways; at++) {
       const own = ['--id', `g${at}`, '--roles', 'gateway', '--servers', this.group.addresses(), ...key];
-      const s3 = at === 0 ? ['--s3-listen', this.s3Address] : [];
+      const s3 = at === 0 ? ['--s3-listen', this.s3Address, '--redis-listen', this.redisAddress] : [];
       const http = ['--http-login', '--http-listen', this.#addressOf(at), '--log-format', 'json'];
       this.#handles.push(new ServerHandle([...own, ...http, ...s3], {}));
     }
@@ -66,6 +66,10 @@ export class PeopleSite {
 
   get s3Address(): string {
     return this.group.address('s4');
+  }
+
+  get redisAddress(): string {
+    return this.group.address('s5');
   }
 
   get logs(): string {

@@ -33,6 +33,9 @@ export function checkedMeta(meta: TreeMeta, user: Identity): TreeMeta {
       const stale = meta.stale();
       return stale && checkedStale(stale, user);
     },
+    get stamp() {
+      return meta.stamp;
+    },
     now: () => meta.now(),
     onChange: (listener) => meta.onChange(listener),
     watches: (ino, version) => meta.watches(ino, version),

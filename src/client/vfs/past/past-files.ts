@@ -2,6 +2,7 @@ import { fromBinary, toBinary } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../base/ids.ts';
 import { O_ACCMODE, O_DIRECT, O_RDONLY, O_TRUNC, S_IFDIR } from '../../../base/posix.ts';
+import { isPlanted } from '../../../core/access/planted.ts';
 import type { Withdrawn } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
@@ -12,6 +13,7 @@ import type {
   OpContext,
   OpenResult,
 } from '../../../ports/file-system.ts';
+import type { MetaService } from '../../../ports/meta-service.ts';
 import type { PastService, SnapshotService } from '../../../ports/snapshots.ts';
 import { withoutCall } from '../../state/calls.ts';
 import { hiddenFrom, hidesXattr, type User } from './admission.ts';
@@ -30,6 +32,7 @@ export interface PastFilesComponents extends PastPlacesComponents {
   /** Whether a thread looks `.snapshots` up in order to make a real entry of that name. */
   readonly isMakingName: (thread: number) => Promise<boolean>;
   readonly userOf: (caller: Caller) => User;
+  readonly stamp?: () => MetaService['stamp'];
 }
 
 export interface PastFilesOptions {
@@ -89,6 +92,23 @@ export class PastFiles {
     if (!hasPast || (await this.#c.isMakingName(ctx.caller.pid))) throw new FsError('ENOENT');
     const place = this.#places.of(directory);
     return this.#referred(place, this.#listAttr(place, attr));
+  }
+
+  /**
+   * Takes the result of a lookup of a real `.snapshots`. Every user may make one in the top of a
+   * new cluster, and others would take its files for the past. Throws EACCES to those.
+   */
+  async admitReal(ctx: OpContext, parent: Ino, real: Attr): Promise<Attr> {
+    const { present, stamp, userOf } = this.#c;
+    if (parent !== ROOT_INO) return real;
+    try {
+      const top = await present.getattr(ctx, parent);
+      if (!isPlanted(stamp?.(), top, real, userOf(ctx.caller).uid)) return real;
+      throw new FsError('EACCES', 'another user has made this entry');
+    } catch (error) {
+      present.forget(real.ino as Ino, 1);
+      throw error;
+    }
   }
 
   /** Undefined unless the inode is a `.snapshots` itself. */

@@ -46,10 +46,13 @@ function names(
 ): Pick<Whole, Names> {
   const isList = (name: Uint8Array): boolean => equalBytes(name, listName);
   const lookupList = (ctx: OpContext, parent: Ino): Promise<Attr> =>
-    present.lookup(ctx, parent, listName).catch((error: unknown) => {
-      if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
-      return past.enter(ctx, parent);
-    });
+    present.lookup(ctx, parent, listName).then(
+      (real) => past.admitReal(ctx, parent, real),
+      (error: unknown) => {
+        if (!(error instanceof FsError) || error.code !== 'ENOENT') throw error;
+        return past.enter(ctx, parent);
+      },
+    );
   const lookupPast = async (ctx: OpContext, parent: Ino, name: Uint8Array): Promise<Attr> => {
     const real = lists.find(ctx, parent);
     return await (real === undefined ? past.lookup(ctx, parent, name) : present.lookup(ctx, real, name));

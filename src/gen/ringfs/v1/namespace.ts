@@ -905,7 +905,11 @@ export interface ClusterStamp {
   /** a committed log index */
   index: number;
   /** for block nodes: a checksum of the last entries up to `index` */
-  logSum?: number | undefined;
+  logSum?:
+    | number
+    | undefined;
+  /** as in ClusterRow */
+  firstGuardedIno?: number | undefined;
 }
 
 /** What a client or a block node remembers of its cluster: a ClusterStamp, and more. */
@@ -917,6 +921,7 @@ export interface KnownCluster {
   /** that it has followed before, oldest first */
   formerEpochs: string[];
   logSum?: number | undefined;
+  firstGuardedIno?: number | undefined;
 }
 
 /** Makes files refer to a new pack, which has the used bytes of old ones. No version changes. */
@@ -7886,7 +7891,7 @@ export const GarbageHold: MessageFns<GarbageHold> = {
 };
 
 function createBaseClusterStamp(): ClusterStamp {
-  return { identity: "", epoch: "", level: 0, index: 0, logSum: undefined };
+  return { identity: "", epoch: "", level: 0, index: 0, logSum: undefined, firstGuardedIno: undefined };
 }
 
 export const ClusterStamp: MessageFns<ClusterStamp> = {
@@ -7905,6 +7910,9 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
     }
     if (message.logSum !== undefined) {
       writer.uint32(40).uint32(message.logSum);
+    }
+    if (message.firstGuardedIno !== undefined) {
+      writer.uint32(48).uint64(message.firstGuardedIno);
     }
     return writer;
   },
@@ -7962,6 +7970,14 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
             message.logSum = reader.uint32();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.firstGuardedIno = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -7976,7 +7992,15 @@ export const ClusterStamp: MessageFns<ClusterStamp> = {
 };
 
 function createBaseKnownCluster(): KnownCluster {
-  return { identity: "", epoch: "", level: 0, index: 0, formerEpochs: [], logSum: undefined };
+  return {
+    identity: "",
+    epoch: "",
+    level: 0,
+    index: 0,
+    formerEpochs: [],
+    logSum: undefined,
+    firstGuardedIno: undefined,
+  };
 }
 
 export const KnownCluster: MessageFns<KnownCluster> = {
@@ -7998,6 +8022,9 @@ export const KnownCluster: MessageFns<KnownCluster> = {
     }
     if (message.logSum !== undefined) {
       writer.uint32(48).uint32(message.logSum);
+    }
+    if (message.firstGuardedIno !== undefined) {
+      writer.uint32(56).uint64(message.firstGuardedIno);
     }
     return writer;
   },
@@ -8061,6 +8088,14 @@ export const KnownCluster: MessageFns<KnownCluster> = {
             }
 
             message.logSum = reader.uint32();
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.firstGuardedIno = longToNumber(reader.uint64());
             continue;
           }
         }

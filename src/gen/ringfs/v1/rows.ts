@@ -40,7 +40,11 @@ export interface ClusterRow {
     | GarbageHold
     | undefined;
   /** as in SetVotersGoal; absent counts as 0. Level 6. */
-  votersGoal?: number | undefined;
+  votersGoal?:
+    | number
+    | undefined;
+  /** The next inode number when the level was raised to 7. Absent if the cluster began there. */
+  firstGuardedIno?: number | undefined;
 }
 
 /** The history of a cluster since its last restore or forced recovery. */
@@ -326,6 +330,7 @@ function createBaseClusterRow(): ClusterRow {
     epoch: undefined,
     garbageHold: undefined,
     votersGoal: undefined,
+    firstGuardedIno: undefined,
   };
 }
 
@@ -360,6 +365,9 @@ export const ClusterRow: MessageFns<ClusterRow> = {
     }
     if (message.votersGoal !== undefined) {
       writer.uint32(80).uint32(message.votersGoal);
+    }
+    if (message.firstGuardedIno !== undefined) {
+      writer.uint32(88).uint64(message.firstGuardedIno);
     }
     return writer;
   },
@@ -455,6 +463,14 @@ export const ClusterRow: MessageFns<ClusterRow> = {
             }
 
             message.votersGoal = reader.uint32();
+            continue;
+          }
+          case 11: {
+            if (tag !== 88) {
+              break;
+            }
+
+            message.firstGuardedIno = longToNumber(reader.uint64());
             continue;
           }
         }

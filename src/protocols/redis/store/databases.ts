@@ -1,13 +1,15 @@
 import { toBinary } from '../../../base/bytes.ts';
-import { asFsError } from '../../../base/errno.ts';
+import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, S_IFDIR } from '../../../base/posix.ts';
-import { makeParents } from '../../../client/files/make-directory.ts';
-import { type Entry, type Place, resolve } from '../../../client/files/resolve.ts';
+import { ensureDirectory } from '../../../client/files/make-directory.ts';
+import { type OwnFolderOptions, ownFolder } from '../../../client/files/own-folder.ts';
+import type { Entry } from '../../../client/files/resolve.ts';
 import type { Tree } from '../../../client/files/tree.ts';
-import { treePath } from '../../../client/files/tree-path.ts';
+import { type TreePath, treePath } from '../../../client/files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../../ports/file-system.ts';
+import { DATABASES } from '../limits.ts';
 import { ReplyError } from '../resp/reply.ts';
 import type { TreeReads } from './past-reads.ts';
 
@@ -41,52 +43,67 @@ export interface Owner {
 export class Databases {
   readonly #tree: Tree;
   readonly #root: string;
+  readonly #path: TreePath;
   /** Has the owner of new files. */
   readonly ctx: OpContext;
 
   constructor(tree: Tree, root: string, owner: Owner) {
     this.#tree = tree;
     this.#root = root;
+    this.#path = treePath(root);
     this.ctx = { caller: { ...owner, pid: 0 } };
   }
 
   /** Undefined if the database never had a key. */
   async find(database: number, reads: TreeReads = this.#tree.meta): Promise<Directory | undefined> {
-    const path = treePath(this.#path(database));
-    const { entry, attr } = await resolve({ meta: reads }, path, { followLast: false }).catch(absent);
-    if (attr === undefined || entry === undefined) return undefined;
+    const top = await this.#top(reads);
+    if (top === undefined) return undefined;
+    const entry = entryOf(top, database);
+    const attr = await reads.lookup(entry.parent, entry.name);
+    if (attr === undefined) return undefined;
     if (isDirectory(attr)) return directoryOf(entry, attr);
     throw new ReplyError(
-      `ERR ${this.#path(database)} is not a directory, so database ${database} has no place`,
+      `ERR ${this.#root}/${database} is not a directory, so database ${database} has no place`,
     );
   }
 
   /** Creates the directory of a database, and its parents. */
   async create(database: number): Promise<void> {
-    await makeParents(this.ctx, this.#tree, treePath(`${this.#path(database)}/key`), DIRECTORY_MODE);
+    const make = async (entry: Entry): Promise<Attr> =>
+      (await ensureDirectory(this.ctx, this.#tree, entry, DIRECTORY_MODE)).attr;
+    const top = await this.#top(this.#tree.meta, make);
+    if (top === undefined) throw new FsError('ENOENT', `${this.#root} leads nowhere`);
+    await make(entryOf(top, database));
+  }
+
+  /** The directory of all databases. Throws EPERM if another user has planted it. */
+  #top(meta: TreeReads, make?: OwnFolderOptions['make']): Promise<Attr | undefined> {
+    const {
+      root,
+      person,
+      meta: { stamp },
+    } = this.#tree;
+    const options = { uid: person?.user.uid ?? this.ctx.caller.uid, stamp, make };
+    return ownFolder(root === undefined ? { meta } : { meta, root }, this.#path, options).catch(
+      unless('ENOENT'),
+    );
   }
 
   /** Directories of flushed databases whose files are not deleted yet. */
   async flushed(): Promise<readonly (Entry & { readonly ino: Ino })[]> {
-    const { attr } = await resolve(this.#tree, treePath(this.#root), { followLast: true }).catch(absent);
-    if (attr === undefined || !isDirectory(attr)) return [];
+    const attr = await this.#top(this.#tree.meta);
+    if (attr === undefined) return [];
     const parent = attr.ino as Ino;
     const { entries } = await this.#tree.meta.readdir(parent, FLUSHED_PREFIX, FLUSHED_MAX, false);
     return entries
       .filter(({ name, type }) => type === S_IFDIR && FLUSHED_NAME.test(toBinary(name)))
       .map(({ name, ino }) => ({ parent, name, ino: ino as Ino }));
   }
-
-  #path(database: number): string {
-    return `${this.#root}/${database}`;
-  }
 }
 
-/** A missing parent directory means the same as a missing database. */
-function absent(thrown: unknown): Place {
-  if (asFsError(thrown).code !== 'ENOENT') throw thrown;
-  return { entry: undefined, attr: undefined };
-}
+const NAMES = Array.from({ length: DATABASES }, (_, database) => new TextEncoder().encode(String(database)));
+
+const entryOf = (top: Attr, database: number): Entry => ({ parent: top.ino as Ino, name: NAMES[database]! });
 
 const directoryOf = (entry: Entry, { ino, dataVersion, version, size }: Attr): Directory => ({
   entry,
