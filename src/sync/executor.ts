@@ -111,14 +111,18 @@ export class Executor {
   async #upload({ path, local, remote }: StepOf<'upload'>): Promise<void> {
     const { files, index } = this.#c;
     if (local.type === 'file') return await this.#uploadFile(path, local, remote);
-    if (local.type === 'directory') await files.mkdir(path, { mode: local.mode });
+    const mode = local.type === 'directory' ? modeToFill(local.mode) : local.mode;
+    if (local.type === 'directory') await files.mkdir(path, { mode });
     else {
       if (remote !== undefined) await files.remove(path, { ifVersion: remote.version });
       await files.symlink(local.target ?? '', path);
     }
     index.set(
       path,
-      syncedEntry(local, await this.#remoteState(path, await files.stat(path, { followLinks: false }))),
+      syncedEntry(
+        { ...local, mode },
+        await this.#remoteState(path, await files.stat(path, { followLinks: false })),
+      ),
     );
   }
 

@@ -140,6 +140,7 @@ class Planner {
       } else {
         this.#add({ action: 'upload', path, local, remote });
         need(this.#neededRemotely, path);
+        this.again ||= local.type === 'directory' && local.mode !== modeToFill(local.mode);
       }
     } else if (remote !== undefined) {
       if (remoteUnchanged(remote, synced) && !this.#neededLocally.has(path)) {
@@ -220,7 +221,7 @@ function need(directories: Set<string>, path: string): void {
   directories.add(parentOf(path));
 }
 
-/** A new local directory has this mode until its entries are in it. The next round sets its own. */
+/** A new directory has this mode until its entries are in it. The next round sets its own. */
 export const modeToFill = (mode: number): number => mode | 0o700;
 
 /** Whether the stored state would make a later comparison wrong or slow. */
