@@ -134,7 +134,7 @@ class Restore {
   }
 
   async #into(target: Attr, builtBefore: Uint8Array | undefined): Promise<void> {
-    const { present, repository, squash, signal } = this.#c;
+    const { present, repository, squash, person, signal } = this.#c;
     const [entry, queue] = [this.#entry, this.#queue];
     const staging = await this.#staging(target);
     const lacksParts = (): void => this.#leftOut(bytesOfNames(this.#to));
@@ -148,12 +148,13 @@ class Restore {
     }
     const xattrs: BackupXattr[] = [];
     for await (const page of repository.pagesOf(entry, lacksParts)) xattrs.push(...page.xattrs);
-    const { uid, gid } = squash ?? entry.attr;
+    const own = this.#restorer.copyOf(entry.attr, xattrs);
+    const { uid, gid } = person === undefined ? (squash ?? entry.attr) : own.attr;
     await queue.flush();
     await queue.add(() => op.removeDir(staging, built));
     await queue.add(() => op.removeDir(target.ino, this.#stagingName));
     await queue.add(() => op.setAttr({ ino: target.ino, uid, gid, clearSuidSgid: false }));
-    await this.#restorer.builder.finish({ attr: entry.attr, inode: target, end: 0 }, xattrs);
+    await this.#restorer.builder.finish({ attr: own.attr, inode: target, end: 0 }, own.xattrs);
     await queue.flush();
   }
 

@@ -3,9 +3,12 @@ import { pathBelow } from '../base/path-bytes.ts';
 import { fileType, isDirectory } from '../base/posix.ts';
 import { type Copy, inParts, TreeBuilder } from '../client/tree/builder.ts';
 import { entriesOf } from '../client/tree/entries.ts';
+import type { NamedValue } from '../client/tree/inode-rows.ts';
 import type { NewInode, OpQueue } from '../client/tree/op-queue.ts';
+import { ownCopyOf } from '../client/tree/restore/own-copy.ts';
 import * as op from '../client/vfs/op.ts';
 import { BlockUses } from '../content/used-ranges.ts';
+import type { Identity } from '../core/access/person.ts';
 import type { BackupSums, BackupXattr } from '../gen/ringfs/v1/backup.ts';
 import type { Attr, Extent, Owner } from '../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../ports/meta-service.ts';
@@ -24,6 +27,8 @@ export interface TreeRestorerComponents {
   readonly blocks: BlockRestorer;
   /** The owner of all copies, for a client whose key has one. */
   readonly squash: Owner | undefined;
+  /** She gets the copies that `cp -a` would give her. */
+  readonly person?: Identity | undefined;
   /** The blocks of the backup may have bytes of other files, which the cluster must not get. */
   readonly trims: boolean;
   readonly signal: AbortSignal | undefined;
@@ -54,7 +59,7 @@ export class TreeRestorer {
 
   constructor(components: TreeRestorerComponents) {
     this.#c = components;
-    this.builder = new TreeBuilder(components.queue, components.squash);
+    this.builder = new TreeBuilder(components.queue, components.person ? undefined : components.squash);
   }
 
   /** Finds the hard links, and the blocks to trim. Must come before `restore`. */
@@ -73,7 +78,7 @@ export class TreeRestorer {
     const { attr } = entry;
     signal?.throwIfAborted();
     if (isDirectory(attr)) {
-      const copy = found ? { attr, inode: found, end: 0 } : await this.builder.make(attr, parent, entry.name);
+      const copy = found ? { attr, inode: found, end: 0 } : await this.#make(attr, parent, entry.name);
       await this.#fill(entry, path, copy, found !== undefined);
       this.sums.directories++;
     } else {
@@ -104,7 +109,7 @@ export class TreeRestorer {
       return known;
     }
     if (onDamage !== undefined && !(await repository.hasAllOf(entry))) return undefined;
-    const copy = await this.builder.make(attr, parent, name);
+    const copy = await this.#make(attr, parent, name);
     await this.#fill(entry, path, copy, false);
     return copy.inode;
   }
@@ -128,7 +133,18 @@ export class TreeRestorer {
       for (const extents of inParts(page.extents, EXTENTS_PER_OP)) await this.#write(extents, path, copy);
       xattrs.push(...page.xattrs);
     }
-    await this.builder.finish(copy, xattrs);
+    const own = this.copyOf(entry.attr, xattrs);
+    await this.builder.finish({ ...copy, attr: own.attr }, own.xattrs);
+  }
+
+  #make(attr: Attr, parent: NewInode, name: Uint8Array): Promise<Copy> {
+    return this.builder.make(this.copyOf(attr, []).attr, parent, name);
+  }
+
+  /** The attributes that the copy of an inode gets. */
+  copyOf(attr: Attr, xattrs: readonly NamedValue[]): ReturnType<typeof ownCopyOf> {
+    const { person } = this.#c;
+    return person === undefined ? { attr, xattrs } : ownCopyOf(person, attr, xattrs);
   }
 
   async #write(extents: Extent[], path: Uint8Array, copy: Copy): Promise<void> {

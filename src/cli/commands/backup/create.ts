@@ -17,6 +17,7 @@ import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { atPath, withFiles } from '../files/session.ts';
 import { sumsText } from '../history/restore.ts';
+import { refuseMachine } from './machine-key.ts';
 import { jsonOf, OMITTED, pathsText, prunedLines, report, textOf } from './report.ts';
 import { checkBarePeriod, onSchedule } from './schedule.ts';
 import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
@@ -40,6 +41,7 @@ export async function runCreate(typed: string, flags: CreateFlags): Promise<void
   const once = (hasBackups = false, onMade?: () => void): Promise<void> =>
     withFiles(flags, ({ client }) =>
       withPlace(typed, flags, async (place) => {
+        refuseMachine(client);
         await checkPlace(place, typed, { ...flags, existing: hasBackups || flags.existing === true });
         await (flags.dryRun === true ? showPlan : createAndPrune)(place, client, { ...flags, path }, onMade);
       }),

@@ -2,6 +2,7 @@ import { hasForeignBytes } from '../../../backup/manifests.ts';
 import { checkContentKey } from '../../../backup/marker.ts';
 import { planRestore, type RestoreComponents, restore } from '../../../backup/restore.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
+import { identityOfClient } from '../../../core/access/person.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { warn } from '../../../text/terminal-text.ts';
@@ -9,6 +10,7 @@ import { treePathText } from '../files/paths.ts';
 import { atPath, type Session, withFiles } from '../files/session.ts';
 import { sumsText } from '../history/restore.ts';
 import { chosenEntry, manifestsOf } from './chosen-entry.ts';
+import { refuseMachine } from './machine-key.ts';
 import { jsonOf, OMITTED, pathsText, report, textOf } from './report.ts';
 import { RestoredVolumes } from './restored-volumes.ts';
 import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
@@ -26,6 +28,7 @@ export const runRestore = (typed: string, flags: RestoreFlags): Promise<void> =>
 
 async function restoreFrom(place: Place, { client, owner }: Session, flags: RestoreFlags): Promise<void> {
   const { store, signal, bar } = place;
+  refuseMachine(client);
   const marker = await markerOf(store);
   checkContentKey(marker, (await client.meta.topology()).contentKey ?? '');
   const { repository, backup, entry, omitted } = await chosenEntry(
@@ -44,6 +47,7 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
     present: client.meta,
     put: (block) => client.blocks.putStored(block),
     squash: client.rights?.squash,
+    person: client.rights && identityOfClient(client.rights),
     trims: backup.trimmed !== true && (hasForeignBytes(backup) || entry.attr.ino !== backup.root),
     owner,
     signal,
