@@ -3,7 +3,16 @@ import { concatBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import { asFsError, FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
-import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE } from '../../base/posix.ts';
+import {
+  isDirectory,
+  isRegular,
+  isSymlink,
+  O_RDONLY,
+  O_RDWR,
+  RENAME_NOREPLACE,
+  S_ISGID,
+  S_ISUID,
+} from '../../base/posix.ts';
 import { R_OK, X_OK } from '../../core/access/permission.ts';
 import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
@@ -358,6 +367,7 @@ export class Files {
   /**
    * Copies one version of a file. The copy shares the stored blocks, so its size does not matter.
    * With `preserve`, it also has the mode, the access list and the modification time of the source.
+   * A set-ID bit stays only with its owner or group.
    */
   async copy(
     from: FilePath,
@@ -370,7 +380,12 @@ export class Files {
       if (preserve !== true) return;
       const list = await accessListOf({ tree: this.#tree, ctx: this.#ctx(options) }, attr);
       if (list !== undefined) await file.setXattr(ACL_ACCESS_NAME, list);
-      const same = { mode: attr.mode & 0o7777, mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec } };
+      const { uid, gid } = await file.attributes();
+      const foreign = (uid === attr.uid ? 0 : S_ISUID) | (gid === attr.gid ? 0 : S_ISGID);
+      const same = {
+        mode: attr.mode & 0o7777 & ~foreign,
+        mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec },
+      };
       await file.setAttributes({ ...same, ...options.attributes });
     };
     const sourceMode = sourceModeOf({ tree: this.#tree, ctx: this.#ctx(options) }, await source.attributes());
