@@ -93,6 +93,34 @@ describe('a mount with the key of a client', () => {
     assert.equal(await root(script), '65534\n5\nhers\n');
   });
 
+  it('squashes the group 0 also as a supplementary group, before it acknowledges a change', async () => {
+    await root(`install -m 660 /dev/null mnt/open/wheel; ${BOB} touch machine/open/his`);
+    const member = as(5, 5, 0);
+    await assertDenied([
+      `${member} sh -c 'echo x >>machine/open/wheel'`,
+      `${member} chgrp 0 machine/open/his`,
+    ]);
+  });
+
+  it('restores a backup for a person no more open than it was, and none for a machine', async () => {
+    const script = `mkdir -p mnt/open/saved; cd mnt/open/saved; install -m 640 -g 77 /dev/null foreign
+      install -m 6750 -o 5 -g 2000 /dev/null shared; sync .; cd $H
+      ringfs backup create $H/saved --path //open/saved >/dev/null 2>&1
+      ringfs backup restore $H/saved --to //alice/back --servers $S --key alice.key >/dev/null
+      stat -c '%a %u:%g' mnt/alice/back/*`;
+    assert.equal(await root(script), '600 700:800\n750 700:2000\n');
+    for (const verb of ['create $H/other', 'restore $H/saved --to //open/back']) {
+      assert.match(await refused(`ringfs backup ${verb} --servers $S --key machine.key`), /root is squashed/);
+    }
+  });
+
+  it('syncs a read-only folder with the key of a person', async () => {
+    const script = `mkdir -p folder/done; echo x >folder/done/f; chmod 555 folder/done
+      ringfs sync folder //alice/folder --servers $S --key alice.key >/dev/null
+      stat -c %a mnt/alice/folder/done; cat mnt/alice/folder/done/f`;
+    assert.equal(await root(script), '555\nx\n');
+  });
+
   it('keeps root out right after a chmod, and out of the working directory that it has there', async () => {
     const script = `${BOB} sh -c 'mkdir -p machine/open/late/d; echo secret >machine/open/late/d/f'
       cd machine/open/late/d; cat f; ${BOB} chmod 700 ..; ! cat f 2>&1`;

@@ -8,6 +8,7 @@ import { SLOTS } from '../../client/vfs/past/past-numbers.ts';
 import { withPast } from '../../client/vfs/past/with-past.ts';
 import { Questions } from '../../client/vfs/questions/questions.ts';
 import type { Squash } from '../../client/vfs/squash/identity.ts';
+import { rootGroupTest } from '../../client/vfs/squash/root-group.ts';
 import { withSquash } from '../../client/vfs/squash/with-squash.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
@@ -117,7 +118,9 @@ export function squashing(
 ): FileSystem {
   const squashes = squashesOf(client, squash);
   const components = { known: client.files, groupsOf: callerGroups };
+  // The leader gives a machine no right of group 0, so the mount must acknowledge none.
+  const ofKey = { ...components, isInRootGroup: rootGroupTest(callerGroups) };
   // A key with root's rights can lose them while it is mounted.
-  const bound = client.rights === undefined ? files : withSquash(files, () => squashes().ofKey, components);
+  const bound = client.rights === undefined ? files : withSquash(files, () => squashes().ofKey, ofKey);
   return squash === undefined ? bound : withSquash(bound, () => squashes().ofOptions, components);
 }

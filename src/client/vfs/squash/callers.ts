@@ -5,7 +5,7 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Caller, FileSystem, OpContext } from '../../../ports/file-system.ts';
 import { isPast } from '../past/past-numbers.ts';
 import { type KnownFiles, rightsIn } from './file-rights.ts';
-import { type GroupsOf, isGuest, type Squash, squashed } from './identity.ts';
+import { type CallerGroups, isGuest, type Squash, squashed } from './identity.ts';
 import { reaches, surelyReaches, surelySearches } from './reach.ts';
 
 /** A caller whom the mapping concerns, for one request. */
@@ -36,12 +36,12 @@ export class SquashedCaller {
   /** Undefined if the mapping leaves the caller as it is. */
   static of(
     files: FileSystem,
-    { known, groupsOf }: { readonly known: KnownFiles; readonly groupsOf: GroupsOf },
+    components: CallerGroups & { readonly known: KnownFiles },
     squash: Squash | undefined,
     caller: Caller,
   ): SquashedCaller | undefined {
-    const user = squash && squashed(squash, caller, groupsOf);
-    return squash && user && new SquashedCaller(files, known, squash, caller, user);
+    const user = squash && squashed(squash, caller, components);
+    return squash && user && new SquashedCaller(files, components.known, squash, caller, user);
   }
 
   context(ctx: OpContext): OpContext {

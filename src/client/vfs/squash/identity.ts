@@ -22,13 +22,23 @@ export type GroupsOf = (thread: number) => readonly number[];
 
 const IDENTITIES = new WeakMap<Squash, Identity>();
 
+export interface CallerGroups {
+  readonly groupsOf: GroupsOf;
+  /** Undefined: a caller with ordinary ids keeps the supplementary group 0. */
+  readonly isInRootGroup?: ((caller: Caller) => boolean) | undefined;
+}
+
 /** Undefined if the mapping leaves the caller as it is. */
-export function squashed(squash: Squash, caller: Caller, groupsOf: GroupsOf): Identity | undefined {
+export function squashed(
+  squash: Squash,
+  caller: Caller,
+  { groupsOf, isInRootGroup }: CallerGroups,
+): Identity | undefined {
   if (squash.users !== 'root') {
     if (!IDENTITIES.has(squash)) IDENTITIES.set(squash, identityOf(squash.uid, squash.gid, squash.groups));
     return IDENTITIES.get(squash);
   }
-  if (caller.uid !== 0 && caller.gid !== 0) return undefined;
+  if (caller.uid !== 0 && caller.gid !== 0 && isInRootGroup?.(caller) !== true) return undefined;
   const mapGroup = (group: number): number => (group === 0 ? squash.gid : group);
   const gid = mapGroup(caller.gid);
   let groups: readonly number[] | undefined;

@@ -16,7 +16,7 @@ import { withoutCall } from '../../state/calls.ts';
 import { isPast } from '../past/past-numbers.ts';
 import { SquashedCaller } from './callers.ts';
 import type { KnownFiles } from './file-rights.ts';
-import type { GroupsOf, Squash } from './identity.ts';
+import type { CallerGroups, Squash } from './identity.ts';
 import { isCheckedAtUse } from './reach.ts';
 
 export type SquashedFileSystem = WholeFileSystem & Pick<FileSystem, 'ask' | 'access'>;
@@ -52,7 +52,7 @@ interface Parts {
 export function withSquash(
   files: WholeFileSystem & Pick<FileSystem, 'ask'>,
   squash: () => Squash | undefined,
-  components: { readonly known: KnownFiles; readonly groupsOf: GroupsOf },
+  components: CallerGroups & { readonly known: KnownFiles },
 ): SquashedFileSystem {
   const callerOf: Parts['callerOf'] = (caller) => SquashedCaller.of(files, components, squash(), caller);
   const guarded: Parts['guarded'] =
