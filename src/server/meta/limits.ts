@@ -69,6 +69,10 @@ export const DIRECTORY_ATTRS_MAX = 16_384;
 export const ACCESS_LISTS_MAX = 1_024;
 /** Packs for which the leader remembers whether one client may read them whole. */
 export const PACK_VERDICTS_MAX = 256;
+/** Inodes that stay within the reach of one session of a squashed key. Each takes 100 bytes. */
+export const WRITTEN_INODES_MAX = 4_096;
+/** A batch may change a directory so long after it has left the reach. It outlasts an outage. */
+export const LATE_BATCH_MS = 120_000;
 
 // Orphans and block nodes at the meta leader ------------------------------------------------------
 /** Unlinked inodes in the leader's memory. The next scan of the rows finds the others. */

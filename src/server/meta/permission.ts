@@ -21,6 +21,7 @@ import {
 import { CheckOrder } from './access/check-order.ts';
 import { type Judged, judgeChanges, type Verdict } from './access/judge-changes.ts';
 import { isSquashed } from './access/permissions.ts';
+import { rightsOfSession } from './access/written-inodes.ts';
 import { AccessError } from './access-error.ts';
 import type { LeaderContext, SessionContext } from './context.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
@@ -124,11 +125,12 @@ function verdictsOn(
   rights: ClientRights,
   changes: readonly Judged[],
   after: number,
+  onLate: (() => void) | undefined,
 ): Promise<Verdict[]> {
   const barrier = rights.subtree && outcomeOf(ctx.replica.readBarrier());
   const judge = async (earlierBatches: Promise<void>): Promise<Verdict[]> => {
     if (barrier !== undefined) unwrap(await barrier);
-    const key = await ctx.lead.permissions.of(rights);
+    const key = await rightsOfSession(ctx, onLate);
     const verdicts: Verdict[] = [];
     for (const change of changes) {
       verdicts.push((await refusal(ctx, rights, change, key !== undefined)) ?? change.ops);
@@ -176,7 +178,21 @@ export async function permitted(
     throw new AccessError('EACCES', `client ${rights.name} may not name a login`);
   }
   const sent = $case === 'commit' ? [value] : value.changes;
-  const verdicts = await verdictsOn(ctx, rights, sent, value.after ?? 0);
+  let isLate = false;
+  const onLate = (): void => {
+    isLate = true;
+  };
+  const verdicts = await verdictsOn(
+    ctx,
+    rights,
+    sent,
+    value.after ?? 0,
+    $case === 'batch' ? onLate : undefined,
+  );
+  // Without its delegations the mount asks first, and acknowledges no further change there.
+  if (isLate && $case === 'batch') {
+    ctx.lead.coherence.delegations.recall(value.reliesOn.map(({ ino }) => ino)).catch(() => undefined);
+  }
   const isAsSent = verdicts.every((verdict, i) => verdict === sent[i]!.ops);
   if (isAsSent || (await isAnswered(ctx, value))) return asSent;
   if ($case === 'batch') return batchWith(ctx, value, verdicts);

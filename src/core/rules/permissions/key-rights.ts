@@ -54,6 +54,10 @@ export interface CheckedTree {
   /** `find` for a directory above the inode in question. Many requests need the same ones. */
   findAbove(ino: number): Promise<Attr | undefined>;
   accessList(attr: Attr): Promise<Acl | undefined>;
+  /** Is told of each inode that the key may write, and to which a path leads. */
+  readonly noteWritable?: ((attr: Attr) => void) | undefined;
+  /** Whether an inode stays within reach, although no path leads to it any more. */
+  readonly keeps?: ((attr: Attr) => boolean) | undefined;
   /** A further condition for each use of an inode that needs a permission. */
   admits?(attr: Attr): Promise<boolean>;
   /** The parts of an inode that the key may not read, because they were taken back since. */
@@ -85,8 +89,12 @@ export class KeyRights {
     return this.users.triedFor(attr, acl).some((user) => permits(user, attr, acl, wanted));
   }
 
-  /** Whether a path that the key may search leads to the inode, or led to it last. */
   async reaches(attr: Attr): Promise<boolean> {
+    return (await this.#hasPath(attr)) || this.tree.keeps?.(attr) === true;
+  }
+
+  /** Whether a path that the key may search leads to the inode, or led to it last. */
+  async #hasPath(attr: Attr): Promise<boolean> {
     if (attr.ino === this.tree.root) return true;
     let isUnknown = !isDirectory(attr) && hasUnlistedNames(attr);
     for (const { ino } of directoriesOf(attr)) {
@@ -114,7 +122,9 @@ export class KeyRights {
 
   /** `wanted` has the bits of access(2). With 0, the inode only has to be within reach. */
   async may(attr: Attr, wanted: number): Promise<boolean> {
-    if (!(await this.permits(attr, wanted)) || !(await this.reaches(attr))) return false;
+    if (!(await this.permits(attr, wanted))) return false;
+    if (!(await this.#hasPath(attr))) return this.tree.keeps?.(attr) === true;
+    if ((wanted & W_OK) !== 0) this.tree.noteWritable?.(attr);
     return wanted === 0 || this.tree.admits === undefined || (await this.tree.admits(attr));
   }
 

@@ -1,8 +1,9 @@
 import { screened } from '../../../core/rules/permissions/reads.ts';
 import { checkRequest, JUDGED_BY } from '../../../core/rules/permissions/requests.ts';
 import type { ReadAtReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { LeaderContext, ReplyBody, RequestBody, ServerContext } from '../context.ts';
+import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from '../context.ts';
 import { isRead } from '../mirror/shown-read.ts';
+import { rightsOfSession } from './written-inodes.ts';
 
 /** Answers a request of a squashed key. Throws FsError EACCES, EPERM, and what `answer` throws. */
 export async function checkedRequest(
@@ -13,7 +14,9 @@ export async function checkedRequest(
   const rule = JUDGED_BY[body.$case];
   // Only the leader answers the others.
   if (rule === 'free' || rule === 'handler') return await answer();
-  const key = await (ctx as LeaderContext).lead.permissions.of(ctx.rights);
+  const key = await ('session' in ctx
+    ? rightsOfSession(ctx as SessionContext)
+    : (ctx as LeaderContext).lead.permissions.of(ctx.rights));
   if (key === undefined) return await answer();
   if (isRead(body)) {
     return await screened(key, body, answer as () => Promise<NonNullable<ReadAtReply['read']>>);

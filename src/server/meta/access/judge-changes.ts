@@ -33,7 +33,7 @@ export async function judgeChanges(
   await earlierBatches;
   await ctx.replica.readBarrier();
   if (!(await hasApplied(ctx, after))) throw new FsError('EAGAIN', 'an earlier batch is missing');
-  return await verdicts(ctx, (await ctx.lead.permissions.of(ctx.rights))!, changes, true);
+  return await verdicts(ctx, (await ctx.lead.permissions.of(ctx.rights, key.tree))!, changes, true);
 }
 
 async function hasApplied(

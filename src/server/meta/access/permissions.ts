@@ -8,7 +8,12 @@ import { lastVersionOf } from '../../../core/namespace/paths/places.ts';
 import { ACL_ACCESS_NAME, type Acl, parseAcl } from '../../../core/namespace/posix-acl.ts';
 import { ATTR, CLUSTER, XATTR } from '../../../core/namespace/rows.ts';
 import type { RowCodec, RowSource } from '../../../core/namespace/types.ts';
-import { KeyRights, type KeyUsers, usersOf } from '../../../core/rules/permissions/key-rights.ts';
+import {
+  type CheckedTree,
+  KeyRights,
+  type KeyUsers,
+  usersOf,
+} from '../../../core/rules/permissions/key-rights.ts';
 import { mayReadPack } from '../../../core/rules/permissions/packs.ts';
 import type { Attr, ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
 import type { DirectoryParents } from '../leader/directory-parents.ts';
@@ -61,7 +66,10 @@ export class Permissions {
    * Undefined: nothing is checked. That holds for root, and for all keys below level 7. A mount of
    * RingFS 0.4.0 acknowledges changes that the checks would refuse.
    */
-  async of(rights: ClientRights | undefined): Promise<KeyRights | undefined> {
+  async of(
+    rights: ClientRights | undefined,
+    session?: Pick<CheckedTree, 'noteWritable' | 'keeps'>,
+  ): Promise<KeyRights | undefined> {
     if (!isSquashed(rights)) return undefined;
     const { state, parents } = this.#c;
     this.#hasLevel ||= levelOf(await hotRow(state, CLUSTER_KEY, CLUSTER)) >= LEVEL.permissions;
@@ -73,6 +81,8 @@ export class Permissions {
       find: (ino) => hotRow(state, inodeKey(ino), ATTR),
       findAbove: (ino) => parents.attrOf(ino),
       accessList: (attr) => this.#accessList(attr),
+      noteWritable: session?.noteWritable,
+      keeps: session?.keeps,
     });
   }
 

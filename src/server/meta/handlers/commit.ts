@@ -24,6 +24,7 @@ import {
   LockOutcome,
   type Op,
 } from '../../../gen/ringfs/v1/namespace.ts';
+import { noteCreated } from '../access/written-inodes.ts';
 import type { SessionContext } from '../context.ts';
 import { evictLockHolders } from '../leader/sessions/evict.ts';
 import { checkImports } from '../mirror/check-imports.ts';
@@ -81,6 +82,7 @@ async function commitAdmitted(
     checkAgain,
     propose: (bytes) => propose(ctx, request, decoded, bytes),
   });
+  noteCreated(ctx, applied.outcome);
   // A batch changes only delegated directories, which no other client has in its cache.
   if (decoded.$case === 'commit') {
     for (const { ino } of ops.flatMap((op) => lockRequestedBy(op) ?? [])) policy.lockRivalMs(session.id, ino);

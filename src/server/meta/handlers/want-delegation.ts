@@ -4,6 +4,7 @@ import { findAttrs } from '../../../core/namespace/read.ts';
 import { only } from '../../../core/rules/permissions/reads.ts';
 import type { WantDelegation, WantDelegationReply } from '../../../gen/ringfs/v1/meta.ts';
 import { isSquashed } from '../access/permissions.ts';
+import { rightsOfSession } from '../access/written-inodes.ts';
 import type { SessionContext } from '../context.ts';
 
 /** Delegates directories if the policy allows it. */
@@ -21,10 +22,10 @@ export async function wantDelegation(
 }
 
 /** A holder can stall other clients, so a key asks only for directories that it may change. */
-async function writable({ lead, replica, rights }: SessionContext, inos: number[]): Promise<number[]> {
-  const key = await lead.permissions.of(rights);
+async function writable(ctx: SessionContext, inos: number[]): Promise<number[]> {
+  const key = await rightsOfSession(ctx);
   if (key === undefined) return inos;
-  const attrs = await only(await findAttrs(replica.state, inos), (attr) => key.may(attr, W_OK | X_OK));
+  const attrs = await only(await findAttrs(ctx.replica.state, inos), (attr) => key.may(attr, W_OK | X_OK));
   return attrs.map((attr) => attr.ino);
 }
 

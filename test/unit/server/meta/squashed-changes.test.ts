@@ -207,6 +207,21 @@ for (const [kind, rights, other] of KEYS) {
       assert.equal(await scene.commit(op.link(carrier, home, 'kept')), 'ENOENT');
     });
 
+    it('keep only the written files of a closed directory, and only by their own rights', async () => {
+      const scene = await HomesScene.with(rights);
+      const { dir, file } = await placeIn(scene, other, [0o755, 0o777, 0o666]);
+      const unwritten = await scene.make('top/dir/g', 0o666, other);
+      assert.equal(await scene.commit(op.write(file, X), mine(dir, 'a', op.REG)), 'ok');
+      await scene.root.commit([op.setAttr(scene.ino('top'), { mode: 0o700 })]);
+      assert.equal(await scene.commit(op.write(file, X)), 'ok');
+      for (const each of [op.write(unwritten, X), mine(dir, 'b', op.REG)]) {
+        assert.equal(await scene.commit(each), 'EACCES');
+      }
+      assert.deepEqual(await scene.batch([mine(dir, 'b', op.REG)]), ['ok']);
+      await scene.root.commit([op.setAttr(file, { mode: 0o644 })]);
+      assert.equal(await scene.commit(op.write(file, X)), 'EACCES');
+    });
+
     it('can always release a lock', async () => {
       const scene = await HomesScene.with(rights);
       const file = await scene.make('f', 0o666, other);

@@ -24,6 +24,7 @@ import type { RecallCredit } from '../../../../gen/ringfs/v1/usage.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import type { CheckOrder } from '../../access/check-order.ts';
+import type { WrittenInodes } from '../../access/written-inodes.ts';
 import {
   ABSENCE_MS_MAX,
   SESSION_SWEEP_INTERVAL_MS,
@@ -95,6 +96,7 @@ export interface Session extends NamedSession {
   handOvers?: DeferredHandOvers;
   /** Only with a squashed key. */
   checkOrder?: CheckOrder;
+  written?: WrittenInodes;
   /** Of the last ping. */
   counts?: ClientCounts;
   hasLost?: true;
