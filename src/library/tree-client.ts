@@ -284,6 +284,8 @@ export class TreeClient {
             ? undefined
             : rights?.squash && { ...rights.squash, groups: rights.groups?.all },
         root: steps.at(-1)?.ino,
+        mountRights:
+          options.mapsCallers === true ? (): ClientRights | undefined => client.presentRights : undefined,
         isHard: waits.isHard,
         isPrompt: () => mayWorkAhead === true && !meta.worksAhead,
         notesReads: snapshot ? undefined : (): boolean => client.notesReads(),

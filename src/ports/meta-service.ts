@@ -328,6 +328,8 @@ export interface CommitOptions {
   readonly guard?: LockGuard | undefined;
   /** The caller waits for `durable` next, so an answer ahead of the cluster saves it no time. */
   readonly synced?: boolean | undefined;
+  /** While it returns true, the leader may refuse the commit, so no answer goes ahead of it. */
+  readonly mayBeRefused?: (() => boolean) | undefined;
   /** Credit was spent for all that the commit adds. Otherwise it may throw EDQUOT. */
   readonly credited?: boolean;
   /** Of the calling process, for the journal. */

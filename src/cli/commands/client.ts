@@ -87,7 +87,7 @@ export async function runClientSet(name: string, flags: ClientFlags): Promise<vo
   if (flags.json === true) print(flags, after === undefined ? [] : [after], notice);
   else process.stdout.write(`${notice}\n`);
   if (after?.connectedFrom.length) {
-    warn(`the servers apply this at once; restart the mounts of ${name}, so that they do too`);
+    warn(`the servers apply this at once, and the mounts of ${name} within ten seconds`);
   }
 }
 

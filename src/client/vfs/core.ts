@@ -1,5 +1,7 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
+import { permits, W_OK } from '../../core/access/permission.ts';
+import { usersOf } from '../../core/rules/permissions/key-rights.ts';
 import type { Attr, CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { OpContext } from '../../ports/file-system.ts';
@@ -131,6 +133,19 @@ export class VfsCore {
   #isOpen(ino: Ino): boolean {
     const open = this.inodes.isOpen(ino) || this.handles.directoriesByIno.has(ino);
     return open || this.kernel.inUse(ino);
+  }
+
+  /** Whether the key may have lost the right to write a file since it was opened. */
+  mayLackRight({ ino, attr: known }: InodeState): boolean {
+    const rights = this.options.mountRights?.();
+    if (rights === undefined) return false;
+    const attr = this.meta.cached?.attr(ino) ?? known;
+    const users = attr.uid === rights.squash?.uid ? undefined : usersOf(rights);
+    if (users === undefined || users.has(attr.uid)) return false;
+    return (
+      attr.hasAccessAcl ||
+      !users.triedFor(attr, undefined).some((user) => permits(user, attr, undefined, W_OK))
+    );
   }
 
   /** Drops the unflushed data of a file that no program can open again. */

@@ -226,7 +226,7 @@ export class Flusher {
         this.#storeAgain(state, group, thrown, uploadAttempts++),
       );
     }
-    throw locksLostError();
+    throw state.isDenied ? state.lastError : locksLostError();
   }
 
   /** Prepares the next attempt if blocks of `group` are missing. Otherwise throws `thrown`. */
@@ -259,6 +259,10 @@ export class Flusher {
       const error = asFsError(thrown);
       if (error instanceof LockLost) return undefined;
       if (error instanceof BlocksMissing) throw error;
+      if (this.#keepsRefused(state, error)) {
+        this.#core.displace(state, error);
+        return undefined;
+      }
       // The session has ended in an outage. A hard mount settles the doubt without an error.
       const triesAgain = error.code === 'EIO' && state.doubt && this.#core.options.isHard?.();
       if (triesAgain && state.ioErrorAttempts++ === 0) return undefined;
@@ -268,6 +272,13 @@ export class Flusher {
       await this.#compactFullChunks(state, group, rest.copy);
       return undefined;
     }
+  }
+
+  /** A mount has acknowledged the data, so it goes into a conflict copy. A copy gets no copy. */
+  #keepsRefused(state: InodeState, error: FsError): boolean {
+    const isMount = this.#core.options.mountRights !== undefined;
+    const isOriginal = !state.saved.isDisplaced && !state.isCopy && !state.unnamed;
+    return error.code === 'EACCES' && !isRetryable(error) && isMount && isOriginal;
   }
 
   /**

@@ -11,6 +11,7 @@ import { reservation } from '../../core/namespace/reservations.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
+import { KeyRefused } from '../../ports/key-refused.ts';
 import { type Durable, durable } from '../state/durable.ts';
 import type { IntentLog } from '../state/intent-log.ts';
 import type { WriteIntent } from '../state/kinds.ts';
@@ -139,6 +140,11 @@ export class InodeState {
   /** The last flush has failed although the servers answered, as it does on full disks. */
   get isRefused(): boolean {
     return this.failedAttempts > 0 && this.lastError?.code !== 'ETIMEDOUT';
+  }
+
+  /** The leader has refused the last data for lack of a permission. */
+  get isDenied(): boolean {
+    return this.lastError?.code === 'EACCES' && !(this.lastError instanceof KeyRefused);
   }
 
   /** Sequence number of the newest slice. */

@@ -1,5 +1,6 @@
 import type { Ino } from '../../base/ids.ts';
 import { BLOCK_SIZE_BYTES_MAX, EXTENTS_PER_WINDOW_MAX, INLINE_BYTES_MAX } from '../../base/limits.ts';
+import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import {
   VFS_CLOSE_TIMEOUT_MS,
   VFS_COMMIT_BYTES_MIN,
@@ -19,6 +20,8 @@ export interface VfsOptions {
   readonly owner?:
     | { readonly uid: number; readonly gid: number; readonly groups?: readonly number[] | undefined }
     | undefined;
+  /** The present rights of the key of a mount. With them, refused data gets a conflict copy. */
+  readonly mountRights?: (() => ClientRights | undefined) | undefined;
   /** As in MetaClientOptions. */
   readonly isHard?: (() => boolean) | undefined;
   /** While it returns true, written data is flushed without the write-back delay. */

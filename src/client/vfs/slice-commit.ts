@@ -69,6 +69,7 @@ export async function commitSlices(
       sameSession: state.exclusiveLocks > 0,
       ...(!needsQuota(extra) && { credited: true }),
       guard: commit.guard,
+      mayBeRefused: () => commit.copy === undefined && core.mayLackRight(state),
       purpose,
       synced: commit.synced,
       uid: state.writer,

@@ -1,5 +1,7 @@
 /** The names and modes of the inodes that a conflict makes. */
+
 import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { ROOT_INO } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { S_IFREG } from '../../base/posix.ts';
 import type { Attr, ClientRights, MakeNode, Owner } from '../../gen/ringfs/v1/namespace.ts';
@@ -50,3 +52,20 @@ export function nodeOfClient(node: MakeNode, rights: ClientRights | undefined): 
   const mode = node.mode & ~(0o070 & ~(node.mode << 3));
   return { ...node, uid, gid: identity.gid, mode };
 }
+
+/**
+ * The directories for a conflict copy that a squashed key may not make beside its original, best
+ * first: the home of a person, and the root of the key.
+ */
+export async function refugesOf(
+  { home = '', subtree }: ClientRights,
+  lookup: (parent: number, name: Uint8Array) => Promise<number | undefined>,
+): Promise<number[]> {
+  if (subtree !== undefined) return [subtree.ino];
+  let ino: number | undefined = ROOT_INO;
+  for (const name of home.split('/').filter(Boolean)) ino &&= await lookup(ino, encoder.encode(name));
+  return [...new Set([ino ?? ROOT_INO, ROOT_INO])];
+}
+
+/** Away from its directory, which may have been private, only the owner may use a copy. */
+export const PRIVATE_COPY_MODE: number = S_IFREG | 0o600;

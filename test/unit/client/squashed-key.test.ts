@@ -29,13 +29,50 @@ function withKey(rights: Partial<ClientRights>, test: (site: Site) => Promise<vo
     const admin = await scene.mount('admin', { worksAhead: false });
     await admin.meta.snapshots.changeRetention({ path: '/', keepSeconds: 86_400, force: false });
     const addresses = [await scene.cluster.addressOfKey('key', rights)];
-    const mount = await scene.mount('mount', { client: { addresses } });
+    const known = { name: 'key', keyId: '', readOnly: false, added: undefined, ...rights };
+    const mount = await scene.mount('mount', { client: { addresses }, vfs: { mountRights: () => known } });
     const commit = (...ops: Op[]) => admin.meta.commit(ops);
     const make: Site['make'] = async (parent, name, mode, uid, gid = uid) =>
       (await commit(op.makeNode(parent, name, mode, { uid, gid }))).results[0]!.ino as Ino;
     await test({ scene, admin, mount, make, commit });
   };
   return scene.cluster.timers.resolve(run(), 3_600_000);
+}
+
+/** A descriptor of Alice. */
+async function appender({ vfs }: SceneMount, ino: Ino) {
+  const { handle } = await vfs.open(AS_ALICE, ino, O_WRONLY | O_APPEND);
+  return {
+    write: (text: string) => vfs.write(AS_ALICE, ino, handle, 0, op.bytes(text)),
+    fsync: () => vfs.fsync(AS_ALICE, ino, handle, false),
+  };
+}
+
+/** The paths, owners, modes and contents of the files with a conflict name in their path. */
+async function conflictCopies({ files }: SceneMount): Promise<string[]> {
+  const found: string[] = [];
+  for await (const { path, type, uid, mode } of files.walk('/')) {
+    if (type !== 'file' || !op.text(path).includes('conflict')) continue;
+    const shown = op.text(path).replace(/ \(conflict[^)]*\)/, '*');
+    found.push(`${shown} ${uid} ${mode.toString(8)} ${await files.readText(path)}`);
+  }
+  return found.sort();
+}
+
+/** Gives the mount the delegation of a directory, and all its names. */
+async function workAhead(mount: SceneMount, directory: Ino): Promise<void> {
+  for (const name of ['a', 'b', 'c']) await mount.put(directory, name, 1, AS_ALICE);
+  await mount.pause(300);
+  await mount.meta.readdir(directory, EMPTY_BYTES, 100, true);
+}
+
+async function cutOff({ scene, mount }: Site, meanwhile: () => Promise<unknown>): Promise<void> {
+  scene.cluster.network.cutOneWay('mount', 'key:1');
+  scene.cluster.network.cutOneWay('key:1', 'mount');
+  mount.isolate();
+  await meanwhile();
+  await mount.pause(10_000);
+  await scene.cluster.evict(mount.meta);
 }
 
 for (const [kind, rights, other] of [
@@ -101,11 +138,99 @@ for (const [kind, rights, other] of [
         await scene.cluster.evict(mount.meta);
         await commit(op.write(file, [op.inline(0, 'theirs')]));
         scene.cluster.network.heal();
+        mount.isolate();
         await mount.pause(20_000);
         const { entries } = await admin.meta.readdir(project, EMPTY_BYTES, 100, true);
         const copy = entries.find(({ name }) => op.text(name).includes('conflict'))?.attr;
         assert.deepEqual([copy?.size, copy?.gid, copy?.mode], [4, STAFF, op.REG | 0o660]);
       }));
+
+    it('goes on writing an open file after its directory was closed, and after a move', () =>
+      withKey(rights, async ({ admin, mount, make, commit }) => {
+        const project = await make(1, 'project', op.DIR | 0o777, other);
+        const closed = await make(1, 'closed', op.DIR | 0o700, other);
+        const theirs = await appender(mount, await make(project, 'theirs', op.REG | 0o666, other));
+        const own = await appender(mount, await mount.put(project, 'own', 0, AS_ALICE));
+        await theirs.write('a');
+        await theirs.fsync();
+        await own.write('a');
+        await commit(op.rename(project, 'own', closed, 'own'), op.setAttr(project, { mode: 0o700 }));
+        for (const file of [theirs, own]) {
+          await file.write('b');
+          await file.fsync();
+        }
+        for (const path of ['/project/theirs', '/closed/own']) {
+          assert.equal(await admin.files.readText(path), 'ab');
+        }
+      }));
+
+    it('loses no pending file when a directory above is closed, and then acknowledges none', () =>
+      withKey(rights, async (site) => {
+        const { scene, admin, mount, make, commit } = site;
+        const top = await make(1, 'top', op.DIR | 0o755, other);
+        const work = await make(top, 'work', op.DIR | 0o777, other);
+        await workAhead(mount, work);
+        await commit(op.setAttr(top, { mode: 0o700 }));
+        scene.delayProposals(() => seededRandom(1));
+        await mount.put(work, 'late', 7, AS_ALICE);
+        await mount.vfs.syncfs(AS_ALICE);
+        assert.equal((await admin.files.stat('/top/work/late')).size, 7);
+        await mount.pause(1_000);
+        await assert.rejects(mount.put(work, 'later', 1, AS_ALICE), { code: 'EACCES' });
+      }));
+
+    it('keeps the data of a file that it may no longer write, and refuses more until it may', () =>
+      withKey(rights, async ({ admin, mount, make, commit }) => {
+        const project = await make(1, 'project', op.DIR | 0o777, other);
+        const ino = await make(project, 'log', op.REG | 0o666, other);
+        await commit(op.write(ino, [op.inline(0, 'old ')]));
+        const log = await appender(mount, ino);
+        await commit(op.setAttr(ino, { mode: 0o644 }));
+        await workAhead(mount, project);
+        await log.write('new');
+        await assert.rejects(log.fsync(), { code: 'EACCES' });
+        for (let tries = 0; tries < 3; tries++) await assert.rejects(log.write('more'), { code: 'EACCES' });
+        assert.deepEqual(await conflictCopies(admin), [`/project/log* ${ALICE} 600 old new`]);
+        await commit(op.setAttr(ino, { mode: 0o666 }));
+        await log.write('again');
+        await log.fsync();
+        assert.equal(await admin.files.readText('/project/log'), 'old again');
+      }));
+
+    it('keeps such data elsewhere if it may not write the directory, and shows no closed content', () =>
+      withKey(
+        { ...rights, ...(rights.squash && { home: '/home' }) },
+        async ({ admin, mount, make, commit }) => {
+          await make(1, 'home', op.DIR | 0o700, ALICE);
+          await commit(op.setAttr(1, { mode: 0o1777 }));
+          const ino = await make(await make(1, 'logs', op.DIR | 0o755, other), 'log', op.REG | 0o666, other);
+          const log = await appender(mount, ino);
+          await log.write('new');
+          await commit(op.setAttr(ino, { mode: 0o600 }), op.write(ino, [op.inline(0, 'secret')]));
+          await assert.rejects(log.fsync(), { code: 'EACCES' });
+          assert.deepEqual(await conflictCopies(admin), [
+            `${rights.squash ? '/home' : ''}/log* ${ALICE} 600 new`,
+          ]);
+        },
+      ));
+
+    for (const mode of [0o755, 0o700]) {
+      it(`keeps its pending files if their directory gets the mode ${mode.toString(8)} in an outage`, () =>
+        withKey(rights, async (site) => {
+          const { scene, admin, mount, make, commit } = site;
+          await commit(op.setAttr(1, { mode: 0o1777 }));
+          const project = await make(1, 'project', op.DIR | 0o777, other);
+          await mount.meta.lookup(1 as Ino, op.bytes('project'));
+          await workAhead(mount, project);
+          await cutOff(site, () => mount.put(project, 'late', 1, AS_ALICE));
+          await commit(op.setAttr(project, { mode }));
+          scene.cluster.network.heal();
+          // Only the address of the key shows its rights.
+          mount.isolate();
+          await mount.pause(20_000);
+          assert.deepEqual(await conflictCopies(admin), [`/project*/late ${ALICE} 644 \x01`]);
+        }));
+    }
 
     it('reads removed content only if it could have written it', () =>
       withKey(rights, async ({ mount, make, commit }) => {
@@ -175,6 +300,16 @@ it('a conflict copy that cannot keep its group gives the new one only the rights
   const { uid, gid, mode } = nodeOfClient(node, rights);
   assert.deepEqual([uid, gid, mode], [ALICE, ALICE, op.REG | 0o644]);
 });
+
+it('a copy keeps a set-ID bit only with its owner or its group', () =>
+  withKey(PERSON, async ({ mount, make }) => {
+    const home = await make(1, 'home', op.DIR | 0o755, ALICE);
+    await make(home, 'theirs', op.REG | 0o6755, BOB);
+    await make(home, 'own', op.REG | 0o6755, ALICE);
+    const files = new Files({ meta: mount.meta, files: mount.vfs }, AS_ALICE.caller);
+    const copy = async (path: string) => (await files.copy(path, `${path}.copy`, { preserve: true })).mode;
+    assert.deepEqual([await copy('/home/theirs'), await copy('/home/own')], [0o755, 0o6755]);
+  }));
 
 describe('a save with the key of a person', () => {
   it('needs only the right to write the file, and changes no right', () =>

@@ -131,8 +131,9 @@ export class ClusterAccess {
     return answer?.value;
   }
 
+  /** An inode beyond the reach of a squashed key counts as removed. */
   async attr(ino: number): Promise<Attr | undefined> {
-    return (await this.ask('getAttr', { ino }))?.attr;
+    return (await this.ask('getAttr', { ino }).catch(unless('EACCES')))?.attr;
   }
 
   /**
@@ -149,9 +150,9 @@ export class ClusterAccess {
     }
   }
 
-  /** Null: there is no such name. Undefined: the directory was removed. */
+  /** Null: there is no such name. Undefined: the directory was removed or closed. */
   async entry({ parent, name }: Place): Promise<Attr | null | undefined> {
-    const reply = await this.ask('lookup', { parent, name });
+    const reply = await this.ask('lookup', { parent, name }).catch(unless('EACCES'));
     if (reply === undefined || reply.parentAttr?.nlink === 0) return undefined;
     return reply.found ? reply.attr : null;
   }

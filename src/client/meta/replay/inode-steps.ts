@@ -115,7 +115,7 @@ export class InodeSteps {
       const outcome = await tree
         .commit({ ops, time: change.time, uid: change.uid, preconditions, uploadedAt }, change.kept)
         .catch((error: unknown) => {
-          if (!hasContent || !hasNoRoom(error)) throw error;
+          if (!hasContent || !takesNoContent(error)) throw error;
           return 'full' as const;
         });
       if (outcome === 'full') return false;
@@ -225,7 +225,9 @@ export class InodeSteps {
 }
 
 /** The bytes of other clients have filled the row of the chunk, or the file. */
-const hasNoRoom = (error: unknown): boolean => ['E2BIG', 'EFBIG'].includes(asFsError(error).code);
+/** The file is full, or the key has lost the right to it. */
+const takesNoContent = (error: unknown): boolean =>
+  ['E2BIG', 'EFBIG', 'EACCES'].includes(asFsError(error).code);
 
 const isSame = (a: Uint8Array | null, b: Uint8Array | null): boolean =>
   a === null || b === null ? a === b : equalBytes(a, b);

@@ -1,9 +1,9 @@
 import { conflictName } from '../../../base/conflict-name.ts';
-import { FsError } from '../../../base/errno.ts';
+import { FsError, unless } from '../../../base/errno.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { S_IFDIR, S_IFMT } from '../../../base/posix.ts';
-import { newNode, nodeOfClient, unknownName } from '../../../core/namespace/conflict-nodes.ts';
+import { newNode, nodeOfClient, refugesOf, unknownName } from '../../../core/namespace/conflict-nodes.ts';
 import { wholeFileRequests } from '../../../core/namespace/locks/releases.ts';
 import type { Attr, ClientRights, MakeNode, Owner, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KeptBlocks } from '../../../ports/meta-service.ts';
@@ -44,6 +44,8 @@ export class ReplayTree {
   readonly #made = new Set<number>();
   /** Folders in place of removed directories, by owner and directory. */
   readonly #shelters = new Map<string, number>();
+  /** Directories in which the key may make no name. They count as removed. */
+  readonly #closed = new Set<number>();
   /** False once the cluster has refused a reserved number, because its session has ended. */
   #hasReservedInos: boolean;
   #root: number = ROOT_INO;
@@ -82,7 +84,7 @@ export class ReplayTree {
 
   async isLockedByOthers(ino: number): Promise<boolean> {
     for (const wanted of wholeFileRequests(ino)) {
-      const reply = await this.cluster.ask('getLock', { wanted });
+      const reply = await this.cluster.ask('getLock', { wanted }).catch(unless('EACCES'));
       if (reply?.held !== undefined && !reply.ownSession) return true;
     }
     return false;
@@ -125,7 +127,7 @@ export class ReplayTree {
    */
   async freePlace(wanted: Place, owner: Owner, isBarred = false): Promise<Place> {
     let place = wanted;
-    let found = await this.entry(place);
+    let found = this.#closed.has(place.parent) ? undefined : await this.entry(place);
     if (found === undefined) {
       place = { parent: await this.#shelter(wanted.parent, owner, 0), name: wanted.name };
       found = await this.entry(place);
@@ -160,6 +162,10 @@ export class ReplayTree {
     try {
       outcome = await this.commit({ ops: [{ $case: 'makeNode', value }], time });
     } catch (error) {
+      if (error instanceof FsError && error.code === 'EACCES' && !this.#closed.has(node.parent)) {
+        this.#closed.add(node.parent);
+        return undefined;
+      }
       if (value.ino === undefined || !(error instanceof FsError) || error.code !== 'EINVAL') throw error;
       this.#hasReservedInos = false;
       return await this.make(node, time, ino, isCopy);
@@ -202,14 +208,25 @@ export class ReplayTree {
       ? { name: RECOVERED, parent: directory }
       : this.#placeOf(directory, depth);
     await untilDone(async () => {
-      const isTop = isRoot || (await this.find(parent)) !== undefined;
-      const wanted = { parent: isTop ? parent : await this.#shelter(parent, owner, depth + 1), name };
+      const isTop = isRoot || (!this.#closed.has(parent) && (await this.find(parent)) !== undefined);
+      const above = isTop ? parent : await this.#shelter(parent, owner, depth + 1);
+      const wanted = { parent: isRoot ? await this.#refuge() : above, name };
       const place = isTop || (await this.entry(wanted)) ? await this.#conflictPlace(wanted) : wanted;
       const made = await this.make(newNode(place, S_IFDIR | 0o700, owner), this.cluster.port.now());
       if (made !== undefined) this.#shelters.set(key, made.ino);
       return made !== undefined;
     });
     return this.#shelters.get(key)!;
+  }
+
+  /** The directory for the shelter of the root. */
+  async #refuge(): Promise<number> {
+    if (this.#rights === undefined || !this.#closed.has(this.#root)) return this.#root;
+    const all = await refugesOf(
+      this.#rights,
+      async (parent, name) => (await this.cluster.entry({ parent, name }))?.ino,
+    );
+    return all.find((ino) => !this.#closed.has(ino)) ?? this.#root;
   }
 
   #placeOf(ino: number, depth: number): Place {

@@ -213,6 +213,7 @@ export class WriteBehind {
   }
 
   #tryChange(ops: readonly Op[], options: CommitOptions): Outcome {
+    if (options.mayBeRefused?.() === true) return CLUSTER;
     const { credit } = this.#c;
     const { directories, files } = this.delegations.explicit;
     if (ops.length === 0 || options.preconditions?.length) return CLUSTER;

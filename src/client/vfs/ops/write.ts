@@ -6,6 +6,7 @@ import { atomically } from '../../state/intent-log.ts';
 import type { VfsContext } from '../context.ts';
 import { locksLostError, staleError } from '../handle-table.ts';
 import { isLost, NO_TENURES, type Tenure } from '../locks/tenure.ts';
+import { writeExtents } from '../op.ts';
 import type { OpenFile } from '../open-file.ts';
 import { recordWrite } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
@@ -37,6 +38,7 @@ export async function write(
   if ((append ? state.size() : offset) + data.length > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   // These bytes must not follow the earlier ones into a conflict copy.
   if (state.saved.isDisplaced) await interruptible(ctx.writeBack.tryFlush(state), ctx.signal);
+  if (state.isDenied && options.fromPageCache !== true) await requireRight(ctx, file);
   await ctx.writeBack.reserve(state, data.length, ctx.signal);
   if (needsCredit(ctx.core)) {
     await payForWrite(ctx, state, append ? undefined : offset, data.length).catch((error: unknown) => {
@@ -55,6 +57,13 @@ export async function write(
   }
   ctx.core.tenures.writing(state, tenures);
   return copyIn(ctx, file, offset, data, append);
+}
+
+/** After a refusal, no write is acknowledged until the leader takes an empty one. */
+async function requireRight({ core, signal }: VfsContext, { state }: OpenFile): Promise<void> {
+  const nothing = { ino: state.ino, extents: [], clearSuidSgid: false, keepSize: true, keepTimes: true };
+  await core.commit([writeExtents(nothing)], { credited: true, signal, mayBeRefused: () => true });
+  if (state.isDenied && !state.saved.isDisplaced) state.lastError = undefined;
 }
 
 /** Takes pages of a map whose lock is lost into a conflict copy. The next fsync gives EIO. */
@@ -106,8 +115,8 @@ export function tryWrite(
   data: Uint8Array,
   options: TryWriteOptions,
 ): boolean {
-  if (options.fromPageCache === true) return false;
   const { state } = file;
+  if (options.fromPageCache === true || state.isDenied) return false;
   const append = isAppend(file, options);
   const isValid = data.length > 0 && Number.isSafeInteger(offset) && offset >= 0;
   if (!isValid || file.saved.locksLost || state.saved.isDisplaced || file.error !== undefined) return false;
