@@ -37,7 +37,7 @@ import { archiveTree, searchTree } from './routes/tree.ts';
 import { deleteUpload, listUpload, putPart, removeIdle } from './routes/uploads.ts';
 import { repeatingStale } from './send-file.ts';
 import { Slots } from './slots.ts';
-import { whileAllowed } from './while-allowed.ts';
+import { sentWhileAllowed, whileAllowed } from './while-allowed.ts';
 
 export interface GatewayComponents {
   readonly logger: Logger;
@@ -158,7 +158,9 @@ export class Gateway implements HttpService {
       methods,
       handle: async (request) => {
         const admit = (): Promise<GatewayContext> => this.#contextOf(request);
-        return await handler(await admit(), whileAllowed(request, this.#components.timers, admit));
+        const { timers } = this.#components;
+        const reply = await handler(await admit(), whileAllowed(request, timers, admit));
+        return sentWhileAllowed(reply, timers, admit);
       },
     });
     const route: typeof withAt = (path, methods, handler) => withAt(path, methods, onlyInPresent(handler));
@@ -213,13 +215,13 @@ export class Gateway implements HttpService {
   }
 
   #links(downloadsMax: number): HttpRoute[] {
-    const { links, logger } = this.#components;
+    const { links, logger, timers } = this.#components;
     if (links === undefined) return [];
     // Strangers must leave room for the people who are logged in.
     const downloads = new Slots(Math.ceil(downloadsMax / 2), 'downloads of links', this.context.downloads);
     return [
       ...linkManagement(links, (request) => this.#contextOf(request)),
-      linkRoute({ links, logger, context: this.context, downloads }),
+      linkRoute({ links, logger, timers, context: this.context, downloads }),
     ];
   }
 

@@ -1,5 +1,6 @@
 import type { Timers } from '../../ports/clock.ts';
-import type { HttpRequest } from '../../ports/http.ts';
+import type { HttpReply, HttpRequest } from '../../ports/http.ts';
+import { GatewayError } from './errors.ts';
 
 /** A check costs a MAC, which would be too much for each piece of a fast upload. */
 const CHECK_INTERVAL_MS = 100;
@@ -27,4 +28,35 @@ export function whileAllowed(
     await checkIfDue();
   }
   return { ...request, body: body() };
+}
+
+/**
+ * `reply`, with a body that breaks off after `check` has thrown a GatewayError. A slow reader of a
+ * ZIP would otherwise get new files for days. The body waits for no check, and ignores other
+ * errors, so it outlasts an election.
+ */
+export function sentWhileAllowed(
+  reply: HttpReply,
+  timers: Pick<Timers, 'nowMs'>,
+  check: () => Promise<unknown>,
+): HttpReply {
+  const { body } = reply;
+  if (body === undefined || typeof body === 'string') return reply;
+  let dueMs = timers.nowMs() + CHECK_INTERVAL_MS;
+  let refusal: GatewayError | undefined;
+  const checked = (thrown?: unknown): void => {
+    if (thrown instanceof GatewayError) refusal = thrown;
+    dueMs = timers.nowMs() + CHECK_INTERVAL_MS;
+  };
+  async function* pieces(source: AsyncIterable<Uint8Array>): AsyncGenerator<Uint8Array, void> {
+    for await (const data of source) {
+      if (refusal !== undefined) throw refusal;
+      if (timers.nowMs() >= dueMs) {
+        dueMs = Number.POSITIVE_INFINITY;
+        void check().then(() => checked(), checked);
+      }
+      yield data;
+    }
+  }
+  return { ...reply, body: { [Symbol.asyncIterator]: () => pieces(body), close: () => body.close() } };
 }

@@ -9,7 +9,7 @@ import { GatewayError } from '../http/errors.ts';
 import { checkOrigin } from '../http/guard.ts';
 import { keepRemovingUploads } from '../http/parts.ts';
 import { Slots } from '../http/slots.ts';
-import { whileAllowed } from '../http/while-allowed.ts';
+import { sentWhileAllowed, whileAllowed } from '../http/while-allowed.ts';
 import { EVERYTHING, type S3Access, type S3Keys } from './access.ts';
 import { S3Call, type S3Context } from './call.ts';
 import { S3Error, s3FailureOf } from './errors.ts';
@@ -75,7 +75,7 @@ export class S3Service implements HttpService {
   }
 
   async #handle(request: HttpRequest): Promise<HttpReply> {
-    const call = await this.#admitted(request);
+    const { call, verifyAgain } = await this.#admitted(request);
     const { writes, handle } = operationOf(call);
     const { access, bucketName } = call;
     if (bucketName !== '' && !(writes ? access.mayWrite(bucketName) : access.mayRead(bucketName))) {
@@ -84,7 +84,8 @@ export class S3Service implements HttpService {
         `the key may not ${writes ? 'change' : 'read'} the bucket ${bucketName}`,
       );
     }
-    const reply = await handle(call);
+    const whole = await handle(call);
+    const reply = verifyAgain ? sentWhileAllowed(whole, this.#components.timers, verifyAgain) : whole;
     return { ...reply, headers: { ...reply.headers, [REQUEST_ID]: this.#newRequestId() } };
   }
 
@@ -92,10 +93,12 @@ export class S3Service implements HttpService {
     return toHex(this.#components.random.bytes(REQUEST_ID_BYTES)).toUpperCase();
   }
 
-  async #admitted(request: HttpRequest): Promise<S3Call> {
+  async #admitted(
+    request: HttpRequest,
+  ): Promise<{ readonly call: S3Call; readonly verifyAgain?: () => Promise<unknown> }> {
     const { keys, timers } = this.#components;
     const whole = await withLinkHeaders(request);
-    if (keys === undefined) return new S3Call(this.#context, whole, EVERYTHING, undefined);
+    if (keys === undefined) return { call: new S3Call(this.#context, whole, EVERYTHING, undefined) };
     if (!isSigned(request)) throw new S3Error('AccessDenied', 'the request is not signed');
     const nowMs = timers.wallTime().sec * 1000;
     const verify = async (): Promise<{ access: S3Access; signer: ChunkSigner | undefined }> =>
@@ -114,7 +117,8 @@ export class S3Service implements HttpService {
           ? new GatewayError('FORBIDDEN', 'the key has ended meanwhile')
           : thrown;
       });
-    return new S3Call(this.#contextOf(access), whileAllowed(whole, timers, verifyAgain), access, signer);
+    const allowed = whileAllowed(whole, timers, verifyAgain);
+    return { call: new S3Call(this.#contextOf(access), allowed, access, signer), verifyAgain };
   }
 
   #contextOf({ owner, identity, root, name }: S3Access): S3Context {

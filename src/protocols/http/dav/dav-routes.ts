@@ -4,7 +4,7 @@ import { failureOf } from '../errors.ts';
 import type { Tokens } from '../login.ts';
 import { empty } from '../replies.ts';
 import { repeatingStale } from '../send-file.ts';
-import { whileAllowed } from '../while-allowed.ts';
+import { sentWhileAllowed, whileAllowed } from '../while-allowed.ts';
 import { type ContextOf, credentialsOf, logIn } from './basic-login.ts';
 import type { Call } from './call.ts';
 import { LockTable } from './locks/lock-table.ts';
@@ -72,18 +72,20 @@ export function davRoutes(
 ): HttpRoute[] {
   const shared = { hosts, locks: new LockTable(timers), vacated: new VacatedNames(timers) };
   const serve = async (method: Method, asked: HttpRequest): Promise<HttpReply> => {
-    const context = await logIn(contextOf, asked);
-    const request = whileAllowed(asked, timers, () => logIn(contextOf, asked));
+    const admit = (): ReturnType<typeof logIn> => logIn(contextOf, asked);
+    const context = await admit();
+    const request = whileAllowed(asked, timers, admit);
     const ctx = { caller: context.caller, signal: request.signal };
     const isRevoked = revocationTest(tokens, credentialsOf(request).token ?? '');
     const login = context.login?.name ?? '';
     const call = { ...shared, request, context, tree: context.tree, ctx, login, isRevoked };
-    return await method(call).catch((thrown: unknown) => {
+    const reply = await method(call).catch((thrown: unknown) => {
       if (thrown instanceof ConditionError) {
         return xmlReply(failureOf(thrown).status, 'error', thrown.condition);
       }
       throw thrown;
     });
+    return sentWhileAllowed(reply, timers, admit);
   };
   const describe = async (request: HttpRequest): Promise<HttpReply> => {
     // Office asks without the login that Windows has, and would ask the person for it again.

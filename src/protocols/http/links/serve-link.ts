@@ -10,6 +10,7 @@ import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { isInside } from '../../../core/rules/subtree.ts';
 import type { LinkState } from '../../../gen/ringfs/v1/admin.ts';
 import type { Attr, SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../ports/clock.ts';
 import type { HttpReply, HttpRequest, HttpRoute } from '../../../ports/http.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { stateOf } from '../conditions.ts';
@@ -22,6 +23,7 @@ import { typeOf } from '../routes/read.ts';
 import { archiveTree } from '../routes/tree.ts';
 import { repeatingStale, sendFile } from '../send-file.ts';
 import type { Slots } from '../slots.ts';
+import { sentWhileAllowed } from '../while-allowed.ts';
 import type { LinkRecords } from './link-records.ts';
 import { listingPage, messagePage } from './listing-page.ts';
 
@@ -49,6 +51,7 @@ export const withoutLinkSecret = (path: string): string => path.replace(/^(\/s\/
 interface LinkComponents {
   readonly links: LinkRecords;
   readonly logger: Logger;
+  readonly timers: Timers;
   /** That of the gateway. A token in the request counts for nothing. */
   readonly context: GatewayContext;
   readonly downloads: Slots;
@@ -65,7 +68,7 @@ export function linkRoute(components: LinkComponents): HttpRoute {
     if (thrown instanceof GatewayError) return messagePage(status, message, headers);
     // A stranger learns nothing of the cluster.
     return status < 500
-      ? messagePage(404, 'this folder has no such file')
+      ? messagePage(404, 'this folder has no such file, or the person who shared it may not read it')
       : messagePage(status, 'the files cannot be read now; try again later', headers);
   };
   return {
@@ -80,8 +83,11 @@ export function linkRoute(components: LinkComponents): HttpRoute {
   };
 }
 
+const ended = (): GatewayError =>
+  new GatewayError('NOT_FOUND', 'this link has expired, was revoked, or is incomplete');
+
 async function serve(
-  { links, context: gateway, downloads }: LinkComponents,
+  { links, timers, context: gateway, downloads }: LinkComponents,
   request: HttpRequest,
 ): Promise<HttpReply> {
   const { signal, query } = request;
@@ -89,9 +95,7 @@ async function serve(
   const state = await links.open(secret);
   const context = gateway.of({ identity: state?.identity });
   const top = state && (await targetOf(context.tree, state, signal));
-  if (state?.link === undefined || top === undefined) {
-    throw new GatewayError('NOT_FOUND', 'this link has expired, was revoked, or is incomplete');
-  }
+  if (state?.link === undefined || top === undefined) throw ended();
   const { link } = state;
   const rest = below.join('/');
   const path = parsePath(rest);
@@ -118,7 +122,9 @@ async function serve(
   }
   await requireAccess(inside.tree, attr.ino, R_OK | X_OK, signal);
   if (request.method === 'HEAD') return { status: 200, headers: { 'content-type': 'application/zip' } };
-  return await archiveTree(inside, { ...request, rest, search: '' });
+  return sentWhileAllowed(await archiveTree(inside, { ...request, rest, search: '' }), timers, async () => {
+    if ((await links.open(secret))?.link === undefined) throw ended();
+  });
 }
 
 /** The entries of a listing have relative addresses, which need the slash. */

@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { beforeEach, describe, it } from 'node:test';
+import { MIB } from '../../../../src/base/limits.ts';
 import { identityOf } from '../../../../src/core/access/person.ts';
 import { formatAcl } from '../../../../src/core/namespace/posix-acl.ts';
 import { DavClient, lockBody, multistatus, setBody, submit } from '../../../support/mount/dav-client.ts';
@@ -124,6 +125,18 @@ describe('the permissions of a person at a gateway', () => {
     ]);
     assert.deepEqual(await paths('p/bob'), ['remove /p/bob', 'create /p/bob', 'create /p/bob/public']);
   });
+
+  for (const path of ['/v1/archive/p', '/dav/p/large']) {
+    it(`end a download of ${path} with her token`, async () => {
+      await dav.files.write('p/large', new Uint8Array(48 * MIB).fill(1));
+      const headers = { authorization: 'Bearer alice-token' };
+      const { status, body } = await fetch(`http://127.0.0.1:${dav.gateway.port}${path}`, { headers });
+      assert.equal(status, 200);
+      dav.revoke('alice');
+      await dav.gateway.timers.advance(1000);
+      await assert.rejects(new Response(body).arrayBuffer());
+    });
+  }
 
   it('remove an empty folder that she cannot list', async () => {
     await make('p/old/', 0o770);
