@@ -334,6 +334,31 @@ describe('the web page with logins', () => {
     await assertAccessible(page, 'a refusal');
   });
 
+  it('uploads into a drop box, and sends no part of a file that she may not make', async (t) => {
+    mkdirSync(cluster.path('drop'));
+    chmodSync(cluster.path('drop'), 0o1733);
+    const page = await logIn(t, 'bea');
+    await page.goto(`${base}/#/drop/`);
+    await page.locator('#message').getByText('you can still upload files').waitFor();
+    await page.setInputFiles('#upload-files-input', {
+      name: 'essay',
+      mimeType: '',
+      buffer: Buffer.from('x'),
+    });
+    await until('the file is there', () => existsSync(cluster.path('drop/essay')));
+    await page.goto(`${base}/#/home/`);
+    await row(page, 'entries', 'alice').waitFor();
+    const parts: string[] = [];
+    page.on('request', (request) => request.url().includes('/v1/uploads/') && parts.push(request.url()));
+    await page.setInputFiles('#upload-files-input', {
+      name: 'film',
+      mimeType: '',
+      buffer: Buffer.alloc(17 * MIB),
+    });
+    await page.getByText('You do not have permission to do this').first().waitFor();
+    assert.deepEqual(parts, []);
+  });
+
   it('opens a linked folder at its real path, where history knows its files', async (t) => {
     mkdirSync(cluster.path('project'));
     symlinkSync('../../project', cluster.path('home/bea/work'));

@@ -19,6 +19,8 @@ const PAGE_ENTRIES = 200;
 const FOLLOW_INTERVAL_MS = 2_000;
 /** The pause is at least this many times as long as the last listing, so that a large folder costs little. */
 const FOLLOW_PAUSE_FACTOR = 4;
+const UNLISTED =
+  'You do not have permission to see what is in this folder. If it is a drop box, you can still upload files.';
 
 /** Path of the shown folder, percent-encoded, with a slash at its end. */
 let folder = '/';
@@ -116,7 +118,8 @@ function showFailure(error) {
     return false;
   }
   if (['ENOENT', 'ENOTDIR', 'EACCES'].includes(code)) table.show([], folder);
-  say(`${table.entries.length === 0 ? '' : 'The list may be out of date: '}${messageOf(error)}`);
+  const reason = code === 'EACCES' && at === undefined && !me.readOnly ? UNLISTED : messageOf(error);
+  say(`${table.entries.length === 0 ? '' : 'The list may be out of date: '}${reason}`);
   failed = true;
   ended('', 0);
   // The user has declined to log in.

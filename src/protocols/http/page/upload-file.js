@@ -65,6 +65,7 @@ async function attempt(path, file, { replace, signal, onBytes }) {
     await send(url, file, { headers, signal, onBytes });
     return true;
   }
+  await checkWritable(path, signal);
   const id = unfinished.idOf(path, file);
   await sendParts(id, file, signal, onBytes);
   await ask(`${url}&upload=${id}&size=${file.size}`, { method: 'PUT', headers, signal });
@@ -85,6 +86,21 @@ async function found(path, signal) {
     throw error;
   }
 }
+
+/**
+ * A part does not name its file, so a missing permission would show only after the last one. This
+ * request fails in any case, because its upload has no parts.
+ * @param {string} path
+ * @param {AbortSignal} signal
+ */
+async function checkWritable(path, signal) {
+  await ask(`/v1/files${path}?upload=${newId()}`, { method: 'PUT', signal }).catch((error) => {
+    if (error instanceof Refusal && error.status === 403) throw error;
+  });
+}
+
+const newId = () =>
+  [...crypto.getRandomValues(new Uint8Array(16))].map((byte) => byte.toString(16).padStart(2, '0')).join('');
 
 /**
  * Sends the parts that the gateway does not have yet.
@@ -199,8 +215,7 @@ export const unfinished = {
     const all = this.list();
     const old = all.find((one) => one.path === path && one.size === size && one.modified === modified);
     if (old !== undefined) return old.id;
-    const random = crypto.getRandomValues(new Uint8Array(16));
-    const id = [...random].map((byte) => byte.toString(16).padStart(2, '0')).join('');
+    const id = newId();
     localStorage.setItem(this.KEY, JSON.stringify([...all, { id, path, size, modified }]));
     return id;
   },
