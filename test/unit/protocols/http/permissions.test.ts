@@ -133,7 +133,7 @@ describe('the permissions of a person at a gateway', () => {
       const { status, body } = await fetch(`http://127.0.0.1:${dav.gateway.port}${path}`, { headers });
       assert.equal(status, 200);
       dav.revoke('alice');
-      await dav.gateway.timers.advance(1000);
+      dav.gateway.timers.advance(1000);
       await assert.rejects(new Response(body).arrayBuffer());
     });
   }
