@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { chmodSync, mkdirSync } from 'node:fs';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { S3 } from '@aws-sdk/client-s3';
+import { createClient } from '@redis/client';
 import { seededRandom } from '../../src/base/random.ts';
 import { connect, type RingFs } from '../../src/library/index.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
@@ -16,6 +17,7 @@ import {
   linkDoor,
   mcpDoor,
   mountDoor,
+  redisDoor,
   s3Door,
 } from '../support/rights/doors.ts';
 import { Kernel, type Person } from '../support/rights/kernel.ts';
@@ -63,11 +65,18 @@ describe('a person has the rights that Linux gives her, on real processes', () =
     });
     const own = await withKey(key);
     t.after(() => own.close().finally(() => s3.destroy()));
+    const redis = await createClient({
+      url: `redis://${site.redisAddress}`,
+      username: name,
+      password: token,
+    }).connect();
+    t.after(() => redis.destroy());
     return [
       httpDoor(person, port, token),
       linkDoor(person, port, token),
       davDoor(person, port, token),
       s3Door(person, s3),
+      redisDoor(person, (words) => redis.sendCommand(words), files),
       libraryDoor('library', person, own),
       await mcpDoor(person, own),
       commandDoor(person, (...args) => ringfs(...args, ...site.flags(key))),
@@ -110,6 +119,6 @@ describe('a person has the rights that Linux gives her, on real processes', () =
 
   it('has seen calls of each interface succeed and fail', () => {
     const kinds = new Set([...tally.keys()].map((key) => key.replace(/ \w+ (done|refused)$/, ' $1')));
-    assert.equal(kinds.size, 2 * 9, [...kinds].sort().join(', '));
+    assert.equal(kinds.size, 2 * 10, [...kinds].sort().join(', '));
   });
 });

@@ -161,10 +161,10 @@ function redisOptionsOf(values: ServerValues): RedisListenerOptions | undefined 
       'name the address of the key-value store, such as 127.0.0.1:6379',
     );
   }
-  if (passwordFile === undefined && !isLoopback(listen)) {
+  if (passwordFile === undefined && values.httpLogin !== true && !isLoopback(listen)) {
     throw usageError(
       `--redis-listen ${listen} lets other machines connect, and there is no password`,
-      'write a password to a file with mode 0600, and name it with --redis-password-file',
+      'write a password to a file with mode 0600, and name it with --redis-password-file; or add --http-login',
     );
   }
   const staleMsMax = (values.redisMaxStaleness ?? 0) * 1000;

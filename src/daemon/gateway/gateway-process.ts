@@ -186,7 +186,12 @@ export class GatewayProcess implements MetricsSource {
     const { redis, version } = options;
     if (redis !== undefined) {
       this.#redis = new RedisListener(
-        { logger, timers: this.#timers, gate: this.#gateOf('redis') },
+        {
+          logger,
+          timers: this.#timers,
+          gate: this.#gateOf('redis'),
+          logins: tokens && { tokens, timers: this.#timers, audit: this.#audit },
+        },
         { ...redis, owner: { uid, gid }, version },
         options.tls.redis ? certificate : undefined,
       );
@@ -196,10 +201,9 @@ export class GatewayProcess implements MetricsSource {
   #gateOf(protocol: Protocol): UserGate | undefined {
     const { guarded, localUids: uids } = this.#options;
     if (!guarded.includes(protocol)) return undefined;
-    return new UserGate(
-      { owners: this.#owners, audit: this.#audit },
-      { uids, protocol, login: LOGINS[protocol] },
-    );
+    // Beside a login, the gate of Redis refuses no connection. It decides which ones need a token.
+    const audit = this.#tokens === undefined ? this.#audit : { note: (): void => {} };
+    return new UserGate({ owners: this.#owners, audit }, { uids, protocol, login: LOGINS[protocol] });
   }
 
   #setCertificate(certificate: Certificate): void {
@@ -284,7 +288,8 @@ export class GatewayProcess implements MetricsSource {
           { meta, files, past: this.#pastOf(this.#client), isSquashed, identity },
           this.#stopping.signal,
         );
-        this.#redis?.serve(identity === undefined ? { meta, files } : asPerson({ meta, files }, identity));
+        const tree = { meta, files, identity };
+        this.#redis?.serve(identity === undefined ? tree : asPerson(tree, identity));
         const { signal } = this.#stopping;
         this.#tidying = Promise.all([
           this.#gateway.removeAbandonedUploads(this.#timers, signal),

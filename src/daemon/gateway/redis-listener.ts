@@ -1,3 +1,4 @@
+import { isLoopback } from '../../base/address.ts';
 import type { Tree } from '../../client/files/tree.ts';
 import type { Certificate } from '../../io/http/http-server.ts';
 import { LuaEngine } from '../../io/lua/lua-engine.ts';
@@ -10,6 +11,7 @@ import type { MetricFamily } from '../../ports/metrics.ts';
 import type { ByteConnection } from '../../ports/tcp.ts';
 import { type Authenticator, NO_AUTHENTICATION } from '../../protocols/redis/authenticator.ts';
 import { REDIS_CONNECTIONS_MAX } from '../../protocols/redis/limits.ts';
+import type { LoginsComponents } from '../../protocols/redis/logins.ts';
 import { redisMetrics } from '../../protocols/redis/redis-metrics.ts';
 import { RedisService } from '../../protocols/redis/redis-service.ts';
 import type { Owner } from '../../protocols/redis/store/databases.ts';
@@ -35,6 +37,8 @@ interface RedisListenerComponents {
   readonly timers: Timers;
   /** Undefined: every user may connect. */
   readonly gate: UserGate | undefined;
+  /** Undefined: the gateway has no login for tokens. */
+  readonly logins: LoginsComponents | undefined;
 }
 
 const LOADING = new TextEncoder().encode('-LOADING the gateway is looking for its cluster\r\n');
@@ -82,9 +86,10 @@ export class RedisListener {
 
   /** The cluster was found. */
   serve(tree: Tree): void {
-    const { logger, timers } = this.#c;
-    const components = { tree, logger, random: systemRandom, authenticator: this.#authenticator };
-    const service = new RedisService({ ...components, scripts: this.#scripts }, this.#options);
+    const { logger, timers, logins } = this.#c;
+    const options = { ...this.#options, isPublic: !isLoopback(this.#options.listen) };
+    const components = { tree, logger, logins, random: systemRandom, authenticator: this.#authenticator };
+    const service = new RedisService({ ...components, scripts: this.#scripts }, options);
     const { queue, listings, store, eviction, counters } = service;
     this.#service = service;
     this.#sweep = new Sweep({
@@ -106,13 +111,14 @@ export class RedisListener {
 
   async stop(): Promise<void> {
     await this.#server.close();
+    await this.#service?.stop();
     await this.#sweep?.stop();
     await this.#scripts.close();
   }
 
   async #accept(connection: ByteConnection): Promise<void> {
-    // Redis refuses with this word in its protected mode.
-    if (connection.refusal !== undefined) {
+    // Redis refuses with this word in its protected mode. With a login, the user needs a token.
+    if (connection.refusal !== undefined && this.#c.logins === undefined) {
       return await connection.write([Buffer.from(`-DENIED ${connection.refusal}\r\n`)]);
     }
     if (this.#service === undefined) return await connection.write([LOADING]);

@@ -246,7 +246,7 @@ export const SERVER_SETTINGS = {
   ),
   redisPasswordFile: setting(
     '--redis-password-file <file>',
-    'gateway: file with the password for Redis clients; required to listen for other machines',
+    'gateway: file with the password for Redis clients; other machines need it, or --http-login',
     parseLocalPath,
   ),
   redisTls: setting(

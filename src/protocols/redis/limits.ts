@@ -77,3 +77,8 @@ export const HTTP_WARNING_INTERVAL_MS = 60_000;
 
 /** Databases: 0 to 15, as in Redis. */
 export const DATABASES = 16;
+
+/** Interval of the checks of a token that is in use. A revoked one must end within seconds. */
+export const LOGIN_CHECK_MS = 1_000;
+/** For so long after its last connection, the expired keys below a token's path are removed. */
+export const LOGIN_IDLE_MS_MAX = 3_600_000;

@@ -1,16 +1,27 @@
 import { concatBytes, EMPTY_BYTES, toHex } from '../../base/bytes.ts';
+import { unless } from '../../base/errno.ts';
 import { msOfInstant } from '../../base/instant.ts';
 import { isRegular, S_IFREG } from '../../base/posix.ts';
 import type { Random } from '../../base/random.ts';
+import { requireAccess } from '../../client/files/person/tree-rights.ts';
 import { withAttributes } from '../../client/vfs/listing.ts';
+import { R_OK, X_OK } from '../../core/access/permission.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import { FileChanged } from '../../ports/whole-files.ts';
 import { Census, type Keyspace } from './census.ts';
 import { Cursors } from './cursors.ts';
 import type { Matcher } from './glob.ts';
 import { keyOfName } from './key-name.ts';
-import { COMMIT_TRIES_MAX, DATABASES, INFO_KEYS_MAX, KEYS_REPLY_MAX, LIST_ENTRIES } from './limits.ts';
+import {
+  COMMIT_TRIES_MAX,
+  DATABASES,
+  INFO_KEYS_MAX,
+  KEYS_PER_COMMIT_MAX,
+  KEYS_REPLY_MAX,
+  LIST_ENTRIES,
+} from './limits.ts';
 import { ReplyError } from './resp/reply.ts';
+import type { CommandQueue } from './store/command-queue.ts';
 import { DIRECTORY_MODE, FLUSHED_PREFIX } from './store/databases.ts';
 import { deadlineOf } from './store/expiry.ts';
 import type { ViewComponents } from './store/view.ts';
@@ -35,7 +46,11 @@ export class Listings {
   /** The last complete count of each database. The sweep makes it. */
   readonly counted = new Map<number, Census>();
 
-  constructor(components: ViewComponents, random: Random) {
+  readonly #queue: CommandQueue | undefined;
+
+  /** With `queue`, a flush removes the keys one by one, as far as the client may. */
+  constructor(components: ViewComponents, random: Random, queue?: CommandQueue) {
+    this.#queue = queue;
     this.#c = components;
     this.#random = random;
     this.#cursors = new Cursors(random);
@@ -81,7 +96,7 @@ export class Listings {
 
   /** Exact for a small database. A large one is taken to be like its last count. */
   async keyspace(database: number): Promise<Keyspace> {
-    const size = await this.size(database);
+    const size = (await this.size(database).catch(unless('EACCES', 'EPERM'))) ?? 0;
     const nowMs = msOfInstant(this.#c.tree.meta.now());
     const last = this.counted.get(database);
     if (size > INFO_KEYS_MAX && last !== undefined && last.keys > INFO_KEYS_MAX) {
@@ -122,7 +137,9 @@ export class Listings {
 
   /** Like DBSIZE of Redis, this counts expired keys until they are removed. */
   async size(database: number): Promise<number> {
-    return (await this.#c.databases.find(database))?.size ?? 0;
+    const directory = await this.#c.databases.find(database);
+    if (directory !== undefined) await requireAccess(this.#c.tree, directory.ino, R_OK | X_OK);
+    return directory?.size ?? 0;
   }
 
   /**
@@ -130,6 +147,7 @@ export class Listings {
    * then on, because they name it as a precondition. Its files are deleted later.
    */
   async flush(database: number): Promise<void> {
+    if (this.#queue !== undefined) return await this.#removeKeys(database, this.#queue);
     const { databases, tree } = this.#c;
     for (let tries = 0; tries < COMMIT_TRIES_MAX; tries++) {
       const directory = await databases.find(database);
@@ -151,6 +169,23 @@ export class Listings {
       }
     }
     throw new ReplyError('TRYAGAIN other clients keep flushing this database');
+  }
+
+  async #removeKeys(database: number, queue: CommandQueue): Promise<void> {
+    for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
+      const page = await this.page(database, after, KEYS_PER_COMMIT_MAX);
+      const keys = living(page.keys).map((key) => ({ database, key }));
+      const reply = await queue.submit({
+        keys,
+        bytes: 0,
+        run: async (view) => {
+          for (const { key } of keys) view.change(await view.state(database, key), undefined);
+          return 'OK';
+        },
+      });
+      if (reply instanceof ReplyError) throw reply;
+      after = page.next;
+    }
   }
 
   async flushAll(): Promise<void> {

@@ -1,10 +1,12 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { msOfInstant } from '../../base/instant.ts';
 import type { Random } from '../../base/random.ts';
+import { asPerson } from '../../client/files/person/as-person.ts';
 import type { Tree } from '../../client/files/tree.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { ScriptEngine } from '../../ports/script-engine.ts';
 import type { ByteConnection } from '../../ports/tcp.ts';
+import { isAdministrator, type TokenRights } from '../http/login.ts';
 import type { Authenticator } from './authenticator.ts';
 import { commandInfo } from './commands/command-info.ts';
 import type { ServerFacts } from './commands/connection.ts';
@@ -19,6 +21,7 @@ import {
   REQUEST_BYTES_MAX_UNKNOWN,
 } from './limits.ts';
 import { Listings } from './listings.ts';
+import { Logins, type LoginsComponents, type Opened } from './logins.ts';
 import type { RedisStats } from './redis-metrics.ts';
 import { isHttp } from './resp/http-words.ts';
 import { encodeReply, ReplyError } from './resp/reply.ts';
@@ -29,6 +32,7 @@ import { CommandQueue } from './store/command-queue.ts';
 import { Databases, type Owner } from './store/databases.ts';
 import { OwnChanges } from './store/own-changes.ts';
 import type { ViewComponents } from './store/view.ts';
+import { Sweep } from './sweep.ts';
 
 export interface RedisServiceOptions {
   /** Directory of the databases in the file tree. */
@@ -37,6 +41,8 @@ export interface RedisServiceOptions {
   readonly version: string;
   /** Bytes of the keys and values of each database. Undefined: no limit. */
   readonly memoryBytesMax?: number | undefined;
+  /** Other machines reach the port, so each client needs a password or a token. */
+  readonly isPublic?: boolean | undefined;
 }
 
 export interface RedisServiceComponents {
@@ -45,6 +51,8 @@ export interface RedisServiceComponents {
   readonly logger: Logger;
   readonly authenticator: Authenticator;
   readonly scripts: ScriptEngine;
+  /** Undefined: no client logs in with a token. */
+  readonly logins?: LoginsComponents | undefined;
 }
 
 /**
@@ -55,6 +63,8 @@ export class RedisService {
   readonly #c: RedisServiceComponents;
   readonly #options: RedisServiceOptions;
   readonly #session: SessionComponents;
+  readonly #logins: Logins<SessionComponents> | undefined;
+  readonly #startedMs: number;
   /** For the search for expired keys. */
   readonly store: ViewComponents;
   readonly queue: CommandQueue;
@@ -69,6 +79,9 @@ export class RedisService {
     const { tree, random } = components;
     this.#c = components;
     this.#options = options;
+    this.#startedMs = msOfInstant(tree.meta.now());
+    const { logins } = components;
+    this.#logins = logins && new Logins(logins, (rights) => this.#partsOf(rights, logins));
     const databases = new Databases(tree, options.root, options.owner);
     const { memoryBytesMax } = options;
     if (memoryBytesMax !== undefined) this.eviction = new Eviction(memoryBytesMax);
@@ -85,8 +98,53 @@ export class RedisService {
       listings,
       counters,
       scripts,
-      server: this.#facts(scripts),
+      isAdministrator: true,
+      server: this.#facts(scripts, listings),
     };
+  }
+
+  /**
+   * Each token has a queue of its own, so no batch mixes the rights of two. The queues treat each
+   * other like those of other gateways.
+   */
+  #partsOf(rights: TokenRights, { timers }: LoginsComponents): Opened<SessionComponents> {
+    const { identity, root, readOnly } = rights;
+    const below = { ...this.#c.tree, ...(root !== undefined && { root }) };
+    const tree = identity === undefined ? below : asPerson(below, identity);
+    const databases = new Databases(tree, this.#options.root, this.#options.owner, rights);
+    const [own, mayAll] = [new OwnChanges(), isAdministrator(rights)];
+    const store = {
+      tree,
+      databases,
+      own,
+      readOnly,
+      eviction: root === undefined ? this.eviction : undefined,
+    };
+    const queue = new CommandQueue(store, this.queue);
+    const listings = new Listings(store, this.#c.random, mayAll ? undefined : queue);
+    const { scripts, counters } = this.#session;
+    // The gateway's sweep does not reach the databases below a path. Refusals are normal here.
+    const debug = this.#c.logger.debug.bind(this.#c.logger);
+    const sweep = new Sweep({
+      tree,
+      timers,
+      logger: { debug, warn: debug },
+      queue,
+      listings,
+      databases,
+      counters,
+    });
+    if (root !== undefined && !readOnly) sweep.start();
+    const [files, server] = [readOnly ? undefined : tree.files, this.#facts(scripts, listings)];
+    return {
+      parts: { queue, files, own, listings, counters, scripts, server, isAdministrator: mayAll },
+      stop: () => sweep.stop(),
+    };
+  }
+
+  /** Ends all logins with tokens. */
+  async stop(): Promise<void> {
+    await this.#logins?.stop();
   }
 
   stats(): RedisStats {
@@ -94,13 +152,19 @@ export class RedisService {
   }
 
   /** The commands of a new connection. */
-  open(): Session {
-    return new Session(this.#session, ++this.counters.connections);
+  open({ peer, refusal }: Pick<ByteConnection, 'peer' | 'refusal'> = { peer: '' }): Session {
+    const needsLogin =
+      this.#c.authenticator.required || this.#options.isPublic === true || refusal !== undefined;
+    return new Session(this.#session, { id: ++this.counters.connections, peer, needsLogin });
   }
 
-  /** Serves one connection until it ends. */
+  /** Serves one connection until it ends, or until its token does. */
   async serve(connection: ByteConnection): Promise<void> {
-    const session = this.open();
+    const session = this.open(connection);
+    await Promise.race([this.#serve(connection, session), session.revoked]);
+  }
+
+  async #serve(connection: ByteConnection, session: Session): Promise<void> {
     const parser = new RequestParser();
     this.#connections++;
     let buffered = 0;
@@ -153,11 +217,11 @@ export class RedisService {
     }
   }
 
-  #facts(scripts: ScriptCache): ServerFacts {
+  #facts(scripts: ScriptCache, listings: Listings): ServerFacts {
     const { authenticator, tree } = this.#c;
     const commands = commandInfo();
     const nowMs = (): number => msOfInstant(tree.meta.now());
-    const startedMs = nowMs();
+    const [startedMs, logins] = [this.#startedMs, this.#logins];
     const settings = {
       databases: String(DATABASES),
       appendonly: 'yes',
@@ -170,12 +234,13 @@ export class RedisService {
       version: this.#options.version,
       counters: this.counters,
       settings,
-      keyspace: (database: number) => this.listings.keyspace(database),
+      keyspace: (database: number) => listings.keyspace(database),
     };
     return {
       version: REDIS_VERSION,
       authenticationRequired: () => authenticator.required,
       authenticate: (user, password) => authenticator.check(user, password),
+      logIn: logins && ((...args) => logins.find(...args)),
       nowMs,
       info: (sections) =>
         info(

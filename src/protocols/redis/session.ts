@@ -1,3 +1,4 @@
+import { deferred } from '../../base/async.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { INLINE_BYTES_MAX } from '../../base/limits.ts';
 import type { WholeFiles } from '../../ports/whole-files.ts';
@@ -7,6 +8,7 @@ import type { ConnectionState } from './commands/connection.ts';
 import { COMMANDS, type Command } from './commands/table.ts';
 import { KEYS_PER_COMMIT_MAX } from './limits.ts';
 import type { Listings } from './listings.ts';
+import type { Login } from './logins.ts';
 import { type Protocol, type Reply, ReplyError } from './resp/reply.ts';
 import type { Request } from './resp/request-parser.ts';
 import { replyOf, type Work } from './store/command-queue.ts';
@@ -14,9 +16,15 @@ import { Transaction, type TransactionComponents } from './transaction.ts';
 import { commandWork } from './work.ts';
 
 export interface SessionComponents extends TransactionComponents {
-  readonly files: WholeFiles;
+  /** Undefined: the client may only read. */
+  readonly files: WholeFiles | undefined;
   readonly listings: Listings;
+  /** The client may do what concerns all other clients. */
+  readonly isAdministrator: boolean;
 }
+
+/** The commands after which a connection may have another login. */
+const CHANGE_LOGIN: ReadonlySet<string> = new Set(['AUTH', 'HELLO', 'RESET']);
 
 export interface Answer {
   readonly reply: Reply;
@@ -31,7 +39,15 @@ type KeyRequest = Extract<Command, { kind: 'keys' }>;
  * executed together: reads at one moment, and changes in one commit as far as they fit.
  */
 export class Session {
-  readonly #c: SessionComponents;
+  /** Those of the gateway's own rights. */
+  readonly #own: SessionComponents;
+  #c: SessionComponents;
+  #login: Login<unknown> | undefined;
+  readonly #revoked = deferred<void>();
+  readonly #revoke = (): void => {
+    this.#state.ended = true;
+    this.#revoked.resolve();
+  };
   readonly #state: ConnectionState;
   readonly #transaction: Transaction;
   /** Replies of changes, and of the reads after them, that are under way. */
@@ -39,10 +55,20 @@ export class Session {
   /** Reads that wait for the end of the pipeline, to be executed together. */
   #reads: { readonly work: Work; readonly resolve: (reply: Reply) => void }[] = [];
 
-  constructor(components: SessionComponents, id: number) {
+  constructor(components: SessionComponents, client: Pick<ConnectionState, 'id' | 'peer' | 'needsLogin'>) {
+    this.#own = components;
     this.#c = components;
-    const allowed = !components.server.authenticationRequired();
-    this.#state = { id, database: 0, protocol: 2, name: EMPTY_BYTES, allowed, readOnly: false, ended: false };
+    const [allowed, login] = [!client.needsLogin, undefined];
+    this.#state = {
+      ...client,
+      database: 0,
+      protocol: 2,
+      name: EMPTY_BYTES,
+      allowed,
+      login,
+      readOnly: false,
+      ended: false,
+    };
     this.#transaction = new Transaction(components, this.#state);
   }
 
@@ -56,6 +82,11 @@ export class Session {
     return this.#state.ended;
   }
 
+  /** Resolves when the token of the connection is no longer valid. */
+  get revoked(): Promise<void> {
+    return this.#revoked.promise;
+  }
+
   /** Bytes of the arguments that wait for EXEC. */
   get queuedBytes(): number {
     return this.#transaction.queuedBytes;
@@ -64,10 +95,26 @@ export class Session {
   /** The connection has ended. */
   close(): void {
     this.#transaction.end();
+    this.#login?.leave(this.#revoke);
+  }
+
+  /** Takes the present rights of the login. No command may be under way. */
+  #followLogin(): void {
+    const { login } = this.#state;
+    if (login !== this.#login) {
+      this.#login?.leave(this.#revoke);
+      this.#login = login;
+      login?.join(this.#revoke);
+    }
+    const components = (login?.parts as SessionComponents | undefined) ?? this.#own;
+    if (components === this.#c) return;
+    this.#c = components;
+    this.#transaction.rebind(components);
   }
 
   /** Executes commands that arrived together. */
   async run(requests: readonly Request[]): Promise<Answer[]> {
+    this.#followLogin();
     for (const [name = EMPTY_BYTES, ...args] of this.#state.allowed ? requests : []) {
       const command = COMMANDS.get(wordOf(name));
       // All large values of the pipeline go to the block ring at the same time.
@@ -94,6 +141,9 @@ export class Session {
         return { done: Promise.resolve(this.#transaction.queue(command, args)) };
       }
       if (command.kind === 'keys') return await this.#onKeys(command, args);
+      if (CHANGE_LOGIN.has(command.name)) {
+        return { done: Promise.resolve(await this.#changeLogin(command, args)) };
+      }
       if (command.kind === 'connection') {
         // Reads that came before must not be answered from the past.
         if (command.name === 'READONLY') await this.#settle();
@@ -113,6 +163,17 @@ export class Session {
     }
   }
 
+  /** Earlier commands end first, because they have the rights of the earlier login. */
+  async #changeLogin(command: Command, args: Request): Promise<Reply> {
+    await this.#settle();
+    try {
+      if (command.kind === 'connection') return await command.command.run(this.#state, this.#c.server, args);
+      return await this.#transaction.run('RESET', args);
+    } finally {
+      this.#followLogin();
+    }
+  }
+
   /** Throws ReplyError if the client may not use the command, or uses it wrongly. */
   #commandOf(name: Uint8Array, args: Request): Command {
     const word = wordOf(name);
@@ -123,6 +184,9 @@ export class Session {
       if (command === undefined) throw unknownCommand(word);
       if (!acceptsCount(command.arity, args.length + 1)) {
         throw new ReplyError(`ERR wrong number of arguments for '${word.toLowerCase()}' command`);
+      }
+      if (!this.#c.isAdministrator && word === 'SCRIPT' && wordOf(args[0]) === 'FLUSH') {
+        throw new ReplyError('NOPERM all clients share the scripts, so only an administrator may flush them');
       }
       return command;
     } catch (thrown) {
@@ -184,7 +248,8 @@ export class Session {
   async #storeAhead({ command }: KeyRequest, args: Request): Promise<void> {
     const large =
       command.storesArguments === true ? args.filter(({ length }) => length > INLINE_BYTES_MAX) : [];
-    await Promise.all(large.map((bytes) => this.#c.files.storeAhead(bytes)));
+    const { files } = this.#c;
+    if (files !== undefined) await Promise.all(large.map((bytes) => files.storeAhead(bytes)));
   }
 }
 

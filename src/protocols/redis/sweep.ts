@@ -24,7 +24,7 @@ import type { Databases } from './store/databases.ts';
 export interface SweepComponents {
   readonly tree: Tree;
   readonly timers: Timers;
-  readonly logger: Logger;
+  readonly logger: Pick<Logger, 'warn' | 'debug'>;
   readonly databases: Databases;
   readonly listings: Listings;
   readonly queue: CommandQueue;

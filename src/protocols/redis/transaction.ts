@@ -33,17 +33,25 @@ const NOTHING: Queued['command'] = {
 
 /** MULTI, EXEC and WATCH of one connection. */
 export class Transaction {
-  readonly #c: TransactionComponents;
+  #c: TransactionComponents;
   readonly #state: ConnectionState;
   #queued: Queued[] | undefined;
   #queuedBytes = 0;
   #spoiled = false;
-  readonly #watches: Watches;
+  #watches: Watches;
 
   constructor(components: TransactionComponents, state: ConnectionState) {
     this.#c = components;
     this.#watches = new Watches(components.queue, components.own);
     this.#state = state;
+  }
+
+  /** The connection has other rights now. Its watches cannot follow, so they fail. */
+  rebind(components: TransactionComponents): void {
+    const hasFailed = this.#watches.failed || this.#watches.keys.length > 0;
+    this.#watches.end();
+    this.#c = components;
+    this.#watches = new Watches(components.queue, components.own, hasFailed);
   }
 
   get isOpen(): boolean {
@@ -62,7 +70,9 @@ export class Transaction {
 
   queue(command: Exclude<Command, { kind: 'transaction' }>, args: readonly Uint8Array[]): Reply {
     const full = (this.#queued?.length ?? 0) >= QUEUED_COMMANDS_MAX;
-    if (command.kind === 'listing' || full) {
+    // A transaction has the rights of one login.
+    const logsIn = command.name === 'AUTH' || (command.name === 'HELLO' && args.length > 1);
+    if (command.kind === 'listing' || full || (logsIn && this.#c.server.logIn !== undefined)) {
       this.spoil();
       const what = full ? `more than ${QUEUED_COMMANDS_MAX} commands` : command.name;
       throw new ReplyError(`ERR ${what} cannot be part of a transaction`);
@@ -97,7 +107,8 @@ export class Transaction {
         return 'OK';
       case 'RESET': {
         this.end();
-        const allowed = !this.#c.server.authenticationRequired();
+        const allowed = !this.#state.needsLogin;
+        this.#state.login = undefined;
         Object.assign(this.#state, { database: 0, protocol: 2, name: EMPTY_BYTES, allowed, readOnly: false });
         return 'RESET';
       }
@@ -131,7 +142,7 @@ export class Transaction {
     const { queue } = this.#c;
     const [reply = null] =
       writes || watches.hasAbsent ? [await queue.submit(work)] : await queue.read([work]);
-    if (Array.isArray(reply)) Object.assign(this.#state, state);
+    if (Array.isArray(reply)) Object.assign(this.#state, state, { ended: this.#state.ended });
     return reply;
   }
 

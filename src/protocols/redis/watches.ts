@@ -24,9 +24,10 @@ export class Watches {
   readonly #watched: Watched[] = [];
   /** Views in which other clients had changed the directory of an absent key, by its version. */
   readonly #disturbed = new Set<number>();
-  #failed = false;
+  #failed: boolean;
 
-  constructor(queue: CommandQueue, own: OwnChanges) {
+  constructor(queue: CommandQueue, own: OwnChanges, hasFailed = false) {
+    this.#failed = hasFailed;
     this.#queue = queue;
     this.#own = own;
   }

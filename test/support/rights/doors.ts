@@ -1,4 +1,5 @@
 /** The calls of a trial through each interface. */
+import { posix } from 'node:path';
 import { type S3, S3ServiceException } from '@aws-sdk/client-s3';
 import { Client } from '@modelcontextprotocol/sdk/client/index.js';
 import { InMemoryTransport } from '@modelcontextprotocol/sdk/inMemory.js';
@@ -131,6 +132,35 @@ export function s3Door(person: Person, s3: S3): Door {
   const isRefusal = (thrown: unknown): boolean =>
     thrown instanceof S3ServiceException && thrown.name === 'AccessDenied';
   return { name: 'S3', person, calls: refusing(calls, isRefusal), followsLinks: false };
+}
+
+/**
+ * Keys are the files of one directory. So for each call, `root` renames the directory of the path
+ * to `0`, and links `/.redis` to its parent. That changes no right.
+ */
+export function redisDoor(person: Person, ask: (words: string[]) => Promise<unknown>, root: Files): Door {
+  const inDatabase = async (directory: string, ...words: string[]): Promise<unknown> => {
+    const database = posix.join(posix.dirname(directory), '0');
+    await root.rename(directory, database);
+    await root.symlink(posix.dirname(directory), '/.redis');
+    try {
+      return await ask(words);
+    } finally {
+      await root.remove('/.redis');
+      await root.rename(database, directory);
+    }
+  };
+  const onKey = (command: string, path: string, ...more: string[]): Promise<unknown> =>
+    inDatabase(posix.dirname(path), command, lastName(path), ...more);
+  const calls: Partial<Calls> = {
+    read: async (path) => String(await onKey('GET', path)),
+    search: async (path) => String(await inDatabase(path, 'KEYS', '*')),
+    write: (path, content) => onKey('SET', path, content),
+    unlink: (path) => onKey('DEL', path),
+  };
+  const isRefusal = (thrown: unknown): boolean =>
+    thrown instanceof Error && thrown.message.startsWith('NOPERM');
+  return { name: 'Redis', person, calls: refusing(calls, isRefusal), followsLinks: false };
 }
 
 function refusing(calls: Partial<Calls>, isRefusal: (thrown: unknown) => boolean): Partial<Calls> {

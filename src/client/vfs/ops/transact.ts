@@ -68,7 +68,9 @@ function addOps(ctx: VfsContext, ops: Op[], change: FileChange, extents: Extent[
   const ino = RELATIVE_INO_MAX - ops.length;
   ops.push(nodeOp(ctx, { parent, name, mode: S_IFREG | newMarks.mode }));
   if (extents.length > 0) ops.push(op.writeExtents({ ino, ...write }));
-  if (newMarks.atime !== undefined) ops.push(markOp(ino, newMarks));
+  // A further chmod would undo the umask or the default access list.
+  const { atime } = newMarks;
+  if (atime !== undefined) ops.push(op.setAttr({ ino, atime, clearSuidSgid: false }));
   return true;
 }
 

@@ -1,5 +1,6 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { globMatcher } from '../glob.ts';
+import type { Login } from '../logins.ts';
 import { bulk, type Protocol, type Reply, ReplyError, ReplyMap } from '../resp/reply.ts';
 import { numberOf, syntaxError, textOf, wordOf } from './arguments.ts';
 import { databaseOf } from './keys.ts';
@@ -10,7 +11,13 @@ export interface ConnectionState {
   database: number;
   protocol: Protocol;
   name: Uint8Array;
+  /** host:port of the client. */
+  readonly peer: string;
+  /** The client may do nothing without a password or a token. */
+  readonly needsLogin: boolean;
   allowed: boolean;
+  /** Undefined: the connection has the rights of the gateway. */
+  login: Login<unknown> | undefined;
   /** The client accepts reads of an older state: READONLY. */
   readOnly: boolean;
   ended: boolean;
@@ -21,6 +28,10 @@ export interface ServerFacts {
   readonly version: string;
   authenticationRequired(): boolean;
   authenticate(user: string, password: Uint8Array): boolean;
+  /** Undefined: the gateway has no login for tokens. */
+  readonly logIn:
+    | ((name: string, token: string, peer: string) => Promise<Login<unknown> | undefined>)
+    | undefined;
   /** Cluster time in milliseconds. */
   nowMs(): number;
   info(sections: readonly string[]): Promise<string>;
@@ -40,28 +51,43 @@ export interface ConnectionCommand {
 const wrongPassword = (): ReplyError =>
   new ReplyError('WRONGPASS invalid username-password pair or user is disabled.');
 
-function login(state: ConnectionState, server: ServerFacts, user: string, password: Uint8Array): void {
-  if (!server.authenticationRequired()) {
-    if (user === 'default') return;
-    throw wrongPassword();
-  }
-  if (!server.authenticate(user, password)) throw wrongPassword();
+async function login(
+  state: ConnectionState,
+  server: ServerFacts,
+  user: string,
+  password: Uint8Array,
+): Promise<void> {
+  const isGateway = server.authenticationRequired()
+    ? server.authenticate(user, password)
+    : user === 'default' && !state.needsLogin;
+  const found = isGateway ? undefined : await server.logIn?.(user, textOf(password), state.peer);
+  if (!isGateway && found === undefined) throw wrongPassword();
   state.allowed = true;
+  state.login = found;
 }
 
-function auth(state: ConnectionState, server: ServerFacts, args: readonly Uint8Array[]): Reply {
+async function auth(
+  state: ConnectionState,
+  server: ServerFacts,
+  args: readonly Uint8Array[],
+): Promise<Reply> {
   if (args.length > 2) throw syntaxError();
-  if (!server.authenticationRequired()) {
+  const [first = EMPTY_BYTES, second] = args;
+  const user = second === undefined ? 'default' : textOf(first);
+  if (!state.needsLogin && (server.logIn === undefined || user === 'default')) {
     throw new ReplyError(
       'ERR AUTH called without any password configured. Are you sure your configuration is correct?',
     );
   }
-  const [first = EMPTY_BYTES, second] = args;
-  login(state, server, second === undefined ? 'default' : textOf(first), second ?? first);
+  await login(state, server, user, second ?? first);
   return 'OK';
 }
 
-function hello(state: ConnectionState, server: ServerFacts, args: readonly Uint8Array[]): Reply {
+async function hello(
+  state: ConnectionState,
+  server: ServerFacts,
+  args: readonly Uint8Array[],
+): Promise<Reply> {
   const protocol = args.length === 0 ? state.protocol : numberOf(args[0]);
   if (protocol !== 2 && protocol !== 3) throw new ReplyError('NOPROTO unsupported protocol version');
   let name: Uint8Array | undefined;
@@ -69,7 +95,7 @@ function hello(state: ConnectionState, server: ServerFacts, args: readonly Uint8
     const word = wordOf(args[i]);
     const [first, second] = [args[i + 1], args[i + 2]];
     if (word === 'AUTH' && first !== undefined && second !== undefined) {
-      login(state, server, textOf(first), second);
+      await login(state, server, textOf(first), second);
       i += 2;
     } else if (word === 'SETNAME' && first !== undefined) {
       name = first;

@@ -51,22 +51,16 @@ export class CommandQueue {
   readonly #c: ViewComponents;
   #waiting: Waiting[] = [];
   #running = false;
-  #commands = 0;
-  #commits = 0;
-  #retries = 0;
-  #staleReads = 0;
+  readonly #counts: { -readonly [Name in keyof QueueStats]: number };
 
-  constructor(components: ViewComponents) {
+  /** The stats of `main` include this queue. */
+  constructor(components: ViewComponents, main?: CommandQueue) {
     this.#c = components;
+    this.#counts = main === undefined ? { commands: 0, commits: 0, retries: 0, staleReads: 0 } : main.#counts;
   }
 
   stats(): QueueStats {
-    return {
-      commands: this.#commands,
-      commits: this.#commits,
-      retries: this.#retries,
-      staleReads: this.#staleReads,
-    };
+    return { ...this.#counts };
   }
 
   /** Executes `work` after all that was submitted before. Never rejects. */
@@ -119,7 +113,7 @@ export class CommandQueue {
     try {
       const replies = await runAll(new View(this.#c, new PastReads(past, clientRoot(meta))), works);
       if (replies.some((reply) => reply instanceof ReplyError)) return undefined;
-      this.#staleReads += works.length;
+      this.#counts.staleReads += works.length;
       return replies;
     } catch (thrown) {
       if (thrown instanceof FileChanged) return undefined;
@@ -150,7 +144,7 @@ export class CommandQueue {
   }
 
   async #batch(batch: readonly Waiting[]): Promise<void> {
-    this.#commands += batch.length;
+    this.#counts.commands += batch.length;
     for (let tries = 0; tries < COMMIT_TRIES_MAX; tries++) {
       try {
         const view = new View(this.#c);
@@ -159,12 +153,12 @@ export class CommandQueue {
           batch.map(({ work }) => work),
         );
         await writeView(this.#c, view);
-        if (view.changed) this.#commits++;
+        if (view.changed) this.#counts.commits++;
         for (const [i, { resolve }] of batch.entries()) resolve(replies[i] as Reply);
         return;
       } catch (thrown) {
         if (!(thrown instanceof FileChanged)) return await this.#failed(batch, thrown);
-        this.#retries++;
+        this.#counts.retries++;
       }
     }
     const error = new ReplyError('TRYAGAIN other clients keep changing these keys');
@@ -174,7 +168,7 @@ export class CommandQueue {
   /** If nothing was changed, one command may be the cause. The others get another chance. */
   async #failed(batch: readonly Waiting[], thrown: unknown): Promise<void> {
     if (batch.length > 1 && thrown instanceof FsError && !UNKNOWN_OUTCOME.has(thrown.code)) {
-      this.#commands -= batch.length;
+      this.#counts.commands -= batch.length;
       for (const one of batch) await this.#batch([one]);
       return;
     }
@@ -211,5 +205,6 @@ export function replyOf(thrown: unknown): ReplyError {
   const { code, message } = asFsError(thrown);
   if (code === 'ENOSPC') return new ReplyError(`OOM the cluster has no space left (${message})`);
   if (code === 'EDQUOT') return new ReplyError(`OOM command not allowed over the quota (${message})`);
+  if (code === 'EACCES' || code === 'EPERM') return new ReplyError(`NOPERM ${message}`);
   return new ReplyError(`ERR ${message}`);
 }

@@ -47,6 +47,8 @@ export interface ViewComponents {
   readonly own: OwnChanges;
   /** Undefined: no key is ever evicted. */
   readonly eviction?: Pick<Eviction, 'used'> | undefined;
+  /** The token may only read. */
+  readonly readOnly?: boolean | undefined;
 }
 
 /**
@@ -154,6 +156,7 @@ export class View {
   }
 
   change(state: KeyState, value: Value | undefined): void {
+    if (this.#c.readOnly === true) throw new ReplyError('NOPERM this client may only read');
     if (value !== undefined && value.content.size > VALUE_BYTES_MAX) {
       throw new ReplyError(`ERR string exceeds maximum allowed size (${VALUE_BYTES_MAX} bytes)`);
     }
@@ -194,7 +197,10 @@ export class View {
     const present = this.#states.filter(({ file }) => file !== undefined);
     if (!(await this.#areSame(absent)) || !(await this.#areSame(present))) return false;
     for (const [database, before] of this.#directories) {
-      const [was, now] = await Promise.all([before, this.#c.databases.find(database)]);
+      // The commands for a database that the client may not use have failed already.
+      const was = await before.catch(() => null);
+      if (was === null) continue;
+      const now = await this.#c.databases.find(database);
       const sameNames = was?.dataVersion === now?.dataVersion;
       if (was?.ino !== now?.ino) return false;
       if (!sameNames && (absent.length > 1 || this.isPinned(database))) return false;

@@ -4,11 +4,9 @@ import type { Ino } from '../../../base/ids.ts';
 import { modeOfSuccessor } from '../../../client/files/traits.ts';
 import { type Expectation, type FileChange, FileChanged } from '../../../ports/whole-files.ts';
 import { KEYS_PER_COMMIT_MAX } from '../limits.ts';
+import { type Databases, PRIVATE_FILE_MODE } from './databases.ts';
 import { deadlineOf, marksOf } from './expiry.ts';
 import { goneIsChanged, type KeyState, type View, type ViewComponents } from './view.ts';
-
-/** Only the owner reads values through a mount, until an administrator changes the mode. */
-const FILE_MODE = 0o600;
 
 /**
  * Commits the changes of a view, if all of its keys are still as it found them. Throws FileChanged
@@ -16,7 +14,7 @@ const FILE_MODE = 0o600;
  * view has read.
  */
 export async function writeView(components: ViewComponents, view: View): Promise<void> {
-  const changes = view.states.map((state) => changeOf(state, components.databases.ctx.caller.gid));
+  const changes = view.states.map((state) => changeOf(state, components.databases));
   const some = changes.filter((change) => change !== undefined);
   const made =
     some.length > 0 || !(await view.isSnapshot()) ? await commit(components, view, some) : undefined;
@@ -36,7 +34,7 @@ export async function writeView(components: ViewComponents, view: View): Promise
 }
 
 async function commit(
-  { tree, databases }: ViewComponents,
+  { tree, databases, readOnly }: ViewComponents,
   view: View,
   changes: readonly FileChange[],
 ): Promise<ReadonlySet<FileChange>> {
@@ -48,7 +46,7 @@ async function commit(
   for (const database of new Set(view.states.map((state) => state.database))) {
     const directory = await view.directory(database);
     if (directory === undefined) {
-      await databases.create(database);
+      if (readOnly !== true) await databases.create(database);
       throw new FileChanged();
     }
     const { entry, ino, version } = directory;
@@ -64,7 +62,7 @@ async function commit(
 /** Without a directory, the change is not used: the database is made, and the batch runs again. */
 function changeOf(
   { directory, name, file: old, found, value, changed }: KeyState,
-  gid: number,
+  { ctx, fileMode }: Databases,
 ): FileChange | undefined {
   if (!changed) return undefined;
   const entry = { parent: (directory?.ino ?? 0) as Ino, name };
@@ -75,6 +73,8 @@ function changeOf(
   if (old !== undefined && content === found?.content) {
     return oldMarks && { type: 'mark', entry, old, marks: oldMarks };
   }
-  const mode = old === undefined ? FILE_MODE : modeOfSuccessor(old, gid);
+  // A copied or renamed value must not become more open than it was.
+  const fresh = content.file === undefined ? fileMode : PRIVATE_FILE_MODE;
+  const mode = old === undefined ? fresh : modeOfSuccessor(old, ctx.caller.gid);
   return { type: 'write', entry, old, content, oldMarks, newMarks: marksOf(mode, deadlineMs) };
 }
