@@ -73,6 +73,8 @@ export const PACK_VERDICTS_MAX = 256;
 export const WRITTEN_INODES_MAX = 4_096;
 /** A batch may change a directory so long after it has left the reach. It outlasts an outage. */
 export const LATE_BATCH_MS = 120_000;
+/** A batch may rely on replaced rights so long after their last use. The manual promises this. */
+export const FORMER_RIGHTS_MS = 2_000;
 
 // Orphans and block nodes at the meta leader ------------------------------------------------------
 /** Unlinked inodes in the leader's memory. The next scan of the rows finds the others. */

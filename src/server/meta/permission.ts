@@ -21,7 +21,7 @@ import {
 import { CheckOrder } from './access/check-order.ts';
 import { type Judged, judgeChanges, type Verdict } from './access/judge-changes.ts';
 import { isSquashed } from './access/permissions.ts';
-import { rightsOfSession } from './access/written-inodes.ts';
+import { rightsOfSession, writtenBy } from './access/written-inodes.ts';
 import { AccessError } from './access-error.ts';
 import type { LeaderContext, SessionContext } from './context.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
@@ -137,7 +137,14 @@ function verdictsOn(
     }
     if (key === undefined) return verdicts;
     const left = changes.map((change, i) => (verdicts[i] === change.ops ? change : { ops: [] }));
-    const judged = await judgeChanges(ctx, key, left, { after, earlierBatches });
+    const former = writtenBy(ctx.session).formerRights(rights, ctx.timers.nowMs());
+    let judged = await judgeChanges(ctx, rights, key, left, { after, earlierBatches });
+    // The mount has acknowledged these changes before it could learn that a group was taken away.
+    if (onLate !== undefined && former !== undefined && judged.some((each) => each instanceof AccessError)) {
+      onLate();
+      const formerKey = (await ctx.lead.permissions.of(former, key.tree))!;
+      judged = await judgeChanges(ctx, former, formerKey, left, { after, earlierBatches });
+    }
     return verdicts.map((verdict, i) => (verdict instanceof FsError ? verdict : judged[i]!));
   };
   if (!isSquashed(rights)) return judge(Promise.resolve());

@@ -8,6 +8,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { Files } from '../../../src/client/files/files.ts';
 import { newNode, nodeOfClient } from '../../../src/core/namespace/conflict-nodes.ts';
 import type { ClientRights, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
+import { proposeCommand } from '../../../src/server/meta/propose.ts';
 import { all } from '../../support/meta/history-site.ts';
 import { ALICE, BOB, MACHINE, PERSON, STAFF } from '../../support/meta/homes-scene.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
@@ -300,6 +301,25 @@ it('a conflict copy that cannot keep its group gives the new one only the rights
   const { uid, gid, mode } = nodeOfClient(node, rights);
   assert.deepEqual([uid, gid, mode], [ALICE, ALICE, op.REG | 0o644]);
 });
+
+it('a person who loses a group keeps her pending files, and her mount then takes no more', () =>
+  withKey(PERSON, async ({ scene, admin, mount, make }) => {
+    const project = await make(1, 'project', op.DIR | 0o770, BOB, STAFF);
+    await workAhead(mount, project);
+    const seen = (await mount.meta.topology()).rights!;
+    const value = { seen, wanted: { ...seen, groups: { all: [] } } };
+    await proposeCommand(scene.cluster.leader!.replica, { $case: 'changeRights', value });
+    let count = 0;
+    const fill = async (): Promise<void> => {
+      for (; count < 100; count++) {
+        await mount.put(project, `f${count}`, 7, AS_ALICE);
+        await mount.pause(20);
+      }
+    };
+    await assert.rejects(fill(), { code: 'EACCES' });
+    await mount.vfs.syncfs(AS_ALICE);
+    assert.equal((await admin.files.stat(`/project/f${count - 1}`)).size, 7);
+  }));
 
 it('a copy keeps a set-ID bit only with its owner or its group', () =>
   withKey(PERSON, async ({ mount, make }) => {

@@ -3,7 +3,7 @@ import { answerKey, dentryKey, sessionGrantsKey, sessionKey } from '../../../cor
 import { ANSWER, DENTRY, SESSION, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { ChangeChecks } from '../../../core/rules/permissions/changes.ts';
 import { isDenial, type KeyRights } from '../../../core/rules/permissions/key-rights.ts';
-import type { Op, Precondition } from '../../../gen/ringfs/v1/namespace.ts';
+import type { ClientRights, Op, Precondition } from '../../../gen/ringfs/v1/namespace.ts';
 import { AccessError } from '../access-error.ts';
 import type { SessionContext } from '../context.ts';
 import { hotRow } from './permissions.ts';
@@ -24,6 +24,7 @@ export type Verdict = Op[] | FsError;
  */
 export async function judgeChanges(
   ctx: SessionContext,
+  rights: ClientRights,
   key: KeyRights,
   changes: readonly Judged[],
   { after, earlierBatches }: { readonly after: number; readonly earlierBatches: Promise<void> },
@@ -33,7 +34,7 @@ export async function judgeChanges(
   await earlierBatches;
   await ctx.replica.readBarrier();
   if (!(await hasApplied(ctx, after))) throw new FsError('EAGAIN', 'an earlier batch is missing');
-  return await verdicts(ctx, (await ctx.lead.permissions.of(ctx.rights, key.tree))!, changes, true);
+  return await verdicts(ctx, (await ctx.lead.permissions.of(rights, key.tree))!, changes, true);
 }
 
 async function hasApplied(

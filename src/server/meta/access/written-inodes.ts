@@ -4,11 +4,16 @@ import { isCreated } from '../../../core/namespace/change-set.ts';
 import { directoriesOf } from '../../../core/namespace/names.ts';
 import type { ApplyOutcome } from '../../../core/namespace/types.ts';
 import type { KeyRights } from '../../../core/rules/permissions/key-rights.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Attr, ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from '../context.ts';
 import type { Session } from '../leader/sessions/sessions.ts';
-import { LATE_BATCH_MS, WRITTEN_INODES_MAX } from '../limits.ts';
+import { FORMER_RIGHTS_MS, LATE_BATCH_MS, WRITTEN_INODES_MAX } from '../limits.ts';
 import { isSquashed } from './permissions.ts';
+
+interface UsedRights {
+  readonly rights: ClientRights;
+  readonly atMs: number;
+}
 
 /**
  * The inodes that one session was last allowed to write. They stay within its reach when a
@@ -17,6 +22,16 @@ import { isSquashed } from './permissions.ts';
 export class WrittenInodes {
   /** The time at which a path last led to each. */
   readonly #reachedAtMs = new LruMap<number, number>(WRITTEN_INODES_MAX);
+
+  #used: UsedRights | undefined;
+  #former: UsedRights | undefined;
+
+  /** Notes the rights of a change. Returns those that they have only just replaced. */
+  formerRights(rights: ClientRights, nowMs: number): ClientRights | undefined {
+    if (this.#used?.rights !== rights) this.#former = this.#used;
+    this.#used = { rights, atMs: nowMs };
+    return this.#former && nowMs - this.#former.atMs < FORMER_RIGHTS_MS ? this.#former.rights : undefined;
+  }
 
   note(ino: number, nowMs: number): void {
     this.#reachedAtMs.set(ino, nowMs);
@@ -61,4 +76,4 @@ export function noteCreated({ rights, session, timers }: SessionContext, { chang
   }
 }
 
-const writtenBy = (session: Session): WrittenInodes => (session.written ??= new WrittenInodes());
+export const writtenBy = (session: Session): WrittenInodes => (session.written ??= new WrittenInodes());
