@@ -15,6 +15,7 @@ import type { ClusterChecks } from './checks.ts';
 import { FileUser, type Playground } from './file-user.ts';
 import { type Histories, type Input, isRead, type Output } from './histories.ts';
 import { LockUser } from './lock-user.ts';
+import { openToMachines } from './machine-key.ts';
 import { TreeUser, type TreeUserComponents } from './tree-user.ts';
 import { walkTree } from './tree-walker.ts';
 import type { SimWorld } from './world.ts';
@@ -391,7 +392,9 @@ export class SimClient {
   }
 
   /** Throws FsError. */
-  async commit(ops: readonly Op[]): Promise<CommitOk & { readonly index: number }> {
+  async commit(asked: readonly Op[]): Promise<CommitOk & { readonly index: number }> {
+    const ops =
+      this.#c.world.options.machineKeys > 0 ? asked.map((op) => openToMachines(this.name, op)) : asked;
     const calledAt = this.#c.world.moment();
     const ok = await this.client.commit(ops, { signal: this.#signal(), synced: calledAt % 2 === 0 });
     this.#c.checks.acknowledged(this.name, ok.index);

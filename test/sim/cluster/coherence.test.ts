@@ -1,4 +1,5 @@
 /** The short run of `npm test`. cluster.test.ts has all profiles, with other seeds. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { runSeed } from './run-seed.ts';
@@ -27,4 +28,10 @@ describe('leases and delegations in the simulated cluster', () => {
       assert.ok(operations > 40, `${operations} operations`);
     });
   }
+
+  it('keep them for clients with the key of a machine, whose changes the leader checks', async () => {
+    // In this run, a machine writes to a file that only a paused client has so far.
+    const { changesAhead } = await runSeed(2_415_128_556, 'paused', { machineKeys: 0.8 });
+    assert.ok(changesAhead > 0);
+  });
 });

@@ -57,6 +57,8 @@ export const DEFAULTS = {
   operationTimeoutMs: 3_000,
   /** Share of clients that answer changes before the cluster has them. */
   workingAhead: 0.6,
+  /** Share of the clients after the first that have the key of a machine. */
+  machineKeys: 0,
   ...HOLDER_DEFAULTS,
   /** If set, the leader lets clients rest that are idle for so long. */
   restAfterMs: 0,

@@ -8,7 +8,7 @@ import { runSimulation } from './simulation.ts';
 export async function runSeed(
   seed: number,
   profile: string,
-  policies = DEFAULT_POLICIES,
+  policies: Partial<SimOptions> = DEFAULT_POLICIES,
 ): Promise<SimCounts> {
   const options = { ...findProfile(profile).options(seed), ...policies } as SimOptions;
   const { violation, counts } = await runSimulation(seed, options);

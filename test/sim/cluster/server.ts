@@ -7,6 +7,7 @@ import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts'
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { RpcStreamHandler } from '../../../src/ports/rpc.ts';
 import type { HealthMonitor } from '../../../src/server/health/health-monitor.ts';
+import type { ReplyBody } from '../../../src/server/meta/context.ts';
 import { defaultPolicy } from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/server/meta/raft/errors.ts';
@@ -24,6 +25,7 @@ import type { ClusterChecks } from './checks.ts';
 import { SimDisk } from './disk.ts';
 import type { GrayWires } from './gray-wires.ts';
 import type { RaftLinks } from './links.ts';
+import { isRefusal } from './machine-key.ts';
 import { startMonitor } from './monitor.ts';
 import { principalOf } from './tenant.ts';
 import type { SimWorld } from './world.ts';
@@ -179,12 +181,21 @@ export class SimServer {
   }
 
   #withRefusals(stream: ClientHandler): ClientHandler {
+    const expectAllowed = <Reply extends ReplyBody | undefined>(reply: Reply): Reply => {
+      if (reply !== undefined && isRefusal(reply)) {
+        this.#c.world.fail(new Violation('refused', `${this.id}: ${JSON.stringify(reply)}`));
+      }
+      return reply;
+    };
     return {
       onClose: () => stream.onClose(),
       onRequest: (body, progress) => {
         const mayRefuse = this.batchesToRefuse > 0 && body.$case === 'commit';
         if (!mayRefuse || Command.decode(body.value.command).body?.$case !== 'batch') {
-          return stream.onRequest(body, progress);
+          const reply = stream.onRequest(body, progress);
+          return body.$case === 'commit' && this.#c.world.options.machineKeys > 0
+            ? reply.then(expectAllowed)
+            : reply;
         }
         this.batchesToRefuse -= 1;
         this.#c.world.trace(`${this.id} refuses a batch`);

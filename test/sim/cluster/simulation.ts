@@ -4,7 +4,8 @@ import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { RpcConnector, RpcMessage } from '../../../src/ports/rpc.ts';
-import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
+import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { mkdir, mkfile, setAttr } from '../../support/namespace/namespace-ops.ts';
 import { MemoryNetwork, type MemoryNetworkOptions } from '../../support/net/memory-rpc.ts';
 import type { FileCall } from '../../support/oracles/file-model.ts';
 import type { TreeInput } from '../../support/oracles/tree-model.ts';
@@ -19,6 +20,7 @@ import { GrayFaults } from './gray-faults.ts';
 import { GrayWires } from './gray-wires.ts';
 import { Histories } from './histories.ts';
 import { RaftLinks } from './links.ts';
+import { MACHINE_RIGHTS } from './machine-key.ts';
 import type { Mutation } from './mutation.ts';
 import type { SimCounts, SimOptions } from './options.ts';
 import { addressOf, SimServer, type SimServerComponents } from './server.ts';
@@ -187,10 +189,13 @@ class Simulation implements Breakable {
     const { servers, clients, fibers } = this.world.options;
     const founders = Array.from({ length: servers }, (_, i) => `s${i + 1}`);
     for (const id of founders) this.#makeServer(id, founders).start();
-    for (let i = 0; i < clients; i++) this.#makeClient();
+    // A machine must not connect before the cluster knows its key.
+    const early = this.world.options.machineKeys > 0 ? 1 : clients;
+    for (let i = 0; i < early; i++) this.#makeClient();
     const [first] = this.#clients.values();
     if (first === undefined) throw new RangeError('a run needs at least one client');
     await this.#resolve(this.#prepare(first), BEGIN_MS_MAX, 'the beginning');
+    for (let i = early; i < clients; i++) this.#makeClient();
     for (const client of this.#clients.values()) client.start(fibers);
     this.#watchLeases();
   }
@@ -212,9 +217,22 @@ class Simulation implements Breakable {
       }
       if (this.world.options.nesting > 0) await this.#prepareTree(client, group);
     }
+    if (this.world.options.machineKeys > 0) await this.#admitMachines(client);
     if (!drawsPolicy(this.world, this.world.options.foolishLeaders)) return;
     const cluster = { admin: client, leader: () => this.leader()?.replica, addresses: this.#addresses() };
     await startTenant(this.#clientComponents(), cluster);
+  }
+
+  async #admitMachines(client: SimClient): Promise<void> {
+    await client.commit([setAttr(ROOT_INO, { mode: 0o1777 })]);
+    await client.client.durable();
+    for (;;) {
+      const replica = this.leader()?.replica;
+      const added =
+        replica && proposeCommand(replica, { $case: 'setClient', value: { client: MACHINE_RIGHTS } });
+      if ((await added?.catch(() => undefined)) !== undefined) return;
+      await client.process.sleep(AUDIT_RETRY_MS);
+    }
   }
 
   /** Two roots, so that directories move from one delegation to another. */
@@ -444,8 +462,13 @@ class Simulation implements Breakable {
 
   #makeClient(): SimClient {
     this.#clientsEver += 1;
+    const { machineKeys } = this.world.options;
+    const isMachine =
+      machineKeys > 0 &&
+      this.#clientsEver > 1 &&
+      this.world.random(`key ${this.#clientsEver}`).next() < machineKeys;
     const options = {
-      name: `c${this.#clientsEver}`,
+      name: `${isMachine ? 'm' : 'c'}${this.#clientsEver}`,
       addresses: this.#addresses(),
       clusterId: CLUSTER_ID,
       home: this.#clientsEver,

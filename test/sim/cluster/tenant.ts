@@ -7,6 +7,7 @@ import type { Replica } from '../../../src/server/meta/replica.ts';
 import { mkdir, mkfile } from '../../support/namespace/namespace-ops.ts';
 import { SimLogger, SimProcess } from '../harness/world.ts';
 import type { SimClient, SimClientComponents } from './client.ts';
+import { hasMachineKey, MACHINE } from './machine-key.ts';
 
 const TENANT: Principal = { role: 'client', name: 'tenant', keyId: 'a'.repeat(32) };
 const FILES = 12;
@@ -14,6 +15,7 @@ const FILES = 12;
 /** The identity of a peer. A server needs one to carry the identity of the tenant to the leader. */
 export function principalOf(remote: string): Principal | undefined {
   if (remote === TENANT.name) return TENANT;
+  if (hasMachineKey(remote)) return MACHINE;
   return /^s\d/.test(remote) ? { role: 'server', name: remote, keyId: '' } : undefined;
 }
 

@@ -24,6 +24,7 @@ import {
   type TreeOutput,
 } from '../../support/oracles/tree-model.ts';
 import { pick } from '../harness/pick.ts';
+import { MACHINE_USER } from './machine-key.ts';
 
 export const TREE_NAMES = ['x', 'y', 'z'];
 /** A client chooses among this many directories, files and names that it has used last. */
@@ -117,7 +118,7 @@ export class TreeUser {
       case 'getattr': {
         const attr = await client.getattr(this.#ino(input.label), signal());
         this.#saw(input.label, attr);
-        return { output: { ok: true, value: attrText(attr) } };
+        return { output: { ok: true, value: attrText({ ...attr, gid: attr.gid % MACHINE_USER }) } };
       }
       case 'readdir': {
         const { entries } = await client.readdir(

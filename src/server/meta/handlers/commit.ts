@@ -63,7 +63,19 @@ async function commitAdmitted(
 ): Promise<CommitResult> {
   const { lead, session } = ctx;
   const command = withFileGrants(ctx, request, decoded);
-  let first = await permitted(ctx, decoded, command);
+  let first: PermittedCommand;
+  try {
+    first = await permitted(ctx, decoded, command);
+  } catch (error) {
+    const isUnknown = error instanceof FsError && error.code === 'ESTALE';
+    if (!isUnknown || decoded.$case !== 'commit' || ctx.rights?.subtree !== undefined) throw error;
+    // Another session may have made the inode ahead of the cluster.
+    const { ops, preconditions } = decoded.value;
+    await lead.coherence.reach(session.id).recallImplicit([...inodesOf(ops, preconditions)]);
+    lead.check();
+    ctx.checkOpen?.();
+    first = await permitted(ctx, decoded, command);
+  }
   const { policy, admission } = lead.coherence;
   if (request.locksAhead !== undefined) {
     policy.observe({ kind: 'lockedLocally', session: session.id, requests: request.locksAhead });
