@@ -21,7 +21,7 @@ import {
 import { CheckOrder } from './access/check-order.ts';
 import { type Judged, judgeChanges, type Verdict } from './access/judge-changes.ts';
 import { isSquashed } from './access/permissions.ts';
-import { rightsOfSession, writtenBy } from './access/written-inodes.ts';
+import { rightsOfSession, writtenBy } from './access/session-rights.ts';
 import { AccessError } from './access-error.ts';
 import type { LeaderContext, SessionContext } from './context.ts';
 import { outcomeOf, unwrap } from './outcome.ts';

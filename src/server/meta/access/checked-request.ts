@@ -3,7 +3,7 @@ import { checkRequest, JUDGED_BY } from '../../../core/rules/permissions/request
 import type { ReadAtReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from '../context.ts';
 import { isRead } from '../mirror/shown-read.ts';
-import { rightsOfSession } from './written-inodes.ts';
+import { rightsOfSession } from './session-rights.ts';
 
 /** Answers a request of a squashed key. Throws FsError EACCES, EPERM, and what `answer` throws. */
 export async function checkedRequest(

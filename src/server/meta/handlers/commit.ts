@@ -24,7 +24,7 @@ import {
   LockOutcome,
   type Op,
 } from '../../../gen/ringfs/v1/namespace.ts';
-import { noteCreated } from '../access/written-inodes.ts';
+import { noteCreated } from '../access/session-rights.ts';
 import type { SessionContext } from '../context.ts';
 import { evictLockHolders } from '../leader/sessions/evict.ts';
 import { checkImports } from '../mirror/check-imports.ts';

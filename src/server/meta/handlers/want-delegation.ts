@@ -4,7 +4,7 @@ import { findAttrs } from '../../../core/namespace/read.ts';
 import { only } from '../../../core/rules/permissions/reads.ts';
 import type { WantDelegation, WantDelegationReply } from '../../../gen/ringfs/v1/meta.ts';
 import { isSquashed } from '../access/permissions.ts';
-import { rightsOfSession } from '../access/written-inodes.ts';
+import { rightsOfSession } from '../access/session-rights.ts';
 import type { SessionContext } from '../context.ts';
 
 /** Delegates directories if the policy allows it. */
