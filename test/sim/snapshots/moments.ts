@@ -68,7 +68,8 @@ export class Moments {
     this.#apply = apply;
     const past = { catalog: new Catalog(rows.racing, () => undefined), scopes: new Scopes(rows.racing) };
     const replica = { state: rows.racing, readBarrier: async () => undefined };
-    this.#ctx = { replica, lead: { past, check: () => undefined } } as unknown as SessionContext;
+    const permissions = { of: () => Promise.resolve(undefined) };
+    this.#ctx = { replica, lead: { past, permissions, check: () => undefined } } as unknown as SessionContext;
   }
 
   /** `keepSeconds` undefined removes the retention. */
