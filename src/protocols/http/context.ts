@@ -66,6 +66,8 @@ export class GatewayContext {
   readonly #squash: GatewayClient['squash'];
   readonly #identity: Identity | undefined;
   readonly #shared: SharedState;
+  /** A request asks for its tree many times, and the checked one takes a while to build. */
+  #built: { served: ServedTree; identity: Identity | undefined; tree: Tree } | undefined;
 
   constructor(
     { owner: { uid, gid }, root, added, squash, name, login, identity }: GatewayClient,
@@ -166,12 +168,12 @@ export class GatewayContext {
   /** It makes the checks for `identity`. Throws EAGAIN if the cluster is not found yet. */
   get tree(): Tree {
     const { identity } = this;
-    const tree = {
-      ...this.#served,
-      user: this.caller,
-      ...(this.#root !== undefined && { root: this.#root }),
-    };
-    return identity === undefined ? tree : asPerson(tree, identity);
+    const served = this.#served;
+    if (this.#built?.served === served && this.#built.identity === identity) return this.#built.tree;
+    const plain = { ...served, user: this.caller, ...(this.#root !== undefined && { root: this.#root }) };
+    const tree = identity === undefined ? plain : asPerson(plain, identity);
+    this.#built = { served, identity, tree };
+    return tree;
   }
 
   get #served(): ServedTree {

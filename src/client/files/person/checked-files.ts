@@ -186,7 +186,6 @@ async function checkMarks(rights: Rights, ino: Ino, marks: Marks): Promise<void>
 function free({ files, user }: Parts): Omit<TreeFiles, Creations | Removals | Inodes | keyof WholeFiles> {
   const as = (ctx: OpContext): OpContext => asUser(ctx, user);
   return {
-    ...(files.load !== undefined && { load: files.load }),
     forget: (ino, count) => files.forget(ino, count),
     tryGetattr: (ino, caller) => files.tryGetattr?.(ino, caller),
     getattr: (ctx, ...args) => files.getattr(as(ctx), ...args),
@@ -199,5 +198,6 @@ function free({ files, user }: Parts): Omit<TreeFiles, Creations | Removals | In
     setlk: (ctx, ...args) => files.setlk(as(ctx), ...args),
     syncfs: (ctx) => files.syncfs(as(ctx)),
     statfs: (ctx, ino) => files.statfs(as(ctx), ino),
+    ...(files.load !== undefined && { load: files.load }),
   };
 }

@@ -19,15 +19,8 @@ export function checkedMeta(meta: TreeMeta, user: Identity): TreeMeta {
   const { root, isPast, settings } = meta;
   const readChanges = meta.readChanges?.bind(meta);
   // It has no `usage`, because a sum counts what she cannot see. Callers walk instead.
+  // Each request of a person builds it, and V8 is slow with properties that follow a spread.
   const checked: TreeMeta = {
-    ...(root !== undefined && { root }),
-    ...(isPast !== undefined && { isPast }),
-    ...(settings !== undefined && { settings }),
-    ...(readChanges !== undefined && {
-      readChanges: (request, signal) =>
-        visibleChanges(meta, rightsOver(meta, user, signal), request, readChanges, signal),
-    }),
-    ...reads(meta, (signal) => rightsOver(meta, user, signal)),
     getattr: (ino, signal) => meta.getattr(ino, signal),
     stale() {
       const stale = meta.stale();
@@ -39,6 +32,14 @@ export function checkedMeta(meta: TreeMeta, user: Identity): TreeMeta {
     now: () => meta.now(),
     onChange: (listener) => meta.onChange(listener),
     watches: (ino, version) => meta.watches(ino, version),
+    ...(root !== undefined && { root }),
+    ...(isPast !== undefined && { isPast }),
+    ...(settings !== undefined && { settings }),
+    ...(readChanges !== undefined && {
+      readChanges: (request, signal) =>
+        visibleChanges(meta, rightsOver(meta, user, signal), request, readChanges, signal),
+    }),
+    ...reads(meta, (signal) => rightsOver(meta, user, signal)),
   };
   if (isPast !== true) return checked;
   return { ...checked, ...withoutClosedTargets(checked, (signal) => rightsOver(meta, user, signal)) };
