@@ -34,4 +34,9 @@ describe('leases and delegations in the simulated cluster', () => {
     const { changesAhead } = await runSeed(2_415_128_556, 'paused', { machineKeys: 0.8 });
     assert.ok(changesAhead > 0);
   });
+
+  it('keep them when a conflict copy takes over the number of an inode in one client', async () => {
+    const { conflicts } = await runSeed(2_328_318_242, 'paused', { machineKeys: 0.8 });
+    assert.ok(conflicts > 0);
+  });
 });

@@ -131,6 +131,7 @@ export class StrandedChanges {
     this.#cluster = undefined;
     assert(losses.size <= replayed, 'a change that the cluster had is never lost');
     this.replayed += replayed - losses.size;
+    this.conflicts += conflicts.length;
     if (doubtful > 0) {
       logger.warn({ changes: doubtful }, 'changes in doubt were replayed; deleted files may be back');
     }
@@ -166,7 +167,6 @@ export class StrandedChanges {
 
   #conflicted(conflicts: readonly Conflict[]): void {
     const { logger } = this.#port;
-    this.conflicts += conflicts.length;
     for (const { path, keptAs, op } of conflicts) {
       if (keptAs === undefined) {
         logger.error({ path, op }, 'conflict: a change was left out, because the tree has changed there');
