@@ -49,7 +49,8 @@ const OTHER_NUMBERS = words(`
   ByteRange.from ByteRange.to
   CancelLock.ticket Change.uploadedAt Chunk.version ChunkVersion.version ClientCounts.blockReads
   ClientCounts.bytesLost ClientCounts.changesLost ClientCounts.conflicts ClientCounts.diskHits
-  ClientCounts.memoryHits ClientCounts.unsentBytes ClusterStamp.index Commit.ackedBelow Commit.after
+  ClientCounts.memoryHits ClientCounts.unsentBytes ClusterStamp.firstGuardedIno
+  ClusterStamp.index Commit.ackedBelow Commit.after
   Commit.sequence Commit.session Commit.uploadedAt CommitResult.index ContentEdit.holeFrom
   ContentEdit.holeTo ContentEdit.version CopyRange.length CopyRange.offset CopyRange.sourceOffset
   CreditReply.bytes CreditReply.directoryQuotas CreditReply.files CreditReply.groupQuotas CreditReply.round
@@ -58,8 +59,8 @@ const OTHER_NUMBERS = words(`
   FinishReleases.id
   GetAttrRequest.entriesSince GetChunksReply.rowId GetChunksRequest.knownRow HandOver.moment
   HandOver.original Hello.session HelloReply.appliedIndex HelloReply.session InoRange.end InoRange.next
-  InodeRead.version
-  InodeVersion.version KnownCluster.index LockGranted.ticket LockWaitRequest.ticket Look.id Looked.id
+  InodeRead.version InodeVersion.version KnownCluster.firstGuardedIno
+  KnownCluster.index LockGranted.ticket LockWaitRequest.ticket Look.id Looked.id
   LookupRequest.entriesSince MetaReply.id MetaRequest.id OpResult.length OpResult.offset
   OpenInodesQuery.queryId OpenInodesReply.queryId PingReply.appliedIndex PingReply.blockCredit
   QuotaRoom.freeBytes Recall.recallId RecallAck.recallId RecallCredit.round RecalledInode.version
