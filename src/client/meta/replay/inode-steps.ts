@@ -224,8 +224,7 @@ export class InodeSteps {
   }
 }
 
-/** The bytes of other clients have filled the row of the chunk, or the file. */
-/** The file is full, or the key has lost the right to it. */
+/** The bytes of other clients have filled the row of the chunk or the file, or the key has lost its right. */
 const takesNoContent = (error: unknown): boolean =>
   ['E2BIG', 'EFBIG', 'EACCES'].includes(asFsError(error).code);
 
