@@ -224,7 +224,7 @@ export class InodeSteps {
   }
 }
 
-/** The bytes of other clients have filled the row of the chunk or the file, or the key has lost its right. */
+/** Other clients have filled the row of the chunk or the file, or the key has lost its right. */
 const takesNoContent = (error: unknown): boolean =>
   ['E2BIG', 'EFBIG', 'EACCES'].includes(asFsError(error).code);
 
