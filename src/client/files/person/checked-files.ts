@@ -7,6 +7,7 @@ import type { Identity } from '../../../core/access/person.ts';
 import type { Rights } from '../../../core/access/rights.ts';
 import type { FileHandle, OpContext } from '../../../ports/file-system.ts';
 import type { FileChange, Marks, WholeFiles } from '../../../ports/whole-files.ts';
+import { checkedNames, type NameChanges } from '../../vfs/squash/checked-names.ts';
 import type { Tree, TreeFiles } from '../tree.ts';
 import { rightsOver } from './tree-rights.ts';
 
@@ -27,13 +28,14 @@ export function checkedFiles({ meta, files }: Pick<Tree, 'meta' | 'files'>, user
     (ctx, ...args) =>
       run(asUser(ctx, user), rightsOver(meta, user, ctx.signal), ...args);
   const parts = { meta, files, user, checked, writable: new Set<FileHandle>() };
-  return { ...creations(parts), ...removals(parts), ...inodes(parts), ...values(parts), ...free(parts) };
+  const names = checkedNames(files, (_plain, run) => checked(run));
+  return { ...creations(parts), ...names, ...inodes(parts), ...values(parts), ...free(parts) };
 }
 
 const asUser = (ctx: OpContext, { uid, gid }: Identity): OpContext =>
   ctx.caller.uid === uid && ctx.caller.gid === gid ? ctx : { ...ctx, caller: { ...ctx.caller, uid, gid } };
 
-type Creations = 'tmpfile' | 'mkdir' | 'symlink' | 'link' | 'linkOver' | 'writeOver';
+type Creations = 'tmpfile' | 'linkOver' | 'writeOver';
 
 function creations({ meta, files, checked, writable }: Parts): Pick<TreeFiles, Creations> {
   return {
@@ -44,18 +46,6 @@ function creations({ meta, files, checked, writable }: Parts): Pick<TreeFiles, C
       const opened = await files.tmpfile(ctx, parent, allowed, flags);
       writable.add(opened.handle);
       return opened;
-    }),
-    mkdir: checked(async (ctx, rights, parent, name, mode) => {
-      await rights.access(parent, W_OK | X_OK);
-      return await files.mkdir(ctx, parent, name, mode);
-    }),
-    symlink: checked(async (ctx, rights, parent, name, target) => {
-      await rights.access(parent, W_OK | X_OK);
-      return await files.symlink(ctx, parent, name, target);
-    }),
-    link: checked(async (ctx, rights, ino, parent, name) => {
-      await rights.link(ino, parent);
-      return await files.link(ctx, ino, parent, name);
     }),
     // It stands for `> file`: she needs the right to write the file, and does not become its owner.
     linkOver: checked(async (ctx, rights, ino, parent, name, expected?) => {
@@ -72,25 +62,6 @@ function creations({ meta, files, checked, writable }: Parts): Pick<TreeFiles, C
       for (const { name } of target.xattrs) await rights.setxattr(target.ino, name);
       const attributes = await rights.setattr(target.ino, target.attributes, false);
       return await files.writeOver(ctx, source, { ...target, attributes });
-    }),
-  };
-}
-
-type Removals = 'unlink' | 'rmdir' | 'rename';
-
-function removals({ files, checked }: Parts): Pick<TreeFiles, Removals> {
-  return {
-    unlink: checked(async (ctx, rights, parent, name, expected?) => {
-      await rights.remove({ parent, name });
-      await files.unlink(ctx, parent, name, expected);
-    }),
-    rmdir: checked(async (ctx, rights, parent, name) => {
-      await rights.remove({ parent, name });
-      await files.rmdir(ctx, parent, name);
-    }),
-    rename: checked(async (ctx, rights, parent, name, newParent, newName, flags) => {
-      await rights.rename({ parent, name }, { parent: newParent, name: newName }, flags);
-      await files.rename(ctx, parent, name, newParent, newName, flags);
     }),
   };
 }
@@ -183,7 +154,7 @@ async function checkMarks(rights: Rights, ino: Ino, marks: Marks): Promise<void>
 }
 
 /** These need no right, or one that was checked when their handle was opened. */
-function free({ files, user }: Parts): Omit<TreeFiles, Creations | Removals | Inodes | keyof WholeFiles> {
+function free({ files, user }: Parts): Omit<TreeFiles, Creations | NameChanges | Inodes | keyof WholeFiles> {
   const as = (ctx: OpContext): OpContext => asUser(ctx, user);
   return {
     forget: (ino, count) => files.forget(ino, count),

@@ -1,7 +1,7 @@
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, O_TRUNC, withoutSuidSgid } from '../../../base/posix.ts';
-import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { isTrustedXattr, type Rights } from '../../../core/access/rights.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type {
@@ -15,22 +15,12 @@ import type {
 import { withoutCall } from '../../state/calls.ts';
 import { isPast } from '../past/past-numbers.ts';
 import { SquashedCaller } from './callers.ts';
+import { checkedNames, type Guard, type Method, type NameChanges } from './checked-names.ts';
 import type { KnownFiles } from './file-rights.ts';
 import type { CallerGroups, Squash } from './identity.ts';
 import { isCheckedAtUse } from './reach.ts';
 
 export type SquashedFileSystem = WholeFileSystem & Pick<FileSystem, 'ask' | 'access'>;
-
-type Method<Args extends unknown[], Result> = (ctx: OpContext, ...args: Args) => Result;
-
-/**
- * Makes a method. `run` gets the calls of squashed callers, with the mapped caller in `ctx`. Other
- * calls go straight to `plain`.
- */
-type Guard<Checks> = <Args extends unknown[], Result>(
-  plain: Method<Args, Result>,
-  run: (ctx: OpContext, checks: Checks, ...args: Args) => Result,
-) => Method<Args, Result>;
 
 interface Parts {
   readonly files: WholeFileSystem;
@@ -77,7 +67,7 @@ export function withSquash(
     }),
     ...lookups(parts),
     ...creations(parts),
-    ...removals(parts),
+    ...checkedNames(files, checked),
     ...attributes(parts),
     ...inodes(parts),
     ...unchecked(parts),
@@ -147,7 +137,7 @@ function lookups({ files, known, squash, callerOf, guarded }: Parts): Pick<Whole
   };
 }
 
-type Creations = 'mknod' | 'create' | 'tmpfile' | 'mkdir' | 'symlink' | 'link';
+type Creations = 'mknod' | 'create' | 'tmpfile';
 
 function creations({ files, checked }: Parts): Pick<WholeFileSystem, Creations> {
   return {
@@ -160,36 +150,6 @@ function creations({ files, checked }: Parts): Pick<WholeFileSystem, Creations> 
     tmpfile: checked(files.tmpfile, async (ctx, rights, parent, mode, flags) =>
       files.tmpfile(ctx, parent, await rights.make(parent, mode), flags),
     ),
-    mkdir: checked(files.mkdir, async (ctx, rights, parent, name, mode) => {
-      await rights.access(parent, W_OK | X_OK);
-      return await files.mkdir(ctx, parent, name, mode);
-    }),
-    symlink: checked(files.symlink, async (ctx, rights, parent, name, target) => {
-      await rights.access(parent, W_OK | X_OK);
-      return await files.symlink(ctx, parent, name, target);
-    }),
-    link: checked(files.link, async (ctx, rights, ino, parent, name) => {
-      await rights.link(ino, parent);
-      return await files.link(ctx, ino, parent, name);
-    }),
-  };
-}
-
-type Removals = 'unlink' | 'rmdir' | 'rename';
-
-function removals({ files, checked }: Parts): Pick<WholeFileSystem, Removals> {
-  const removal = (method: 'unlink' | 'rmdir'): FileSystem['unlink'] =>
-    checked(files[method], async (ctx, rights, parent, name) => {
-      await rights.remove({ parent, name });
-      await files[method](ctx, parent, name);
-    });
-  return {
-    unlink: removal('unlink'),
-    rmdir: removal('rmdir'),
-    rename: checked(files.rename, async (ctx, rights, parent, name, newParent, newName, flags) => {
-      await rights.rename({ parent, name }, { parent: newParent, name: newName }, flags);
-      await files.rename(ctx, parent, name, newParent, newName, flags);
-    }),
   };
 }
 
@@ -266,7 +226,7 @@ function inodes({ files, checked }: Parts): Pick<WholeFileSystem, Inodes> {
 function unchecked({
   files,
   callerOf,
-}: Parts): Omit<WholeFileSystem, Lookups | Creations | Removals | Attributes | Inodes> {
+}: Parts): Omit<WholeFileSystem, Lookups | Creations | NameChanges | Attributes | Inodes> {
   const mapped =
     <Args extends unknown[], Result>(method: Method<Args, Result>): Method<Args, Result> =>
     (ctx, ...args) =>
