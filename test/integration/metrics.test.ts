@@ -10,7 +10,7 @@ import { freePorts } from '../support/processes/free-ports.ts';
 import { ringfs, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 const SERVERS = ['s1', 's2', 's3'];
-const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/operate/metrics.md');
+const DOCUMENT = path.resolve(import.meta.dirname, '../../../docs/reference/metrics.md');
 
 describe('metrics of a running cluster', () => {
   let cluster: TestCluster;

@@ -15,7 +15,7 @@ export interface MountMetricsInput {
   readonly blocks: BlockClientStats;
 }
 
-/** All metrics of a mount. docs/operate/metrics.md explains each name. */
+/** All metrics of a mount. docs/reference/metrics.md explains each name. */
 export function mountMetrics({
   mountPoint,
   driver,

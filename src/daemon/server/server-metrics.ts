@@ -26,7 +26,7 @@ export interface ServerMetricsInput {
   readonly skippedCopies?: number;
 }
 
-/** All metrics of a server. docs/operate/metrics.md explains each name. */
+/** All metrics of a server. docs/reference/metrics.md explains each name. */
 export function serverMetrics({
   status,
   meta,

@@ -21,7 +21,7 @@ export interface GatewayMetricsInput {
   readonly tree: { readonly dirtyBytes: number; readonly hasLeader: boolean } | undefined;
 }
 
-/** All metrics of a gateway. docs/operate/metrics.md explains each name. */
+/** All metrics of a gateway. docs/reference/metrics.md explains each name. */
 export function gatewayMetrics(input: GatewayMetricsInput): MetricFamily[] {
   const { id, version, listen, http, s3, uploads, downloads, tree } = input;
   const both = (count: (served: ServedRequests) => number): number => count(http) + (s3 ? count(s3) : 0);

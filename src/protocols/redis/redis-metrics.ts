@@ -23,7 +23,7 @@ const NONE: RedisStats = {
 };
 
 /**
- * Metrics of the key-value store; all 0 if the gateway has none. docs/operate/metrics.md explains
+ * Metrics of the key-value store; all 0 if the gateway has none. docs/reference/metrics.md explains
  * each name.
  */
 export const redisMetrics = (stats: RedisStats = NONE): MetricFamily[] => [

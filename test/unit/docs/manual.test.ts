@@ -107,8 +107,8 @@ describe('the pages of the manual', () => {
   });
 
   it('need no page of the internals for a task', () => {
-    // These two list figures, and link to the mechanisms behind them.
-    const tasks = without(TASKS, 'docs/operate/sizing.md', 'docs/operate/metrics.md');
+    // This page lists figures, and links to the mechanisms behind them.
+    const tasks = without(TASKS, 'docs/operate/sizing.md');
     assert.deepEqual(found(tasks, /internals\/[\w.-]+/g), []);
   });
 });

@@ -12,11 +12,11 @@ interface Panel {
 }
 
 /**
- * The integration test of the metrics compares docs/operate/metrics.md with what processes serve.
+ * The integration test of the metrics compares docs/reference/metrics.md with what processes serve.
  */
 it('the Grafana dashboard and the alerts use only metrics that exist', () => {
   const documented = new Set(
-    [...text('docs/operate/metrics.md').matchAll(/^\| `(ringfs_\w+)` /gm)].map(([, name]) => name),
+    [...text('docs/reference/metrics.md').matchAll(/^\| `(ringfs_\w+)` /gm)].map(([, name]) => name),
   );
   const { panels } = JSON.parse(text('docs/operate/grafana.json')) as { panels: readonly Panel[] };
   const used = panels.flatMap(({ title, targets = [] }) =>

@@ -1,6 +1,6 @@
 import { isRecalled, type Transition } from '../../../../core/coherence/protocol.ts';
 
-/** How often each mechanism has acted in one term. See docs/operate/metrics.md#coherence. */
+/** How often each mechanism has acted in one term. See docs/reference/metrics.md#coherence. */
 export class CoherenceCounters {
   directoryDelegations = 0;
   fileDelegations = 0;
