@@ -14,7 +14,7 @@ const { O_DIRECTORY } = constants;
 
 /**
  * A mount as the way into a cluster, for a command without a key. Paths are those of the tree.
- * Every method throws FsError. See docs/internals/own-rights.md.
+ * Every method throws FsError. See docs/internals/past.md.
  */
 export class KeylessMount {
   readonly entry: MountEntry;

@@ -1,4 +1,4 @@
-/** How a question travels to the process of a mount. See docs/internals/own-rights.md. */
+/** How a question travels to the process of a mount. See docs/internals/past.md. */
 
 /** The size of the buffer of the ioctl. Its number has 14 bits for the size. */
 export const QUESTION_BUFFER_BYTES = 16_380;

@@ -3,7 +3,7 @@ import { DEMAND_WINDOW_MS, type WriteDemand } from './write-demand.ts';
 
 /**
  * When history must give way to the present: only if that frees space which a write needs. See
- * docs/internals/history.md.
+ * docs/internals/past.md.
  */
 
 /** History may use free space until a block node has less than this part of its capacity left. */

@@ -17,7 +17,7 @@ import { type Names, sightOf } from './past.ts';
 
 /**
  * Gives the person of `c` the answers and the refusals that a mount gives to her commands. See
- * docs/internals/own-rights.md.
+ * docs/internals/past.md.
  */
 export function withRightsOfPerson(c: HistoryComponents): HistoryComponents {
   const { user } = c;

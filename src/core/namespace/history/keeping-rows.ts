@@ -18,7 +18,7 @@ export function keepingPast(rows: Rows, index: number): Rows {
 
 /**
  * Copies each row at its first change after a moment. The operations know nothing of it, so a new
- * one cannot forget the past. docs/internals/snapshots.md has the proof.
+ * one cannot forget the past. docs/internals/past.md has the proof.
  *
  * 1. An inode with a name is copied if it was written before the last moment, which becomes `kept`.
  * 2. An entry, chunk or extended attribute is copied if it was written before `kept` of its inode.

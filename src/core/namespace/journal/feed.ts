@@ -55,7 +55,7 @@ interface Reader {
 
 /**
  * Reads the changes of a path from the journal, page by page. It keeps nothing for a reader: the
- * cursor is all its state. The methods throw FsError. See docs/internals/journal.md.
+ * cursor is all its state. The methods throw FsError. See docs/internals/past.md.
  */
 export class Feed {
   readonly #source: RowSource;

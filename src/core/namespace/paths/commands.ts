@@ -9,7 +9,7 @@ import { RESTORED } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 import { moveQuota } from '../usage/quotas.ts';
 
-/** The commands that follow a restore. docs/internals/paths.md explains them. */
+/** The commands that follow a restore. docs/internals/past.md explains them. */
 
 type Move = (rows: Rows, index: number, command: MoveSetting) => ApplyOutcome | undefined;
 

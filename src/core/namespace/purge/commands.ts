@@ -9,7 +9,7 @@ import { movedExtents, packRefusal } from '../repack.ts';
 import { ATTR, BLOCK, CHUNK, SNAPSHOT } from '../rows.ts';
 import type { ApplyOutcome, Rows } from '../types.ts';
 
-/** The commands of a purge. docs/internals/purge.md explains them. */
+/** The commands of a purge. docs/internals/past.md explains them. */
 
 /** Notes that a snapshot may have gaps. A later snapshot of the same name stays as it is. */
 export function notePurge(rows: Rows, index: number, { name, moment }: NotePurge): ApplyOutcome {

@@ -202,7 +202,7 @@ export interface GarbageRequest {
   release?:
     | boolean
     | undefined;
-  /** The two steps of an erasure (docs/internals/purge.md). The server then does nothing else. */
+  /** The two steps of an erasure (docs/internals/past.md). The server then does nothing else. */
   eraseGarbage?:
     | boolean
     | undefined;

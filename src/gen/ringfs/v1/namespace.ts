@@ -737,7 +737,7 @@ export interface InodeRead {
   atime: Time | undefined;
 }
 
-/** A directory as it was at one moment (docs/internals/snapshots.md). Also the snapshot row. */
+/** A directory as it was at one moment (docs/internals/past.md). Also the snapshot row. */
 export interface Snapshot {
   name: string;
   /** inode of the directory */
@@ -835,7 +835,7 @@ export interface FormerRoots {
   inos: number[];
 }
 
-/** Gives a setting to the directory that has taken the path of its own (docs/internals/paths.md). */
+/** Gives a setting to the directory that has taken the path of its own (docs/internals/past.md). */
 export interface MoveSetting {
   kind: SettingKind;
   /** of a schedule or a client */

@@ -37,7 +37,7 @@ interface Displaced extends Setting {
 
 /**
  * Gives the settings of replaced and removed directories to their heirs: the restored directories
- * with the same paths. Throws what Replica.propose throws. See docs/internals/paths.md.
+ * with the same paths. Throws what Replica.propose throws. See docs/internals/past.md.
  */
 export async function handOver(ctx: SessionContext, request: HandOver): Promise<HandedSetting[]> {
   const { replica, rights } = ctx;

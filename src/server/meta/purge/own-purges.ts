@@ -34,7 +34,7 @@ const overlap = (a: Lifetime, b: Lifetime): boolean => a.born < b.died && b.born
 
 /**
  * Forgets the versions that a user owns, unless a snapshot has them. No answer depends on the files
- * of other users. See docs/internals/purge.md.
+ * of other users. See docs/internals/past.md.
  */
 export class OwnPurges {
   readonly #c: PurgeComponents;

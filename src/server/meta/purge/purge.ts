@@ -39,7 +39,7 @@ export const TABLES_OF_FILE: readonly number[] = [
 
 /**
  * Forgets the past of the files that had a path. The entries of directories stay, so a purge that
- * has ended early finds the same files again. See docs/internals/purge.md.
+ * has ended early finds the same files again. See docs/internals/past.md.
  *
  * The methods give undefined while their work goes on. They throw what `formerFiles` and
  * Replica.propose throw.

@@ -21,7 +21,7 @@ export interface HistoryComponents extends ExpiryComponents {
 
 /**
  * The moments and retentions, for one term of the leader. The methods throw FsError, and what
- * Replica.propose throws. See docs/internals/history.md.
+ * Replica.propose throws. See docs/internals/past.md.
  */
 export class History {
   readonly expiry: Expiry;

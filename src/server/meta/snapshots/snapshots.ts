@@ -47,7 +47,7 @@ const PURPOSE = 'have snapshots';
 
 /**
  * Takes and deletes snapshots, for one term of the leader. The methods throw FsError, and what
- * Replica.propose throws. See docs/internals/snapshots.md.
+ * Replica.propose throws. See docs/internals/past.md.
  */
 export class Snapshots {
   readonly #c: SnapshotsComponents;
