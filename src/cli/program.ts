@@ -2,6 +2,7 @@ import { Command, CommanderError } from 'commander';
 import { MountError } from '../../mount/mount-point.ts';
 import { reportToParent } from '../daemon/local-cluster/ringfs-child.ts';
 import { packageFolder, readManifest } from '../daemon/package-manifest.ts';
+import { UserDatabaseError } from '../io/os/owner-names.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import { disabledSwitches, UnknownSwitchError } from '../io/unstable/switches.ts';
 import { CliError } from '../text/cli-error.ts';
@@ -124,6 +125,9 @@ export async function main(args: readonly string[]): Promise<number> {
 function explained(thrown: unknown): unknown {
   if (thrown instanceof MountError || thrown instanceof KeyError || thrown instanceof UnknownSwitchError) {
     return new CliError(thrown.message);
+  }
+  if (thrown instanceof UserDatabaseError) {
+    return new CliError(thrown.message, 'check it with: getent passwd NAME');
   }
   if ((thrown as NodeJS.ErrnoException | undefined)?.syscall === 'uv_cwd') {
     return new CliError('the working directory does not exist any more', 'change to another one');

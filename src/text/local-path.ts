@@ -1,17 +1,13 @@
-import { spawnSync } from 'node:child_process';
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { ownHome } from '../io/os/own-account.ts';
+import { entryOf } from '../io/os/owner-names.ts';
 import { warn } from './terminal-text.ts';
 
 /** Paths of this machine. No shell expands `~` in a config file, a unit, or after `--data=`. */
 
-/** getent(1) also knows the users of a directory service. Undefined: there is no such user. */
-function homeOf(user: string): string | undefined {
-  if (user === '') return ownHome();
-  const { status, stdout } = spawnSync('getent', ['passwd', user], { encoding: 'utf8' });
-  return status === 0 ? stdout.split(':')[5] : undefined;
-}
+/** Undefined: there is no such user. */
+const homeOf = (user: string): string | undefined => (user === '' ? ownHome() : entryOf('passwd', user)?.[5]);
 
 /**
  * Expands `~` and `~user` at the start. Earlier releases took them for a folder in the working

@@ -47,7 +47,7 @@ async function accountNamed(name: string | undefined): Promise<Naming['account']
   if (name === undefined) return undefined;
   const accounts = await accountsOf([name]).catch((error: unknown) => {
     throw new CliError(
-      `the user database does not say who ${printable(name)} is: ${(error as Error).message}`,
+      `cannot tell who ${printable(name)} is: ${(error as Error).message}`,
       'try again; a name with --machine or --root needs no account',
     );
   });

@@ -1,5 +1,5 @@
-import { spawnSync } from 'node:child_process';
 import type { Owner } from '../../gen/ringfs/v1/namespace.ts';
+import { type Database, entryOf, idOf } from '../../io/os/owner-names.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { printable } from '../../text/terminal-text.ts';
 
@@ -8,19 +8,11 @@ import { printable } from '../../text/terminal-text.ts';
 /** One more means "unchanged" to chown(2). */
 const OWNER_ID_MAX = 2 ** 32 - 2;
 
-type Database = 'passwd' | 'group';
-
-/** getent(1) also knows the names of a directory service. */
-function entryOf(database: Database, text: string): readonly string[] | undefined {
-  const { status, stdout } = spawnSync('getent', [database, '--', text], { encoding: 'utf8' });
-  return status === 0 ? stdout.split(':') : undefined;
-}
-
 /** Throws CliError. */
 export function ownerId(database: Database, text: string): number {
   if (/^\d+$/.test(text)) return Number(text);
-  const id = entryOf(database, text)?.[2];
-  if (id !== undefined) return Number(id);
+  const id = idOf(database, text);
+  if (id !== undefined) return id;
   const kind = database === 'passwd' ? 'user' : 'group';
   throw new CliError(`this machine knows no ${kind} '${printable(text)}'`, `write the number of the ${kind}`);
 }

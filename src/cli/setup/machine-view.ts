@@ -2,6 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
 import { programEnvironment } from '../../../mount/system-programs.ts';
 import { ifReadable } from '../../io/os/if-readable.ts';
+import { type Database, idOf } from '../../io/os/owner-names.ts';
 import { SERVICE_USER } from './steps.ts';
 
 export type Entry =
@@ -33,13 +34,10 @@ export function outputOf(program: string, ...args: string[]): string {
   return (stdout ?? '').trim();
 }
 
-/** The third field of a line of passwd(5) or group(5). */
-function idOf(database: 'passwd' | 'group'): number | undefined {
-  const id = outputOf('getent', database, SERVICE_USER).split(':')[2];
-  return id === undefined ? undefined : Number(id);
-}
+const serviceId = (database: Database): number | undefined =>
+  idOf(database, SERVICE_USER, programEnvironment());
 
-export const hasServiceGroup = (): boolean => idOf('group') !== undefined;
+export const hasServiceGroup = (): boolean => serviceId('group') !== undefined;
 
 function entry(path: string): Entry | undefined {
   const found = ifReadable(() => lstatSync(path));
@@ -59,7 +57,7 @@ export function thisMachine(): MachineView {
     hasSystemd,
     entry,
     serviceUser: () => {
-      const [uid, gid] = [idOf('passwd'), idOf('group')];
+      const [uid, gid] = [serviceId('passwd'), serviceId('group')];
       return uid === undefined || gid === undefined ? undefined : { uid, gid };
     },
     isEnabled: (unit) => ask('is-enabled', unit) === 'enabled',

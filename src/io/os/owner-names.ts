@@ -1,8 +1,10 @@
-import { execFile } from 'node:child_process';
+import { execFile, spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { MIB } from '../../base/limits.ts';
 import type { Account } from '../../core/access/grant.ts';
 import { ifReadable } from './if-readable.ts';
+
+/** The only reader of the user database. getent(1) also knows the names of a directory service. */
 
 /** Keys for one process. Its arguments stay far below the kernel's limit. */
 const KEYS_PER_CALL = 5_000;
@@ -17,10 +19,61 @@ const UID_MIN = 1_000;
 /** The dynamic users of systemd, and nobody. A directory service also has uids above these. */
 const HIGH_SYSTEM_UIDS = [61_184, 65_535] as const;
 
+export type Database = 'passwd' | 'group';
+
+/** The database has given no answer, so a name may be known or unknown. */
+export class UserDatabaseError extends Error {
+  override readonly name = 'UserDatabaseError';
+
+  constructor(cause: Error & { readonly code?: unknown }) {
+    const isLate = cause.code === 'ETIMEDOUT' || cause.code === 'ABORT_ERR';
+    const problem = isLate
+      ? `has not answered within ${PATIENCE_MS / 1000} s`
+      : `has failed: ${cause.message}`;
+    super(`the user database ${problem}`, { cause });
+  }
+}
+
 interface Entries {
   readonly lines: readonly string[];
   /** Set if the lines may lack some entries. */
   readonly error?: Error;
+}
+
+/**
+ * The fields of a line of passwd(5) or group(5), by a name or a number. Undefined: the key is
+ * unknown. It blocks the event loop, so only commands call it. Throws UserDatabaseError.
+ */
+export function entryOf(
+  database: Database,
+  key: string,
+  env: NodeJS.ProcessEnv = process.env,
+): readonly string[] | undefined {
+  const { status, stdout, error } = spawnSync('getent', [database, '--', key], {
+    encoding: 'utf8',
+    env,
+    timeout: PATIENCE_MS,
+    killSignal: 'SIGKILL',
+    maxBuffer: OUTPUT_BYTES_MAX,
+  });
+  if (error === undefined && status === 0) return stdout.trimEnd().split(':');
+  if (status === UNKNOWN_KEY) return undefined;
+  throw new UserDatabaseError(error ?? new Error(`getent ended with status ${status}`));
+}
+
+/** The uid of a user or the gid of a group. It works like `entryOf`. */
+export function idOf(database: Database, name: string, env?: NodeJS.ProcessEnv): number | undefined {
+  const id = entryOf(database, name, env)?.[2];
+  return id === undefined ? undefined : Number(id);
+}
+
+const userNames = new Map<number, string>();
+
+/** The number itself for a user without a name. It blocks like `entryOf`, and never throws. */
+export function userName(uid: number): string {
+  const name = userNames.get(uid) ?? ifReadable(() => entryOf('passwd', String(uid)))?.[0] ?? String(uid);
+  userNames.set(uid, name);
+  return name;
 }
 
 async function getent(database: string, keys: readonly string[], signal: AbortSignal): Promise<Entries> {
@@ -33,7 +86,7 @@ async function getent(database: string, keys: readonly string[], signal: AbortSi
         resolve(failure === null || failure.code === UNKNOWN_KEY ? undefined : failure);
       });
     });
-    if (error !== undefined) return { lines, error };
+    if (error !== undefined) return { lines, error: new UserDatabaseError(error) };
   }
   return { lines };
 }
@@ -52,7 +105,7 @@ export async function ownerNames(
   return new Map(lines.map((line) => line.split(':')).map(([name = '', , id]) => [Number(id), name]));
 }
 
-/** The accounts of these names that this machine knows. Rejects if its database does not answer. */
+/** The accounts of these names that this machine knows. Rejects with UserDatabaseError. */
 export async function accountsOf(names: readonly string[]): Promise<Map<string, Account>> {
   const signal = AbortSignal.timeout(PATIENCE_MS);
   const whole = async (database: string, keys: readonly string[]): Promise<readonly string[]> => {

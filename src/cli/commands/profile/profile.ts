@@ -2,7 +2,7 @@ import path from 'node:path';
 import { InspectionEnded, MountInspector } from '../../../../mount/inspection.ts';
 import { isRingfs, type MountEntry, resolveMount } from '../../../../mount/mount-point.ts';
 import { type ProfileWindow, Tally } from '../../../../mount/profile/tally.ts';
-import { userName } from '../../../daemon/gateway/local-users.ts';
+import { userName } from '../../../io/os/owner-names.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { printJson, write } from '../../../text/output.ts';
