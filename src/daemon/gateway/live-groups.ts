@@ -1,3 +1,4 @@
+import { FsError } from '../../base/errno.ts';
 import { type Account, type Grant, withAccount } from '../../core/access/grant.ts';
 import type { Timers } from '../../ports/clock.ts';
 import { ACCOUNT_AGE_MS } from '../limits.ts';
@@ -12,6 +13,8 @@ interface Look {
   readonly outcome: 'found' | 'unknown' | 'failed';
   /** Of the last look that has found the account. */
   readonly last: Account | undefined;
+  /** Why the look has failed. */
+  readonly cause?: unknown;
 }
 
 interface Entry {
@@ -30,17 +33,27 @@ export class LiveGroups {
     this.#c = components;
   }
 
-  /** Never rejects. */
+  /** Throws FsError EAGAIN if the database has failed, and only it could confirm a group. */
   async of<Rights extends Grant>(stored: Rights): Promise<Rights> {
     if (stored.account === undefined) return stored;
-    const { outcome, last } = await this.#look(stored.account);
+    const { outcome, last, cause } = await this.#look(stored.account);
     const live = withAccount(stored, last);
     if (outcome === 'found') return live ?? stored;
     if (outcome === 'unknown' && live === undefined) return stored;
     // A directory service that is down can also make an account seem unknown. Either list may have
     // a group that the person has lost, so she keeps only what both have.
     const all = live?.groups?.all.filter((gid) => stored.groups?.all.includes(gid)) ?? [];
-    return { ...(live ?? stored), groups: { all } };
+    const rights = { ...(live ?? stored), groups: { all } };
+    const isInDoubt = (gid: number): boolean => gid !== rights.squash?.gid && !all.includes(gid);
+    // With fewer groups, her requests would be refused as if she had lost a right.
+    if (outcome === 'failed' && [stored, live].some((each) => each?.groups?.all.some(isInDoubt))) {
+      throw new FsError(
+        'EAGAIN',
+        'the user database of the gateway does not answer, so the groups of this person are unknown',
+        { cause },
+      );
+    }
+    return rights;
   }
 
   #look(name: string): Promise<Look> {
@@ -62,8 +75,8 @@ export class LiveGroups {
     try {
       const account = (await this.#c.accountsOf([name])).get(name);
       return account === undefined ? { outcome: 'unknown', last } : { outcome: 'found', last: account };
-    } catch {
-      return { outcome: 'failed', last };
+    } catch (cause) {
+      return { outcome: 'failed', last, cause };
     }
   }
 }

@@ -6,6 +6,7 @@ import { GroupKeeper } from '../../../src/daemon/group-keeper.ts';
 import { ACCOUNT_AGE_MS } from '../../../src/daemon/limits.ts';
 import type { ClientRights } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../src/io/log/pino-logger.ts';
+import { failureOf } from '../../../src/protocols/http/errors.ts';
 import { SteppedTimers } from '../../support/clock/stepped-timers.ts';
 
 const ALICE: ClientRights = {
@@ -61,9 +62,25 @@ describe('the groups of a token', () => {
 
   it('never grow when the database fails', async () => {
     const { later } = gateway(new Database(8));
-    assert.deepEqual(await later('down'), [8, []]);
+    assert.deepEqual(await later('down', { ...ALICE, groups: { all: [8] } }), [8, []]);
     await later({ uid: 7, groups: [8, 30] });
-    for (const failure of ['down', 'unknown'] as const) assert.deepEqual(await later(failure), [8, [8]]);
+    assert.deepEqual(await later('unknown'), [8, [8]]);
+    await later({ uid: 7, groups: [8, 20] });
+    assert.deepEqual(await later('down'), [8, [8, 20]]);
+  });
+
+  it('give a 503 that names the database, while only it could confirm one of them', async () => {
+    const { later } = gateway(new Database(8));
+    const isRefused = async (): Promise<void> => {
+      const { status, message } = failureOf(await later('down').catch((thrown: unknown) => thrown));
+      assert.equal(status, 503);
+      assert.match(message, /user database of the gateway does not answer/);
+    };
+    await isRefused();
+    assert.deepEqual(await later({ uid: 7, groups: [8, 20, 30] }), [8, [8, 20, 30]]);
+    await isRefused();
+    assert.deepEqual(await later({ uid: 7, groups: [8] }), [8, [8]]);
+    await isRefused();
   });
 });
 
