@@ -2,7 +2,7 @@ import { constants, mkdir, open, readdir, rm } from 'node:fs/promises';
 import { join } from 'node:path';
 import type { PathStep } from '../src/client/files/subdirectory.ts';
 import { hasDied, type ProcessState, processState } from '../src/io/os/process-state.ts';
-import { rewriteFile } from '../src/io/os/rewrite-file.ts';
+import { rewriteFile } from '../src/io/os/state-file.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
 import type { WriteMode } from './front-end.ts';
 import { isAlive, type KeptMount, readKept } from './keeper/kept-mount.ts';

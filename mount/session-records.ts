@@ -6,7 +6,7 @@ import { basename, join } from 'node:path';
 import type { SessionTicket } from '../src/client/meta/connection/session.ts';
 import { ifReadable } from '../src/io/os/if-readable.ts';
 import { ownPidSpace } from '../src/io/os/process-state.ts';
-import { rewriteFile } from '../src/io/os/rewrite-file.ts';
+import { rewriteFile } from '../src/io/os/state-file.ts';
 import { isPrivateFolder } from '../src/io/os/state-folder.ts';
 import { isAlive, type ProcessId, processId, readKept } from './keeper/kept-mount.ts';
 import { ownUid, rootFolder, userFolder } from './user-folder.ts';

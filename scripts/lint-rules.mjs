@@ -23,4 +23,36 @@ const commentWidth = {
   }),
 };
 
-export default { meta: { name: 'ringfs' }, rules: { 'comment-width': commentWidth } };
+/** Finds a module that writes a file and renames it, by the text of the two paths. */
+const oneStateWriter = {
+  meta: {
+    type: 'problem',
+    schema: [],
+    messages: { second: 'This writes a draft and renames it. Use src/io/os/state-file.ts.' },
+  },
+  create(context) {
+    // The file systems of RingFS have methods with the same names.
+    if (!context.sourceCode.text.includes("'node:fs")) return {};
+    const written = new Set();
+    const renamed = [];
+    return {
+      CallExpression({ callee, arguments: [file] }) {
+        if (file === undefined) return;
+        const name = (callee.property ?? callee).name ?? '';
+        if (/^rename(Sync)?$/.test(name)) renamed.push(file);
+        if (/^((writeFile|open)(Sync)?|createWriteStream)$/.test(name))
+          written.add(context.sourceCode.getText(file));
+      },
+      'Program:exit'() {
+        for (const node of renamed) {
+          if (written.has(context.sourceCode.getText(node))) context.report({ node, messageId: 'second' });
+        }
+      },
+    };
+  },
+};
+
+export default {
+  meta: { name: 'ringfs' },
+  rules: { 'comment-width': commentWidth, 'one-state-writer': oneStateWriter },
+};

@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import { dirname, join } from 'node:path';
 import { ifReadable, readProc } from '../../src/io/os/if-readable.ts';
 import { isRunning, ownPidSpace, startTicksOf } from '../../src/io/os/process-state.ts';
-import { rewriteFile } from '../../src/io/os/rewrite-file.ts';
+import { rewriteFile } from '../../src/io/os/state-file.ts';
 import { isPrivateFolder } from '../../src/io/os/state-folder.ts';
 import { loadDescriptorCalls } from '../descriptor-calls.ts';
 import { ownUid, rootFolder, userFolder } from '../user-folder.ts';

@@ -2,7 +2,7 @@
  * With FOLLOW_SERVERS=yes in its file, ringfs-mount@.service adds new servers to SERVERS there. The
  * next boot then finds the cluster even if all servers of the first day are gone.
  */
-import { readFileSync, realpathSync, renameSync, statSync, writeFileSync } from 'node:fs';
+import { readFileSync, realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { resolveMount } from '../../../mount/mount-point.ts';
 import { splitSource } from '../../../mount/source.ts';
@@ -10,6 +10,7 @@ import { isAddress } from '../../base/address.ts';
 import { recordSource } from '../../daemon/mount/mount-units.ts';
 import { configDirectory } from '../../io/os/config-directory.ts';
 import { ifReadable } from '../../io/os/if-readable.ts';
+import { writeStateFileSync } from '../../io/os/state-file.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { warn } from '../../text/terminal-text.ts';
 import { describeMount } from '../local-mounts.ts';
@@ -45,8 +46,7 @@ async function update(unit: string, file: string, mountPoint: string): Promise<v
   const next = told && withServers(read(), told.addresses);
   if (next === undefined) return;
   const real = realpathSync(file);
-  writeFileSync(`${real}.tmp`, next.text, { encoding: 'latin1', mode: statSync(real).mode, flush: true });
-  renameSync(`${real}.tmp`, real);
+  writeStateFileSync(real, Buffer.from(next.text, 'latin1'), statSync(real).mode);
   await recordSource(unit, next.source);
 }
 

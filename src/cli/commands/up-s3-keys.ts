@@ -1,7 +1,8 @@
 import { randomBytes } from 'node:crypto';
-import { existsSync, mkdirSync, renameSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { S3KeysFile } from '../../daemon/gateway/s3-keys-file.ts';
+import { writeStateFileSync } from '../../io/os/state-file.ts';
 import type { Logger } from '../../ports/logger.ts';
 
 /** The file of `ringfs up --s3-keys`. */
@@ -18,8 +19,7 @@ export async function prepareS3Keys(data: string, file: string, logger: Logger):
     const text = `keys:\n  - accessKey: RINGFS${accessKey?.toUpperCase()}\n    secretKey: ${secretKey}\n`;
     mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
     // A full disk must not leave half a file under the final name.
-    writeFileSync(`${file}.new`, text, { mode: 0o600, flush: true });
-    renameSync(`${file}.new`, file);
+    writeStateFileSync(file, text, 0o600);
   }
   await S3KeysFile.open(file, logger);
 }

@@ -1,7 +1,8 @@
 import { existsSync, lstatSync, statSync } from 'node:fs';
-import { chown, link, mkdir, rename, rm, writeFile } from 'node:fs/promises';
+import { chown, link, mkdir, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { IDENTITY_FILE, kindOf, OLD_IDENTITY_FORMAT } from '../../daemon/old-release.ts';
+import { writeStateFile } from '../../io/os/state-file.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
 import { CliError } from '../../text/cli-error.ts';
 import type { OnProgress } from './progress.ts';
@@ -42,11 +43,7 @@ export function checkSwitchable(dir: string): void {
 
 export async function writeMarker(dir: string, migration: 'switching' | 'copying'): Promise<void> {
   const file = path.join(dir, IDENTITY_FILE);
-  await writeFile(`${file}.tmp`, `${JSON.stringify({ format: OLD_IDENTITY_FORMAT, migration })}\n`, {
-    flush: true,
-  });
-  await rename(`${file}.tmp`, file);
-  await syncDirectory(dir);
+  await writeStateFile(file, `${JSON.stringify({ format: OLD_IDENTITY_FORMAT, migration })}\n`);
 }
 
 /** Switches those of `dirs` that have new data. */

@@ -2,6 +2,7 @@ import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { IDENTITY_FILE, kindOf } from '../../daemon/old-release.ts';
+import { draftOf } from '../../io/os/state-file.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { giveToOwnerOf } from './new-directory.ts';
@@ -74,7 +75,7 @@ export function elsewhere(data: string, oldDirs: readonly string[], root: string
 /** A run that was killed before its first marker has left only folders and a part of that. */
 function refuseUsed(root: string, dirs: readonly string[]): void {
   const harmless = (file: string): boolean =>
-    dirs.includes(file) || ['lost+found', `${IDENTITY_FILE}.tmp`].includes(path.basename(file));
+    dirs.includes(file) || ['lost+found', draftOf(IDENTITY_FILE)].includes(path.basename(file));
   const found = [...new Set([root, ...dirs])]
     .flatMap((dir) => (existsSync(dir) ? readdirSync(dir).map((name) => path.join(dir, name)) : []))
     .find((file) => !harmless(file));

@@ -1,9 +1,9 @@
-import { open, readdir, readFile, rename, stat, statfs, writeFile } from 'node:fs/promises';
+import { open, readdir, readFile, stat, statfs } from 'node:fs/promises';
 import path from 'node:path';
 import { z } from 'zod';
 import { toHex } from '../../base/bytes.ts';
 import { GIB, VIRTUAL_NODES_MAX } from '../../base/limits.ts';
-import { syncDirectory } from '../../io/os/sync-directory.ts';
+import { draftOf, writeStateFile } from '../../io/os/state-file.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { refuseVersion } from '../../text/versions.ts';
@@ -89,7 +89,7 @@ export async function markDisk(disk: string, { virtualNodes, force }: NewDisk): 
   if (force !== true && (await stat(disk)).dev === (await stat('/')).dev) {
     throw new CliError(`${disk} is on the root file system`, 'mount the disk first; or use --force');
   }
-  const other = names.find((name) => name !== 'lost+found' && name !== `${MARKER}.tmp`);
+  const other = names.find((name) => name !== 'lost+found' && name !== draftOf(MARKER));
   if (other !== undefined) {
     throw new CliError(`${disk} is not empty: it has ${other}`, 'name an empty directory on that disk');
   }
@@ -103,9 +103,6 @@ export async function markDisk(disk: string, { virtualNodes, force }: NewDisk): 
     name: toHex(systemRandom.bytes(3)),
     virtualNodes: virtualNodes ?? bySize,
   } as const;
-  const file = path.join(disk, MARKER);
-  await writeFile(`${file}.tmp`, `${JSON.stringify(marker, null, 2)}\n`, { flush: true });
-  await rename(`${file}.tmp`, file);
-  await syncDirectory(disk);
+  await writeStateFile(path.join(disk, MARKER), `${JSON.stringify(marker, null, 2)}\n`);
   return marker;
 }

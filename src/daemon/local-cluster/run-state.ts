@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import type { ReadableVersions } from '../../base/format-version.ts';
@@ -6,6 +6,7 @@ import { LockHeld, lockFile } from '../../io/folder/lock-file.ts';
 import { isDiskFull } from '../../io/os/disk-usage.ts';
 import { processState } from '../../io/os/process-state.ts';
 import { borrowFromReserve } from '../../io/os/reserve-file.ts';
+import { writeStateFileSync } from '../../io/os/state-file.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { refuseVersion } from '../../text/versions.ts';
 import { clusterRefusal, migrationRefusal } from '../old-release.ts';
@@ -74,11 +75,7 @@ function readJson<T>(file: string, schema: z.ZodType<T>, advice = ADVICE): T | u
 
 function writeJson(file: string, value: unknown): void {
   mkdirSync(path.dirname(file), { recursive: true });
-  const temporary = `${file}.tmp`;
-  withReserve(path.dirname(file), () =>
-    writeFileSync(temporary, `${JSON.stringify(value, null, 2)}\n`, { flush: true }),
-  );
-  renameSync(temporary, file);
+  withReserve(path.dirname(file), () => writeStateFileSync(file, `${JSON.stringify(value, null, 2)}\n`));
 }
 
 function withReserve<T>(data: string, write: () => T): T {

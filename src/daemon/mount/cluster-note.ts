@@ -3,7 +3,7 @@ import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { KEPT_FILE_MODE } from '../../../mount/keeper/kept-mount.ts';
 import { ifReadable } from '../../io/os/if-readable.ts';
-import { rewriteFile } from '../../io/os/rewrite-file.ts';
+import { rewriteFile } from '../../io/os/state-file.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 
 export interface ClusterNote {

@@ -1,11 +1,11 @@
-import { chmodSync, existsSync, mkdirSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
 import { toHex } from '../../base/bytes.ts';
 import type { ReadableVersions } from '../../base/format-version.ts';
 import { crc32 } from '../../content/checksum.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
-import { syncDirectorySync } from '../../io/os/sync-directory.ts';
+import { writeStateFileSync } from '../../io/os/state-file.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { RENEWAL_FILE } from '../../io/rocksdb/store-renewal.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -164,9 +164,7 @@ export function storeIdentity(
     ...(initialMembers && { initialMembers }),
   };
   const sealed = { ...content, checksum: checksumOf(content) };
-  writeFileSync(`${file}.tmp`, `${JSON.stringify(sealed, null, 2)}\n`, { flush: true });
-  renameSync(`${file}.tmp`, file);
-  syncDirectorySync(dir);
+  writeStateFileSync(file, `${JSON.stringify(sealed, null, 2)}\n`);
 }
 
 /** Without a checksum, a damaged instance id would look like another instance. */

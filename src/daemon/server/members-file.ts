@@ -1,7 +1,8 @@
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { z } from 'zod';
 import { isAddress } from '../../base/address.ts';
+import { writeStateFile } from '../../io/os/state-file.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { ServerOptions } from './server-options.ts';
 
@@ -35,8 +36,7 @@ export async function openMembersFile(
   const save = async (members: readonly string[]): Promise<void> => {
     if (members.every((address) => saved.includes(address) || contacts.includes(address))) return;
     try {
-      await writeFile(`${file}.tmp`, `${JSON.stringify({ settings, members })}\n`, { flush: true });
-      await rename(`${file}.tmp`, file);
+      await writeStateFile(file, `${JSON.stringify({ settings, members })}\n`);
       saved = members;
     } catch (error) {
       logger.debug({ err: error, file }, 'the addresses of the metadata servers could not be saved');

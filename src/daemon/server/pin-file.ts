@@ -1,8 +1,8 @@
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { z } from 'zod';
 import type { KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
-import { syncDirectory } from '../../io/os/sync-directory.ts';
+import { writeStateFile } from '../../io/os/state-file.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { PinStore } from '../../server/block/cluster-pin.ts';
 import { checksumOf } from './identity.ts';
@@ -32,11 +32,7 @@ export async function openPinFile(folder: string, logger: Logger): Promise<PinSt
     logSum,
   }: KnownCluster): Promise<void> => {
     const content = { identity, epoch, level, index, formerEpochs, logSum };
-    await writeFile(`${file}.tmp`, `${JSON.stringify({ ...content, checksum: checksumOf(content) })}\n`, {
-      flush: true,
-    });
-    await rename(`${file}.tmp`, file);
-    await syncDirectory(folder);
+    await writeStateFile(file, `${JSON.stringify({ ...content, checksum: checksumOf(content) })}\n`);
   };
   return { stored: await read(file, logger), save };
 }

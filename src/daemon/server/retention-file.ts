@@ -1,7 +1,8 @@
-import { readFile, rename, writeFile } from 'node:fs/promises';
+import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { z } from 'zod';
 import { crc32 } from '../../content/checksum.ts';
+import { writeStateFile } from '../../io/os/state-file.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { StoredRetention } from '../../server/meta/retention.ts';
 
@@ -40,9 +41,5 @@ export async function readRetention(data: string, logger: Logger): Promise<Store
 
 export async function writeRetention(data: string, { chosenMs, history }: StoredRetention): Promise<void> {
   const content = { format: FORMAT, chosenMs, history: history.map(({ ageMs, index }) => [ageMs, index]) };
-  const file = fileIn(data);
-  await writeFile(`${file}.tmp`, JSON.stringify({ ...content, checksum: checksumOf(content) }), {
-    flush: true,
-  });
-  await rename(`${file}.tmp`, file);
+  await writeStateFile(fileIn(data), JSON.stringify({ ...content, checksum: checksumOf(content) }));
 }

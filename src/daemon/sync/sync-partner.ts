@@ -1,7 +1,8 @@
-import { readFileSync, renameSync, writeFileSync } from 'node:fs';
+import { readFileSync } from 'node:fs';
 import { z } from 'zod';
 import { followed, isMadeAtBase, relationOf } from '../../core/namespace/identity.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
+import { writeStateFileSync } from '../../io/os/state-file.ts';
 
 /** The folder belongs to another directory or cluster, or has lost its state. */
 export class WrongPartner extends Error {
@@ -70,8 +71,7 @@ export class SyncPartner {
     const cluster = stamp === undefined ? stored?.cluster : followed(stored?.cluster, stamp);
     const text = `${JSON.stringify({ ...this.#wanted, cluster })}\n`;
     if (text === `${JSON.stringify(stored)}\n`) return;
-    writeFileSync(`${this.#file}.new`, text, { flush: true });
-    renameSync(`${this.#file}.new`, this.#file);
+    writeStateFileSync(this.#file, text);
   }
 
   #read(): Stored | undefined {

@@ -1,18 +1,9 @@
-import {
-  closeSync,
-  fsync,
-  ftruncateSync,
-  openSync,
-  readFileSync,
-  renameSync,
-  statSync,
-  writeFileSync,
-  writeSync,
-} from 'node:fs';
+import { closeSync, fsync, ftruncateSync, openSync, readFileSync, statSync, writeSync } from 'node:fs';
 import path from 'node:path';
 import { promisify } from 'node:util';
 import type { PersistentMap } from '../../ports/persistent-map.ts';
 import { MAP_OUTDATED_LINES_MIN } from '../limits.ts';
+import { writeStateFileSync } from '../os/state-file.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 
 const fsyncAsync = promisify(fsync);
@@ -66,10 +57,8 @@ export class FileMap<V> implements PersistentMap<V> {
 
   #open(): number {
     if (this.#outdated) {
-      const temporary = `${this.#file}.new`;
       const lines = [...this.entries].map((entry) => `${JSON.stringify(entry)}\n`);
-      writeFileSync(temporary, lines.join(''), { flush: true });
-      renameSync(temporary, this.#file);
+      writeStateFileSync(this.#file, lines.join(''));
       this.#outdated = false;
     }
     const descriptor = openSync(this.#file, 'a');

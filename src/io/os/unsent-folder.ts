@@ -4,6 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { crc32 } from '../../content/checksum.ts';
 import { Unsent } from '../../gen/ringfs/v1/unsent.ts';
+import { draftOf, writeStateFileSync } from './state-file.ts';
 import { userStateFolder } from './state-folder.ts';
 import { syncDirectorySync } from './sync-directory.ts';
 
@@ -41,17 +42,16 @@ export function writeUnsent(
   const header = Buffer.concat([MAGIC], HEADER_BYTES);
   header.writeUInt32BE(crc32(body), MAGIC.length);
   const name = path.join(folder, `${when.toISOString().replaceAll(':', '')}-${randomUUID().slice(0, 8)}`);
+  const file = `${name}.${state}`;
   try {
-    fs.writeFileSync(`${name}.tmp`, Buffer.concat([header, body]), { flag: 'wx', mode: 0o600, flush: true });
-    fs.renameSync(`${name}.tmp`, `${name}.${state}`);
+    writeStateFileSync(file, Buffer.concat([header, body]), 0o600);
     const top = firstMade === undefined ? folder : path.dirname(firstMade);
-    for (let each = folder; each !== top; each = path.dirname(each)) syncDirectorySync(each);
-    syncDirectorySync(top);
+    for (let each = folder; each !== top; each = path.dirname(each)) syncDirectorySync(path.dirname(each));
   } catch (error) {
-    for (const ending of ['tmp', state]) fs.rmSync(`${name}.${ending}`, { force: true });
+    for (const each of [draftOf(file), file]) fs.rmSync(each, { force: true });
     throw error;
   }
-  return `${name}.${state}`;
+  return file;
 }
 
 /** Oldest first. Throws if another user could have put files there. */

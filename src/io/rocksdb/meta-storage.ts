@@ -1,4 +1,4 @@
-import { mkdir, open, readdir, readFile, rename, rm } from 'node:fs/promises';
+import { mkdir, readdir, readFile, rm } from 'node:fs/promises';
 import { availableParallelism } from 'node:os';
 import { dirname, join } from 'node:path';
 import { assert } from '../../base/assert.ts';
@@ -8,6 +8,7 @@ import { KvDamagedError, type KvStore } from '../../ports/kv-store.ts';
 import type { LogKv, MetaStorage, ScratchFile } from '../../ports/meta-storage.ts';
 import { fileError, fileSystemSpace, folderBytes } from '../os/disk-usage.ts';
 import { openScratchFile } from '../os/scratch-file.ts';
+import { writeStateFile } from '../os/state-file.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { LogFolder } from '../wal/log-folder.ts';
 import { finishInterruptedCloses } from './interrupted-close.ts';
@@ -173,16 +174,7 @@ class RocksMetaStorage implements MetaStorage {
   async switchTo(name: string): Promise<void> {
     await this.#files(async () => {
       const folder = await this.#folder(name);
-      const temporary = join(this.location, 'CURRENT.tmp');
-      const file = await open(temporary, 'w', 0o644);
-      try {
-        await file.writeFile(`${folder}\n`);
-        await file.sync();
-      } finally {
-        await file.close();
-      }
-      await rename(temporary, join(this.location, 'CURRENT'));
-      await syncDirectory(this.location);
+      await writeStateFile(join(this.location, 'CURRENT'), `${folder}\n`, 0o644);
     });
   }
 

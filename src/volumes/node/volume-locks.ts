@@ -1,12 +1,13 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { mkdirSync, readdirSync, readFileSync, renameSync, rmSync, writeFileSync } from 'node:fs';
+import { mkdirSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { text } from 'node:stream/consumers';
 import { type DescriptorSocket, loadDescriptorCalls } from '../../../mount/descriptor-calls.ts';
 import { findMount } from '../../../mount/mount-point.ts';
 import { isServed } from '../../../mount/serving-process.ts';
 import { ifReadable } from '../../io/os/if-readable.ts';
+import { rewriteFile } from '../../io/os/state-file.ts';
 import { digest } from '../layout.ts';
 import { CHECK_SERVERS, VolumeError } from '../volume-error.ts';
 
@@ -139,10 +140,8 @@ export class VolumeLocks implements Disposable {
   }
 
   #record(target: string, claim: Claim): void {
-    const file = this.#recordOf(target);
     mkdirSync(this.#folder, { recursive: true, mode: 0o700 });
-    writeFileSync(`${file}.tmp`, JSON.stringify(claim));
-    renameSync(`${file}.tmp`, file);
+    rewriteFile(this.#recordOf(target), JSON.stringify(claim));
   }
 
   [Symbol.dispose](): void {
