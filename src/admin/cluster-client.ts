@@ -7,12 +7,7 @@ import type {
   ServerStatus,
 } from '../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
-import {
-  CallDenied,
-  fetchServerStatus,
-  requestClients,
-  requestMemberChange,
-} from '../io/grpc/admin-client.ts';
+import { CallDenied, callAdmin, fetchServerStatus } from '../io/grpc/admin-client.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { CliError } from '../text/cli-error.ts';
 import { votersThatMayFail } from './health/voters.ts';
@@ -46,7 +41,7 @@ export interface ClusterCalls extends StatusCalls {
 const timers = new SystemTimers();
 const PRODUCTION: ClusterCalls = {
   fetchStatus: fetchServerStatus,
-  changeMembers: requestMemberChange,
+  changeMembers: (address, change, timeoutMs) => callAdmin(address, 'changeMembers', { change }, timeoutMs),
   nowMs: () => timers.nowMs(),
   sleep: (ms) => timers.sleep(ms),
 };
@@ -232,7 +227,8 @@ export function askForClients(
   change: ClientsRequest['change'],
 ): Promise<readonly ClientState[]> {
   return cluster.ask(async (leader) => {
-    const { result } = await requestClients(leader, change, CLIENTS_TIMEOUT_MS);
+    const request = { change, checksPermissions: true };
+    const { result } = await callAdmin(leader, 'manageClients', request, CLIENTS_TIMEOUT_MS);
     if (result?.$case === 'clients') return { done: result.value.clients };
     if (result?.$case === 'refused') throw new CliError(result.value, 'see: ringfs client list');
     return { retry: result?.$case === 'retry' ? result.value : 'the leader has changed' };

@@ -1,7 +1,7 @@
 import { VOTERS_GOAL_DEFAULT } from '../core/voters/plan.ts';
 import type { SetVotersGoal } from '../gen/ringfs/v1/namespace.ts';
 import { BlockNodeMode } from '../gen/ringfs/v1/namespace.ts';
-import { requestBlockNodes, requestVotersGoal } from '../io/grpc/admin-client.ts';
+import { callAdmin } from '../io/grpc/admin-client.ts';
 import { PROMOTE_LAG_ENTRIES_MAX } from '../server/meta/limits.ts';
 import { CliError } from '../text/cli-error.ts';
 import type { Peer } from '../text/values.ts';
@@ -14,7 +14,7 @@ import { askServers } from './server-statuses.ts';
 export async function setVotersGoal(cluster: ClusterClient, goal: SetVotersGoal): Promise<void> {
   await askLeader(
     cluster,
-    async (leader, timeoutMs) => (await requestVotersGoal(leader, goal, timeoutMs)).result,
+    async (leader, timeoutMs) => (await callAdmin(leader, 'keepVoters', goal, timeoutMs)).result,
   );
 }
 
@@ -115,13 +115,14 @@ async function hasMetadata(address: string): Promise<boolean> {
 /** Whether the leader hears the block node. A draining or removed node is taken back. */
 function takesPart(cluster: ClusterClient, { id, address }: Peer): Promise<boolean> {
   return askLeader(cluster, async (leader, timeoutMs) => {
-    const { result } = await requestBlockNodes(leader, undefined, timeoutMs);
+    const { result } = await callAdmin(leader, 'manageBlockNodes', {}, timeoutMs);
     if (result?.$case !== 'nodes') return undefined;
     const node = result.value.nodes.find(({ info }) => info?.id === id);
     if (node === undefined || node.mode === BlockNodeMode.UNSPECIFIED) {
       return { $case: 'done', value: node?.alive === true && node.info?.address === address };
     }
-    await requestBlockNodes(leader, { id, mode: BlockNodeMode.UNSPECIFIED, force: false }, timeoutMs);
+    const change = { id, mode: BlockNodeMode.UNSPECIFIED, force: false };
+    await callAdmin(leader, 'manageBlockNodes', { change }, timeoutMs);
     return { $case: 'done', value: false };
   });
 }

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { ErasedGarbage, GarbageReply, GarbageRequest } from '../gen/ringfs/v1/admin.ts';
-import { CallDenied, requestGarbage } from '../io/grpc/admin-client.ts';
+import { CallDenied, callAdmin } from '../io/grpc/admin-client.ts';
 import { CliError } from '../text/cli-error.ts';
 import { numbered } from '../text/output.ts';
 import { clusterReport } from './health/cluster-report.ts';
@@ -72,7 +72,7 @@ async function eraseFiles(address: string, index: number): Promise<string | unde
 /** A text says what went wrong. A server of an earlier release only collects garbage. */
 async function ask(address: string, step: Partial<GarbageRequest>): Promise<GarbageReply | string> {
   try {
-    const reply = await requestGarbage(address, { dryRun: false, ...step }, STEP_TIMEOUT_MS);
+    const reply = await callAdmin(address, 'garbage', { dryRun: false, ...step }, STEP_TIMEOUT_MS);
     return reply.eraseProblem ?? reply;
   } catch (error) {
     if (error instanceof CallDenied) throw deniedError(error.message);

@@ -1,6 +1,6 @@
 import { errnoName, FsError } from '../base/errno.ts';
 import type { Links, LinksRequest } from '../gen/ringfs/v1/admin.ts';
-import { CallUnknown, requestLinks } from '../io/grpc/admin-client.ts';
+import { CallUnknown, callAdmin } from '../io/grpc/admin-client.ts';
 import { askLeader } from './ask-leader.ts';
 import type { ClusterClient } from './cluster-client.ts';
 
@@ -8,7 +8,7 @@ import type { ClusterClient } from './cluster-client.ts';
 export async function askForLinks(cluster: ClusterClient, request: LinksRequest): Promise<Links> {
   const answer = await askLeader<Links | FsError>(cluster, async (leader, timeoutMs) => {
     try {
-      const { result } = await requestLinks(leader, request, timeoutMs);
+      const { result } = await callAdmin(leader, 'manageLinks', request, timeoutMs);
       if (result?.$case === 'links') return { $case: 'done', value: result.value };
       if (result?.$case !== 'refused') return result;
       return { $case: 'done', value: new FsError(errnoName(result.value.errno), result.value.reason) };

@@ -2,7 +2,7 @@ import { BYTES_PER_OPERATION } from '../base/limits.ts';
 import { LOCK_END_MAX, rangeOf } from '../core/namespace/locks/ranges.ts';
 import type { HeldItem, SessionState, Sessions, SessionsRequest } from '../gen/ringfs/v1/admin.ts';
 import type { BusiestUser } from '../gen/ringfs/v1/meta.ts';
-import { CallUnknown, requestEviction, requestSessions } from '../io/grpc/admin-client.ts';
+import { CallUnknown, callAdmin } from '../io/grpc/admin-client.ts';
 import { CliError } from '../text/cli-error.ts';
 import { askLeader } from './ask-leader.ts';
 import type { ClusterClient } from './cluster-client.ts';
@@ -46,7 +46,7 @@ export function busiestFirst(sessions: readonly SessionReport[]): SessionReport[
 export async function evictSession(cluster: ClusterClient, id: number): Promise<void> {
   await askLeader(
     cluster,
-    async (leader, timeoutMs) => (await requestEviction(leader, id, timeoutMs)).result,
+    async (leader, timeoutMs) => (await callAdmin(leader, 'evict', { session: id }, timeoutMs)).result,
   );
 }
 
@@ -59,7 +59,7 @@ export function askForSessions(
 ): Promise<Sessions> {
   return cluster.ask(async (leader) => {
     try {
-      const { result } = await requestSessions(leader, request, callTimeoutMs);
+      const { result } = await callAdmin(leader, 'listSessions', request, callTimeoutMs);
       if (result?.$case === 'refused') throw new CliError(result.value);
       return result?.$case === 'sessions' ? { done: result.value } : { retry: 'the leader has changed' };
     } catch (error) {

@@ -1,5 +1,5 @@
 import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
-import { CallDenied, fetchServerStatus, requestBlockNodes } from '../../io/grpc/admin-client.ts';
+import { CallDenied, callAdmin, fetchServerStatus } from '../../io/grpc/admin-client.ts';
 import { formatBytes } from '../../text/output.ts';
 import { leadsAnother } from '../server-statuses.ts';
 import { addressRisks, type Detour } from './address-risks.ts';
@@ -231,7 +231,7 @@ const ringOf = ({ block }: ServerStatus): readonly Target[] =>
 /** Only the registry names a block node that has no metadata and is down. */
 export async function askForRegistry(leader: string): Promise<Pick<Answer, 'registry' | 'registryFailed'>> {
   try {
-    const { result } = await requestBlockNodes(leader, undefined, STATUS_TIMEOUT_MS);
+    const { result } = await callAdmin(leader, 'manageBlockNodes', {}, STATUS_TIMEOUT_MS);
     return result?.$case === 'nodes' ? { registry: registryOf(result.value) } : { registryFailed: true };
   } catch (error) {
     // The key of a client never gets the registry. That says nothing about the cluster.

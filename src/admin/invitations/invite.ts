@@ -1,7 +1,7 @@
 import { type Grant, grantOf } from '../../core/access/grant.ts';
 import type { Invitations, InvitationsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
-import { requestInvitations } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { ClusterKey } from '../../io/tls/cluster-key.ts';
 import { contentKeyLine, parseContentKey } from '../../io/tls/content-key.ts';
 import { type GuestPass, invitationIdOf, issuePass, sealFor } from '../../io/tls/guest.ts';
@@ -45,7 +45,7 @@ export const askForInvitations = (
   change?: InvitationsRequest['change'],
 ): Promise<Invitations> =>
   askLeader<Invitations>(cluster, async (leader, timeoutMs) => {
-    const { result } = await requestInvitations(leader, change, timeoutMs);
+    const { result } = await callAdmin(leader, 'manageInvitations', { change }, timeoutMs);
     return result?.$case === 'invitations' ? { $case: 'done', value: result.value } : result;
   });
 

@@ -5,7 +5,7 @@ import { utcText } from '../../base/instant.ts';
 import { REPLICAS_DEFAULT } from '../../base/limits.ts';
 import { identityOfClient } from '../../core/access/person.ts';
 import type { RedeemRefusal, RedeemRequest, Welcome as WelcomeReply } from '../../gen/ringfs/v1/admin.ts';
-import { requestRedemption } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { KEY_UNWANTED, OTHER_KEY, problemKind } from '../../io/grpc/connection-problem.ts';
 import { GUEST_GRACE_MS, guestKeys, unseal } from '../../io/tls/guest.ts';
 import { type Invitation, parseInvitation } from '../../io/tls/invitation.ts';
@@ -127,7 +127,7 @@ async function askAll({ pass }: Invitation, addresses: Set<string>, request: Red
   const keys = guestKeys(pass);
   const failures: string[] = [];
   for (const address of addresses) {
-    const { result } = await requestRedemption(address, keys, request, CALL_TIMEOUT_MS).catch(
+    const { result } = await callAdmin(address, 'redeem', request, CALL_TIMEOUT_MS, keys).catch(
       (error: unknown) => {
         failures.push((error as Error).message);
         return { result: undefined };

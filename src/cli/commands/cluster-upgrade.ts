@@ -1,7 +1,7 @@
 import type { ClusterClient } from '../../admin/cluster-client.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { Levels, UpgradeRequest } from '../../gen/ringfs/v1/admin.ts';
-import { fetchServerStatus, requestUpgrade } from '../../io/grpc/admin-client.ts';
+import { callAdmin, fetchServerStatus } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { printJson, table } from '../../text/output.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
@@ -20,7 +20,7 @@ export function upgradeCluster(cluster: ClusterClient, request: UpgradeRequest):
     if (levelMax === undefined) {
       throw new CliError(`the leader ${id} runs a RingFS that knows only level ${LEVEL.base}`, UPGRADE_FIRST);
     }
-    const { result } = await requestUpgrade(leader, request, ASK_TIMEOUT_MS);
+    const { result } = await callAdmin(leader, 'upgrade', request, ASK_TIMEOUT_MS);
     if (result?.$case === 'levels') return { done: result.value };
     if (result?.$case === 'refused') throw new CliError(result.value, UPGRADE_FIRST);
     return { retry: result?.$case === 'retry' ? result.value : 'the leader has changed' };

@@ -4,7 +4,7 @@ import { historyLine } from '../../admin/health/history-line.ts';
 import { allDownError, deniedError } from '../../admin/no-servers.ts';
 import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
 import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
-import { CallDenied, requestGarbage } from '../../io/grpc/admin-client.ts';
+import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
@@ -48,8 +48,9 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   let cluster: GarbageOfCluster | undefined;
   const nodes: GarbageOfNode[] = [];
   for (const { address } of order) {
-    const reply = await requestGarbage(
+    const reply = await callAdmin(
       address,
+      'garbage',
       { dryRun, release: flags.release, olderThanMs, historyMs },
       dryRun ? LOOK_TIMEOUT_MS : PASS_TIMEOUT_MS,
     ).catch((error: unknown) => {

@@ -3,7 +3,7 @@ import { modeName, type NodeMode } from '../../admin/health/node-mode.ts';
 import type { BlockNodes, BlockNodesReply, ChangeBlockNode, RemovalCost } from '../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
-import { requestBlockNodes } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { dryRunJson } from '../../text/dry-run.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
@@ -39,12 +39,15 @@ export type ManageCall = (
   dryRun: boolean,
 ) => Promise<BlockNodesReply>;
 
+const askServer: ManageCall = (address, change, timeoutMs, dryRun) =>
+  callAdmin(address, 'manageBlockNodes', dryRun ? { trial: change } : { change }, timeoutMs);
+
 /** Administration of block nodes through the metadata leader. Throws CliError. */
 export class NodeClient {
   readonly #client: ClusterClient;
   readonly #call: ManageCall;
 
-  constructor(client: ClusterClient, call: ManageCall = requestBlockNodes) {
+  constructor(client: ClusterClient, call: ManageCall = askServer) {
     this.#client = client;
     this.#call = call;
   }

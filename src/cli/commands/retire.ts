@@ -1,6 +1,6 @@
 import { askLeader } from '../../admin/ask-leader.ts';
 import { type ClusterClient, find } from '../../admin/cluster-client.ts';
-import { requestOwnRevocation } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { checkRemoval, removeBlockNode, removeServer } from './cluster-change.ts';
 import { NodeClient, type NodeReport, reportsOf } from './node.ts';
@@ -87,6 +87,6 @@ const isDiskOf = (node: NodeReport, id: string, address: string): boolean =>
 export async function retireClient(cluster: ClusterClient): Promise<void> {
   await askLeader(
     cluster,
-    async (leader, timeoutMs) => (await requestOwnRevocation(leader, timeoutMs)).result,
+    async (leader, timeoutMs) => (await callAdmin(leader, 'revokeOwnKey', {}, timeoutMs)).result,
   );
 }

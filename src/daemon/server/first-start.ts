@@ -1,7 +1,7 @@
 import path from 'node:path';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import type { BootstrapReply, BootstrapRequest } from '../../gen/ringfs/v1/admin.ts';
-import { askBootstrap } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { FolderRenewal } from '../../io/rocksdb/store-renewal.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -128,7 +128,13 @@ export class FirstStart {
     if (this.#instance.hasLostMetadata === true) return await this.#rejoin();
     if (peers.length === 0) return this.#options.isNameTaken === true ? await this.#rejoin() : {};
     const options = { id, instanceId: claimed.instanceId, clusterId, peers };
-    this.#bootstrap = new Bootstrap({ ask: askBootstrap, ...this.#components }, options);
+    this.#bootstrap = new Bootstrap(
+      {
+        ask: (address, request, timeoutMs) => callAdmin(address, 'bootstrap', request, timeoutMs),
+        ...this.#components,
+      },
+      options,
+    );
     await listen();
     try {
       return await this.#bootstrap.decided(this.#abort.signal);

@@ -2,7 +2,7 @@ import path from 'node:path';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import type { CheckReplicaReply } from '../../gen/ringfs/v1/admin.ts';
 import type { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
-import { askReadmission, CallUnknown } from '../../io/grpc/admin-client.ts';
+import { CallUnknown, callAdmin } from '../../io/grpc/admin-client.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import { storeFaultOf } from '../../io/rocksdb/rocks-error.ts';
 import { FolderRenewal } from '../../io/rocksdb/store-renewal.ts';
@@ -20,7 +20,7 @@ import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 
 const ask: AskReadmit = (address, request, timeoutMs) =>
-  askReadmission(address, request, timeoutMs).catch((error: unknown) => {
+  callAdmin(address, 'readmit', request, timeoutMs).catch((error: unknown) => {
     if (error instanceof CallUnknown) return 'older';
     throw error;
   });
