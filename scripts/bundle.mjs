@@ -1,7 +1,8 @@
 // Compiles the ringfs command, and joins it and its npm packages to one script in dist/cli, whose
 // bytecode can be cached (src/cli/launcher.ts). Packages with native code stay in node_modules. Types
 // are not checked here; `tsc -b` does that.
-import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync } from 'node:fs';
+import { isAscii } from 'node:buffer';
+import { copyFileSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, renameSync, rmSync } from 'node:fs';
 import { build } from 'esbuild';
 import { NATIVE_PACKAGES } from './native-packages.mjs';
 
@@ -43,6 +44,10 @@ await build({
   legalComments: 'linked',
   plugins: [awsSdkApart],
 });
+// One wide character makes V8 keep the whole text with two bytes for each, in every process.
+if (!isAscii(readFileSync(`${stage}/program.cjs`))) {
+  throw new Error('program.cjs is not ASCII; write the characters of regular expressions as \\uXXXX');
+}
 await build({
   ...common,
   entryPoints: ['src/io/objects/aws-sdk.ts'],

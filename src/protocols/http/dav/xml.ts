@@ -18,7 +18,7 @@ export const XMLNS_NAMESPACE = 'http://www.w3.org/2000/xmlns/';
 
 /** A name without a prefix (Namespaces in XML 1.0, NCName), in the scripts of the first plane. */
 export const LOCAL_NAME =
-  /^[A-Za-z_À-ÖØ-öø-˿Ͱ-ͽͿ-\u1fffⰀ-\u2fef、-\ud7ff](?:[\w.·À-ÖØ-öø-˿Ͱ-ͽͿ-\u1fffⰀ-\u2fef、-\ud7ff-]|[\u0300-\u036f])*$/;
+  /^[A-Za-z_\u00c0-\u00d6\u00d8-\u00f6\u00f8-\u02ff\u0370-\u037d\u037f-\u1fff\u2c00-\u2fef\u3001-\ud7ff](?:[\w.\u00b7\u00c0-\u00d6\u00d8-\u00f6\u00f8-\u02ff\u0370-\u037d\u037f-\u1fff\u2c00-\u2fef\u3001-\ud7ff-]|[\u0300-\u036f])*$/;
 
 export interface XmlName {
   /** The URI of the namespace. Empty: none. */
