@@ -8,7 +8,7 @@ import { followedNames } from '../../src/client/files/history/past.ts';
 import type { Version } from '../../src/client/tree/differences.ts';
 import type { CopierComponents, OwnCopier, OwnRights } from '../../src/client/tree/restore/own-rights.ts';
 import type { StagingName } from '../../src/client/tree/staging.ts';
-import { W_OK, X_OK } from '../../src/core/access/permission.ts';
+import { R_OK, W_OK, X_OK } from '../../src/core/access/permission.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import { systemRandom } from '../../src/io/os/system-random.ts';
 import type { MetaService } from '../../src/ports/meta-service.ts';
@@ -49,8 +49,16 @@ class KernelRights implements OwnRights {
   }
 
   mayFill(directory: number): boolean {
-    const probe = (path: Buffer): boolean[] => [accessSync(path, W_OK | X_OK) === undefined];
-    return tolerating(['EACCES'], () => this.#present.with(directory, probe)) !== undefined;
+    return this.#permits(directory, W_OK | X_OK);
+  }
+
+  mayWriteOver({ ino }: Attr): boolean {
+    return this.#permits(ino, R_OK | W_OK);
+  }
+
+  #permits(ino: number, wanted: number): boolean {
+    const probe = (path: Buffer): boolean[] => [accessSync(path, wanted) === undefined];
+    return tolerating(['EACCES'], () => this.#present.with(ino, probe)) !== undefined;
   }
 
   async haveSameBytes(first: Version, second: Version): Promise<boolean> {

@@ -1,11 +1,16 @@
-import { constants, fstatSync, mkdirSync, symlinkSync } from 'node:fs';
+import { constants, fstatSync, fsyncSync, mkdirSync, symlinkSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FsError } from '../../src/base/errno.ts';
 import { fileType, isDirectory, isRegular, isSymlink } from '../../src/base/posix.ts';
 import { entriesOf, type TreeEntry } from '../../src/client/tree/entries.ts';
 import { xattrsOf } from '../../src/client/tree/inode-rows.ts';
 import { modeOfOwnCopy } from '../../src/client/tree/restore/own-copy.ts';
-import type { CopierComponents, OwnCopier, Placing } from '../../src/client/tree/restore/own-rights.ts';
+import type {
+  CopierComponents,
+  Overwritten,
+  OwnCopier,
+  Placing,
+} from '../../src/client/tree/restore/own-rights.ts';
 import type { Ancestor } from '../../src/client/tree/restore/past-copy.ts';
 import type { StagingName } from '../../src/client/tree/staging.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
@@ -22,7 +27,7 @@ import { closing, closingLater, openEntry, reopen, tolerating } from './descript
 import type { MountedTree } from './mounted-tree.ts';
 import { PRIVATE, withStaging } from './staging-directory.ts';
 
-const { O_CREAT, O_DIRECTORY, O_EXCL, O_WRONLY, S_IWUSR } = constants;
+const { O_CREAT, O_DIRECTORY, O_EXCL, O_TRUNC, O_WRONLY, S_IWUSR } = constants;
 
 export interface MountedCopierComponents extends Omit<CopierComponents, 'past'> {
   readonly past: MountedTree;
@@ -77,6 +82,28 @@ export class MountedCopier implements OwnCopier {
         }
       }),
     );
+  }
+
+  /** The copy of the present content is durable first, so an interruption loses nothing. */
+  async writeOver(source: Attr, { parent, aside, attr }: Overwritten): Promise<void> {
+    const { past, present, signal } = this.#c;
+    const ignore = (): void => undefined;
+    const keeper = new MountedCopier(
+      { past: present, present, signal, isAllowed: () => true, onCopied: ignore, onOtherOwner: ignore },
+      this.#staging,
+    );
+    await closingLater(past.openToRead(source.ino), async (from) => {
+      await keeper.place([{ name: aside, ino: attr.ino, type: fileType(attr), attr }], parent);
+      const opened = closing(present.open(attr.ino), (fd) => reopen(fd, O_WRONLY | O_TRUNC));
+      await closingLater(opened, async (to) => {
+        // No signal ends this copy, because the file would stay incomplete.
+        await copyContent(from, to, source);
+        withErrno(() => fsyncSync(to));
+      });
+    });
+    this.sums.files++;
+    this.sums.bytes += source.size;
+    this.#c.onCopied(this.sums);
   }
 
   setTimes(directory: number, old: Attr): void {

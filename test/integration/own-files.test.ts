@@ -123,6 +123,15 @@ describe('a user without a key, on the mount of root', () => {
     assert.match(await outsider.fails('ringfs history team/p/notes'), /permission denied\n.*your own rights/);
   });
 
+  it("gives a colleague's file only its old content", async () => {
+    await site.bob.ok('cd team; echo old >doc; chmod 660 doc; ln doc doc-link');
+    const at = await site.moment();
+    await site.bob.ok('echo the second >team/doc');
+    await site.alice.ok(`ringfs restore team/doc --at ${at} --replace`);
+    assert.equal(rightsOf('team/doc'), `team/doc 660 ${BOB}:${TEAM}\n`);
+    assert.equal(site.asRoot('cat team/doc team/doc-link team/doc.replaced-*'), 'old\nold\nthe second\n');
+  });
+
   it('replaces nothing that the sticky bit or a mode protects', async () => {
     await site.bob.ok(
       'echo old >sticky/his; mkdir -m 755 sticky/d; echo old >sticky/d/f; chmod 666 sticky/his sticky/d/f',

@@ -163,6 +163,56 @@ describe('the history of a person', () => {
       assert.ok((await all(alice.versions('/t/d/notes'))).length > 1);
     }));
 
+  for (const hasKey of [false, true]) {
+    it(`gives a colleague's file only its old content${hasKey ? ', with her own key' : ''}`, () =>
+      HistorySite.run(async (site) => {
+        await make(site, { '/t/': 0o2775, '/t/doc': 0o666, '/t/notes': 0o644 });
+        const doc = await site.ino('/t/doc');
+        await site.commit(op.setXattr(doc, 'user.mime_type', op.bytes('old')));
+        const rights = { squash: { uid: ALICE, gid: ALICE }, groups: { all: [TEAM] } };
+        const key = site.cluster.client('alice', {
+          addresses: [await site.cluster.addressOfKey('alice', rights)],
+        });
+        await key.topology();
+        const user = identityOf(ALICE, ALICE, [TEAM]);
+        const alice = hasKey ? site.historyOf(key, { user }) : of(site, ALICE);
+        const at = await site.later();
+        await site.write('/t/doc', 'the second version');
+        await site.commit(op.setAttr(doc, { mode: 0o4666 }), op.link(doc, await site.ino('/t'), 'link'));
+        for (const name of [
+          'security.capability',
+          'trusted.a',
+          'user.mime_type',
+          'user.note',
+          'user.s3.etag',
+        ]) {
+          await site.commit(op.setXattr(doc, name, op.bytes('new')));
+        }
+        const { replaced } = await alice.restore('/t/doc', { at, replace: true });
+        // She may not write the notes, so her copy must not pass for Bob's file.
+        await alice.restore('/t/notes', { at, replace: true });
+        assert.deepEqual(
+          (await rightsBelow(site, '/t')).map((line) => line.replace(/-\S+/, '')),
+          [
+            ` 2775 ${BOB}:${TEAM}`,
+            `/doc 666 ${BOB}:${TEAM}`,
+            `/doc.replaced 666 ${ALICE}:${TEAM}`,
+            `/link 666 ${BOB}:${TEAM}`,
+            `/notes 644 ${ALICE}:${TEAM}`,
+            `/notes.replaced 644 ${BOB}:${TEAM}`,
+          ],
+        );
+        assert.deepEqual(
+          [await site.text('/t/doc'), await site.text('/t/link'), await site.text(replaced!)],
+          ['/t/doc', '/t/doc', 'the second version'],
+        );
+        assert.equal(
+          (await site.tree('/t/doc')).get('')?.xattrs,
+          'trusted.a=6e6577,user.mime_type=6f6c64,user.note=6e6577',
+        );
+      }));
+  }
+
   it("leaves the retention with another user's directory that she replaces", () =>
     HistorySite.run(async (site) => {
       await make(site, { '/p/': 0o777, '/p/d/': 0o755, '/p/d/f': 0o644 });

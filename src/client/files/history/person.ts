@@ -4,6 +4,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { fileType, isDirectory, S_IFBLK, S_IFCHR } from '../../../base/posix.ts';
 import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
 import type { Identity } from '../../../core/access/person.ts';
+import { knownLevel, LEVEL } from '../../../core/namespace/level.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { VersionService } from '../../../ports/versions.ts';
@@ -66,6 +67,9 @@ function rightsOf({ present }: HistoryComponents, user: Identity): OwnRights {
     mayCopy,
     mayFill: async (directory) =>
       await rightsOver(present, user).permits(await present.getattr(directory as Ino), W_OK | X_OK),
+    mayWriteOver: async (attr) =>
+      knownLevel(present.stamp) >= LEVEL.wholeContent &&
+      (await rightsOver(present, user).permits(attr, R_OK | W_OK)),
     person: {
       user,
       mayCopy,

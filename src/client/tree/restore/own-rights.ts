@@ -14,6 +14,8 @@ export interface OwnRights {
   mayCopy(tree: MetaService, attr: Attr): boolean | Promise<boolean>;
   /** Whether the user may add entries to a directory of the present. */
   mayFill(directory: number): boolean | Promise<boolean>;
+  /** Whether the user can read a file of the present, and give it new content in place. */
+  mayWriteOver(attr: Attr): boolean | Promise<boolean>;
   /** Without a key, it stands in for blocks. For two regular files of one size. */
   haveSameBytes?(first: Version, second: Version): Promise<boolean>;
   /** Without a key, it stands in for commits. */
@@ -38,10 +40,19 @@ export interface Placing {
   readonly ancestors?: readonly Ancestor[] | undefined;
 }
 
+/** A file that gets new content in place. */
+export interface Overwritten extends Entry {
+  readonly attr: Attr;
+  /** The name of the copy of its present content. */
+  readonly aside: Uint8Array;
+}
+
 export interface OwnCopier {
   readonly sums: RestoreSums;
   /** Copies entries of the past into a directory of the present. Each appears whole. */
   place(entries: readonly TreeEntry[], directory: number, placing?: Placing): Promise<void>;
+  /** Copies `file` aside, and then gives it the content of a file of the past. */
+  writeOver(source: Attr, file: Overwritten): Promise<void>;
   /** Gives a directory of the present the times of `old`, if it is the user's. */
   setTimes(directory: number, old: Attr): void;
 }

@@ -13,6 +13,7 @@ import type { OwnRights } from './own-rights.ts';
 import { type Ancestor, type BuilderComponents, PastCopy, type RestoreSums } from './past-copy.ts';
 import { Refill } from './refill.ts';
 import { type Gaps, GapsError, Survey, type SurveyComponents } from './survey.ts';
+import { fileToWriteOver, writeOver } from './write-over.ts';
 
 /** Called before the first commit that changes which directories the restored paths lead to. */
 export type BeforePlacing = (placement: Pick<HandOver, 'top' | 'aside' | 'staging'>) => Promise<void>;
@@ -67,7 +68,7 @@ export async function restore(
   target: RestoreTarget,
   stagingName: StagingName,
 ): Promise<RestoreOutcome> {
-  const { past, present, ownRights, signal, path = EMPTY_BYTES, onProgress } = components;
+  const { past, present, ownRights, person, signal, path = EMPTY_BYTES, onProgress } = components;
   const { parent, name, aside, outside, ancestors = [] } = target;
   const source = { name, ino: attr.ino, type: fileType(attr), attr };
   if ((await ownRights?.mayCopy(past, attr)) === false) {
@@ -80,9 +81,10 @@ export async function restore(
   refuseGaps(survey, components);
   if (components.dryRun === true) return nothingCopied(survey);
   const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries + ancestors.length);
+  const file = await fileToWriteOver(components, attr, target, stagingName.uid);
   if (ownRights?.copier !== undefined) {
     const own = ownRights.copier({ ...components, onCopied }, stagingName);
-    await own.place([source], parent, target);
+    await (file === undefined ? own.place([source], parent, target) : own.writeOver(attr, file));
     return { ...own.sums, skipped: survey.gaps };
   }
   const staging = new Staging(present, await present.getattr(outside ?? parent, signal), stagingName, signal);
@@ -90,7 +92,10 @@ export async function restore(
   await staging.during(async () => {
     await copier.copy(source, await staging.directory(), ancestors);
     await staging.queue.flush();
-    if (aside !== undefined) await replace(components, staging, { ...target, aside }, stagingName);
+    if (file !== undefined && person !== undefined) {
+      const copy = await finishedCopy(components, staging, name);
+      await writeOver({ present, signal, person }, staging, copy, file, stagingName);
+    } else if (aside !== undefined) await replace(components, staging, { ...target, aside }, stagingName);
     else {
       if (components.beforePlacing !== undefined && (isDirectory(attr) || ancestors.length > 0)) {
         const { ino: top, parent: inside } = await finishedCopy(components, staging, name);

@@ -82,6 +82,20 @@ describe('the past over HTTP', () => {
     assert.doesNotMatch(await text(`/v1/archive/d?at=${at}`, 'her'), /one/);
   });
 
+  it('keeps the owner of a file that a colleague restores', async () => {
+    await start(true);
+    const identity = identityOf(5, 5);
+    rights.set('her', { name: 'her', readOnly: false, owner: { uid: 5, gid: 5 }, root: undefined, identity });
+    await history.files.setAttributes('/d', { mode: 0o777 });
+    await history.files.write('/d/his', 'one', { attributes: { uid: 6, gid: 5, mode: 0o660 } });
+    const at = await history.moment();
+    await history.files.write('/d/his', 'second');
+    assert.equal(await text('/v1/files/d/his', 'her'), 'second');
+    await gateway.ask(`/v1/restore/d/his?at=${at}&replace`, { ...POST, headers: bearer('her') });
+    const { uid, mode } = await history.files.stat('/d/his');
+    assert.deepEqual([await text('/v1/files/d/his', 'her'), uid, mode], ['one', 6, 0o660]);
+  });
+
   it('refuses a time that is not kept, and changes nothing for a request with a time', async () => {
     const at = await start();
     const code = async (path: string, method = 'GET') => errorOf(await gateway.ask(path, { method })).code;
