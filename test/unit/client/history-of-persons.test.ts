@@ -80,6 +80,24 @@ describe('the history of a person', () => {
       assert.match(await told(of(site, BOB)), /"target":"secret".*was\/secret/);
     }));
 
+  it('follows her link to a project, but not into a closed directory or away from a removed one', () =>
+    HistorySite.run(async (site) => {
+      await make(site, { '/home/': 0o755, '/p/': 0o770, '/p/f': 0o660, '/bob/': 0o700, '/bob/f': 0o666 });
+      await make(site, { '/home/was/': 0o777, '/home/was/own': 0o666 });
+      await site.later();
+      await site.remove('/home/was');
+      const home = await site.ino('/home');
+      for (const [name, target] of Object.entries({ p: '../p', was: '/p', bob: '/bob', loop: 'loop' })) {
+        await site.commit(op.symlink(home, name, target));
+      }
+      await site.later();
+      const versions = (path: string): Promise<unknown[]> => all(of(site, ALICE).versions(path));
+      assert.notDeepEqual(await versions('/p/f'), []);
+      assert.deepEqual(await versions('/home/p/f'), await versions('/p/f'));
+      assert.notDeepEqual(await versions('/home/was/own'), []);
+      assert.deepEqual([await versions('/home/bob/f'), await versions('/home/loop/f')], [[], []]);
+    }));
+
   it('undeletes in a shared folder what she could have written, as her own and without privileges', () =>
     HistorySite.run(async (site) => {
       await make(site, { '/p/': 0o755, '/p/t/': 0o2775, '/p/t/notes': 0o660, '/p/t/tool': 0o6775 });

@@ -16,6 +16,7 @@ import {
   followedNames,
   type Names,
   named,
+  namesInHistory,
   openPast,
   type Past,
   presentOf,
@@ -99,12 +100,13 @@ export class History {
   }
 
   /**
-   * The versions of all files that had this path, and their deletions. Newest first. Symbolic links
-   * on the way are not followed.
+   * The versions of all files that had this path, and their deletions. Newest first. A symbolic
+   * link on the way means its present target, unless the path has a history of its own.
    */
   async *versions(path: FilePath, { signal }: CallOptions = {}): AsyncGenerator<FileVersion, void> {
     try {
-      yield* versionsOf(this.#c, await followedNames(this.#c, path, signal), signal);
+      const typed = await followedNames(this.#c, path, signal);
+      yield* versionsOf(this.#c, await this.#realNames(typed, signal), signal);
     } catch (thrown) {
       failedAt(path, signal)(thrown);
     }
@@ -113,7 +115,9 @@ export class History {
   /** The names that a directory had in history, and has no more. In the order of the names. */
   async *deleted(directory: FilePath, { signal }: CallOptions = {}): AsyncGenerator<DeletedFile, void> {
     try {
-      yield* deletedIn(this.#c, await followedNames(this.#c, directory, signal), signal);
+      const typed = await followedNames(this.#c, directory, signal);
+      const lost = (names: Names): AsyncGenerator<DeletedFile, void> => deletedIn(this.#c, names, signal);
+      yield* lost(await namesInHistory(this.#c, typed, lost, { followLast: true, signal }));
     } catch (thrown) {
       failedAt(directory, signal)(thrown);
     }
@@ -158,7 +162,13 @@ export class History {
    * gets what was removed from it, at any depth. Nothing that exists is replaced.
    */
   undelete(path: FilePath, options: UndeleteOptions = {}): Promise<Restored> {
-    return this.#named(path, options, (names) => new Restoring(this.#c, options).undelete(names, options.at));
+    const { at, signal } = options;
+    return this.#named(path, options, async (names) =>
+      new Restoring(this.#c, options).undelete(
+        at === undefined ? await this.#realNames(names, signal) : names,
+        at,
+      ),
+    );
   }
 
   /** Copies a file or a tree as it is at one moment. It needs no history. Throws EEXIST. */
@@ -174,6 +184,10 @@ export class History {
 
   #namesOf(path: FilePath, { signal }: CallOptions): Promise<Names> {
     return followedNames(this.#c, path, signal).catch(failedAt(path, signal));
+  }
+
+  #realNames(typed: Names, signal: AbortSignal | undefined): Promise<Names> {
+    return namesInHistory(this.#c, typed, (names) => this.#c.versions.versions(names, signal), { signal });
   }
 
   async #diff(names: Names, { from, to, signal, onClosed }: DiffOptions): Promise<Difference[]> {

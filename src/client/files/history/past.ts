@@ -16,7 +16,7 @@ import { textOf } from '../file-info.ts';
 import { checkedMeta } from '../person/checked-meta.ts';
 import { resolve, type TreeNames } from '../resolve.ts';
 import { clientRoot } from '../tree.ts';
-import { type FilePath, pathText, splitNames, treePath } from '../tree-path.ts';
+import { type FilePath, isDots, pathText, splitNames, treePath } from '../tree-path.ts';
 import type { HistoryComponents } from './components.ts';
 
 /** The name of a snapshot, a time such as `2026-01-31T17:00` (UTC) or `-2h`, or `@INDEX`. */
@@ -55,6 +55,35 @@ export async function followedNames(
     unless('ENOENT'),
   );
   return names;
+}
+
+/**
+ * History knows a file only by its real path. This finds that path through the symbolic links of
+ * the present. A path for which `events` has something stays as it is, because its link has
+ * replaced a directory.
+ */
+export async function namesInHistory(
+  c: Present,
+  typed: Names,
+  events: (names: Names) => AsyncIterable<unknown>,
+  { followLast = false, signal }: CallOptions & { readonly followLast?: boolean },
+): Promise<Names> {
+  const names: Uint8Array[] = [];
+  const isResolved = await resolve(
+    presentOf(c),
+    { names: typed, directory: false },
+    { followLast, names },
+    signal,
+  )
+    .catch(unless('ENOENT', 'ENOTDIR'))
+    .then(() => true, unless('EACCES', 'ELOOP'));
+  // The dots of a link stay unresolved behind a missing directory.
+  if (isResolved !== true || names.some((name) => isDots(name, 1) || isDots(name, 2))) return typed;
+  if (equalBytes(bytesOfNames(names), bytesOfNames(typed))) return typed;
+  const known = events(typed)[Symbol.asyncIterator]();
+  const { done } = await known.next();
+  await known.return?.();
+  return done === true ? names : typed;
 }
 
 /** A tree, and the directory at which paths begin. */

@@ -96,6 +96,22 @@ describe('the past over HTTP', () => {
     assert.deepEqual([await text('/v1/files/d/his', 'her'), uid, mode], ['one', 6, 0o660]);
   });
 
+  it('lists versions and lost names through a symbolic link, and brings them back', async () => {
+    await start();
+    await history.files.symlink('/d', '/project');
+    await history.files.write('/d/gone', 'lost');
+    await history.moment();
+    await history.files.remove('/d/gone');
+    await history.moment();
+    const lost = async (path: string): Promise<Version[]> =>
+      (await gateway.json<{ deleted: Version[] }>(`/v1/deleted/${path}`)).deleted;
+    assert.deepEqual(await versions('project/a.html'), await versions('d/a.html'));
+    assert.deepEqual(await versions('project/gone'), await versions('d/gone'));
+    for (const path of ['project', 'project/']) assert.deepEqual(await lost(path), await lost('d'));
+    assert.equal((await gateway.ask('/v1/undelete/project/gone', POST)).status, 201);
+    assert.equal(await text('/v1/files/d/gone'), 'lost');
+  });
+
   it('refuses a time that is not kept, and changes nothing for a request with a time', async () => {
     const at = await start();
     const code = async (path: string, method = 'GET') => errorOf(await gateway.ask(path, { method })).code;
