@@ -10,7 +10,7 @@ import { OpenFile } from './open-file.ts';
 import { requireAccess } from './person/tree-rights.ts';
 import { type Entry, resolve } from './resolve.ts';
 import { Successor } from './successor.ts';
-import { modeOfCopy, type SourceMode } from './traits.ts';
+import { modeOfCopy, type SourceMode, type Traits } from './traits.ts';
 import type { Tree, Work } from './tree.ts';
 import type { TreePath } from './tree-path.ts';
 
@@ -23,6 +23,11 @@ export interface NewContent {
   readonly mode?: number | undefined;
   /** For a copy: the permission bits of its source, which limit that default. */
   readonly sourceMode?: number | SourceMode | undefined;
+  /**
+   * For a save in steps: the traits of the file that has just lost the name. They apply if the name
+   * is still free.
+   */
+  readonly predecessor?: Traits | undefined;
   /**
    * Called with the file that is about to be replaced, perhaps several times. It throws if the file
    * must not be replaced. The commit fails if the file changes after the call.
@@ -100,7 +105,7 @@ export async function replaceFile(
     const target = (options.placeLate === true ? await options.place?.() : undefined) ?? entry;
     // This step ignores `signal`. Otherwise, a caller that gives up now would not know the outcome.
     const replaced = await atPlace(target, options.place, (place) =>
-      putInPlace({ tree, ctx: { caller } }, successor, place, options.check),
+      putInPlace({ tree, ctx: { caller } }, successor, place, options),
     );
     if (replaced.attr.ino === file.ino) lookups++;
     return replaced;
@@ -181,7 +186,7 @@ async function putInPlace(
   { tree: { meta, files }, ctx }: Work,
   successor: Successor,
   { parent, name }: Entry,
-  check: NewContent['check'],
+  { check, predecessor }: NewContent,
 ): Promise<Replaced> {
   const { ino } = successor;
   for (let tries = 0; tries < REPLACE_TRIES_MAX; tries++) {
@@ -189,7 +194,13 @@ async function putInPlace(
     await check?.(old);
     if (old !== undefined && isDirectory(old)) throw new FsError('EISDIR');
     try {
-      if (old === undefined) return { attr: await files.link(ctx, ino, parent, name), created: true };
+      if (old === undefined) {
+        const named =
+          predecessor === undefined
+            ? files.link(ctx, ino, parent, name)
+            : successor.succeed({ parent, name }, predecessor);
+        return { attr: await named, created: true };
+      }
       const isChecked = check !== undefined || tries < RIGHTS_TRIES_MAX;
       return { attr: await successor.replace({ parent, name }, old, isChecked), created: false };
     } catch (thrown) {

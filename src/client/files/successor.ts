@@ -2,6 +2,7 @@ import { EMPTY_BYTES, equalBytes, toBinary } from '../../base/bytes.ts';
 import { asFsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isRegular, withoutSuidSgid } from '../../base/posix.ts';
+import { W_OK, X_OK } from '../../core/access/permission.ts';
 import { nextVersion } from '../../core/namespace/context.ts';
 import { isContentRecord, recordOfCopy } from '../../core/namespace/paths/content-record.ts';
 import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
@@ -9,7 +10,7 @@ import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Entry, Overwrite } from '../../ports/file-system.ts';
 import type { OpenFile } from './open-file.ts';
 import { unchecked } from './person/as-person.ts';
-import { rightsOfTree } from './person/tree-rights.ts';
+import { requireAccess, rightsOfTree } from './person/tree-rights.ts';
 import { accessListOf, giveTraits, type Traits, traitsOf, type Xattr } from './traits.ts';
 import type { Work } from './tree.ts';
 
@@ -68,7 +69,7 @@ export class Successor {
     const changes = await this.#changesTo(old);
     if (old.nlink === 1 && this.#isNameable) {
       try {
-        if (await this.#follow(old, changes)) return await takeName();
+        if (await this.#follow(await traitsOf(this.#unchecked, old), changes)) return await takeName();
       } catch (thrown) {
         if (!isRefusal(thrown)) throw thrown;
       }
@@ -78,8 +79,16 @@ export class Successor {
     const attr = await tree.files.writeOver(ctx, this.#file, target).catch(unless('EOPNOTSUPP'));
     if (attr !== undefined) return attr;
     // Below level 7, other links keep the old content, and the rights may get narrower.
-    await this.#follow(old, changes);
+    await this.#follow(await traitsOf(this.#unchecked, old), changes);
     return await takeName();
+  }
+
+  /** Takes a free name, with the traits of the file that has just lost it. Throws EEXIST. */
+  async succeed({ parent, name }: Entry, traits: Traits): Promise<Attr> {
+    const { tree, ctx } = this.#unchecked;
+    await requireAccess(this.#work.tree, parent, W_OK | X_OK);
+    await this.#follow(traits, { attributes: {}, accessList: undefined });
+    return await tree.files.link(ctx, this.ino, parent, name);
   }
 
   /** The writer's attributes, as they apply to the next version of `old`. */
@@ -112,10 +121,9 @@ export class Successor {
     };
   }
 
-  /** Takes the traits of `old`. False: it could not get all of them. */
-  async #follow(old: Attr, { attributes, accessList }: Changes): Promise<boolean> {
+  /** Takes the traits of an old file. False: it could not get all of them. */
+  async #follow(traits: Traits, { attributes, accessList }: Changes): Promise<boolean> {
     const { tree, ctx } = this.#unchecked;
-    const traits = await traitsOf(this.#unchecked, old);
     const xattrs = traits.xattrs.filter(({ name }) => !this.#file.chosen.xattrs.has(toBinary(name)));
     for (const { name } of this.#taken.filter(
       (one) => !xattrs.some((kept) => equalBytes(kept.name, one.name)),

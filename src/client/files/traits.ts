@@ -1,3 +1,4 @@
+import { EMPTY_BYTES, equalBytes } from '../../base/bytes.ts';
 import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isOfContent, modeInOtherGroup, modeOfListedCopy } from '../../core/access/copied-mode.ts';
@@ -80,6 +81,16 @@ export async function traitsOf(work: Work, attr: Attr): Promise<Traits> {
   const accessList = await accessListOf(work, attr);
   return { uid, gid, mode: mode & 0o777, accessList, xattrs: await xattrsOf(work, attr, isTrait) };
 }
+
+/** Whether a file with the traits `own` needs no change to stand in for one with `wanted`. */
+export const hasTraits = (own: Traits, wanted: Traits): boolean =>
+  own.uid === wanted.uid &&
+  own.gid === wanted.gid &&
+  own.mode === wanted.mode &&
+  equalBytes(own.accessList ?? EMPTY_BYTES, wanted.accessList ?? EMPTY_BYTES) &&
+  wanted.xattrs.every(({ name, value }) =>
+    own.xattrs.some((one) => equalBytes(one.name, name) && equalBytes(one.value, value)),
+  );
 
 /**
  * Gives a file the traits of another one. At no moment can a user do more than before or after. A

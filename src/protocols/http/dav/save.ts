@@ -7,7 +7,7 @@ import { newOwner } from '../new-owner.ts';
 import type { Call } from './call.ts';
 import { entryOf, type Resource } from './resource.ts';
 
-export interface Save extends Pick<NewContent, 'content' | 'sourceMode' | 'prepare'> {
+export interface Save extends Pick<NewContent, 'content' | 'sourceMode' | 'predecessor' | 'prepare'> {
   /**
    * Throws if the request may not replace the file as it is now. It is called before the content
    * is read, and again before the commit.

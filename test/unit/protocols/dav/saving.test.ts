@@ -72,6 +72,38 @@ describe('a save through WebDAV', () => {
     });
   }
 
+  for (const way of ['MOVE over it', 'a backup name', 'DELETE and MOVE']) {
+    for (const isLinked of [false, true]) {
+      it(`joins the properties of both files${isLinked ? ', with a link' : ''}: ${way}`, async () => {
+        await document();
+        if (isLinked) await site.files.link('/doc', '/link');
+        await site.alice.put('tmp', 'new');
+        await site.alice.set('tmp', '<x:size>large</x:size>');
+        await ways[way]!();
+        await assertSaved();
+        assert.equal(await site.alice.property('doc', 'x:size'), 'large');
+      });
+    }
+
+    it(`never gives the temporary name the rights of the document: ${way}`, async () => {
+      await site.files.write('/doc', 'old', { attributes: { uid: 7, gid: 8, mode: 0o666 } });
+      await site.alice.put('tmp', 'new');
+      const seen = new Set<string | undefined>();
+      site.gateway.cluster.meta.hooks.beforeCommit = async () => {
+        seen.add(await site.traits('/tmp').catch(() => undefined));
+      };
+      await ways[way]!();
+      seen.delete(undefined);
+      assert.deepEqual([[...seen], await site.traits('/doc')], [['1001:1001 644'], '7:8 666']);
+    });
+  }
+
+  it('stays a rename if the new file has all that the document has', async () => {
+    await Promise.all([site.alice.put('doc', 'old'), site.alice.put('tmp', 'new')]);
+    const { ino } = await site.files.stat('/tmp');
+    assert.deepEqual([await site.alice.move('tmp', 'doc'), (await site.files.stat('/doc')).ino], [204, ino]);
+  });
+
   it('is a plain rename for the file of another owner, and for a name that was freed long ago', async () => {
     await document();
     await site.as('bob').put('bobs', 'x');
@@ -160,7 +192,11 @@ describe('COPY and MOVE of WebDAV', () => {
   }
 
   /** Makes the gateway's calls fail for which `fails` holds. */
-  function failing(t: TestContext, method: 'rename' | 'tmpfile', fails: (name: unknown) => boolean): void {
+  function failing(
+    t: TestContext,
+    method: 'rename' | 'tmpfile' | 'linkOver',
+    fails: (name: unknown) => boolean,
+  ): void {
     const { vfs } = site.gateway.own;
     const real = vfs[method].bind(vfs) as (...args: unknown[]) => Promise<unknown>;
     t.mock.method(vfs, method, (...args: unknown[]) =>
@@ -201,6 +237,7 @@ describe('COPY and MOVE of WebDAV', () => {
     await trees();
     await site.alice.put('tmp', 'x');
     failing(t, 'rename', (name) => ['from', 'tmp'].includes(text(name as Uint8Array)));
+    failing(t, 'linkOver', () => true);
     assert.deepEqual([await site.alice.move('from', 'to'), await site.alice.move('tmp', 'file')], [507, 507]);
     assert.deepEqual(await site.names(), ['file', 'from', 'home', 'tmp', 'to']);
     assert.deepEqual(

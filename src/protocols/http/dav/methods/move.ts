@@ -4,16 +4,14 @@ import { isDirectory, isRegular } from '../../../../base/posix.ts';
 import { textOf } from '../../../../client/files/file-info.ts';
 import { unchecked } from '../../../../client/files/person/as-person.ts';
 import { rightsOfTree } from '../../../../client/files/person/tree-rights.ts';
-import { giveTraits, type Traits, traitsOf } from '../../../../client/files/traits.ts';
-import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
+import { hasTraits, type Traits, traitsOf } from '../../../../client/files/traits.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
-import type { ServedTree } from '../../context.ts';
 import { empty } from '../../replies.ts';
 import type { Call } from '../call.ts';
-import { destinationOf, moveOver } from '../destination.ts';
+import { checkOverwrite, destinationOf, moveOver } from '../destination.ts';
 import { DAV_SAVE_SECONDS_MAX } from '../limits.ts';
 import { permit } from '../locks/permit.ts';
-import { decodeProperties, PROPERTIES, updateProperties } from '../properties/dead.ts';
+import { decodeProperties, PROPERTIES, readProperties, valueOfProperties } from '../properties/dead.ts';
 import {
   depthOf,
   type Existing,
@@ -40,39 +38,60 @@ export async function move(call: Call): Promise<HttpReply> {
     { resource: destination, kind: isOverFile ? 'write' : 'remove' },
   ]);
   const ended = [...locks.on(source.attr.ino), ...(await locks.below(call, source.attr))];
-  if (
-    isOverFile &&
-    !canTakePlace(call, source.attr, destination.attr) &&
-    (await traitsToKeep(call, source, destination))
-  ) {
-    await saveInto(call, source, destination);
-    await locks.end(ended);
-    return empty(204);
+  const status = destination.attr === undefined ? 201 : 204;
+  if (!isRegular(source.attr)) {
+    await moveOver(call, from, isDirectory(source.attr), destination);
+    await locks.end([...ended, ...locks.on(destination.attr?.ino)]);
+    return empty(status);
   }
-  if (isRegular(source.attr)) await moveFile(call, source, destination);
-  else await moveOver(call, from, isDirectory(source.attr), destination);
-  await locks.end([...ended, ...locks.on(destination.attr?.ino)]);
-  return empty(destination.attr === undefined ? 201 : 204);
+  await rightsOfTree(call.tree, call.ctx.signal)?.rename(from, entryOf(destination), 0);
+  const vacated = await traitsOfDocument(call, source.attr);
+  const document = await traitsToKeep(call, source, destination);
+  if (document === undefined || (await losesNothing(call, source, destination, document))) {
+    await renameFile(call, source, destination);
+    await locks.end([...ended, ...locks.on(destination.attr?.ino)]);
+  } else {
+    await saveInto(call, source, destination, document);
+    await locks.end(ended);
+  }
+  call.vacated.note(call.login, from, vacated);
+  return empty(status);
 }
 
-/** A rename leaves other names with the old content, and only root can give a file away. */
-function canTakePlace({ tree }: { readonly tree: ServedTree }, file: Attr, document: Attr): boolean {
-  const hasOwner = file.uid === document.uid && file.gid === document.gid;
-  return document.nlink === 1 && (hasOwner || tree.identity === undefined);
+/** Whether a rename has the same result as a save. It needs no room for a copy. */
+async function losesNothing(
+  { tree, ctx }: Call,
+  source: Existing,
+  { attr: old }: Resource,
+  document: Traits,
+): Promise<boolean> {
+  if (old !== undefined && old.nlink > 1) return false;
+  return hasTraits(await traitsOf({ tree: unchecked(tree), ctx }, source.attr), document);
 }
 
-/** Saves the source as `PUT` would, and removes it. */
-async function saveInto(call: Call, source: Existing, destination: Resource): Promise<void> {
+/** Saves the source as `PUT` would, and removes it. The file gets the dead properties of both. */
+async function saveInto(
+  call: Call,
+  source: Existing,
+  destination: Resource,
+  document: Traits,
+): Promise<void> {
   const { attr } = source;
-  await rightsOfTree(call.tree, call.ctx.signal)?.rename(entryOf(source), entryOf(destination), 0);
   const content = contentOf(call, attr);
+  const kept = decodeProperties(document.xattrs.find(({ name }) => textOf(name) === PROPERTIES)?.value);
   await save(call, destination, {
     ...content,
+    predecessor: document,
     async prepare(file) {
       await content.prepare?.(file);
+      const own = await readProperties(call, attr.ino);
+      if (own.length > 0) await file.setXattr(PROPERTIES, valueOfProperties([...kept, ...own]));
       await file.setAttributes({ mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec } });
     },
-    check: (current) => permit(call, source, [{ resource: current, kind: 'write' }]),
+    async check(current) {
+      checkOverwrite(call, current);
+      await permit(call, source, [{ resource: current, kind: 'write' }]);
+    },
   });
   const { parent, name } = entryOf(source);
   const copied = { ino: attr.ino as Ino, version: attr.version };
@@ -82,36 +101,18 @@ async function saveInto(call: Call, source: Existing, destination: Resource): Pr
     .catch(unless('EAGAIN', 'ENOENT'));
 }
 
-/** A file that it replaces passes on its locks, and after a save its traits too. */
-async function moveFile(call: Call, source: Existing, destination: Resource): Promise<void> {
-  const ino = source.attr.ino as Ino;
+/** A file that it replaces passes on its locks. */
+async function renameFile(call: Call, source: Existing, destination: Resource): Promise<void> {
   const { attr: old } = destination;
-  await rightsOfTree(call.tree, call.ctx.signal)?.rename(entryOf(source), entryOf(destination), 0);
-  const vacated = await traitsOfDocument(call, source.attr);
-  const inherited = await traitsToKeep(call, source, destination);
-  // A save gives her file to the owner of the document. She could neither do nor undo that.
-  const saving = { ...call, tree: unchecked(call.tree) };
-  const own = inherited && (vacated ?? (await traitsOf(saving, source.attr)));
+  const ino = source.attr.ino as Ino;
   const settleLocks = await call.locks.extend(call, old && isRegular(old) ? old.ino : undefined, ino);
   let moved = false;
   try {
-    // The new content must never have the name of a private file with a wider mode.
-    if (inherited !== undefined) await passOn(saving, ino, inherited);
-    await moveOver(inherited === undefined ? call : saving, entryOf(source), false, destination);
+    await moveOver(call, entryOf(source), false, destination);
     moved = true;
   } finally {
     await settleLocks(moved);
-    if (!moved && own !== undefined) await passOn(saving, ino, own).catch(() => undefined);
   }
-  call.vacated.note(call.login, entryOf(source), vacated);
-}
-
-/** The dead properties that the file has already stay. */
-async function passOn(call: Call, ino: Ino, traits: Traits): Promise<void> {
-  const properties = traits.xattrs.find(({ name }) => textOf(name) === PROPERTIES);
-  await giveTraits(call, ino, { ...traits, xattrs: traits.xattrs.filter((xattr) => xattr !== properties) });
-  if (properties === undefined) return;
-  await updateProperties(call, ino, (own) => [...decodeProperties(properties.value), ...own]);
 }
 
 /**

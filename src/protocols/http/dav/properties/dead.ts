@@ -45,6 +45,13 @@ export function decodeProperties(value: Uint8Array | undefined): XmlElement[] {
 export const encodeProperties = (properties: readonly XmlElement[]): Uint8Array =>
   Buffer.from(JSON.stringify(properties));
 
+/** The last property of a name counts. Throws ENOSPC if they are too large. */
+export function valueOfProperties(properties: readonly XmlElement[]): Uint8Array {
+  const value = encodeProperties([...new Map(properties.map((one) => [keyOf(one), one])).values()]);
+  if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('ENOSPC', 'the properties are too large');
+  return value;
+}
+
 export async function readProperties({ tree, ctx }: Work, ino: number): Promise<XmlElement[]> {
   const reading = tree.meta.getxattr(ino as Ino, NAME, ctx.signal);
   return decodeProperties(await reading.catch(unless('ENODATA', 'ESTALE')));
@@ -81,11 +88,9 @@ export async function updateProperties(
   for (let tries = 1; ; tries++) {
     const { version: ifVersion } = await tree.meta.getattr(ino, ctx.signal);
     const changed = change(await readProperties({ tree: unchecked(tree), ctx }, ino));
-    const properties = [...new Map(changed.map((one) => [keyOf(one), one])).values()];
-    const value = encodeProperties(properties);
-    if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('ENOSPC', 'the properties are too large');
+    const value = valueOfProperties(changed);
     try {
-      if (properties.length > 0) await tree.files.setxattr(ctx, ino, NAME, value, { flags: 0, ifVersion });
+      if (changed.length > 0) await tree.files.setxattr(ctx, ino, NAME, value, { flags: 0, ifVersion });
       else await tree.files.removexattr(ctx, ino, NAME, ifVersion).catch(unless('ENODATA'));
       return;
     } catch (thrown) {
