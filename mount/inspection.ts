@@ -1,6 +1,7 @@
 import { unescape as unescapeUrl } from 'node:querystring';
 import type { Squash } from '../src/client/vfs/squash/identity.ts';
 import type { MemoryStatus } from '../src/gen/ringfs/v1/admin.ts';
+import type { ClusterStamp } from '../src/gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../src/ports/clock.ts';
 import { ControlClient, type Conversation, type Place } from './control-socket.ts';
 import type { WriteMode } from './front-end.ts';
@@ -25,6 +26,8 @@ export interface MountDescription {
   readonly addresses: readonly string[];
   /** Absent if the mount is of an earlier release. */
   readonly clusterId?: string | undefined;
+  /** As in `ClusterStamp`, for `isPlanted`. Absent in earlier releases. */
+  readonly stamp?: Pick<ClusterStamp, 'level' | 'firstGuardedIno'> | undefined;
   /** The path of the file system's root when it was mounted. Absent in earlier releases: `/`. */
   readonly directory?: string | undefined;
   /** The squash options. Absent in earlier releases, which squash no user. */

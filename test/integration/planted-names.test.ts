@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { createClient } from '@redis/client';
+import { makeRoot } from '../../src/cli/commands/volumes/keys.ts';
 import { connect, type RingFs } from '../../src/library/index.ts';
 import { Volumes } from '../../src/volumes/volumes.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
@@ -63,6 +64,11 @@ describe('a name that a user has made first in an open top directory', () => {
     await isRefused('/volumes', () =>
       new Volumes(root, '/volumes').create({ name: 'v', bytes: undefined, options: {} }),
     );
+  });
+
+  it('becomes no root of the key of Kubernetes nodes', async () => {
+    const place = { servers: [site.group.addresses()], keyFile: site.file('cluster.key'), root: '/reach' };
+    await isRefused('/reach', () => makeRoot(place));
   });
 
   it('gets no homes', () => isRefused('/home', () => site.ok('client', 'home', 'bea', '--owner', '7:7')));

@@ -54,7 +54,7 @@ export async function ownFolder(
   return parent;
 }
 
-function plantedError(names: readonly Uint8Array[], { uid }: Attr): FsError {
+export function plantedError(names: readonly Uint8Array[], { uid }: Pick<Attr, 'uid'>): FsError {
   const pathOf = (some: readonly Uint8Array[]): string => `/${some.map((name) => textOf(name)).join('/')}`;
   return new FsError(
     'EPERM',

@@ -47,6 +47,7 @@ export function describer(
     driver,
     addresses: meta.servers.addresses,
     clusterId: client.clusterId,
+    stamp: meta.stamp && { level: meta.stamp.level, firstGuardedIno: meta.stamp.firstGuardedIno },
     directory: pathOfSteps(client.steps),
     squash: squashText(squashes().ofOptions),
     keySquash: squashes().ofKey,

@@ -92,7 +92,10 @@ export class CsiNode implements UnaryHandlers<csi.NodeService> {
       const isNew = (await findMount(target))?.device !== source.device;
       try {
         if (isNew && (flags.isExclusive || (isForOneNode && !ro))) {
-          if (isStatic(id)) await this.#mount.refuseLinks(path.join(this.#root, STATIC_LOCKS));
+          if (isStatic(id)) {
+            await this.#mount.refusePlantedRoot();
+            await this.#mount.refuseLinks(path.join(this.#root, STATIC_LOCKS));
+          }
           await this.#locks.claim(target, { file: this.#lockFileOf(id), device: source.device });
         }
         if (gid !== undefined && !ro) await giveToGroup(this.#mount, source.directory, gid);

@@ -4,7 +4,11 @@ import { type MountDescription, MountInspector } from '../../../mount/inspection
 import { findMount, isRingfs, type MountEntry, rootOf, runCommand } from '../../../mount/mount-point.ts';
 import { isServed } from '../../../mount/serving-process.ts';
 import { raceAbort, Semaphore, settlesWithin } from '../../base/async.ts';
+import { plantedError } from '../../client/files/own-folder.ts';
+import { treePath } from '../../client/files/tree-path.ts';
+import { isPlanted } from '../../core/access/planted.ts';
 import { linkToMount } from '../../daemon/mount/mount-link.ts';
+import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { DATA_FOLDER, isStatic, noVolume, parseHandle, parseRecord, RECORD_FILE } from '../layout.ts';
@@ -140,12 +144,48 @@ export class NodeMount {
   }
 
   async #check(handle: string, directory: string): Promise<void> {
+    const below = path.relative(this.directoryOf(path.resolve('/', this.#options.root)), directory);
+    if (below.split('/')[0] !== '..') await this.refusePlantedRoot();
     if (!isStatic(handle)) {
       const file = path.join(directory, '..', RECORD_FILE);
       const { id } = parseRecord(await this.run('cat', [], file), file);
       if (id !== parseHandle(handle)?.id) throw noVolume(handle);
     }
     await this.refuseLinks(handle, '-ez');
+  }
+
+  /**
+   * Throws VolumeError if a user has planted the directory of the volumes, or one above it. The
+   * job that makes the key of the nodes has checked the path up to `reach`.
+   */
+  async refusePlantedRoot(): Promise<void> {
+    const { root, reach } = this.#options;
+    const steps = path.relative(reach, path.resolve('/', root));
+    if (steps === '') return;
+    const { stamp } = (await this.served()).told;
+    let [directory, parent] = [reach, await this.#inodeAt(reach)];
+    for (const name of steps.split('/')) {
+      directory = path.join(directory, name);
+      const entry = await this.#inodeAt(directory);
+      if (parent === undefined || entry === undefined) return;
+      if (isPlanted(stamp, parent, entry, 0)) {
+        throw new VolumeError('FAILED_PRECONDITION', plantedError(treePath(directory).names, entry).reason);
+      }
+      parent = entry;
+    }
+  }
+
+  /** Undefined if the path of the tree does not exist. */
+  async #inodeAt(inTree: string): Promise<Pick<Attr, 'ino' | 'uid' | 'mode'> | undefined> {
+    try {
+      const [ino, uid, mode = ''] = (
+        await this.run('stat', ['-c', '%i %u %f'], this.directoryOf(inTree))
+      ).split(' ');
+      return { ino: Number(ino), uid: Number(uid), mode: Number.parseInt(mode, 16) };
+    } catch (error) {
+      if (error instanceof VolumeError && error.code === 'NOT_FOUND') return undefined;
+      throw error;
+    }
   }
 
   /**

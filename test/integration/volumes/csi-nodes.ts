@@ -47,6 +47,22 @@ export function csiNodes(cluster: () => TestCluster): void {
     for (const target of [reader, next]) await b.node.nodeUnpublishVolume({ id, target });
   });
 
+  it('are neither served from nor locked in a /volumes that any user could have made', async () => {
+    const id = await a.create('planted');
+    const top = (await shAsync(`stat -c %a ${a.mountPoint}`)).trim();
+    await shAsync(`cd ${a.mountPoint}; mkdir beside; chmod 1777 .; chown 4001 volumes`);
+    try {
+      for (const handle of [id, '/beside', '/volumes/planted']) {
+        await assert.rejects(a.publish(handle, 'planted', ONCE), {
+          code: 'FAILED_PRECONDITION',
+          message: /\/volumes belongs to the user 4001/,
+        });
+      }
+    } finally {
+      await shAsync(`cd ${a.mountPoint}; chown 0 volumes; chmod 0${top} .; rmdir beside`);
+    }
+  });
+
   it('go to one of two nodes that ask at once, and not to one whose pod cannot have it', async () => {
     assert.equal(ringfs('mkdir', '/static-once', '--data', cluster().data).status, 0);
     const id = '/static-once';

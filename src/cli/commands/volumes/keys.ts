@@ -10,6 +10,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { podApi } from '../../../volumes/kubernetes/api.ts';
 import { KeySecret } from '../../../volumes/kubernetes/key-secret.ts';
 import { digest } from '../../../volumes/layout.ts';
+import { hasFolder } from '../../../volumes/records.ts';
 import { VolumeClient, type VolumePlace } from '../../../volumes/volume-client.ts';
 import { asVolumeError } from '../../../volumes/volume-error.ts';
 import { admitClient } from '../client.ts';
@@ -63,12 +64,21 @@ export async function runKeys(servers: readonly string[], flags: KeysFlags): Pro
   process.stdout.write(`the keys are in the Secrets ${flags.clusterSecret} and ${flags.nodeSecret}\n`);
 }
 
-async function makeRoot(place: VolumePlace): Promise<void> {
+/**
+ * Nodes see nothing above the root of their key, so only this step can tell that a user has planted
+ * that directory. Throws CliError.
+ */
+export async function makeRoot(place: VolumePlace): Promise<void> {
   await using client = new VolumeClient(async () => place);
   const endMs = performance.now() + WAIT_SECONDS_MAX * 1000;
   for (;;) {
     const error = await client
-      .use((_, tree) => tree.mkdir(place.root, { parents: true }))
+      .use(async (_, tree) => {
+        if (await hasFolder(tree, place.root)) return;
+        await tree.mkdir(place.root, { parents: true });
+        // Another user may be faster than mkdir, so its result is checked too.
+        await hasFolder(tree, place.root);
+      })
       .catch(asVolumeError);
     if (error === undefined) return;
     if (error.code !== 'UNAVAILABLE' || performance.now() > endMs) throw new CliError(error.message);
