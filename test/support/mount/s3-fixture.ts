@@ -1,5 +1,6 @@
 import { S3 } from '@aws-sdk/client-s3';
 import type { Ino } from '../../../src/base/ids.ts';
+import { identityOf } from '../../../src/core/access/person.ts';
 import { HttpServer } from '../../../src/io/http/http-server.ts';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
@@ -14,12 +15,17 @@ export const HOMES = new Map<string, Ino>();
 
 /**
  * Keys that are buckets' names may use that bucket, `reader` may read all, and `all` everything.
+ * `person` has the permissions of the user 9.
  */
 const KEYS: S3Keys = {
   find: (accessKey) => {
     const home = HOMES.get(accessKey);
     if (home !== undefined) {
       return Promise.resolve({ secret: SECRET, mayRead: () => true, mayWrite: () => true, root: home });
+    }
+    if (accessKey === 'person') {
+      const person = { owner: { uid: 9, gid: 9 }, identity: identityOf(9, 9) };
+      return Promise.resolve({ secret: SECRET, mayRead: () => true, mayWrite: () => true, ...person });
     }
     const may = (bucket: string): boolean => accessKey === 'all' || accessKey === bucket;
     const access: S3Access = {

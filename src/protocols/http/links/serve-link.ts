@@ -100,21 +100,25 @@ async function serve(
   const rest = below.join('/');
   const path = parsePath(rest);
   const title = splitNames(link.path).slice(-1);
+  const whileReadable = (reply: HttpReply, check: () => Promise<unknown>): HttpReply =>
+    sentWhileAllowed(reply, timers, () => requireReadable(context.tree, state, check, signal));
   if (!isDirectory(top)) {
     // The name in the address only serves programs that save the file.
     if (path.names.length > 1) throw new FsError('ENOTDIR');
-    return await fileReply(
-      context.ofLink(undefined, title, downloads),
-      request,
-      top,
-      title[0] ?? EMPTY_BYTES,
+    const alone = context.ofLink(undefined, title, downloads);
+    return whileReadable(await fileReply(alone, request, top, title[0] ?? EMPTY_BYTES), () =>
+      requireAccess(alone.tree, top.ino, R_OK, signal),
     );
   }
   if (below.length === 0) return withSlash(secret, request);
   const inside = context.ofLink(top.ino as Ino, title, downloads);
   const { attr } = await find(inside.tree, path, { followLast: false }, signal);
   const name = path.names.at(-1) ?? EMPTY_BYTES;
-  if (isRegular(attr)) return await fileReply(inside, request, attr, name);
+  const checkPath = async (): Promise<void> => {
+    await find(inside.tree, path, { followLast: false }, signal).catch(unless('ENOENT', 'ENOTDIR'));
+    await requireAccess(inside.tree, attr.ino, R_OK, signal);
+  };
+  if (isRegular(attr)) return whileReadable(await fileReply(inside, request, attr, name), checkPath);
   if (!isDirectory(attr)) throw new FsError('ENOENT');
   if (!path.directory) return withSlash(encodeName(name), request);
   if (!flagOf(query['zip'], 'zip')) {
@@ -122,9 +126,28 @@ async function serve(
   }
   await requireAccess(inside.tree, attr.ino, R_OK | X_OK, signal);
   if (request.method === 'HEAD') return { status: 200, headers: { 'content-type': 'application/zip' } };
-  return sentWhileAllowed(await archiveTree(inside, { ...request, rest, search: '' }), timers, async () => {
+  return whileReadable(await archiveTree(inside, { ...request, rest, search: '' }), async () => {
     if ((await links.open(secret))?.link === undefined) throw ended();
+    await checkPath();
   });
+}
+
+/**
+ * Throws NOT_FOUND if the maker of a link can no longer reach its inode, or if `check` denies her
+ * access. A deleted or replaced inode passes, so a save ends no download.
+ */
+async function requireReadable(
+  tree: Tree,
+  state: LinkState,
+  check: () => Promise<unknown>,
+  signal: AbortSignal,
+): Promise<void> {
+  await check().catch((thrown: unknown) => {
+    throw thrown instanceof FsError && thrown.code === 'EACCES' ? ended() : thrown;
+  });
+  if (state.link === undefined || (await targetOf(tree, state, signal)) !== undefined) return;
+  const attr = await tree.meta.getattr(state.link.ino as Ino, signal).catch(unless('ESTALE', 'ENOENT'));
+  if (attr !== undefined && attr.nlink > 0) throw ended();
 }
 
 /** The entries of a listing have relative addresses, which need the slash. */
