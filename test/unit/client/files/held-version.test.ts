@@ -83,6 +83,19 @@ describe('a file that changes while it is streamed', () => {
     });
   }
 
+  for (const side of ['writer', 'reader'] as const) {
+    it(`fails, and gives no new byte, after a save in place by the ${side}'s client`, async () => {
+      const clients = await scene(LARGE);
+      const { files } = clients[side];
+      await files.link('f', 'second');
+      const prepare = (file: OpenFile): Promise<void> => file.truncate(LARGE);
+      const pieces = clients.reader.files.read('f');
+      assert.ok((await pieces.next()).value?.every((byte) => byte === OLD[0]));
+      await files.write('f', NEW, { prepare });
+      await assert.rejects(pieces.next(), { code: 'EAGAIN', message: /changed while it was read/ });
+    });
+  }
+
   it('fails if the blocks of its first version are gone', async () => {
     const { cluster, reader, writer } = await scene();
     const old = [...cluster.blocks.keys()];
