@@ -59,7 +59,10 @@ export interface ListingIntent {
   names: string;
 }
 
-/** Only 0.4.0 and earlier write it, for a directory that a squashed caller has found in a closed one. */
+/**
+ * Only 0.4.0 and earlier write it, for a directory that a squashed caller found in a closed one.
+ * Its kind must stay known, because a worker refuses to take over a log with an unknown kind.
+ */
 export interface ExposedIntent {
   ino: number;
   parent: number;

@@ -7,6 +7,7 @@ import { F_WRLCK, O_WRONLY } from '../../../../src/base/posix.ts';
 import { MetaRecords } from '../../../../src/client/meta/takeover/meta-records.ts';
 import { abandonedChanges } from '../../../../src/client/meta/takeover/take-over.ts';
 import { IntentLog } from '../../../../src/client/state/intent-log.ts';
+import { RecordStore } from '../../../../src/client/state/record-store.ts';
 import { keptBlocks } from '../../../../src/content/block-upload.ts';
 import { Stage } from '../../../sim/takeover/stories.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
@@ -45,6 +46,18 @@ describe('an intent log', () => {
       old: 'old',
       saved: LARGE,
     });
+  });
+
+  it('of 0.4.0 is taken over with a record of an exposed directory', () => {
+    const store = { memory: new HeapMemory(), timers: new VirtualTimers() };
+    IntentLog.create(store).table('EXPOSED').add({ ino: 3, parent: 2 });
+    assert.deepEqual(
+      RecordStore.open(store)
+        .records()
+        .map(({ kind }) => kind),
+      [40],
+    );
+    assert.ok(IntentLog.open(store).isInherited);
   });
 
   it('of version 1 is read whole', () => {
