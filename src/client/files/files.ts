@@ -3,18 +3,8 @@ import { concatBytes, EMPTY_BYTES } from '../../base/bytes.ts';
 import { asFsError, FsError, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { pathBelow } from '../../base/path-bytes.ts';
-import {
-  isDirectory,
-  isRegular,
-  isSymlink,
-  O_RDONLY,
-  O_RDWR,
-  RENAME_NOREPLACE,
-  S_ISGID,
-  S_ISUID,
-} from '../../base/posix.ts';
+import { isDirectory, isRegular, isSymlink, O_RDONLY, O_RDWR, RENAME_NOREPLACE } from '../../base/posix.ts';
 import { R_OK, X_OK } from '../../core/access/permission.ts';
-import { ACL_ACCESS_NAME } from '../../core/namespace/posix-acl.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Caller, OpContext, SetAttrRequest } from '../../ports/file-system.ts';
 import { listAll } from '../vfs/listing.ts';
@@ -22,6 +12,7 @@ import type { CallOptions } from './call-options.ts';
 import { ChangeSignal } from './change-signal.ts';
 import { Changes } from './changes.ts';
 import { bytesOf, type Content, piecesOf } from './content.ts';
+import { optionsOfCopy } from './copy-file.ts';
 import { failedAt } from './failed-at.ts';
 import { type FileInfo, infoOf, textOf, versionOf } from './file-info.ts';
 import { DIRECTORIES_AHEAD, LIST_ENTRIES, REPLACE_TRIES_MAX, WATCHED_ENTRIES_MAX } from './limits.ts';
@@ -33,7 +24,7 @@ import { removeChecked } from './remove-file.ts';
 import { removeTree } from './remove-tree.ts';
 import { type NewContent, writeFileAt } from './replace-file.ts';
 import { atPath, attrAt, type Entry, type Place, resolveName, withAttrAt } from './resolve.ts';
-import { accessListOf, type SourceMode, sourceModeOf } from './traits.ts';
+import type { SourceMode } from './traits.ts';
 import { countRead, type Tree } from './tree.ts';
 import { type FilePath, pathText, rootedPath, treePath } from './tree-path.ts';
 import { type UsageInfo, type UsageOptions, usagesBelow } from './usage.ts';
@@ -375,22 +366,13 @@ export class Files {
     { preserve, ...options }: Omit<WriteFileOptions, 'prepare'> & { readonly preserve?: boolean } = {},
   ): Promise<FileInfo> {
     await using source = await this.open(from, options);
-    const prepare = async (file: OpenFile): Promise<void> => {
-      const attr = await file.copyVersionOf(source);
-      if (preserve !== true) return;
-      const list = await accessListOf({ tree: this.#tree, ctx: this.#ctx(options) }, attr);
-      if (list !== undefined) await file.setXattr(ACL_ACCESS_NAME, list);
-      const { uid, gid } = await file.attributes();
-      const foreign = (uid === attr.uid ? 0 : S_ISUID) | (gid === attr.gid ? 0 : S_ISGID);
-      const same = {
-        mode: attr.mode & 0o7777 & ~foreign,
-        mtime: { sec: attr.mtimeSec, nsec: attr.mtimeNsec },
-      };
-      await file.setAttributes({ ...same, ...options.attributes });
-    };
-    const sourceMode = sourceModeOf({ tree: this.#tree, ctx: this.#ctx(options) }, await source.attributes());
-    const attributes = preserve === true ? undefined : options.attributes;
-    return await this.write(to, [], { sourceMode, ...options, attributes, prepare });
+    const work = { tree: this.#tree, ctx: this.#ctx(options) };
+    const copying = await optionsOfCopy(work, source, { preserve, attributes: options.attributes });
+    return await this.write(to, [], {
+      ...options,
+      ...copying,
+      sourceMode: options.sourceMode ?? copying.sourceMode,
+    });
   }
 
   /**
