@@ -1,17 +1,19 @@
 #!/bin/sh
 # Prints the compiled test files of layers, in the order of the arguments.
 # usage: scripts/list-tests.sh LAYER|FOLDER|FILE...      paths below dist/test
-#   PART=matrix     only the files that test/matrix.txt names
-#   PART=main       only the other files
+#   PART=main       only the files of npm test, by test/main.txt and test/matrix.txt
+#   PART=matrix     only the other files
 #   EXCEPT=REGEXP   leaves out the files whose path matches
 set -u
 cd "$(dirname "$0")/../test"
+# A file that the arguments name twice keeps its first place.
 of_part() {
-  case "${PART:-}" in
-    matrix) grep -Fxf matrix.txt ;;
-    main) grep -vFxf matrix.txt ;;
-    *) cat ;;
-  esac
+  awk -v wanted="${PART:-}" '
+    FILENAME == "main.txt" { listed[$0] = "main"; next }
+    FILENAME == "matrix.txt" { listed[$0] = "matrix"; next }
+    { part = ($0 in listed) ? listed[$0] : ($0 ~ /^(posix|integration)\//) ? "matrix" : "main" }
+    (wanted == "" || part == wanted) && !seen[$0]++
+  ' main.txt matrix.txt -
 }
 # The sources decide, because dist/ may have deleted tests or lack new ones.
 for layer; do

@@ -1,4 +1,4 @@
-# The set-up and the stages that test.sh and quick.sh share. Read it with `.`.
+# The set-up and the stages of test.sh. Read it with `.`.
 
 # Programs that tests run on the mount, the browser for the web page, and clients of WebDAV.
 extra=""

@@ -30,6 +30,9 @@ it('each test file is in exactly one of npm test and the matrix', () => {
   assert.deepEqual([...filesOf('main'), ...filesOf('matrix')].sort(), wanted.sort());
 });
 
-it('each line of matrix.txt names a test file', () => {
-  assert.deepEqual(filesOf('matrix').sort(), listedIn('matrix.txt').sort());
+it('each line of main.txt and matrix.txt moves a test file to that part', () => {
+  const hasClusters = (file: string) => /^(posix|integration)\//.test(file);
+  assert.deepEqual(filesOf('main').filter(hasClusters).sort(), listedIn('main.txt').sort());
+  const inMemory = filesOf('matrix').filter((file) => !hasClusters(file));
+  assert.deepEqual(inMemory.sort(), listedIn('matrix.txt').sort());
 });
