@@ -98,7 +98,8 @@ export class OwnContent {
       places.set(extent, end);
       end += extent.length;
     }
-    return { block: this.#c.repository.blockOf(concatBytes(parts)), places };
+    const content = parts.length === 1 ? parts[0]! : concatBytes(parts);
+    return { block: this.#c.repository.blockOf(content), places };
   }
 
   async #trim(extents: readonly Extent[]): Copying {

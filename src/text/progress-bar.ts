@@ -38,13 +38,14 @@ export class ProgressBar {
     this.#options = options;
   }
 
-  /** `total` is 0 while it is unknown. */
-  show(done: number, total: number, what: string): void {
+  /** `total` is 0 while it is unknown. A function makes its text only if that is shown. */
+  show(done: number, total: number, text: string | (() => string)): void {
     if (this.#options.quiet) return;
     const terminal = process.stderr.isTTY;
     if (!terminal && !this.#options.lines) return;
     this.#sinceMs ??= performance.now();
     if (performance.now() - this.#sinceMs < (this.#options.delayMs ?? 0)) return;
+    const what = typeof text === 'string' ? text : text();
     if (this.#bar === undefined) {
       const options: Options = {
         format: formatFor(terminal, total > 0),

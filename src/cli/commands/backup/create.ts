@@ -195,7 +195,11 @@ async function prepare(
       blocks,
       trims: path !== '/' || seesOnlyPart(client),
       onProgress: ({ files, bytes }, sent) =>
-        place.bar.show(0, 0, `${numbered(files, 'file')}, ${formatBytes(bytes)}; sent ${formatBytes(sent)}`),
+        place.bar.show(
+          0,
+          0,
+          () => `${numbered(files, 'file')}, ${formatBytes(bytes)}; sent ${formatBytes(sent)}`,
+        ),
     },
     { ino: meta.snapshots.numberOf(attr.ino as Ino), path, subtree: client.rights?.subtree?.path ?? '' },
     adopt === true,

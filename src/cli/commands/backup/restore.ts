@@ -54,7 +54,7 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
     onDamage: flags.stopAtDamage === true ? undefined : (path) => damaged.add(treePathText(path)),
     onFile: volumes.onFile,
     onProgress: ({ bytes }) =>
-      bar.show(bytes, total.bytes, `${numbered(total.files, 'file')}, ${formatBytes(total.bytes)}`),
+      bar.show(bytes, total.bytes, () => `${numbered(total.files, 'file')}, ${formatBytes(total.bytes)}`),
   };
   const sums = await atPath(to, (dryRun ? planRestore : restore)(components, entry, target));
   bar.end();

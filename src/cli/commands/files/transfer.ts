@@ -55,7 +55,7 @@ export class Transfer {
     }
     const copying = copyTree(ends, {
       filesAtOnce: this.#flags.jobs,
-      onProgress: (now) => this.#bar.show(0, 0, this.#text(add(before, now))),
+      onProgress: (now) => this.#bar.show(0, 0, () => this.#text(add(before, now))),
       onFailure: (entry, error) => this.#tellFailure(`${from}${textOf(entry.path)}`, reasonOf(error)),
     });
     const sums = await atPath(from, copying);
