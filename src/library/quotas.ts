@@ -7,7 +7,6 @@ import { failedAt } from '../client/files/failed-at.ts';
 import { attrAt } from '../client/files/resolve.ts';
 import { type FilePath, pathText } from '../client/files/tree-path.ts';
 import type { MetaClient } from '../client/meta/meta-client.ts';
-import { LEVEL } from '../core/namespace/level.ts';
 import { DEFAULT_QUOTA } from '../core/namespace/usage/quotas.ts';
 import { type Limit, type Quota, type QuotaId, QuotaKind, type QuotaStatus } from '../gen/ringfs/v1/usage.ts';
 
@@ -179,21 +178,13 @@ export class Quotas {
     return defaultOf(await this.#meta.quotas.defaultQuota(signal));
   }
 
-  /**
-   * Throws EOPNOTSUPP below cluster level 6, and EDQUOT if a user would exceed a new limit, unless
-   * `force` is set.
-   */
+  /** Throws EDQUOT if a user would exceed a new limit, unless `force` is set. */
   async setDefault(
     limits: QuotaLimits,
     { force = false, signal }: SetQuotaOptions = {},
   ): Promise<DefaultQuota> {
     const change = { ...limitsOf(limits), target: DEFAULT_QUOTA, force };
-    const { quota } = await this.#meta.quotas.change(change, signal).catch((error: unknown) => {
-      // A leader of an earlier release refuses the kind of the target.
-      if (!(error instanceof FsError && error.code === 'EINVAL')) throw error;
-      const advice = 'upgrade all servers, and run: ringfs cluster upgrade';
-      throw new FsError('EOPNOTSUPP', `a default quota needs cluster level ${LEVEL.defaultQuota}; ${advice}`);
-    });
+    const { quota } = await this.#meta.quotas.change(change, signal);
     return defaultOf(quota);
   }
 

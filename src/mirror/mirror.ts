@@ -1,6 +1,7 @@
 import { FsError } from '../base/errno.ts';
 import { ROOT_INO } from '../base/ids.ts';
 import { msOfInstant } from '../base/instant.ts';
+import { knownLevel, LEVEL_MIN } from '../core/namespace/level.ts';
 import { damagedPaths, isUnfinished } from '../core/namespace/mirror/row.ts';
 import { MirrorRole } from '../gen/ringfs/v1/mirror.ts';
 import type { Snapshot } from '../gen/ringfs/v1/namespace.ts';
@@ -48,6 +49,17 @@ interface RoundOptions {
   readonly full?: boolean;
   /** The source is frozen, and the standby takes its place. */
   readonly promotes?: boolean;
+}
+
+/**
+ * A leader raises its cluster to LEVEL_MIN by itself, so a source can be ahead of its standby. The
+ * standby then refuses long rows, and keeps its last tree. The code stays E2BIG, which is retried.
+ */
+function explainLevel(error: unknown, { name, meta }: Site): unknown {
+  const level = knownLevel(meta.stamp);
+  if (!(error instanceof FsError) || error.code !== 'E2BIG' || level >= LEVEL_MIN) return error;
+  const reason = `${name} cannot store a file of its source at cluster level ${level}; upgrade its servers`;
+  return new FsError('E2BIG', reason, { cause: error });
 }
 
 /** A source and its standby. Every method throws MirrorError and FsError. */
@@ -104,7 +116,9 @@ export class Mirror {
     if (relationOf(source, target) !== 'standby') throw await this.#refusal(source, target);
     const { versions } = source.site.meta;
     const send = (snapshot: Snapshot): Promise<Round> => this.#send(source, target, snapshot, options);
-    return await versions.holding({ ino: ROOT_INO, path: '/' }, send, signal);
+    return await versions.holding({ ino: ROOT_INO, path: '/' }, send, signal).catch((error: unknown) => {
+      throw explainLevel(error, target.site);
+    });
   }
 
   /**

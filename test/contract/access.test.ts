@@ -9,6 +9,7 @@ import { connect as connectTls } from 'node:tls';
 import { status } from '@grpc/grpc-js';
 import { deferred } from '../../src/base/async.ts';
 import { ERRNO } from '../../src/base/errno.ts';
+import { LEVEL_MIN } from '../../src/core/namespace/level.ts';
 import type { AdminCase, BlockBody, BlockCase, MetaCase, PeerRole } from '../../src/core/rules/access.ts';
 import { blockRefusal, ClientTable } from '../../src/core/rules/client-rights.ts';
 import { ServerStatus } from '../../src/gen/ringfs/v1/admin.ts';
@@ -377,7 +378,14 @@ describe('a client that is revoked', () => {
     const connector = metaConnector(rings.get('client'));
     const hello = {
       $case: 'hello' as const,
-      value: { session: 0, nonce: new Uint8Array(16), client: '', clusterId: '', observer: false },
+      value: {
+        session: 0,
+        nonce: new Uint8Array(16),
+        client: '',
+        clusterId: '',
+        observer: false,
+        levelMax: LEVEL_MIN,
+      },
     };
     const connection = await connector.connect(address, { ...PATIENT, onClose: () => closed.resolve() });
     assert.equal((await connection.call(hello)).$case, 'hello');

@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { whileLocked } from '../../src/cli/migrate/old-directory.ts';
-import { LEVEL, LEVEL_MAX } from '../../src/core/namespace/level.ts';
+import { LEVEL, LEVEL_MAX, LEVEL_MIN } from '../../src/core/namespace/level.ts';
 import { ownClusters, ownKeyFile } from '../../src/io/os/own-clusters.ts';
 import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { connect } from '../../src/library/index.ts';
@@ -175,7 +175,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
   const roundedUp = (field: string, value: string): unknown =>
     field === 'taken' && release === 'a24003d2' ? new Date(Date.parse(value) + 1).toISOString() : value;
 
-  /** Unlike `ringfs up`, it does not raise the level. Returns the addresses. */
+  /** Unlike `ringfs up`, it leaves the level at that of the last release. Returns the addresses. */
   async function start(data: string, count: number): Promise<string> {
     const { clusterId, replicas } = JSON.parse(text(`${data}/cluster.json`));
     const base = await freePorts(count);
@@ -233,7 +233,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
     assertWhole();
   });
 
-  function hasOneKeyPerName(): void {
+  function hasLastLevel(): void {
     writeFileSync(
       old.path('alice.key'),
       ringfs('client', 'add', 'alice', '--root', '--servers', source).stdout,
@@ -241,15 +241,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
         mode: 0o600,
       },
     );
-    for (const args of [
-      ['token', 'alice'],
-      ['home', 'bob', '--owner', '1:1'],
-    ]) {
-      assert.match(
-        ringfs('client', ...args, '--servers', source).stderr,
-        /cluster level 6.*cluster upgrade/s,
-      );
-    }
+    assert.match(ringfs('client', 'token', 'alice', '--servers', source).stdout, /^rft1\.alice\./);
     for (const args of [
       ['add', 'laptop'],
       ['add', 'bob', '--squash', '1:1', '--groups', '2'],
@@ -296,7 +288,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
   }
 
   if (itsLevel < LEVEL.people) {
-    it('give a name one key at their level, and say what a second one needs', hasOneKeyPerName);
+    it('rise to level 6 by themselves, and say what needs level 7', hasLastLevel);
   } else {
     it('have their keys, tokens, links, invitations and last backup', hasItsPeople);
   }
@@ -304,7 +296,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
   it('have all that at the level of this release too', () => {
     for (const each of [standby, source]) {
       const raised = json('cluster', 'upgrade', '--servers', each) as { before: number; level: number };
-      assert.deepEqual([raised.before, raised.level], [itsLevel, LEVEL_MAX]);
+      assert.deepEqual([raised.before, raised.level], [LEVEL_MIN, LEVEL_MAX]);
     }
     writeFileSync(old.path('mnt/kept/new'), 'for the next delta');
     assertWhole();

@@ -2,8 +2,8 @@ import { existsSync, mkdirSync, symlinkSync } from 'node:fs';
 import path from 'node:path';
 import { sh } from './commands.ts';
 
-/** The commits of the releases that work beside this one: RingFS 0.1.0 to 0.4.0. */
-export type Released = 'd28b2845' | 'a24003d2' | '1140d1bb' | '9e3f7e73';
+/** The commit of the release that works beside this one: RingFS 0.4.0. */
+export type Released = '9e3f7e73';
 
 /**
  * Builds a release in `folder` from the history of `clone`, with the packages of `clone`.

@@ -5,7 +5,6 @@ import type { FileInfo } from '../../client/files/file-info.ts';
 import { Files } from '../../client/files/files.ts';
 import type { Grant } from '../../core/access/grant.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
-import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
 import type { Owner } from '../../gen/ringfs/v1/namespace.ts';
 import { Quotas } from '../../library/quotas.ts';
@@ -62,9 +61,6 @@ export async function runClientHome(name: string, flags: HomeFlags): Promise<voi
   const home = { name, path, owner };
   let quota: number | null = null;
   await withHints(flags, { EDQUOT: 'choose a higher --quota' }, async (session) => {
-    if (knownLevel(session.client.meta.stamp) < LEVEL.people) {
-      throw new CliError(`a home needs cluster level ${LEVEL.people}`, 'run: ringfs cluster upgrade');
-    }
     const found = await directoryAt(session, home);
     checkClaims(home, found, clients);
     if (found === undefined) await makeHome(session, home);

@@ -1,7 +1,6 @@
 import type { ClusterClient } from '../../admin/cluster-client.ts';
-import { LEVEL } from '../../core/namespace/level.ts';
 import type { Levels, UpgradeRequest } from '../../gen/ringfs/v1/admin.ts';
-import { callAdmin, fetchServerStatus } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { printJson, table } from '../../text/output.ts';
 import { type ClusterFlags, clientOf } from './cluster.ts';
@@ -16,10 +15,6 @@ export interface UpgradeFlags extends ClusterFlags {
 /** Raises the level as far as the leader knows it. Idempotent. Throws CliError. */
 export function upgradeCluster(cluster: ClusterClient, request: UpgradeRequest): Promise<Levels> {
   return cluster.ask(async (leader) => {
-    const { id, levelMax } = await fetchServerStatus(leader, ASK_TIMEOUT_MS);
-    if (levelMax === undefined) {
-      throw new CliError(`the leader ${id} runs a RingFS that knows only level ${LEVEL.base}`, UPGRADE_FIRST);
-    }
     const { result } = await callAdmin(leader, 'upgrade', request, ASK_TIMEOUT_MS);
     if (result?.$case === 'levels') return { done: result.value };
     if (result?.$case === 'refused') throw new CliError(result.value, UPGRADE_FIRST);

@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { errnoName, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
+import { hasAccounts, knownLevel } from '../../core/namespace/level.ts';
 import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
 import type { BlockNodeState, ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type {
@@ -199,7 +199,7 @@ export class MetaClient extends MetaReads implements MetaService {
     const { writeBehind, commits, closing, recoveries } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
     const { preconditions = [], sameSession = false, uploadedAt, guard, signal, login } = options;
-    const uid = knownLevel(this.stamp) >= LEVEL.history ? options.uid : undefined;
+    const uid = hasAccounts(knownLevel(this.stamp)) ? options.uid : undefined;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
     const submit = (): Promise<CommitResult> => {
       // The commit may have waited for rows or blocks. The queue knows only those that it holds.

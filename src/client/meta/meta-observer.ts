@@ -1,5 +1,6 @@
 import { ERRNO } from '../../base/errno.ts';
 import type { Random } from '../../base/random.ts';
+import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import type {
   BlockNodeReport,
   BlockNodeReportReply,
@@ -83,7 +84,12 @@ export class MetaObserver {
     details: Omit<BlockNodeReport, 'node'> = {},
   ): Promise<BlockNodeReportReply> {
     const known = this.#registry;
-    const reply = await this.#ask('blockNodeReport', { node, ...details, registry: known.version });
+    const reply = await this.#ask('blockNodeReport', {
+      node,
+      levelMax: LEVEL_MAX,
+      ...details,
+      registry: known.version,
+    });
     this.#registry = known.after(reply.nodes, reply.registry);
     if (reply.members !== undefined) this.#servers.setMembers(reply.members.addresses);
     return { ...reply, nodes: this.#registry.nodes };

@@ -50,6 +50,18 @@ export const LEVEL = {
 /** The highest level that this program knows. */
 export const LEVEL_MAX: number = LEVEL.accessTimes;
 
+/** The level of the last release. Each peer must know it, and a leader raises its cluster to it. */
+export const LEVEL_MIN: number = LEVEL.readmission;
+
+/**
+ * Why `peer` may not talk to this release, if it knows the levels up to `levelMax`. Undefined if it
+ * may. Only a peer of RingFS 0.1.0 tells no level.
+ */
+export function releaseRefusal(peer: string, levelMax: number = LEVEL.base): string | undefined {
+  if (levelMax >= LEVEL_MIN) return undefined;
+  return `${peer} runs a RingFS before 0.4.0, which cannot work with this release: upgrade it to 0.4.0 or later`;
+}
+
 /**
  * The level is stored as the format version of the rows. So a release that knows nothing of levels
  * refuses rows of a higher one.
@@ -70,6 +82,17 @@ export const NAMESPACE_VERSIONS: ReadableVersions = {
 
 export const extentsPerChunkMax = (level: number): number =>
   level >= LEVEL.longRows ? EXTENTS_PER_LONG_CHUNK_MAX : EXTENTS_PER_CHUNK_MAX;
+
+// A leader of the last release may still serve below LEVEL_MIN. Its block nodes and mounts of this
+// release then follow these rules.
+
+/** All block nodes must place a block alike. */
+export const balancesDomains = (level: number = LEVEL.base): boolean => level >= LEVEL.tiers;
+export const hasMilestones = (level: number): boolean => level >= LEVEL.safetyNets;
+/** A mount may ask for a whole tree, and may move files between its delegations. */
+export const delegatesTrees = (level: number): boolean => level >= LEVEL.epochs;
+/** The state machine counts usage, and the journal notes who has sent a commit. */
+export const hasAccounts = (level: number): boolean => level >= LEVEL.history;
 
 type CommandCase = NonNullable<Command['body']>['$case'];
 

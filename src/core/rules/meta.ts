@@ -109,6 +109,7 @@ const hello: Rule<Hello> = message({
   takesTurns: free,
   takesCredit: free,
   finishesReleases: free,
+  levelMax: free,
   known,
   principal: optional(textUpTo(PRINCIPAL_LENGTH_MAX)),
 });

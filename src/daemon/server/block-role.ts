@@ -3,7 +3,7 @@ import { Backoff } from '../../base/backoff.ts';
 import { GC_GRACE_MS_DEFAULT, GC_PACE_MS_MAX, RECONCILE_INTERVAL_GRACES } from '../../base/limits.ts';
 import { KnownServers } from '../../client/meta/connection/known-servers.ts';
 import { MetaObserver, ReportRefused } from '../../client/meta/meta-observer.ts';
-import { LEVEL, LEVEL_MAX } from '../../core/namespace/level.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
 import { ClientTable } from '../../core/rules/client-rights.ts';
 import type { NodeInfo } from '../../gen/ringfs/v1/block.ts';
 import type { DiskHealth } from '../../gen/ringfs/v1/health.ts';
@@ -330,7 +330,6 @@ export class BlockRole {
       {
         ...(await this.#server.registryDetails()),
         ...this.#pin.claim(blocks),
-        levelMax: LEVEL_MAX,
         disk,
         lackingBytes: stats.lackingBytes,
         startId: this.#startId,

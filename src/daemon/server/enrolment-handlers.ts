@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
 import { FsError } from '../../base/errno.ts';
 import { holds } from '../../core/namespace/credentials.ts';
-import { LEVEL, levelOf } from '../../core/namespace/level.ts';
-import { readClients, readCluster } from '../../core/namespace/read.ts';
+import { readClients } from '../../core/namespace/read.ts';
 import type { RedeemReply, RedeemRequest, ServerAddress } from '../../gen/ringfs/v1/admin.ts';
 import { dialProblem } from '../../io/grpc/port-probe.ts';
 import type { AdminHandlers } from '../../io/grpc/server.ts';
@@ -12,7 +11,6 @@ import type { Guest } from '../../io/tls/guest.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import { keyWrapOf } from '../../io/tls/key-wrap.ts';
 import type { Timers } from '../../ports/clock.ts';
-import { checkLevel } from '../../server/meta/check-level.ts';
 import { manageInvitations } from '../../server/meta/invitations/manage-invitations.ts';
 import { askForAnother, redeem, refusal } from '../../server/meta/invitations/redeem.ts';
 import { manageLinks } from '../../server/meta/manage-links.ts';
@@ -75,12 +73,7 @@ export function enrolmentHandlers(
         const { clients } = await readClients(replica.state);
         if (clients.some((client) => client.name === name && holds(client, keyId))) {
           const change = { $case: 'leave' as const, value: keyId };
-          await proposeOrFail(
-            replica,
-            levelOf(await readCluster(replica.state)) < LEVEL.people
-              ? { $case: 'removeClient', value: { name } }
-              : { $case: 'changeCredentials', value: { name, change } },
-          );
+          await proposeOrFail(replica, { $case: 'changeCredentials', value: { name, change } });
           await server.clientsChanged();
         }
         return { $case: 'done' as const, value: true };
@@ -93,7 +86,6 @@ export function enrolmentHandlers(
     keepVoters: (value) =>
       refusing(async ({ replica, voters }) => {
         await replica.readBarrier();
-        await checkLevel(replica.state, LEVEL.invitations, 'automatic voters need');
         await proposeOrFail(replica, { $case: 'setVotersGoal', value });
         voters.wake();
         return { $case: 'done' as const, value: true };

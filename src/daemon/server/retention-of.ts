@@ -1,7 +1,5 @@
 import { GC_GRACE_MS_DEFAULT } from '../../base/limits.ts';
-import { LEVEL, levelOf } from '../../core/namespace/level.ts';
 import { KEEP_SECONDS_DEFAULT } from '../../core/namespace/limits.ts';
-import { readCluster } from '../../core/namespace/read.ts';
 import { fetchServerStatus } from '../../io/grpc/admin-client.ts';
 import type { Replica } from '../../server/meta/replica.ts';
 import { Retention, type StoredRetention } from '../../server/meta/retention.ts';
@@ -30,9 +28,7 @@ export async function retentionOf(
     if (status.id !== id || status.clusterId !== clusterId) throw new Error(`${id} is not at ${address}`);
     return status.choices?.gcGraceMs;
   };
-  const save = async (stored: StoredRetention): Promise<void> => {
-    if (levelOf(await readCluster(replica.state)) >= LEVEL.epochs) await writeRetention(data, stored);
-  };
+  const save = (stored: StoredRetention): Promise<void> => writeRetention(data, stored);
   return new Retention(
     { replica, timers, logger, askChosenMs, save },
     { chosenMs: gcGraceMs, stored: await readRetention(data, logger) },

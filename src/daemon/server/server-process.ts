@@ -5,7 +5,7 @@ import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { stampOf } from '../../core/namespace/identity.ts';
 import { readLastBackups } from '../../core/namespace/last-backups.ts';
-import { LEVEL, LEVEL_MAX, levelOf } from '../../core/namespace/level.ts';
+import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { readClients, readCluster, readCounters } from '../../core/namespace/read.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type {
@@ -359,8 +359,7 @@ export class ServerProcess implements MetricsSource {
   async #lastBackups(): Promise<ServerStatus['lastBackups']> {
     const replica = this.#meta?.replica;
     if (replica?.isLeader() !== true) return undefined;
-    const isKept = levelOf(await readCluster(replica.state)) >= LEVEL.lastBackups;
-    return isKept ? await readLastBackups(replica.state) : undefined;
+    return await readLastBackups(replica.state);
   }
 
   async #suspendedClients(): Promise<number | undefined> {

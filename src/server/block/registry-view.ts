@@ -2,7 +2,7 @@ import { virtualPositions } from '../../content/ring/virtual-positions.ts';
 import { type Placement, placementOf } from '../../core/chord/placement.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
 import { type Lineage, ringRefusal } from '../../core/namespace/cluster-copies.ts';
-import { LEVEL } from '../../core/namespace/level.ts';
+import { balancesDomains } from '../../core/namespace/level.ts';
 import type { NodeOrigin } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -48,7 +48,7 @@ export class RegistryView {
   }
 
   /** Returns the new placement if it has changed. */
-  update(nodes: readonly BlockNodeState[], level: number = LEVEL.base): Placement | undefined {
+  update(nodes: readonly BlockNodeState[], level?: number): Placement | undefined {
     this.#nodes = nodes;
     this.#noteLiving();
     this.#checkDomains();
@@ -58,15 +58,15 @@ export class RegistryView {
       return [{ nodeId: id, domain: domainOf(node), takesBlocks: takesBlocks(node), virtualNodes }];
     });
     placed.sort((a, b) => (a.nodeId < b.nodeId ? -1 : 1));
-    const balancesDomains = level >= LEVEL.tiers && placed.some(({ domain }) => domain !== undefined);
-    const text = JSON.stringify([balancesDomains, placed.map((node) => Object.values(node))]);
+    const isBalanced = balancesDomains(level) && placed.some(({ domain }) => domain !== undefined);
+    const text = JSON.stringify([isBalanced, placed.map((node) => Object.values(node))]);
     if (text === this.#placed) return undefined;
     this.#placed = text;
     const located = placed.map(({ virtualNodes, ...node }) => ({
       ...node,
       positions: node.takesBlocks ? virtualPositions(node.nodeId, virtualNodes) : [],
     }));
-    return placementOf(located, this.#options.replicas, balancesDomains);
+    return placementOf(located, this.#options.replicas, isBalanced);
   }
 
   /** Whether a node has restarted since the last call. Its disk may be older or empty now. */

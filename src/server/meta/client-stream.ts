@@ -26,7 +26,7 @@ import type { Logger } from '../../ports/logger.ts';
 import { RpcError, type RpcPeer, type RpcStreamHandler } from '../../ports/rpc.ts';
 import { AccessError, RevokedError } from './access-error.ts';
 import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from './context.ts';
-import { checkCluster, checkHistory, helloReply, releaseRefusal, sessionOf } from './handlers/hello.ts';
+import { checkCluster, checkHistory, checkRelease, helloReply, sessionOf } from './handlers/hello.ts';
 import { openInodesReply } from './handlers/open-inodes-reply.ts';
 import { pingObserver, pingSession } from './handlers/ping.ts';
 import { recallAck } from './handlers/recall-ack.ts';
@@ -103,8 +103,6 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   #known: KnownCluster | undefined;
   /** The client whose stream a follower carries to this server. */
   #carried: Principal | undefined;
-  /** Why this client's release cannot be served. */
-  #outdated: FsError | undefined;
   /** A hello that opens a session is in progress. */
   #opening = false;
   #attached: Attached | undefined;
@@ -310,7 +308,6 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
       case 'openInodesReply':
         throw new FsError('EINVAL', `${body.$case} has no handler`);
       default:
-        if (this.#outdated !== undefined && body.$case !== 'goodbye') throw this.#outdated;
         return handle(body, this.#contexts);
     }
   }
@@ -324,7 +321,7 @@ export class ClientStream implements RpcStreamHandler<MetaRequest, MetaReply>, S
   async #hello(hello: Hello): Promise<ReplyBody> {
     const { server } = this.#c;
     const cluster = await server.cluster();
-    this.#outdated = releaseRefusal(hello);
+    checkRelease(hello);
     checkCluster(hello, cluster);
     await this.#identify(hello);
     // A relay that is opened now would never be closed, and its hello would take the session.

@@ -2,7 +2,7 @@ import { settlesWithin } from '../../base/async.ts';
 import { findAttrs } from '../../core/namespace/read.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { SessionContext } from './context.ts';
-import { allowsDowngrades, type Obstacle } from './leader/coherence/downgrades.ts';
+import type { Obstacle } from './leader/coherence/downgrades.ts';
 import type { Reach } from './leader/coherence/reach.ts';
 import { outcomeOf, unwrap } from './outcome.ts';
 
@@ -39,11 +39,11 @@ const EXTRAS_WAIT_MS = 250;
  */
 export async function currentRead<T>(ctx: SessionContext, request: CurrentRead<T>): Promise<ReadResult<T>> {
   const { lead } = ctx;
-  const { delegations, downgrades } = lead.coherence;
+  const { downgrades } = lead.coherence;
   const reach = lead.coherence.reach(ctx.session.id);
   const creators = await reach.creatorsOf(request.inos);
   if (creators.length > 0) {
-    await ((await mayDowngrade(ctx)) ? downgrades.catchUp(creators) : delegations.recall(creators));
+    await downgrades.catchUp(creators);
   }
   lead.check();
   const releases: (() => void)[] = [];
@@ -92,12 +92,10 @@ async function clearWay(
   const roots = obstacles.map(({ root }) => root);
   const slice = isPatient ? slices.takeForRead(ctx.session.id, roots) : undefined;
   if (slice !== undefined) await slice;
-  else if (isPatient && !needsRecall && (await mayDowngrade(ctx))) {
+  else if (isPatient && !needsRecall) {
     await downgrades.clear(obstacles, releases);
   } else await delegations.recall(roots);
 }
-
-const mayDowngrade = async (ctx: SessionContext): Promise<boolean> => allowsDowngrades(await ctx.cluster());
 
 /** Returns the result, or what is in its way. Nothing in the way: the rows must be read again. */
 async function tryRead<T>(

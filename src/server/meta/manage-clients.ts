@@ -99,7 +99,6 @@ async function commandOf(
   const added = clusterTime(timers);
   if (change.$case === 'credentials') {
     await replica.readBarrier();
-    await checkLevel(replica.state, LEVEL.people, 'several keys and tokens of one name need');
     const { name, change: asked } = change.value;
     const timed = asked?.$case === 'add' ? { ...asked, value: { ...asked.value, added } } : asked;
     return { $case: 'changeCredentials', value: { name, change: timed } };

@@ -1,13 +1,11 @@
 import { FsError } from '../../base/errno.ts';
 import { msOfInstant } from '../../base/instant.ts';
-import { LEVEL } from '../../core/namespace/level.ts';
 import { openLinks, readLinks } from '../../core/namespace/links.ts';
 import { withPresentPaths } from '../../core/namespace/paths/places.ts';
 import { findAttrs, readClients } from '../../core/namespace/read.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
 import type { LinkState, Links, LinksRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { Timers } from '../../ports/clock.ts';
-import { checkLevel } from './check-level.ts';
 import { clusterTime } from './context.ts';
 import { proposeOrFail } from './propose.ts';
 import type { Replica } from './replica.ts';
@@ -25,7 +23,6 @@ export async function manageLinks(
   const nowSec = now.sec;
   const list = (id?: string): Promise<Found> => find(replica.state, nowSec, { id, maker: login?.name });
   if (ask?.$case === 'add') {
-    await checkLevel(replica.state, LEVEL.people, 'links need');
     if (login === undefined) throw new FsError('EINVAL', 'a link needs a maker');
     const { lifeSec, ...target } = ask.value;
     const { name: maker, keyId } = login;

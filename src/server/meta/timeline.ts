@@ -1,8 +1,6 @@
 import { toHex } from '../../base/bytes.ts';
 import type { Random } from '../../base/random.ts';
 import { readDescent } from '../../core/namespace/descent.ts';
-import { LEVEL, levelOf } from '../../core/namespace/level.ts';
-import { readCluster } from '../../core/namespace/read.ts';
 import type { Descent, DescentRequest } from '../../gen/ringfs/v1/descent.ts';
 import { proposeOrFail } from './propose.ts';
 import type { Replica } from './replica.ts';
@@ -24,11 +22,11 @@ export class Timeline {
     this.#c = components;
   }
 
-  /** Empty below level 5. Throws what Replica.propose throws. */
+  /** Throws what Replica.propose throws. */
   async descent({ setMilestone }: DescentRequest): Promise<Descent> {
     const { replica, random } = this.#c;
     await replica.readBarrier();
-    if (setMilestone && levelOf(await readCluster(replica.state)) >= LEVEL.safetyNets) {
+    if (setMilestone) {
       this.#id ??= toHex(random.bytes(ID_BYTES));
       await proposeOrFail(replica, { $case: 'setMilestone', value: { timeline: this.#id } });
     }

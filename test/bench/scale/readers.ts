@@ -17,7 +17,7 @@ async function lightSession(address: string, client: string) {
       if ($case === 'recall') connection.send({ $case: 'recallAck', value: { recallId: value.recallId } });
     },
   });
-  const hello = { session: 0, nonce: randomBytes(16), client, clusterId: '', observer: false };
+  const hello = { session: 0, nonce: randomBytes(16), client, clusterId: '', observer: false, levelMax: 7 };
   await connection.call({ $case: 'hello', value: hello }, PATIENT);
   const ping = () => connection.call({ $case: 'ping', value: {} }, PATIENT);
   await ping();

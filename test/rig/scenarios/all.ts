@@ -34,12 +34,7 @@ import { rejoin } from './rejoin.ts';
 import { rollingRestart } from './rolling-restart.ts';
 import { rollingUpgrade } from './rolling-upgrade.ts';
 import { slowNode } from './slow-node.ts';
-import {
-  upgradeFromFirstRelease,
-  upgradeFromRelease,
-  upgradeFromSecondRelease,
-  upgradeFromThirdRelease,
-} from './upgrade-from-release.ts';
+import { upgradeFromRelease } from './upgrade-from-release.ts';
 
 export const SCENARIOS: readonly Scenario[] = [
   killLeader,
@@ -62,9 +57,6 @@ export const SCENARIOS: readonly Scenario[] = [
   rollingRestart,
   rollingUpgrade,
   upgradeFromRelease,
-  upgradeFromThirdRelease,
-  upgradeFromSecondRelease,
-  upgradeFromFirstRelease,
   changeMetas,
   changeBlockNodes,
   loseBlockVolume,

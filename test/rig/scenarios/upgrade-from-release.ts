@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { LEVEL, LEVEL_MAX } from '../../../src/core/namespace/level.ts';
+import { LEVEL_MAX, LEVEL_MIN } from '../../../src/core/namespace/level.ts';
 import type { Build } from '../backend.ts';
 import { until } from '../commands.ts';
 import type { Released } from '../released-build.ts';
@@ -21,8 +21,10 @@ async function lead(stage: Stage, server: string): Promise<void> {
   stage.note(`both mounts work while ${server} leads`);
 }
 
-const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenario => ({
-  name,
+const release: Released = '9e3f7e73';
+
+export const upgradeFromRelease: Scenario = {
+  name: 'upgrade-from-release',
   summary: `the servers go from release ${release} to this one, one goes back, and the level is raised`,
   // m1 stays old until the level is raised. m2 is new from the start.
   cluster: { released: { s1: release, s2: release, s3: release, m1: release } },
@@ -31,25 +33,18 @@ const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenari
     const upgrade = () => rig.operate(rig.metas, 'cluster', 'upgrade', '--json');
     await replace(stage, 's1', 'this');
     await lead(stage, 's1');
-    const hasNewLevel = itsLevel < LEVEL_MAX;
-    if (hasNewLevel) {
-      await assert.rejects(upgrade(), /unknown to the RingFS on s2, s3/);
-      stage.note('cluster upgrade is refused');
-    }
+    await assert.rejects(upgrade(), /unknown to the RingFS on s2, s3/);
+    stage.note('cluster upgrade is refused');
     await replace(stage, 's1', release);
     await lead(stage, 's1');
     for (const server of ['s2', 's3', 's1']) await replace(stage, server, 'this');
     const { before, level } = JSON.parse(await upgrade()) as { before: number; level: number };
-    assert.deepEqual([before, level], [itsLevel, LEVEL_MAX]);
+    assert.deepEqual([before, level], [LEVEL_MIN, LEVEL_MAX]);
     stage.note(`raised the cluster to level ${level}`);
     await lead(stage, 's2');
-    // Earlier mounts have no keeper.
-    if (itsLevel >= LEVEL.safetyNets) {
-      await rig.replaceWorker('m1');
-      await stage.worksOn('m1');
-      stage.note(`m1 has a worker of this release under the keeper of ${release}`);
-    }
-    if (!hasNewLevel) return;
+    await rig.replaceWorker('m1');
+    await stage.worksOn('m1');
+    stage.note(`m1 has a worker of this release under the keeper of ${release}`);
     await rig.stop('s3');
     rig.install('s3', release);
     await rig.start('s3');
@@ -60,17 +55,4 @@ const upgradeFrom = (name: string, release: Released, itsLevel: number): Scenari
     stage.note(`${release} refuses the data of s3`);
     await replace(stage, 's3', 'this');
   },
-});
-
-export const upgradeFromRelease: Scenario = upgradeFrom(
-  'upgrade-from-release',
-  '9e3f7e73',
-  LEVEL.readmission,
-);
-export const upgradeFromThirdRelease: Scenario = upgradeFrom(
-  'upgrade-from-0.3.0',
-  '1140d1bb',
-  LEVEL.safetyNets,
-);
-export const upgradeFromSecondRelease: Scenario = upgradeFrom('upgrade-from-0.2.0', 'a24003d2', LEVEL.tiers);
-export const upgradeFromFirstRelease: Scenario = upgradeFrom('upgrade-from-0.1.0', 'd28b2845', LEVEL.base);
+};

@@ -5,7 +5,6 @@ import type { Backup } from '../../../src/backup/manifests.ts';
 import { repair } from '../../../src/backup/repair.ts';
 import { instantOfMs, msOfInstant } from '../../../src/base/instant.ts';
 import type { Random } from '../../../src/base/random.ts';
-import { LEVEL } from '../../../src/core/namespace/level.ts';
 import type { Timers } from '../../../src/ports/clock.ts';
 import { ObjectStoreError } from '../../../src/ports/object-store.ts';
 import { BackupSite } from '../../support/meta/backup-site.ts';
@@ -54,9 +53,10 @@ class BackupRun {
 
   constructor(world: World, options: typeof DEFAULTS) {
     this.#world = world;
-    // Below level 5 no milestone orders the backups, or tells a clone from its original.
+    // A leader of 0.4.0 below level 5 has no milestones, which order backups and tell clones apart.
     const isOld = world.random('level').next() < options.oldLevels;
-    this.site = new HistorySite(isOld ? LEVEL.tiers : undefined);
+    this.site = new HistorySite();
+    if (isOld) this.site.admin.versions.setMilestone = async () => [];
     this.#options = isOld ? { ...options, clones: 0 } : options;
     this.#random = world.random('backups');
     this.#backups = new BackupSite(this.site, world.seed);

@@ -1,5 +1,5 @@
 import { MetaObserver, ReportRefused } from '../../../src/client/meta/meta-observer.ts';
-import { LEVEL, LEVEL_MAX } from '../../../src/core/namespace/level.ts';
+import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import type { KnownCluster } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { ClusterPin } from '../../../src/server/block/cluster-pin.ts';
 import { Reconcile } from '../../../src/server/block/reconcile.ts';
@@ -35,7 +35,7 @@ export class BlockMachine {
   disk = new BlockDisk();
   /** The disk before the first step of the operator. */
   firstImage = new BlockDisk();
-  /** The highest level that the installed release knows. That of level 1 has no pin. */
+  /** The highest level that the installed release knows. */
   levelMax = LEVEL_MAX;
   /** When the last report was sent that a leader has accepted. */
   acceptedMs = Number.NEGATIVE_INFINITY;
@@ -85,7 +85,7 @@ export class BlockMachine {
         },
         { addresses: this.#contacts, name: id, clusterId: CLUSTER_ID },
       );
-    const reconciler = observer(this.levelMax > LEVEL.base ? pin : undefined);
+    const reconciler = observer(pin);
     new Reconcile(
       { ...parts, store: disk.store, report: (copies) => reconciler.reconcile(copies), nodes: () => 1 },
       { intervalMs: 2 * GRACE_MS },
@@ -109,7 +109,6 @@ export class BlockMachine {
 
   async #report(process: SimProcess, observer: MetaObserver, pin: ClusterPin): Promise<never> {
     const { id, address, disk, levelMax } = this;
-    const hasPin = levelMax > LEVEL.base;
     for (;;) {
       const sentMs = this.#world.nowMs;
       const holdsBlocks = disk.store.blocks.size > 0;
@@ -121,11 +120,8 @@ export class BlockMachine {
         virtualNodes: 1,
       };
       try {
-        const reply = await observer.report(
-          node,
-          hasPin ? { ...pin.claim(disk.store.blocks.size), levelMax } : {},
-        );
-        if (!hasPin || (await pin.accepted(reply.cluster, holdsBlocks))) this.acceptedMs = sentMs;
+        const reply = await observer.report(node, { ...pin.claim(disk.store.blocks.size), levelMax });
+        if (await pin.accepted(reply.cluster, holdsBlocks)) this.acceptedMs = sentMs;
       } catch (error) {
         // After other errors there was no leader.
         if (error instanceof ReportRefused) pin.refused(error.message);

@@ -35,9 +35,6 @@ export class Chronicle {
         const files = await this.#read(entry, reader, entry === newest);
         if (files !== undefined) this.#entries.push({ ...entry, files });
       }
-    } catch (error) {
-      // The level may still be 1.
-      if (!(error instanceof FsError && error.code === 'EOPNOTSUPP')) throw error;
     } finally {
       await reader.close();
     }

@@ -13,23 +13,19 @@ import type { DiskObserver } from '../cluster/disk.ts';
 import type { MetaDisk } from './meta-disk.ts';
 import type { OperatorWorld } from './world.ts';
 
-/** What RingFS 0.1.0 knows. It is not taken from the product's table, which is being checked. */
-const BASE_COMMANDS: ReadonlySet<string | undefined> = new Set([
-  ...['initCluster', 'commit', 'batch', 'delegate', 'revokeDelegations', 'openSession', 'expireSessions'],
-  ...['reapOrphans', 'registerBlockNode', 'setBlockNodeMode', 'condemnBlocks', 'markBlocks', 'dropBlocks'],
-  ...['repack', 'checkState', 'stateVerdict', 'setClient', 'removeClient'],
-]);
-const BASE_ROWS_VERSION = 2;
+/** What RingFS 0.4.0 lacks. It is not taken from the product's table, which is being checked. */
+const NEW_COMMANDS: ReadonlySet<string | undefined> = new Set(['raiseLevel', 'noteReads', 'changeRights']);
+const LAST_ROWS_VERSION = 7;
 const ENTRY_KEY = entryKey(0);
 
-const isBaseRow = ({ formatVersion, identity, epoch, garbageHold }: Partial<ClusterRow>): boolean =>
-  formatVersion === BASE_ROWS_VERSION && (identity ?? epoch ?? garbageHold) === undefined;
+const isOldRow = ({ formatVersion, firstGuardedIno }: Partial<ClusterRow>): boolean =>
+  formatVersion === LAST_ROWS_VERSION && firstGuardedIno === undefined;
 
 /** Watches what the metadata servers write to their disks. */
 export class LogChecks {
   readonly #world: OperatorWorld;
   /** True until the operator does something that raises the level. */
-  isAtBase = false;
+  isAtLastLevel = false;
   /**
    * Blocks of the files that a recovery has lost. They must stay until the operator releases them.
    */
@@ -48,7 +44,7 @@ export class LogChecks {
       onInstalled: () => this.#world.trace(`${id} has installed a snapshot`),
       onStateOpened: () => undefined,
       onLogWrite: (batch) => {
-        if (!isOwn() || (!this.isAtBase && !this.isGuarding && this.#named === undefined)) return;
+        if (!isOwn() || (!this.isAtLastLevel && !this.isGuarding && this.#named === undefined)) return;
         for (const write of batch) {
           const { key } = write;
           if (write.type !== 'put' || key.length !== ENTRY_KEY.length || key[0] !== ENTRY_KEY[0]) continue;
@@ -57,13 +53,13 @@ export class LogChecks {
         }
       },
       onStateWrite: (_name, batch) => {
-        if (!isOwn() || !this.isAtBase) return;
+        if (!isOwn() || !this.isAtLastLevel) return;
         for (const write of batch) {
           if (write.type !== 'put' || !equalBytes(write.key, CLUSTER_KEY)) continue;
           this.#world.expect(
-            isBaseRow(CLUSTER.decode(write.value)),
+            isOldRow(CLUSTER.decode(write.value)),
             'level',
-            `${id} has a cluster row of level 2`,
+            `${id} has a cluster row of level 7`,
           );
         }
       },
@@ -96,8 +92,8 @@ export class LogChecks {
 
   #onCommand(id: string, disk: MetaDisk, { body }: Command): void {
     const world = this.#world;
-    const isBase = body?.$case === 'initCluster' ? isBaseRow(body.value) : BASE_COMMANDS.has(body?.$case);
-    world.expect(isBase || !this.isAtBase, 'level', `${id} logs a ${body?.$case} of level 2 at level 1`);
+    const isOld = body?.$case === 'initCluster' ? isOldRow(body.value) : !NEW_COMMANDS.has(body?.$case);
+    world.expect(isOld || !this.isAtLastLevel, 'level', `${id} logs a ${body?.$case} of level 7 at level 6`);
     if (disk.isWrong) return;
     if (body?.$case === 'commit') this.#onOps(body.value.ops);
     if (body?.$case === 'batch') this.#onOps(body.value.changes.flatMap(({ ops }) => ops));

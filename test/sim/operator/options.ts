@@ -22,7 +22,7 @@ export const DEFAULTS = {
   /** Share of the runs with one metadata server. The others have three. */
   alone: 0.35,
   /**
-   * Share of the runs that begin with the release of level 1, and upgrade before the first step.
+   * Share of the runs that begin with the last release, and upgrade before the first step.
    */
   upgrades: 0.2,
   /** Probability that a server crashes while the operator lets the mounts work. */

@@ -1,4 +1,4 @@
-import { LEVEL } from '../../../src/core/namespace/level.ts';
+import { LEVEL_MIN } from '../../../src/core/namespace/level.ts';
 import { Over, Passage } from '../harness/passage.ts';
 import type { RunResult, Simulator } from '../harness/simulator.ts';
 import { audit } from './audit.ts';
@@ -46,9 +46,9 @@ async function play(site: Site): Promise<void> {
     await step(site);
     await audit(site, chronicle);
   };
-  site.logs.isAtBase = site.chance(world.options.upgrades);
+  site.logs.isAtLastLevel = site.chance(world.options.upgrades);
   for (const machine of [...servers, ...ring.nodes]) {
-    if (site.logs.isAtBase) machine.levelMax = LEVEL.base;
+    if (site.logs.isAtLastLevel) machine.levelMax = LEVEL_MIN;
     machine.start();
   }
   for (let i = 0; i < Math.max(1, world.options.mounts); i++) site.addUser();
@@ -59,7 +59,7 @@ async function play(site: Site): Promise<void> {
     return false;
   });
   for (const node of ring.nodes) node.firstImage = node.disk.image();
-  if (site.logs.isAtBase) await perform('upgrades', upgrade);
+  if (site.logs.isAtLastLevel) await perform('upgrades', upgrade);
   else if (chronicle !== undefined) await audit(site, chronicle);
   for (let i = 0; i < world.options.steps && (i === 0 || site.chance(world.options.goesOn)); i++) {
     const kind = drawStep(site);

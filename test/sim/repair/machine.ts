@@ -25,7 +25,7 @@ export type Mistake =
   | 'admits-itself'
   /** The batches of a state do not count their sentinels. */
   | 'no-sentinels'
-  /** A new disk is readmitted at a level that cannot shut the old one out. */
+  /** A readmission does not shut the old disk out. The test plants this in AdmissionGate. */
   | 'no-fence'
   /** The audit never runs. */
   | 'no-audit';
@@ -167,7 +167,7 @@ export class Machine {
         },
       },
       {
-        ...{ id, clusterId: CLUSTER_ID, replicas: 3, levelMax: options.level, restarts: drive.isUsed },
+        ...{ id, clusterId: CLUSTER_ID, replicas: 3, restarts: drive.isUsed },
         members: [...machines.keys()].map((member) => ({ id: member as ServerId, address: `${member}:1` })),
         logLimits: { bytesMax: 1 << 20, entriesMax: 60, entriesKept: 20 },
         stateChecks: {
@@ -238,8 +238,7 @@ export class Machine {
         }
         process.after(timeoutMs, () => reject(new Error('no answer in time')));
         this.#send(this.id, other.id, () => {
-          const asked = mistake === 'no-fence' ? { ...request, newDisk: false } : request;
-          other.#answer(asked, (reply) =>
+          other.#answer(request, (reply) =>
             this.#send(other.id, this.id, () =>
               process.run(() => (reply ? resolve(reply) : reject(new Error('refused')))),
             ),

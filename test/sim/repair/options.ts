@@ -1,12 +1,8 @@
-import { LEVEL, LEVEL_MAX } from '../../../src/core/namespace/level.ts';
-
 /** The options of a run. Rates are per simulated second, for all servers together. */
 export const DEFAULTS = {
   /** Simulated seconds with faults. */
   seconds: 30,
   servers: 3,
-  /** The highest cluster level that the servers know. */
-  level: LEVEL_MAX,
   /** 0: a start reads no rows but the sentinels, as with a large state. */
   readsAtStart: 1,
   /** 1: stores are spoiled even if no majority stays sound. Then the cluster may stop for good. */
@@ -45,7 +41,6 @@ export const PROFILES: Readonly<Record<string, Partial<RepairOptions>>> = {
   repair: {},
   'repair-five': { servers: 5, damages: 0.6, wipes: 0.3, oldDisks: 0.8, cuts: 0.5 },
   'repair-large': { readsAtStart: 0, damages: 0.6, wipes: 0, oldDisks: 0 },
-  'repair-level-5': { level: LEVEL.readmission - 1, wipes: 0, oldDisks: 0, damages: 0.5 },
   'repair-reckless': { reckless: 1, seconds: 15 },
 };
 

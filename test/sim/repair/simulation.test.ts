@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { AdmissionGate } from '../../../src/server/meta/raft/admission-gate.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';
 import type { Mistake } from './machine.ts';
@@ -21,11 +22,7 @@ const MISTAKES: readonly [Mistake, check: string, RepairOptions][] = [
   ['admits-itself', 'lost-commit', optionsOf('repair', { damagedVoters: 0, damages: 1, cuts: 0.6 })],
   ['no-sentinels', 'wrong-rows', optionsOf('repair-large')],
   ['no-audit', 'liveness', optionsOf('repair-large', { seconds: 8, crashes: 0, cuts: 0 })],
-  [
-    'no-fence',
-    'old-disk',
-    optionsOf('repair-level-5', { wipes: 0.3, oldDisks: 0.5, damages: 0, seconds: 15 }),
-  ],
+  ['no-fence', 'old-disk', optionsOf('repair', { wipes: 0.3, oldDisks: 0.5, damages: 0, seconds: 15 })],
 ];
 
 describe('simulated replicas whose stores are damaged, lost and swapped', () => {
@@ -50,6 +47,7 @@ describe('simulated replicas whose stores are damaged, lost and swapped', () => 
 
   for (const [mistake, check, options] of MISTAKES) {
     it(`are checked so that ${mistake} is noticed as ${check}`, async (t) => {
+      if (mistake === 'no-fence') t.mock.method(AdmissionGate.prototype, 'configure', () => undefined);
       await searchSeed(
         t,
         300,

@@ -5,6 +5,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { MetaClientComponents, MetaClientOptions } from '../../../src/client/meta/options.ts';
 import { ReadPoints } from '../../../src/client/meta/read-points.ts';
+import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import { type BlockNodeReport, MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { BlockNodeInfo, ClientRights } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { MetaServerComponents } from '../../../src/server/meta/context.ts';
@@ -177,7 +178,7 @@ export class MetaCluster {
       try {
         const connection = await this.network.connector(node.id).connect(this.leader!.address);
         await connection.call({ $case: 'hello', value: hello });
-        await connection.call({ $case: 'blockNodeReport', value: { node, ...details } });
+        await connection.call({ $case: 'blockNodeReport', value: { node, levelMax: LEVEL_MAX, ...details } });
         connection.close();
       } catch {
         // The leader has changed.

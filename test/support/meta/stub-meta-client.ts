@@ -1,4 +1,5 @@
 import { defined } from '../../../src/base/assert.ts';
+import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import type { Principal } from '../../../src/core/rules/access.ts';
 import type { Hello, HelloReply, MetaReply, MetaRequest, Recall } from '../../../src/gen/ringfs/v1/meta.ts';
 import {
@@ -32,6 +33,12 @@ const NONCES = new Map<number, Uint8Array>();
 
 /** The nonce that opened `session`; zeros if no stub opened it. */
 export const nonceOf = (session: number): Uint8Array => NONCES.get(session) ?? new Uint8Array(16);
+
+/** A hello and a report tell the level of this release, unless they have the field `levelMax`. */
+const withLevel = (body: RequestBody): RequestBody =>
+  body?.$case === 'hello' || body?.$case === 'blockNodeReport'
+    ? ({ ...body, value: { levelMax: LEVEL_MAX, ...body.value } } as RequestBody)
+    : body;
 
 /**
  * The client's end of one stream of a MetaServer, without a network. `log` has the received
@@ -92,7 +99,7 @@ export class StubMetaClient implements RpcPeer<MetaReply> {
   }
 
   async call(body: RequestBody): Promise<ReplyBody> {
-    const reply = defined(await this.handler.onRequest(body), 'reply');
+    const reply = defined(await this.handler.onRequest(withLevel(body)), 'reply');
     // The transport encodes the reply at this point. Later changes of the object are not sent.
     const sent = structuredClone(reply);
     if (this.open) this.log.push({ push: false, body: sent });

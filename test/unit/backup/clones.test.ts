@@ -1,10 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { hasPassed, readDescent, TIMELINES_MAX } from '../../../src/core/namespace/descent.ts';
-import { LEVEL } from '../../../src/core/namespace/level.ts';
 import type { BackupSite } from '../../support/meta/backup-site.ts';
 import { test } from '../../support/meta/backup-test.ts';
-import { HistorySite } from '../../support/meta/history-site.ts';
 import { NamespaceFixture } from '../../support/namespace/namespace-fixture.ts';
 
 const idsOf = async (backups: BackupSite): Promise<string[]> => (await backups.backups()).map(({ id }) => id);
@@ -66,11 +64,6 @@ describe('the descent of a cluster', () => {
     assert.equal((await backups.prune(1)).kept, 1);
     assert.equal((await backups.create()).backup.milestones.length, 2);
     assert.equal((await site.admin.versions.setMilestone()).length, 4);
-  });
-
-  it('is empty below level 5', async () => {
-    const site = new HistorySite(LEVEL.tiers);
-    assert.deepEqual(await site.cluster.timers.resolve(site.admin.versions.setMilestone()), []);
   });
 
   it('forgets the oldest timeline', async () => {

@@ -3,7 +3,6 @@ import { describe, it } from 'node:test';
 import { msOfInstant } from '../../../src/base/instant.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LAST_BACKUPS_MAX, readLastBackups } from '../../../src/core/namespace/last-backups.ts';
-import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 
 const note = (client: MetaClient, path: string, timeMs: number): Promise<void> =>
@@ -39,14 +38,4 @@ describe('the last backups of a cluster', () => {
       assert.ok(timeMs <= msOfInstant(site.cluster.timers.wallTime()));
       await assert.rejects(note(await site.clientWith('reader', '/alice', true), '/', 1), /may only read/);
     }));
-
-  it('are not kept below level 6, and the backup hears no error', () =>
-    HistorySite.run(
-      async (site) => {
-        await note(site.admin, '/', 1);
-        assert.deepEqual(await noted(site), []);
-      },
-      true,
-      LEVEL.safetyNets,
-    ));
 });

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
-import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { Quotas } from '../../../src/library/quotas.ts';
 import { DEFAULT_ACCOUNTS_MAX, QuotaTable } from '../../../src/server/meta/usage/quota-table.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
@@ -125,20 +124,6 @@ describe('the default quota', () => {
       await (await scene.mount('b')).put(ROOT_INO, 'g', 900, as(1));
       await assert.rejects(a.put(d, 'h', 1, as(1)), EDQUOT);
     })());
-
-  it('needs level 6', () =>
-    MountScene.run(
-      async (scene) => {
-        const quotas = new Quotas((await scene.mount('admin')).meta);
-        await assert.rejects(quotas.setDefault({ bytes: 1 }), {
-          code: 'EOPNOTSUPP',
-          message: /level 6; run: ringfs cluster upgrade/,
-        });
-        await scene.upgrade();
-        assert.deepEqual(await quotas.setDefault({ bytes: 1 }), { bytes: 1, files: null });
-      },
-      { level: LEVEL.safetyNets },
-    ));
 });
 
 describe('the lists of usage', () => {

@@ -5,7 +5,6 @@ import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../../src/base/limits.ts
 import { O_RDWR } from '../../../src/base/posix.ts';
 import { QUIET_MS } from '../../../src/client/vfs/compaction/quiet-chunks.ts';
 import { OVERDRAFT_BYTES_MAX } from '../../../src/client/vfs/overdrafts.ts';
-import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { type QuotaLimits, Quotas } from '../../../src/library/quotas.ts';
 import { failureOf } from '../../../src/protocols/http/errors.ts';
 import { replyOf } from '../../../src/protocols/redis/store/command-queue.ts';
@@ -334,16 +333,4 @@ describe('a cluster without quotas', () => {
       const rollUps = scene.cluster.leader!.replica.proposed.filter(({ body }) => body?.$case === 'rollUp');
       assert.deepEqual([wanted(), returned(), rollUps], [0, 0, []]);
     }));
-
-  it('says what to do below level 3', () =>
-    MountScene.run(
-      async (scene) => {
-        const quotas = new Quotas((await scene.mount('a')).meta);
-        await assert.rejects(quotas.set({ uid: 1 }, { files: 1 }), {
-          code: 'EOPNOTSUPP',
-          reason: /cluster upgrade/,
-        });
-      },
-      { level: LEVEL.epochs },
-    ));
 });

@@ -5,8 +5,6 @@ import { seededRandom } from '../../../src/base/random.ts';
 import type { History } from '../../../src/client/files/history/history.ts';
 import { MetaRequests } from '../../../src/client/meta/connection/meta-requests.ts';
 import { unknownRequestError } from '../../../src/client/meta/connection/request-errors.ts';
-import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
-import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { readClients } from '../../../src/core/namespace/read.ts';
 import type { PathSettingsRequest } from '../../../src/gen/ringfs/v1/paths.ts';
 import { QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
@@ -98,25 +96,6 @@ describe('the settings of a path', () => {
         assert.deepEqual((await namespaceFindings(site.cluster.machine.store)).findings, []);
       }));
   }
-
-  it('hold after a rollback at the level of RingFS 0.2.0, which gets no new row', () =>
-    HistorySite.run(
-      async (site) => {
-        await site.make(...TREE);
-        await configure(site, '/top/p/sub', 'inner');
-        const [before, at] = [await listed(site), await site.later()];
-        await rollBack(site, at);
-        assert.deepEqual(await listed(site), before);
-        await removeForGood(site, '/top/p');
-        const { settings } = await site.history.undelete('/top/p');
-        assert.match(settings![0]!.problem!, /cluster upgrade/);
-        for (const table of [TABLE.endedQuota, TABLE.restored]) {
-          assert.deepEqual(site.cluster.machine.store.scanSync(tableRange(table)), []);
-        }
-      },
-      true,
-      LEVEL.tiers,
-    ));
 
   it('hold after a rollback under a leader of RingFS 0.2.0', (t) =>
     HistorySite.run(async (site) => {

@@ -9,7 +9,7 @@ import { xattrDifferences } from '../../../src/client/tree/differences.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
 import { inodeKey } from '../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
-import { LINK_COUNT_MAX } from '../../../src/core/namespace/limits.ts';
+import { EXTENTS_PER_CHUNK_MAX, LINK_COUNT_MAX } from '../../../src/core/namespace/limits.ts';
 import { readMirror, SHOWN_SNAPSHOT } from '../../../src/core/namespace/mirror/row.ts';
 import { readCluster } from '../../../src/core/namespace/read.ts';
 import { ATTR } from '../../../src/core/namespace/rows.ts';
@@ -213,13 +213,12 @@ describe('a delta', () => {
 
 describe('a standby', () => {
   it(
-    'is refused if it is the source itself, follows another one, or has an old level',
+    'is refused if it is the source itself, or follows another one',
     Pair.test(async (p) => {
       const three = p.site('three').connect();
       await assert.rejects(p.mirrorOf({ target: p.source }).pair(), /are one cluster/);
       await assert.rejects(p.mirrorOf({ source: three }).pair(), /standby of another cluster: one/);
       await assert.rejects(p.mirrorOf({ source: p.target, target: p.source }).pair(), /and not its source/);
-      await assert.rejects(p.mirrorOf({ target: p.site('old', 3).connect() }).pair(), /cluster upgrade/);
       await assert.rejects(p.mirrorOf({ target: three }).rejoin(false), /three is no standby/);
     }),
   );
@@ -501,6 +500,32 @@ describe('a block that the source has lost', () => {
     }),
   );
 });
+
+it(
+  'a standby below the level of its source says what to do about a long row, and goes on afterwards',
+  Pair.test(async (p) => {
+    const old = p.site('old', LEVEL.safetyNets);
+    const target = old.connect();
+    const mirror = p.mirrorOf({ target });
+    await mirror.pair();
+    const ino = await p.commit(op.mkfile(ROOT_INO, 'long'));
+    for (let first = 0; first <= EXTENTS_PER_CHUNK_MAX; first += 512) {
+      await p.commit(
+        op.write(
+          ino,
+          Array.from({ length: 512 }, (_, at) => op.inline(2 * (first + at), 'x')),
+        ),
+      );
+    }
+    await assert.rejects(mirror.round(), { code: 'E2BIG', reason: /old .* level 5; upgrade its servers/ });
+    await proposeCommand(old.cluster.leader!.replica, {
+      $case: 'raiseLevel',
+      value: { level: LEVEL.longRows },
+    });
+    await mirror.round();
+    assert.deepEqual((await verify(p.source, target, undefined)).findings, []);
+  }),
+);
 
 describe('a block that the standby has lost', () => {
   for (const by of ['a full delta', 'a new file with it']) {

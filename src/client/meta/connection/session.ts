@@ -1,5 +1,6 @@
 import type { Random } from '../../../base/random.ts';
 import { followed, relationOf } from '../../../core/namespace/identity.ts';
+import { LEVEL_MAX } from '../../../core/namespace/level.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../../gen/ringfs/v1/namespace.ts';
 import type { SessionIntent } from '../../state/kinds.ts';
@@ -131,6 +132,7 @@ export class Session {
       takesFiles: uses('file_delegations'),
       takesCredit: true,
       finishesReleases: true,
+      levelMax: LEVEL_MAX,
       known: this.known,
     };
   }

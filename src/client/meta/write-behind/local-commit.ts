@@ -7,7 +7,7 @@ import { executeOps } from '../../../core/namespace/commit.ts';
 import { type Ancestry, CommitContext, fail } from '../../../core/namespace/context.ts';
 import { chunkOf, splitAtChunks } from '../../../core/namespace/extents.ts';
 import { chunkKey, inodeKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
+import { delegatesTrees, hasAccounts } from '../../../core/namespace/level.ts';
 import { entriesNamedBy, inodeUsedBy, nodeMadeBy, operationOf } from '../../../core/namespace/operations.ts';
 import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
@@ -90,7 +90,7 @@ export function commitLocally(
     const ctx = new CommitContext(rows, 0, time, 0);
     ctx.isAnswered = true;
     // The cache lacks the effect of an earlier operation of the same change.
-    if (ops.length === 1 && level() >= LEVEL.epochs) ctx.ancestry = leasedAncestry(cache);
+    if (ops.length === 1 && delegatesTrees(level())) ctx.ancestry = leasedAncestry(cache);
     const { ok, changes } = executeOps(ctx, ops);
     // The leader may delete a removed directory at any time, and recalls nothing for that.
     if (attrs.some((attr) => attr.nlink === 0 && isDirectory(attr))) return undefined;
@@ -110,7 +110,7 @@ export function commitLocally(
       time,
       ops,
       uploadedAt,
-      uid: level() >= LEVEL.history ? uid : undefined,
+      uid: hasAccounts(level()) ? uid : undefined,
       blocks: NO_CHANGE.blocks,
       kept: blocks,
       ok,

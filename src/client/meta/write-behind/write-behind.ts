@@ -3,7 +3,7 @@ import { unless } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { isUsable } from '../../../core/coherence/holder.ts';
 import type { AnsweredChangeSet } from '../../../core/namespace/change-set.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
+import { delegatesTrees } from '../../../core/namespace/level.ts';
 import { lockRequestedBy } from '../../../core/namespace/operations.ts';
 import type { Granted, RecallDelegations } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr, CommitOk, CommitResult, Op, SetLock } from '../../../gen/ringfs/v1/namespace.ts';
@@ -365,7 +365,7 @@ export class WriteBehind {
 
   /** Requests the directories that a program will probably change after `ino`. */
   wantTree(ino: number, inos: number[]): void {
-    if (this.#hooks.level() < LEVEL.epochs || !this.#policy.requests(ino, 'tree')) return;
+    if (!delegatesTrees(this.#hooks.level()) || !this.#policy.requests(ino, 'tree')) return;
     void this.#hooks.want({ ino, changesEntries: false, inos });
   }
 

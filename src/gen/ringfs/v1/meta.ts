@@ -252,7 +252,11 @@ export interface Hello {
     | boolean
     | undefined;
   /** the client answers no growth ahead without credit, and answers RecallCredit */
-  takesCredit?: boolean | undefined;
+  takesCredit?:
+    | boolean
+    | undefined;
+  /** the highest cluster level that the client knows; absent from RingFS 0.4.0 */
+  levelMax?: number | undefined;
 }
 
 export interface HelloReply {
@@ -2526,6 +2530,7 @@ function createBaseHello(): Hello {
     lends: undefined,
     lendsFiles: undefined,
     takesCredit: undefined,
+    levelMax: undefined,
   };
 }
 
@@ -2575,6 +2580,9 @@ export const Hello: MessageFns<Hello> = {
     }
     if (message.takesCredit !== undefined) {
       writer.uint32(960).bool(message.takesCredit);
+    }
+    if (message.levelMax !== undefined) {
+      writer.uint32(1440).uint32(message.levelMax);
     }
     return writer;
   },
@@ -2710,6 +2718,14 @@ export const Hello: MessageFns<Hello> = {
             }
 
             message.takesCredit = reader.bool();
+            continue;
+          }
+          case 180: {
+            if (tag !== 1440) {
+              break;
+            }
+
+            message.levelMax = reader.uint32();
             continue;
           }
         }

@@ -1,5 +1,4 @@
 import { FsError } from '../../../base/errno.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
 import { noUsage } from '../../../core/namespace/usage/charge.ts';
 import { hasLimits, subjectOf } from '../../../core/namespace/usage/quotas.ts';
 import { readUsageState, scanOwners } from '../../../core/namespace/usage/read.ts';
@@ -12,7 +11,6 @@ import {
   type QuotaStatus,
   type Usage,
 } from '../../../gen/ringfs/v1/usage.ts';
-import { checkLevel } from '../check-level.ts';
 import type { SessionContext } from '../context.ts';
 import { proposeOrFail } from '../propose.ts';
 import { DIMENSIONS, usedOf } from '../usage/account.ts';
@@ -24,11 +22,10 @@ const KIND_NAMES: Readonly<Record<number, string>> = {
   [QuotaKind.GROUP]: 'group',
 };
 
-/** Throws FsError EOPNOTSUPP below level 3, and EBUSY until all inodes are counted. */
+/** Throws FsError EBUSY until all inodes are counted. */
 export async function checkCounted({ replica }: SessionContext): Promise<void> {
   await replica.readBarrier();
   if (isAllCounted(await readUsageState(replica.state))) return;
-  await checkLevel(replica.state, LEVEL.history, 'quotas need');
   throw new FsError('EBUSY', 'the cluster is still counting its files after the upgrade');
 }
 
@@ -42,7 +39,6 @@ export async function changeQuota(ctx: SessionContext, request: ChangeQuota): Pr
   const target = request.target!;
   const isDefault = target.kind === QuotaKind.DEFAULT;
   await checkCounted(ctx);
-  if (isDefault) await checkLevel(replica.state, LEVEL.defaultQuota, 'a default quota needs');
   return await quotas.freeze(async () => {
     const old = quotas.table.rowOf(target);
     const { bytes = { value: old.bytes }, files = { value: old.files }, force } = request;

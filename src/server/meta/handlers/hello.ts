@@ -2,7 +2,7 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { errnoName, FsError } from '../../../base/errno.ts';
 import { SESSION_NONCE_BYTES, SESSION_TTL_MS } from '../../../base/limits.ts';
 import { type Mismatch, relationOf, stampOf } from '../../../core/namespace/identity.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { LEVEL, releaseRefusal } from '../../../core/namespace/level.ts';
 import type { Principal } from '../../../core/rules/access.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
@@ -18,21 +18,15 @@ export function checkCluster(hello: Hello, cluster: ClusterRow | undefined): voi
   throw new FsError('EINVAL', `this is cluster ${cluster.clusterId}, not ${hello.clusterId}`);
 }
 
-/** `host:pid:what`, the name of a mount or gateway of any release. */
-const PROCESS_NAME = /^[^:]*:\d+:/;
-
 /**
- * The answer to all requests of a mount or gateway of commit bfeb8cb, which names blocks by another
- * hash. Undefined for those of later releases, which all send `worksAhead`.
- *
- * Its hello is accepted, because it shows the user only why its first request has failed.
+ * Throws FsError EPROTO if the client wants a session, and is older than the last release. RingFS
+ * 0.4.0 tells no level, but it is the first release that sends `finishesReleases`.
  */
-export function releaseRefusal({ observer, worksAhead, client }: Hello): FsError | undefined {
-  if (observer || worksAhead !== undefined || !PROCESS_NAME.test(client)) return undefined;
-  return new FsError(
-    'EPROTO',
-    'this client is RingFS 0.1.0 (commit bfeb8cb), and cannot use servers of RingFS 0.2.0 or later: upgrade the client',
-  );
+export function checkRelease({ observer, levelMax, finishesReleases }: Hello): void {
+  if (observer) return;
+  const told = levelMax ?? (finishesReleases === true ? LEVEL.readmission : undefined);
+  const refusal = releaseRefusal('this client', told);
+  if (refusal !== undefined) throw new FsError('EPROTO', refusal);
 }
 
 const MISMATCHES: Readonly<Record<Mismatch, string>> = {
@@ -122,8 +116,7 @@ async function openSession(
   if (hello.nonce.length !== SESSION_NONCE_BYTES) {
     throw new FsError('EINVAL', `a nonce has ${SESSION_NONCE_BYTES} bytes`);
   }
-  const hasKey = principal?.role === 'client' && levelOf(await ctx.cluster()) >= LEVEL.history;
-  const key = hasKey && { keyName: principal.name };
+  const key = principal?.role === 'client' && { keyName: principal.name };
   ctx.lead.sessions.checkRoom(principal);
   const { outcome } = await proposeCommand(ctx.replica, {
     $case: 'openSession',

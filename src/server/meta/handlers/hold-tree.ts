@@ -1,6 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { msOfInstant } from '../../../base/instant.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import type { LastBackup } from '../../../gen/ringfs/v1/last_backups.ts';
 import type { HoldTree, HoldTreeReply } from '../../../gen/ringfs/v1/versions.ts';
 import { AccessError } from '../access-error.ts';
@@ -35,7 +34,6 @@ export async function holdTree(
 
 /** A client can speak only for its own directory. A time in the future would silence alerts. */
 async function note(ctx: SessionContext, backup: LastBackup): Promise<void> {
-  if (levelOf(await ctx.cluster()) < LEVEL.lastBackups) return;
   const names = `${ctx.rights?.subtree?.path ?? ''}/${backup.path}`.split('/').filter((name) => name !== '');
   const timeMs = Math.min(backup.timeMs, msOfInstant(ctx.timers.wallTime()));
   const value = { ...backup, path: `/${names.join('/')}`, timeMs };

@@ -1,5 +1,4 @@
 import { addSaturating } from '../../../base/saturate.ts';
-import { levelOf } from '../../../core/namespace/level.ts';
 import { readCounters } from '../../../core/namespace/read.ts';
 import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import { activeTier } from '../../../core/tiers/tier.ts';
@@ -24,7 +23,7 @@ export async function statFs(ctx: LeaderContext, { place }: StatFsRequest): Prom
   const cluster = await ctx.cluster();
   const [counters, ring, tiers] = await Promise.all([
     readCounters(replica.state),
-    lead.registry.capacity(cluster?.replicas ?? 1, levelOf(cluster)),
+    lead.registry.capacity(cluster?.replicas ?? 1),
     readTiers(replica.state),
   ]);
   lead.check();

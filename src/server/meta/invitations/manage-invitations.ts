@@ -1,12 +1,11 @@
 import { msOfInstant } from '../../../base/instant.ts';
 import { readInvitations, withoutContentKey } from '../../../core/namespace/invitations.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { Invitations, InvitationsRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { KeyWrap } from '../../../ports/key-wrap.ts';
-import { checkGrant, checkLevel } from '../check-level.ts';
+import { checkGrant } from '../check-level.ts';
 import { clusterTime } from '../context.ts';
 import { directoryAt } from '../directory-at.ts';
 import { proposeOrFail } from '../propose.ts';
@@ -39,7 +38,6 @@ export async function manageInvitations(
 ): Promise<Invitations> {
   const { replica, timers } = components;
   await replica.readBarrier();
-  await checkLevel(replica.state, LEVEL.invitations, 'invitations need');
   if (asked !== undefined) {
     const change: typeof asked =
       asked.$case === 'add' ? { ...asked, value: await completed(components, asked.value, creator) } : asked;

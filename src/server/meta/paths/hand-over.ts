@@ -1,7 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { View } from '../../../core/namespace/history/view.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import {
   directoriesAlong,
   type Names,
@@ -10,11 +9,10 @@ import {
 } from '../../../core/namespace/paths/names.ts';
 import { lastVersionOf, Places } from '../../../core/namespace/paths/places.ts';
 import { listSettings, SETTING_NAMES, type Setting } from '../../../core/namespace/paths/settings.ts';
-import { findAttrs, readCluster } from '../../../core/namespace/read.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
 import { END } from '../../../core/namespace/versions/path-spans.ts';
 import { type MoveSetting, SettingKind } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HandedSetting, HandOver } from '../../../gen/ringfs/v1/paths.ts';
-import { checkLevel } from '../check-level.ts';
 import type { SessionContext } from '../context.ts';
 import { onlyInside } from '../permission.ts';
 import { proposeOrFail } from '../propose.ts';
@@ -72,8 +70,7 @@ async function noteMade(ctx: SessionContext, { made }: HandOver): Promise<Readon
   const { replica } = ctx;
   const attrs = await onlyInside(ctx, await findAttrs(replica.state, made?.inos ?? []));
   const inos = attrs.filter((attr) => attr.nlink > 0 && isDirectory(attr)).map(({ ino }) => ino);
-  const canNote = levelOf(await readCluster(replica.state)) >= LEVEL.safetyNets;
-  for (let at = 0; canNote && at < inos.length; at += NOTED_MAX) {
+  for (let at = 0; at < inos.length; at += NOTED_MAX) {
     await proposeOrFail(replica, {
       $case: 'noteRestored',
       value: { inos: inos.slice(at, at + NOTED_MAX), time: made?.time },
@@ -153,7 +150,6 @@ async function checkRetention({ lead: { past } }: SessionContext, from: number, 
 async function move({ replica, lead, clients, noteDone }: SessionContext, value: MoveSetting): Promise<void> {
   const { quotas, past } = lead;
   const { kind, name, from, to, path } = value;
-  await checkLevel(replica.state, LEVEL.safetyNets, 'moving it needs');
   const propose = (): Promise<number> => {
     lead.check();
     return proposeOrFail(replica, { $case: 'moveSetting', value });

@@ -1,9 +1,8 @@
 import { FsError } from '../../../base/errno.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { directoriesAlong, namesBelow } from '../../../core/namespace/paths/names.ts';
 import { Places } from '../../../core/namespace/paths/places.ts';
 import { listSettings } from '../../../core/namespace/paths/settings.ts';
-import { findAttrs, readCluster } from '../../../core/namespace/read.ts';
+import { findAttrs } from '../../../core/namespace/read.ts';
 import { SettingKind } from '../../../gen/ringfs/v1/namespace.ts';
 import type { PlanReplacement } from '../../../gen/ringfs/v1/paths.ts';
 import { type Quota, QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
@@ -27,7 +26,6 @@ export async function planReplacement(
   for (const account of await table.over(present)) {
     if (!overCopy.includes(account)) await checkFits(ctx, account.quota, { present, copy });
   }
-  const canMove = levelOf(await readCluster(state)) >= LEVEL.safetyNets;
   const places = new Places(state);
   const kept = new Set<number>();
   for (const { kind, root } of [...(await listSettings(state)), ...(await listMounts(ctx))]) {
@@ -42,7 +40,7 @@ export async function planReplacement(
         ? table.get({ kind: QuotaKind.DIRECTORY, id: root })
         : undefined;
     if (account !== undefined) await checkFits(ctx, account.quota, { present: root, copy: heir });
-    if (canMove && kind !== SettingKind.CLIENT && kind !== SettingKind.MOUNT) continue;
+    if (kind !== SettingKind.CLIENT && kind !== SettingKind.MOUNT) continue;
     for (const ino of (await directoriesAlong(state, present, names)) ?? []) kept.add(ino);
   }
   return [...kept];

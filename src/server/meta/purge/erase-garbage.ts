@@ -1,14 +1,12 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { blockKey } from '../../../core/namespace/keys.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
 import { listOrphans } from '../../../core/namespace/read.ts';
 import { BLOCK } from '../../../core/namespace/rows.ts';
 import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import type { ErasedGarbage } from '../../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../gen/ringfs/v1/namespace.ts';
-import { checkLevel } from '../check-level.ts';
 import type { GarbageCollector } from '../leader/garbage/garbage-collector.ts';
 import type { RepackerComponents } from '../leader/garbage/repacker.ts';
 import { proposeCommand } from '../propose.ts';
@@ -40,7 +38,6 @@ const FORMS_POLL_MS = 200;
 export async function eraseGarbage(c: EraseComponents): Promise<ErasedGarbage> {
   const { replica, sweeper, garbage } = c;
   await replica.readBarrier();
-  await checkLevel(replica.state, LEVEL.history, 'it needs');
   const orphans = (await listOrphans(replica.state, 0, ORPHANS_MAX)).map(({ ino }) => ino);
   const openFiles = await untilReaped(replica.state, c, orphans);
   if (!(await sweeper.sweepAll())) {

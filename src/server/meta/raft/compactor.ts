@@ -1,4 +1,4 @@
-import { LEVEL } from '../../../core/namespace/level.ts';
+import { LEVEL_MIN } from '../../../core/namespace/level.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { DiskBudget } from '../../../core/space/budget.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -95,7 +95,7 @@ export class LogCompactor {
   }
 
   #moveIsDue(): boolean {
-    if (this.#ticksUntilMove === undefined || this.#components.gate.level < LEVEL.epochs) return false;
+    if (this.#ticksUntilMove === undefined || this.#components.gate.level < LEVEL_MIN) return false;
     return this.#ticksUntilMove-- <= 0;
   }
 

@@ -1,7 +1,7 @@
 import type { Instant } from '../../../base/instant.ts';
 import type { Random } from '../../../base/random.ts';
 import { awaitsEpoch, drawId, newEpoch } from '../../../core/namespace/identity.ts';
-import { LEVEL, rowsVersionOf } from '../../../core/namespace/level.ts';
+import { LEVEL_MIN, levelOf, rowsVersionOf } from '../../../core/namespace/level.ts';
 import type { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 
@@ -19,23 +19,24 @@ export interface NewClusterOptions {
 }
 
 /**
- * The command that a leader must commit before it serves. It makes a new cluster at `level`, or
- * begins the epoch of a restored one. Undefined if there is nothing to do.
+ * The commands that a leader must commit before it serves. They make a new cluster at `level`, begin
+ * the epoch of a restored one, and raise an old one to the level of the last release. Each peer that
+ * may take part knows that level.
  */
-export function firstCommand(
+export function firstCommands(
   cluster: ClusterRow | undefined,
   { clusterId, replicas, rootOwner, contentKey, keepSeconds }: NewClusterOptions,
   { level, random, time }: { readonly level: number; readonly random: Random; readonly time: Instant },
-): Command['body'] {
+): Command['body'][] {
   if (cluster !== undefined) {
-    return awaitsEpoch(cluster) ? { $case: 'beginEpoch', value: newEpoch(random, time) } : undefined;
+    const commands: Command['body'][] = [];
+    if (awaitsEpoch(cluster)) commands.push({ $case: 'beginEpoch', value: newEpoch(random, time) });
+    if (levelOf(cluster) < LEVEL_MIN) commands.push({ $case: 'raiseLevel', value: { level: LEVEL_MIN } });
+    return commands;
   }
   const owner = rootOwner && { rootUid: rootOwner.uid, rootGid: rootOwner.gid };
-  const identity = level >= LEVEL.epochs ? drawId(random) : undefined;
-  const history = level >= LEVEL.history && { keepSeconds };
-  const formatVersion = rowsVersionOf(level);
-  return {
-    $case: 'initCluster',
-    value: { clusterId, time, replicas, formatVersion, contentKey, identity, ...owner, ...history },
-  };
+  const identity = drawId(random);
+  const formatVersion = rowsVersionOf(Math.max(level, LEVEL_MIN));
+  const value = { clusterId, time, replicas, formatVersion, contentKey, identity, keepSeconds, ...owner };
+  return [{ $case: 'initCluster', value }];
 }

@@ -41,9 +41,9 @@ export async function readmit(
   parts: ReplicaParts,
   request: ReadmitRequest,
 ): Promise<RaftAdmission> {
-  const { core, membership, gate, messenger, loop } = parts;
+  const { core, membership, messenger, loop } = parts;
   const id = request.id as ServerId;
-  const started = membership.readmit(request, gate.level);
+  const started = membership.readmit(request);
   loop.kick();
   const { index, term } = await complete(self, parts, started);
   if (request.address !== '') messenger.members.meet(id, request.address);

@@ -1,5 +1,4 @@
 import type { ServerId } from '../../../base/ids.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
 import { type ConfChangeStep, encodeConfChange } from '../../../core/raft/conf-change.ts';
 import type { PeerProgress, ProposeConfChangeResult, RaftCoreStatus } from '../../../core/raft/types.ts';
 import type { ChangeMembersRequest, ReadmitRequest, RemoveMember } from '../../../gen/ringfs/v1/admin.ts';
@@ -71,14 +70,8 @@ export class Membership {
     }
   }
 
-  /**
-   * Proposes the first entry of a readmission, at the cluster level `level`. Below level 6 it can
-   * only record the address. Throws like `start`.
-   */
-  readmit(
-    { id, address, newDisk }: ReadmitRequest,
-    level: number,
-  ): { readonly index: number; readonly term: number } {
+  /** Proposes the first entry of a readmission. Throws like `start`. */
+  readmit({ id, address }: ReadmitRequest): { readonly index: number; readonly term: number } {
     const { id: self, confState, progress, lastIndex } = this.#core.status();
     const member = progress.find((p) => p.id === id);
     if (member === undefined) {
@@ -92,14 +85,7 @@ export class Membership {
       );
     }
     refuseTakenAddress({ id, address }, confState);
-    const step = { id: id as ServerId, address };
-    if (level >= LEVEL.readmission) {
-      return this.#propose({ ...step, kind: 'readmit', admittedAt: lastIndex + 1 });
-    }
-    if (!newDisk) return this.#propose({ ...step, kind: sameRole(id, confState) });
-    throw new MemberChangeRefusedError(
-      `the former disk of ${id} can be shut out only from cluster level ${LEVEL.readmission} on; run: ringfs cluster upgrade`,
-    );
+    return this.#propose({ id: id as ServerId, address, kind: 'readmit', admittedAt: lastIndex + 1 });
   }
 
   /**

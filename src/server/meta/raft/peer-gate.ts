@@ -1,6 +1,6 @@
 import { isLoadedAfter } from '../../../core/namespace/cluster-copies.ts';
 import { awaitsEpoch, identityOf } from '../../../core/namespace/identity.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { LEVEL, levelOf, releaseRefusal } from '../../../core/namespace/level.ts';
 import type { RaftMessage, RaftSender } from '../../../gen/ringfs/v1/raft.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -20,7 +20,7 @@ export interface PeerGateOptions {
 
 /**
  * Keeps out replicas that cannot share a log with this one: those of another cluster or epoch,
- * those that do not know the level, and replaced stores. Each message says what its sender is. Raft
+ * those of too old a release, and replaced stores. Each message says what its sender is. Raft
  * takes a message that is turned away for a lost one, so this never affects its safety.
  */
 export class PeerGate {
@@ -99,7 +99,8 @@ export class PeerGate {
     ) {
       return `a recovery lies between the metadata of ${from} and that of this server: stop the one that was not recovered, move its folder meta away, and start it with --join`;
     }
-    if (levelMax >= this.#level) return undefined;
+    const outdated = releaseRefusal(from, levelMax);
+    if (outdated !== undefined || levelMax >= this.#level) return outdated;
     return `${from} runs a RingFS that does not know cluster level ${this.#level}, and is left out: upgrade it`;
   }
 

@@ -19,7 +19,7 @@ import {
 import type { DiskRoom } from './disk-room.ts';
 import { ReplicaStoppedError, SnapshotRefusedError, StateDivergedError } from './errors.ts';
 import { type Failpoint, noFailpoint } from './failpoint.ts';
-import { firstCommand } from './first-commands.ts';
+import { firstCommands } from './first-commands.ts';
 import type { RoleListener } from './leadership.ts';
 import { logSum } from './log-sum.ts';
 import { changeMembers, readmit } from './member-calls.ts';
@@ -419,9 +419,8 @@ export class RaftReplica implements Replica, RaftReceiver {
     const cluster = await readCluster(this.state);
     const { levelMax } = this.#require().gate;
     const level = Math.min(...this.members().map(({ id }) => this.levelMaxOf(id) ?? levelMax), levelMax);
-    const body = firstCommand(cluster, this.#options, { level, random, time: timers.wallTime() });
-    if (body === undefined) return;
-    await this.#propose(Command.encode({ body }).finish());
+    const bodies = firstCommands(cluster, this.#options, { level, random, time: timers.wallTime() });
+    for (const body of bodies) await this.#propose(Command.encode({ body }).finish());
   }
 
   /**

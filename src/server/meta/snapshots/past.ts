@@ -1,9 +1,7 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { Scopes } from '../../../core/namespace/history/scopes.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
 import { PathGuards } from '../../../core/namespace/paths/path-guards.ts';
 import type { NodeSpace } from '../../../core/space/history.ts';
-import { checkLevel } from '../check-level.ts';
 import { Pruner } from '../journal/pruner.ts';
 import { Watches } from '../journal/watches.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
@@ -66,9 +64,8 @@ export class Past {
     this.#pruner = new Pruner(shared);
     const sweeper = new Sweeper({ ...shared, ticker });
     this.sweeper = sweeper;
-    const prepare = (needs: string, patienceMs?: number) => async (): Promise<string[]> => {
+    const prepare = (patienceMs?: number) => async (): Promise<string[]> => {
       await replica.readBarrier();
-      await checkLevel(replica.state, LEVEL.history, needs);
       return await flushHolders(components, patienceMs);
     };
     this.history = new History({
@@ -77,12 +74,12 @@ export class Past {
       sweeper,
       pruner: this.#pruner,
       grownMs: () => lead.space.grownMs,
-      prepareChange: prepare('history needs', SETTING_FLUSH_MS_MAX),
+      prepareChange: prepare(SETTING_FLUSH_MS_MAX),
     });
     const preparePurge = async (): Promise<string[]> => {
       // The standby still shows the versions that the delta has replaced.
       await lead.mirror.untilFinished();
-      return await prepare('a purge needs')();
+      return await prepare()();
     };
     this.purge = new Purge({ ...shared, prepareChange: preparePurge });
     this.ownPurges = new OwnPurges({ ...shared, prepareChange: preparePurge });

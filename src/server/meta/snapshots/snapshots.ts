@@ -2,12 +2,10 @@ import { equalBytes, toHex } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { readSnapshot } from '../../../core/namespace/history/read.ts';
 import { nameProblem, sessionOf } from '../../../core/namespace/history/snapshots.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
 import type { TakeSnapshot } from '../../../gen/ringfs/v1/meta.ts';
 import type { Command, DeleteSnapshot, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { checkLevel } from '../check-level.ts';
 import { directoryAt } from '../directory-at.ts';
 import type { SpaceAdmission } from '../leader/block-nodes/space-admission.ts';
 import type { Coherence } from '../leader/coherence/coherence.ts';
@@ -71,14 +69,14 @@ export class Snapshots {
 
   /** `isRoutine`: nobody waits for the space. */
   async delete({ name, moment }: DeleteSnapshot, isRoutine = false): Promise<void> {
-    await this.#checkLevel();
+    await this.#c.replica.readBarrier();
     await this.#propose({ $case: 'deleteSnapshot', value: { name, moment } });
     if (isRoutine) this.#c.sweeper.released();
     else this.#c.sweeper.deleted();
   }
 
   async setSchedule(schedule: Schedule): Promise<void> {
-    await this.#checkLevel();
+    await this.#c.replica.readBarrier();
     // A mount may have made the directory ahead of the cluster.
     await flushHolders(this.#c, SETTING_FLUSH_MS_MAX);
     const root = await directoryAt(this.#c.replica.state, schedule.path, PURPOSE);
@@ -90,7 +88,7 @@ export class Snapshots {
     // A key has only the low byte of each character, so an invalid name may match a schedule.
     const problem = nameProblem(name);
     if (problem !== undefined) throw new FsError('EINVAL', problem);
-    await this.#checkLevel();
+    await this.#c.replica.readBarrier();
     await this.#propose({ $case: 'removeSchedule', value: { name } });
     this.#c.onSchedules();
   }
@@ -99,7 +97,7 @@ export class Snapshots {
     const { replica, timers, logger, lead } = this.#c;
     const problem = nameProblem(name);
     if (problem !== undefined) throw new FsError('EINVAL', problem);
-    await this.#checkLevel();
+    await replica.readBarrier();
     const earlier = await readSnapshot(replica.state, name);
     if (earlier !== undefined && equalBytes(earlier.request, request)) return earlier;
     if (earlier !== undefined) throw new FsError('EEXIST', `there is a snapshot ${name} already`);
@@ -123,13 +121,6 @@ export class Snapshots {
     await lead.leases.allSettled(0);
     lead.check();
     return { ...value, moment };
-  }
-
-  /** A server of an earlier release stops at a command that it does not know. */
-  async #checkLevel(): Promise<void> {
-    const { replica } = this.#c;
-    await replica.readBarrier();
-    await checkLevel(replica.state, LEVEL.epochs, 'snapshots need');
   }
 
   /** Returns the value of the outcome. */

@@ -1,5 +1,3 @@
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
-import { readCluster } from '../../../core/namespace/read.ts';
 import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import { tierRefusal } from '../../../core/namespace/tiers/tiers.ts';
 import { absentHolders, candidatesOf, codeRefusal } from '../../../core/tiers/members.ts';
@@ -40,9 +38,6 @@ async function refusalOf(
   { replica, registry }: ManageTiersComponents,
   tier: Tier,
 ): Promise<string | undefined> {
-  if (levelOf(await readCluster(replica.state)) < LEVEL.tiers) {
-    return `tiers need cluster level ${LEVEL.tiers}; run: ringfs cluster upgrade`;
-  }
   const row = await readTiers(replica.state);
   const refusal = tierRefusal(row, tier);
   if (refusal !== undefined || tier.code === undefined || !isActive(tier)) return refusal;

@@ -1,5 +1,5 @@
 import { defined } from '../../../base/assert.ts';
-import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
+import { hasAccounts, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { ApplyOutcome } from '../../../core/namespace/types.ts';
 import { groupId, userId } from '../../../core/namespace/usage/charge.ts';
@@ -87,7 +87,7 @@ export class UsageCounter {
     while (!signal.aborted) {
       const state = await readUsageState(replica.state);
       if (state === undefined) {
-        if (levelOf(await readCluster(replica.state)) < LEVEL.history) break;
+        if (!hasAccounts(levelOf(await readCluster(replica.state)))) break;
         logger.info({}, 'counting the usage of all inodes');
         await proposeCommand(replica, { $case: 'countInodes', value: { from: 0, end: 0, inos: [] } });
       } else if (queueLength(state) >= QUEUED_MAX) {

@@ -154,7 +154,6 @@ async function beginAnew(
   const { ledger, logs, ring } = site;
   ledger.goBackTo(kept);
   site.wentBack = true;
-  logs.isAtBase = false;
   logs.recovering();
   await site.sleep(site.between(0, 2_000));
   await start();

@@ -1,4 +1,4 @@
-import { LEVEL, LEVEL_MAX } from '../../../../src/core/namespace/level.ts';
+import { LEVEL_MAX, LEVEL_MIN } from '../../../../src/core/namespace/level.ts';
 import type { UpgradeReply } from '../../../../src/gen/ringfs/v1/admin.ts';
 import { BlockMachine, REPORT_INTERVAL_MS } from '../block-machine.ts';
 import type { MetaMachine } from '../meta-machine.ts';
@@ -7,8 +7,8 @@ import type { Site } from '../site.ts';
 type Machine = MetaMachine | BlockMachine;
 
 /**
- * A rolling upgrade from the release of level 1, with roll-backs, and with attempts to raise the
- * level too early. In the end all machines have the new release. The level may still be 1.
+ * A rolling upgrade from the last release, with roll-backs, and with attempts to raise the
+ * level too early. In the end all machines have the new release. The level may still be 6.
  */
 export async function upgrade(site: Site): Promise<void> {
   const { world, servers, ring } = site;
@@ -21,7 +21,7 @@ export async function upgrade(site: Site): Promise<void> {
     if (rollBacks === 0 || site.chance(0.7)) continue;
     rollBacks--;
     world.counts.rollBacks++;
-    await install(site, machine, LEVEL.base);
+    await install(site, machine, LEVEL_MIN);
     world.expect(machine.problem() !== 'down', 'level', `${machine.id} cannot go back to the old release`);
   }
   for (const last of older()) {
@@ -50,13 +50,13 @@ function request(site: Site, force: boolean): Promise<NonNullable<UpgradeReply['
   });
 }
 
-/** A machine runs the old release, so the check of the logs must find nothing of level 2. */
+/** A machine runs the old release, so the check of the logs must find nothing of level 7. */
 async function raiseTooEarly(site: Site): Promise<void> {
   await request(site, false);
 }
 
 async function raise(site: Site, force: boolean): Promise<void> {
-  site.logs.isAtBase = false;
+  site.logs.isAtLastLevel = false;
   await site.until('recovery', 'the level is raised', async () => {
     const result = await request(site, force);
     return result.$case === 'levels' && result.value.level === LEVEL_MAX;

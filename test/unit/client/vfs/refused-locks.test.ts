@@ -47,16 +47,4 @@ describe('a lock that does not wait', () => {
         assert.ok((await refusalMs()) < AT_ONCE_MS);
       }));
   }
-
-  it('does not ask a holder of RingFS 0.3.0', () =>
-    MountScene.run(async (scene) => {
-      scene.cluster.network.onDeliver = ({ body }) => {
-        if (body.$case === 'hello') Object.assign(body.value as object, { finishesReleases: undefined });
-        assert.notEqual(body.$case, 'releasesFinished');
-      };
-      const { holder, refusalMs } = await withHolder(scene);
-      assert.ok((await refusalMs()) < AT_ONCE_MS);
-      holder.isolate();
-      assert.ok((await refusalMs()) < AT_ONCE_MS);
-    }));
 });

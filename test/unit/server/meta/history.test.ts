@@ -11,7 +11,7 @@ import { lifetimeOf } from '../../../../src/core/namespace/history/lifetime.ts';
 import { listMoments, momentAt } from '../../../../src/core/namespace/history/moments.ts';
 import { readHistory } from '../../../../src/core/namespace/history/read.ts';
 import { TABLE, tableRange } from '../../../../src/core/namespace/keys.ts';
-import { LEVEL } from '../../../../src/core/namespace/level.ts';
+import { LEVEL_MIN } from '../../../../src/core/namespace/level.ts';
 import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { SWEEP_CHECK_MS } from '../../../../src/server/meta/limits.ts';
 import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
@@ -224,14 +224,13 @@ describe('history', () => {
       }
     }));
 
-  it('is off until its operator asks, and needs the level', () =>
+  it('is off until its operator asks', () =>
     Site.run(async (site) => {
       await site.made(op.mkfile(ROOT_INO, 'f'));
-      await assert.rejects(site.retain('/', DAY), { code: 'EOPNOTSUPP', message: /cluster upgrade/ });
       await assert.rejects(site.at('-0s'), { code: 'ENOENT', message: /keeps no history/ });
       assert.equal((await site.admin.snapshots.pastOf(ROOT_INO)).kept, undefined);
       assert.equal(site.cluster.machine.store.scanSync(tableRange(TABLE.history)).length, 0);
-    }, LEVEL.epochs));
+    }, LEVEL_MIN));
 
   it('shows a client with a path no moment from before its key', async () => {
     const fixture = await leaderFixture();

@@ -28,7 +28,6 @@ class Holder {
   lendsFiles = false;
   readonly files = new SharedFiles({
     policy: { keepsFilesShared: () => true },
-    fileLevel: { isReached: true },
     onTransition: () => {},
     leases: { directoryOf: () => undefined },
     sessions: { get: () => ({ lendsFiles: this.lendsFiles }) },

@@ -72,6 +72,16 @@ const MISMATCHES = [
   [known({ index: 500 }), /set back/],
 ] as const;
 
+it('a block node before 0.4.0 is not registered, and does not fence the leader', async () => {
+  const { f, report, nodes } = await leader('a');
+  for (const levelMax of [undefined, 5]) {
+    const reply = await report('b1', { levelMax });
+    assert.match(reply.$case === 'error' ? reply.value.message : '', /b1 runs a RingFS before 0\.4\.0/);
+  }
+  await report('b2', { levelMax: 6 });
+  assert.deepEqual([await nodes(), f.server.doubt()], [['b2'], undefined]);
+});
+
 describe('a block node with blocks of other metadata', () => {
   for (const [pin, message] of MISMATCHES) {
     it(`is not registered, and fences the leader: ${message.source}`, async () => {
@@ -116,7 +126,6 @@ describe('a block node with blocks of other metadata', () => {
   it('is known by its blocks if it has no stamp, unless the cluster is as old or has registered it', async () => {
     const fresh = await leader('a');
     assert.equal((await fresh.report('b1', { holdsBlocks: true })).$case, 'error');
-    assert.equal((await fresh.report('old', {}, 1 << 20)).$case, 'error', 'a node of 0.1.0');
     assert.equal((await fresh.report('b1', { holdsBlocks: false })).$case, 'blockNodeReport');
     assert.equal((await fresh.report('b1', { holdsBlocks: true })).$case, 'blockNodeReport');
     assert.equal((await (await leader()).report('b1', { holdsBlocks: true })).$case, 'blockNodeReport');

@@ -5,7 +5,6 @@ import { EMPTY_BYTES, toHex } from '../../../../src/base/bytes.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { CHUNK_SIZE_BYTES } from '../../../../src/base/limits.ts';
 import { isPacked } from '../../../../src/core/namespace/extents.ts';
-import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { allChunks, extentsInBlocks } from '../../../../src/core/namespace/purge/scans.ts';
 import { Command, type Op, type Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { purge } from '../../../../src/library/purge.ts';
@@ -99,12 +98,6 @@ describe('purge', () => {
       const plan = await purge(site.admin.snapshots, 'd/f', { confirm: () => false });
       assert.deepEqual([plan.done, plan.versions, await site.stores('secret')], [false, 1, true]);
     }));
-
-  it('needs the cluster level of history', async () => {
-    const cluster = new MetaCluster({ level: LEVEL.epochs });
-    const purging = cluster.client('admin').snapshots.purge('/f');
-    await assert.rejects(cluster.timers.resolve(purging), { code: 'EOPNOTSUPP' });
-  });
 
   it('leaves a noted gap in a snapshot, also of a directory that has no name any more', () =>
     Site.run(async (site) => {

@@ -51,15 +51,14 @@ describe('hello', () => {
     assert.equal((await stub.ask(helloRequest(0, { nonce: nonce(3) }), 'error')).errno, ERRNO.EPROTO);
   });
 
-  it('of a mount of commit bfeb8cb leads to a refusal with both versions', async () => {
+  it('is refused from a client before 0.4.0, which is told what to do', async () => {
     const fixture = await leaderFixture();
-    const value = { session: 0, nonce: nonceOf(1), client: 'host:42:/mnt', clusterId: '', observer: false };
-    const statFs = { $case: 'statFs', value: {} } as const;
-    const [old, later] = [fixture.stub(), fixture.stub()];
-    await old.ask({ $case: 'hello', value }, 'hello');
-    assert.match((await old.ask(statFs, 'error')).message, /bfeb8cb.*0\.2\.0/);
-    await later.ask({ $case: 'hello', value: { ...value, nonce: nonceOf(2), worksAhead: false } }, 'hello');
-    await later.ask(statFs, 'statFs');
+    const value = { session: 0, nonce: nonceOf(1), client: 'c', clusterId: '', observer: false };
+    const ofThird = { ...value, worksAhead: true, takesCredit: true, levelMax: undefined };
+    const { errno, message } = await fixture.stub().ask({ $case: 'hello', value: ofThird }, 'error');
+    assert.equal(errno, ERRNO.EPROTO);
+    assert.match(message, /before 0\.4\.0.*upgrade it/);
+    await fixture.stub().ask({ $case: 'hello', value: { ...ofThird, finishesReleases: true } }, 'hello');
   });
 
   it('requires the nonce of a session', async () => {

@@ -15,7 +15,6 @@ function begin() {
   const state = { confirmed: undefined as Promise<void> | undefined, recalled: [] as number[] };
   const shared = new SharedFiles({
     policy: defaultPolicy(idleLeader({ sharedFiles: () => 100 })),
-    fileLevel: { isReached: true },
     onTransition: () => {},
     leases: { directoryOf: (file) => Math.floor(file / 100) },
     sessions: { get: () => ({ root: ROOT, lendsFiles: true }) },

@@ -8,7 +8,6 @@ import { lifetimeOf } from '../../../../src/core/namespace/history/lifetime.ts';
 import { readHistory } from '../../../../src/core/namespace/history/read.ts';
 import { followed } from '../../../../src/core/namespace/identity.ts';
 import { TABLE, tableRange } from '../../../../src/core/namespace/keys.ts';
-import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { DIRECTORIES_OF_FILE_MAX } from '../../../../src/core/namespace/limits.ts';
 import { knownBlocks } from '../../../../src/core/namespace/read.ts';
 import type { Op, Snapshot } from '../../../../src/gen/ringfs/v1/namespace.ts';
@@ -112,24 +111,6 @@ describe('a snapshot', () => {
       await admin.snapshots.delete(await admin.snapshots.find('s'));
       assert.deepEqual(await names(admin), []);
     }));
-
-  it('puts nothing into the log at level 1, where an older server may follow', () =>
-    inCluster(
-      async (cluster, admin) => {
-        await admin.statfs();
-        const { proposed } = cluster.member(0).replica;
-        const { length } = proposed;
-        const refusal = { code: 'EOPNOTSUPP', message: /ringfs cluster upgrade/ };
-        await assert.rejects(admin.snapshots.take('s', '/', false), refusal);
-        await assert.rejects(
-          admin.snapshots.setSchedule({ name: 's', path: '/', everySeconds: 60, keep: 1 }),
-          refusal,
-        );
-        await assert.rejects(admin.snapshots.removeSchedule('s'), refusal);
-        assert.equal(proposed.length, length);
-      },
-      { level: LEVEL.base },
-    ));
 
   it('gives ESTALE after its deletion, also if its name is used again', () =>
     inCluster(async (_, admin) => {

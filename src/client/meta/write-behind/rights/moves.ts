@@ -2,7 +2,7 @@ import { equalBytes } from '../../../../base/bytes.ts';
 import { isDirectory, RENAME_EXCHANGE, S_IFDIR } from '../../../../base/posix.ts';
 import { type AnsweredChangeSet, isCreated } from '../../../../core/namespace/change-set.ts';
 import { coveringDirectory } from '../../../../core/namespace/delegations.ts';
-import { LEVEL } from '../../../../core/namespace/level.ts';
+import { delegatesTrees } from '../../../../core/namespace/level.ts';
 import { entriesNamedBy, moveBy, nodeMadeBy } from '../../../../core/namespace/operations.ts';
 import type { ChangeSet } from '../../../../core/namespace/types.ts';
 import type { WantDelegation } from '../../../../gen/ringfs/v1/meta.ts';
@@ -44,7 +44,7 @@ export class Moves {
 
   /** A leader of an earlier release would not follow an implicit delegation to its new place. */
   get #mayJoin(): boolean {
-    return this.#tree.level() >= LEVEL.epochs;
+    return delegatesTrees(this.#tree.level());
   }
 
   /**

@@ -1,7 +1,7 @@
 import { BLOCK_NODES_MAX } from '../../../../base/limits.ts';
 import { LruMap } from '../../../../base/lru-map.ts';
 import { isMadeAtBase, type Mismatch, relationOf, stampOf } from '../../../../core/namespace/identity.ts';
-import { LEVEL } from '../../../../core/namespace/level.ts';
+import { releaseRefusal } from '../../../../core/namespace/level.ts';
 import type { BlockNodeReport } from '../../../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode, type ClusterStamp } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../../../gen/ringfs/v1/rows.ts';
@@ -49,7 +49,7 @@ export class BlockNodeGate {
     string,
     { readonly problem: string; readonly atMs: number; readonly logSum: number | undefined }
   >();
-  readonly #levels = new Map<string, number>();
+  readonly #levels = new Map<string, number | undefined>();
   /** Of applied entries. All nodes ask for the same few. */
   readonly #logSums = new LruMap<string, number>(LOG_SUM_ENTRIES);
   /** Registered nodes that are neither removed nor refused, as of the last refusal. */
@@ -65,6 +65,8 @@ export class BlockNodeGate {
   /** The stamp for the reply. Throws WrongClusterError, NotLeaderError. */
   async admit(id: string, report: BlockNodeReport, cluster: ClusterRow): Promise<ClusterStamp> {
     const { replica, timers, logger, registry } = this.#c;
+    const outdated = releaseRefusal(`block node ${id}`, report.levelMax);
+    if (outdated !== undefined) throw new WrongClusterError(outdated);
     await this.#refuseTwin(report);
     const isRegistered = await registry.has(id);
     if ((report.known?.index ?? 0) > replica.appliedIndex()) await replica.readBarrier();
@@ -78,7 +80,7 @@ export class BlockNodeGate {
     if (mismatch === undefined) {
       this.#refused.delete(id);
       if (isRegistered || this.#levels.size < BLOCK_NODES_MAX) {
-        this.#levels.set(id, report.levelMax ?? LEVEL.base);
+        this.#levels.set(id, report.levelMax);
       }
       return stamp;
     }
@@ -168,22 +170,18 @@ export class BlockNodeGate {
   }
 }
 
-/** A store of RingFS 0.1.0 with no more bytes than this has only the header of a segment. */
-const EMPTY_STORE_BYTES_MAX = 4096;
-
 /**
  * `mayPrecede`: the node may have got blocks of this cluster before it learned the identity. That
  * holds if it is registered, or if the cluster was made at level 1.
  */
 function mismatchOf(
-  { node, known, holdsBlocks }: BlockNodeReport,
+  { known, holdsBlocks = false }: BlockNodeReport,
   stamp: ClusterStamp,
   mayPrecede: boolean,
 ): Mismatch | undefined {
-  const hasBlocks = holdsBlocks ?? (node?.usedBytes ?? 0) > EMPTY_STORE_BYTES_MAX;
-  if (known === undefined) return hasBlocks && !mayPrecede ? 'foreign' : undefined;
+  if (known === undefined) return holdsBlocks && !mayPrecede ? 'foreign' : undefined;
   const relation = relationOf(known, stamp);
   if (relation === 'same' || relation === 'recovered') return undefined;
   // A node without blocks has nothing to lose in another cluster.
-  return relation === 'foreign' && !hasBlocks ? undefined : relation;
+  return relation === 'foreign' && !holdsBlocks ? undefined : relation;
 }

@@ -1,7 +1,6 @@
 import { addSaturating } from '../../../../base/saturate.ts';
 import { virtualPositions } from '../../../../content/ring/virtual-positions.ts';
 import { availableBytes } from '../../../../core/namespace/block-nodes.ts';
-import { LEVEL } from '../../../../core/namespace/level.ts';
 import { contentBytesThatFit, sharesOf } from '../../../../core/space/capacity.ts';
 import type { BlockNodeDisk } from '../../../../gen/ringfs/v1/meta.ts';
 import type { BlockNodeInfo } from '../../../../gen/ringfs/v1/namespace.ts';
@@ -32,8 +31,8 @@ export class CapacityMeter {
   #ring = '';
   #shares: ReadonlyMap<string, number> = new Map();
 
-  measure(nodes: readonly TakingNode[], replicas: number, level: number = LEVEL.base): Capacity {
-    const shares = this.#sharesOf(nodes, replicas, level >= LEVEL.tiers);
+  measure(nodes: readonly TakingNode[], replicas: number): Capacity {
+    const shares = this.#sharesOf(nodes, replicas);
     const living = nodes.filter(({ alive }) => alive);
     // A ring with fewer than `replicas` nodes stores one copy on each.
     const copies = Math.max(1, Math.min(replicas, living.length));
@@ -51,25 +50,21 @@ export class CapacityMeter {
     };
   }
 
-  #sharesOf(
-    nodes: readonly TakingNode[],
-    replicas: number,
-    balancesDomains: boolean,
-  ): ReadonlyMap<string, number> {
+  #sharesOf(nodes: readonly TakingNode[], replicas: number): ReadonlyMap<string, number> {
     const placed = nodes.map(({ info: { id, domain, virtualNodes }, alive }) => ({
       nodeId: id,
       domain: domain === '' ? undefined : domain,
       virtualNodes,
       alive,
     }));
-    const ring = JSON.stringify([replicas, balancesDomains, placed]);
+    const ring = JSON.stringify([replicas, placed]);
     if (ring === this.#ring) return this.#shares;
     const located = placed.map((node) => ({
       ...node,
       takesBlocks: true,
       positions: virtualPositions(node.nodeId, node.virtualNodes),
     }));
-    this.#shares = sharesOf(located, replicas, balancesDomains);
+    this.#shares = sharesOf(located, replicas, true);
     this.#ring = ring;
     return this.#shares;
   }

@@ -12,7 +12,6 @@ import type { SessionTable } from '../sessions/sessions.ts';
 import { CoherenceCounters, countTransition } from './counters.ts';
 import { type DelegationRecord, DelegationTable } from './delegation-table.ts';
 import { Downgrades, type DowngradesComponents } from './downgrades.ts';
-import { FileLevel } from './file-level.ts';
 import { GrantAdmission, type GrantConditions } from './grant-admission.ts';
 import { HolderAccess } from './holder-access.ts';
 import { ImplicitDelegations } from './implicit-delegations.ts';
@@ -81,7 +80,6 @@ export class Coherence {
   readonly reach: (session: number) => Reach;
   readonly #c: CoherenceComponents;
   readonly #reserved = new ReservedInos();
-  readonly #fileLevel: FileLevel;
   readonly #files: SharedFiles;
   #closed = false;
 
@@ -91,13 +89,11 @@ export class Coherence {
     const parts = { ...PARTS, ...options.parts };
     const view = policyView({ ...components, coherence: this });
     const policy = (options.policy ?? defaultPolicy)(view);
-    const fileLevel = new FileLevel(components);
     const onTransition = (transition: Transition): void => countTransition(counters, transition);
     this.#c = components;
-    this.#fileLevel = fileLevel;
     this.policy = policy;
     this.delegations = new parts.DelegationTable({ ...components, policy, onTransition });
-    const base = { ...components, policy, onTransition, counters, fileLevel, delegations: this.delegations };
+    const base = { ...components, policy, onTransition, counters, delegations: this.delegations };
     this.implicit = new parts.ImplicitDelegations(replica.state, this.#reserved);
     this.admission = new parts.GrantAdmission({ ...base, implicit: this.implicit });
     const holderOf = (file: number): number | undefined => this.delegations.holderOf(file);
@@ -127,7 +123,6 @@ export class Coherence {
       this.#c.logger.error({ err: error }, 'delegations could not be read');
       this.#c.timers.after(DELEGATION_CHECK_MS, () => this.start());
     });
-    this.#fileLevel.refresh();
   }
 
   /** Proposes the grants that the policy advises for this occasion, as far as they are safe. */

@@ -1,7 +1,5 @@
 import { deferred } from '../../../../base/async.ts';
 import { SetMap } from '../../../../base/set-map.ts';
-import { LEVEL, levelOf } from '../../../../core/namespace/level.ts';
-import type { ClusterRow } from '../../../../gen/ringfs/v1/rows.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
 import type { DelegationTable } from './delegation-table.ts';
@@ -27,10 +25,6 @@ export interface Obstacle extends Need {
   /** A downgrade is not enough. */
   readonly needsRecall?: boolean;
 }
-
-/** At level 1, a leader may follow that lets a reader's commit pass an implicit delegation. */
-export const allowsDowngrades = (cluster: ClusterRow | undefined): boolean =>
-  levelOf(cluster) >= LEVEL.epochs;
 
 /**
  * Lets sessions read and cache what is delegated to others. It leads each read to the HolderAccess
@@ -116,17 +110,11 @@ export class Downgrades {
   /**
    * Like `catchUp` for one holder, but it recalls nothing from a holder that is silent. Resolves
    * with false if the holder has not sent its changes within `patienceMs`, or is not connected.
-   * Without `mayDowngrade` it recalls the delegations, because each flush callback brings an offer.
    */
-  async flush(
-    holder: number,
-    roots: readonly number[],
-    patienceMs: number,
-    mayDowngrade: boolean,
-  ): Promise<boolean> {
+  async flush(holder: number, roots: readonly number[], patienceMs: number): Promise<boolean> {
     const { sessions, delegations, timers } = this.#c;
     if (sessions.get(holder)?.link === undefined) return false;
-    const access = mayDowngrade ? this.open(holder) : undefined;
+    const access = this.open(holder);
     const sent = deferred<boolean>();
     const timer = timers.after(patienceMs, () => sent.resolve(false));
     const flushing = access?.downgrade([], [], patienceMs) ?? delegations.recall(roots).then(() => true);

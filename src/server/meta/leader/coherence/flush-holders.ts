@@ -1,10 +1,8 @@
-import { readCluster } from '../../../../core/namespace/read.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import { SNAPSHOT_FLUSH_MS_MAX, SNAPSHOT_FLUSH_RETRY_MS } from '../../limits.ts';
 import type { Replica } from '../../replica.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
 import type { Coherence } from './coherence.ts';
-import { allowsDowngrades } from './downgrades.ts';
 
 export interface FlushComponents {
   readonly replica: Replica;
@@ -28,7 +26,6 @@ export async function flushHolders(
   const { sessions } = lead;
   const { delegations, downgrades } = lead.coherence;
   await delegations.ready();
-  const mayDowngrade = allowsDowngrades(await readCluster(replica.state));
   const endMs = timers.nowMs() + patienceMs;
   const silent: string[] = [];
   const flush = async (holder: number, roots: readonly number[]): Promise<void> => {
@@ -40,7 +37,7 @@ export async function flushHolders(
       // The delegations of a silent client may have been revoked before its changes were sent.
       const hasGivenBack = session === undefined ? wasConnected : session.link !== undefined;
       const leftMs = endMs - timers.nowMs();
-      if (held.length === 0 ? hasGivenBack : await downgrades.flush(holder, held, leftMs, mayDowngrade)) {
+      if (held.length === 0 ? hasGivenBack : await downgrades.flush(holder, held, leftMs)) {
         return;
       }
       await timers.sleep(SNAPSHOT_FLUSH_RETRY_MS, lead.signal);

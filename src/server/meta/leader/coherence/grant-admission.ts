@@ -9,7 +9,6 @@ import { isTransient, type Replica } from '../../replica.ts';
 import type { DirectoryParents } from '../directory-parents.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
 import type { DelegationRecord, DelegationTable } from './delegation-table.ts';
-import type { FileLevel } from './file-level.ts';
 import type { ImplicitDelegations } from './implicit-delegations.ts';
 
 /** What the rest of the leader knows about the safety of a grant. */
@@ -28,7 +27,6 @@ interface Components extends GrantConditions {
   readonly sessions: Pick<SessionTable, 'get'>;
   readonly delegations: DelegationTable;
   readonly implicit: ImplicitDelegations;
-  readonly fileLevel: FileLevel;
   readonly counters: { refusedGrants: number };
 }
 
@@ -83,9 +81,7 @@ export class GrantAdmission {
    * files needs only this check: it is inside the subtree, and has recalled all rivals.
    */
   acceptsFiles(session: number): boolean {
-    const { sessions, fileLevel } = this.#c;
-    fileLevel.refresh();
-    return fileLevel.isReached && sessions.get(session)?.takesFiles === true && this.accepts(session);
+    return this.#c.sessions.get(session)?.takesFiles === true && this.accepts(session);
   }
 
   /** The checks that depend on the inode. `#mayHaveAny` must have a term for each of them. */

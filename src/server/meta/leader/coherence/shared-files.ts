@@ -9,7 +9,6 @@ import {
 import { step } from '../../../../core/coherence/table.ts';
 import type { Inodes } from '../../../../gen/ringfs/v1/meta.ts';
 import type { Session } from '../sessions/sessions.ts';
-import type { FileLevel } from './file-level.ts';
 import type { DirectoryRecalls } from './leases/directory-recalls.ts';
 import type { LeaseTable } from './leases/leases.ts';
 import type { CoherencePolicy, SharedFilesCause } from './policy/policy.ts';
@@ -21,7 +20,6 @@ export interface SharedFilesComponents {
   readonly recalls: Pick<DirectoryRecalls, 'isShared' | 'recall'>;
   readonly leases: Pick<LeaseTable, 'directoryOf'>;
   readonly sessions: { get(id: number): Pick<Session, 'root' | 'lendsFiles'> | undefined };
-  readonly fileLevel: Pick<FileLevel, 'isReached'>;
   readonly policy: Pick<CoherencePolicy, 'keepsFilesShared'>;
   readonly onTransition: (transition: Transition) => void;
 }
@@ -120,12 +118,12 @@ export class SharedFiles {
 
   /** The policy is asked only if the holder understands `files_lent_in`, and that list has room. */
   #decide(holder: number, ino: number, roots: Iterable<number>, cause: SharedFilesCause): Decision {
-    const { sessions, fileLevel, policy } = this.#c;
+    const { sessions, policy } = this.#c;
     const record = this.#recordOf(holder, ino);
     for (const root of roots) record.roots.add(root);
     const hasRoom =
       this.areShared(holder, ino) || (this.#records.get(holder)?.size ?? 0) < SHARED_FILES_DIRECTORIES_MAX;
-    const mayKeep = hasRoom && fileLevel.isReached && sessions.get(holder)?.lendsFiles === true;
+    const mayKeep = hasRoom && sessions.get(holder)?.lendsFiles === true;
     return [record, mayKeep && policy.keepsFilesShared(holder, ino, cause) ? 'keep' : 'upgrade'];
   }
 

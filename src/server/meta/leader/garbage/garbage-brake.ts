@@ -1,4 +1,3 @@
-import { LEVEL, levelOf } from '../../../../core/namespace/level.ts';
 import { readCluster } from '../../../../core/namespace/read.ts';
 import { readReclaim } from '../../../../core/namespace/read-reclaim.ts';
 import { isImplausible } from '../../../../core/namespace/suspect-copies.ts';
@@ -13,7 +12,7 @@ const ALARM =
 
 /**
  * Stops the collection of copies without a row when there are too many, until an operator releases
- * it. The cluster row keeps the brake for later leaders. At level 1 it lasts only for this term.
+ * it. The cluster row keeps the brake for later leaders.
  */
 export class GarbageBrake {
   readonly #replica: Replica;
@@ -73,7 +72,6 @@ export class GarbageBrake {
 
   async #set(hold: GarbageHold): Promise<void> {
     this.#hold = hold;
-    if (levelOf(await readCluster(this.#replica.state)) < LEVEL.epochs) return;
     await proposeCommand(this.#replica, { $case: 'setGarbageHold', value: { hold } });
   }
 }

@@ -31,7 +31,6 @@ export class LockHolders {
 
   /** Resolves when the session has finished the releases that were due, or has had its time. */
   async ask(session: Session, ino: number): Promise<void> {
-    if (session.finishesReleases === false) return;
     const id = this.#nextId++;
     session.link?.finishReleases({ id, ino });
     const leftMs = LOCK_HOLDER_WAIT_MS - silenceOf(session, this.#timers.nowMs());
@@ -51,10 +50,8 @@ export class LockHolders {
   /** The stream may be that of a new worker, which inherits the releases of the old one. */
   attached(session: Session): void {
     this.#late.delete(session);
-    for (const [id, { session: asked, ino, answered }] of this.#questions) {
-      if (asked !== session) continue;
-      if (session.finishesReleases === true) session.link?.finishReleases({ id, ino });
-      else answered.resolve();
+    for (const [id, { session: asked, ino }] of this.#questions) {
+      if (asked === session) session.link?.finishReleases({ id, ino });
     }
   }
 

@@ -89,8 +89,6 @@ export interface Session extends NamedSession {
   lendsFiles?: boolean;
   /** It answers no growth ahead without credit. */
   takesCredit?: boolean;
-  /** It answers FinishReleases. Undefined until it has said hello to this leader. */
-  finishesReleases?: boolean;
   /** The subdirectories that its mount points show. */
   mounted?: readonly number[];
   handOvers?: DeferredHandOvers;
@@ -280,17 +278,9 @@ export class SessionTable {
       lends = false,
       lendsFiles = false,
       takesCredit = false,
-      finishesReleases = false,
     }: Pick<
       Hello,
-      | 'client'
-      | 'lends'
-      | 'lendsFiles'
-      | 'worksAhead'
-      | 'takesFiles'
-      | 'takesTurns'
-      | 'takesCredit'
-      | 'finishesReleases'
+      'client' | 'lends' | 'lendsFiles' | 'worksAhead' | 'takesFiles' | 'takesTurns' | 'takesCredit'
     >,
   ): Session {
     const session = this.#ensure(id);
@@ -304,7 +294,6 @@ export class SessionTable {
     session.lends = lends;
     session.lendsFiles = lends && lendsFiles;
     session.takesCredit = takesCredit;
-    session.finishesReleases = finishesReleases;
     session.takesFiles = takesFiles;
     session.takesTurns = takesTurns;
     session.client = clientOf(link.principal);

@@ -2,14 +2,15 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ServerId } from '../../../../../src/base/ids.ts';
 import { identityOf } from '../../../../../src/core/namespace/identity.ts';
-import { LEVEL, LEVEL_MAX, levelOf } from '../../../../../src/core/namespace/level.ts';
+import { LEVEL_MAX, LEVEL_MIN, levelOf } from '../../../../../src/core/namespace/level.ts';
 import { readCluster } from '../../../../../src/core/namespace/read.ts';
-import { Command } from '../../../../../src/gen/ringfs/v1/namespace.ts';
+import { Command, NoteReads } from '../../../../../src/gen/ringfs/v1/namespace.ts';
 import { forceSingleMember } from '../../../../../src/server/meta/maintenance/force-single.ts';
 import { proposeCommand } from '../../../../../src/server/meta/propose.ts';
 import { raiseLevel } from '../../../../../src/server/meta/raise-level.ts';
 import type { Replica } from '../../../../../src/server/meta/replica.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
+import { makeClustersAt } from '../../../../support/raft/old-level.ts';
 import { openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
 /** Three servers that begin at `level`, and are restarted with another release. */
@@ -56,24 +57,53 @@ describe('the cluster level', () => {
     await cluster.stopAll();
   });
 
+  for (const level of [1, 5]) {
+    it(`rises from ${level} to that of the last release before a leader serves`, async (t) => {
+      makeClustersAt(t, level);
+      const { cluster, install } = await started(LEVEL_MAX);
+      const before = await rowOf(cluster.get(s1));
+      assert.equal(levelOf(before), level);
+      for (const id of [s1, s2, s3]) await cluster.stop(id);
+      for (const id of [s1, s2]) await install(id, LEVEL_MAX);
+      await install(s3, LEVEL_MIN);
+      const row = await rowOf(await cluster.elect());
+      assert.deepEqual([levelOf(row), identityOf(row)], [LEVEL_MIN, identityOf(before)]);
+      await cluster.untilCaughtUp();
+      assert.equal(levelOf(await rowOf(cluster.get(s3))), LEVEL_MIN);
+      await cluster.stopAll();
+    });
+  }
+
+  it('does not rise beside a majority before 0.4.0, which is named', async (t) => {
+    makeClustersAt(t, 5);
+    const { cluster, install, pass } = await started(LEVEL_MAX);
+    for (const id of [s1, s2, s3]) await cluster.stop(id);
+    await install(s1, LEVEL_MAX);
+    for (const id of [s2, s3]) await install(id, 5);
+    await pass(3000);
+    assert.match(cluster.get(s1).health().detail, /s\d runs a RingFS before 0\.4\.0.*upgrade it/);
+    assert.equal(levelOf(await rowOf(cluster.get(s1))), 5);
+    await cluster.stopAll();
+  });
+
   it('is raised only on request, when all servers know the new one, and keeps the identity', async () => {
-    const { cluster, install, upgrade } = await started(LEVEL.base);
+    const { cluster, install, upgrade } = await started(LEVEL_MIN);
     const before = await rowOf(cluster.get(s1));
-    assert.deepEqual([before.formatVersion, before.identity], [2, undefined]);
+    assert.equal(levelOf(before), LEVEL_MIN);
     for (const id of [s1, s2]) await install(id, LEVEL_MAX);
     await cluster.stop(s3);
     await cluster.elect();
-    await install(s3, LEVEL.base);
+    await install(s3, LEVEL_MIN);
     assert.deepEqual(await upgrade(true), {
       $case: 'refused',
       value: 'level 7 is unknown to the RingFS on s3',
     });
     await install(s3, LEVEL_MAX);
-    assert.equal((await upgrade(true, [{ id: 'b1', levelMax: 1 }])).$case, 'refused');
+    assert.equal((await upgrade(true, [{ id: 'b1', levelMax: LEVEL_MIN }])).$case, 'refused');
     assert.equal((await upgrade(false, [{ id: 'b1' }])).$case, 'retry');
     const early = proposeCommand(cluster.leader()!, {
-      $case: 'setGarbageHold',
-      value: { hold: { found: 9 } },
+      $case: 'noteReads',
+      value: NoteReads.decode(new Uint8Array()),
     });
     assert.equal((await cluster.during(early, 'a command')).outcome.result.body?.$case, 'rejected');
     assert.deepEqual(await rowOf(cluster.leader()!), before);
@@ -87,15 +117,15 @@ describe('the cluster level', () => {
   });
 
   it('leaves out a server that was down at a forced upgrade, until it is upgraded too', async () => {
-    const { cluster, install, upgrade, pass } = await started(LEVEL.base);
+    const { cluster, install, upgrade, pass } = await started(LEVEL_MIN);
     await cluster.stop(s3);
     for (const id of [s1, s2]) await install(id, LEVEL_MAX);
     assert.equal((await upgrade()).$case, 'retry');
     assert.equal((await upgrade(true)).$case, 'levels');
-    await install(s3, LEVEL.base);
+    await install(s3, LEVEL_MIN);
     await pass(2000);
     assert.match(cluster.leader()!.health().detail, /s3 runs a RingFS that does not know cluster level 7/);
-    assert.equal(levelOf(await rowOf(cluster.get(s3))), LEVEL.base);
+    assert.equal(levelOf(await rowOf(cluster.get(s3))), LEVEL_MIN);
     await install(s3, LEVEL_MAX);
     await cluster.untilCaughtUp();
     assert.equal(cluster.leader()!.health().status, 'ok');

@@ -11,6 +11,7 @@ import { SESSION_SILENCE_TOLD_AGE_MS_MAX } from '../../../../../src/server/meta/
 import type { RaftReplica } from '../../../../../src/server/meta/raft/raft-replica.ts';
 import { NotLeaderError, ProposalLostError } from '../../../../../src/server/meta/replica.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
+import { makeClustersAt } from '../../../../support/raft/old-level.ts';
 import { CLUSTER_ID, openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
 const root = await mkdtemp(join(tmpdir(), 'ringfs-replica-'));
@@ -164,14 +165,13 @@ describe('Raft driver on a damaged disk', () => {
 
   /** The start of a sole server after a crash, and after `damage` to its folder. */
   async function startDamaged(
-    level: number,
     damage: (folder: string) => Promise<void>,
     hasAllRows = false,
   ): Promise<RaftReplica> {
-    const name = `${level}-${trials++}`;
+    const name = `${trials++}`;
     let base = join(root, `running-${name}`);
     const storage = (id: ServerId): Promise<MetaStorage> => openMetaStorage(join(base, id));
-    const cluster = new ReplicaCluster({ ids: ['s1'], storage, levelMax: () => level });
+    const cluster = new ReplicaCluster({ ids: ['s1'], storage });
     await cluster.startAll();
     await proposeMany(cluster, 0, 50);
     const { timers } = cluster;
@@ -189,16 +189,12 @@ describe('Raft driver on a damaged disk', () => {
   }
 
   it('drops a damaged record of the log files whose entries the rows contain', async () => {
-    const replica = await startDamaged(
-      2,
-      async (folder) => {
-        const path = join(folder, 'wal', '1.wal');
-        const bytes = await readFile(path);
-        bytes[bytes.indexOf('client-101')]! ^= 0x40;
-        await writeFile(path, bytes);
-      },
-      true,
-    );
+    const replica = await startDamaged(async (folder) => {
+      const path = join(folder, 'wal', '1.wal');
+      const bytes = await readFile(path);
+      bytes[bytes.indexOf('client-101')]! ^= 0x40;
+      await writeFile(path, bytes);
+    }, true);
     const { firstIndex, appliedIndex } = replica.status();
     assert.equal(firstIndex, appliedIndex + 1);
     assert.equal((await listSessions(replica.state)).length, 60);
@@ -206,7 +202,7 @@ describe('Raft driver on a damaged disk', () => {
   });
 
   it('refuses log files with a damaged record that has their owner', async () => {
-    const start = startDamaged(2, async (folder) => {
+    const start = startDamaged(async (folder) => {
       const path = join(folder, 'wal', '1.wal');
       const bytes = await readFile(path);
       bytes[1000]! ^= 0x40;
@@ -216,8 +212,9 @@ describe('Raft driver on a damaged disk', () => {
   });
 
   // RocksDB opens such a directory without an error. Everything after the damage is gone.
-  it('refuses a log of level 1 whose end RocksDB dropped', async () => {
-    const start = startDamaged(1, async (folder) => {
+  it('refuses a log of level 1 whose end RocksDB dropped', async (t) => {
+    makeClustersAt(t, 1);
+    const start = startDamaged(async (folder) => {
       assert(!(await readdir(folder)).includes('wal'), 'an earlier release can read the log');
       const directory = join(folder, 'log');
       const files = (await readdir(directory)).filter((name) => name.endsWith('.log'));

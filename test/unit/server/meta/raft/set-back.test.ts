@@ -2,6 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { ServerId } from '../../../../../src/base/ids.ts';
 import { followed } from '../../../../../src/core/namespace/identity.ts';
+import { LEVEL_MIN } from '../../../../../src/core/namespace/level.ts';
 import { readCluster } from '../../../../../src/core/namespace/read.ts';
 import type { KnownCluster } from '../../../../../src/gen/ringfs/v1/namespace.ts';
 import { BlockNodeGate } from '../../../../../src/server/meta/leader/block-nodes/block-node-gate.ts';
@@ -24,7 +25,9 @@ describe('the only metadata server, set back to an image', () => {
       const { timers, logger } = cluster;
       const gate = new BlockNodeGate({ replica, timers, logger, registry: NO_NODES });
       const row = (await readCluster(replica.state))!;
-      return await gate.admit('b1', { node: undefined, known }, row).finally(() => cluster.stop(id));
+      return await gate
+        .admit('b1', { node: undefined, levelMax: LEVEL_MIN, known }, row)
+        .finally(() => cluster.stop(id));
     };
     const right = storage;
     await run(right, [1]);
@@ -43,12 +46,12 @@ describe('the only metadata server, set back to an image', () => {
     const { timers, logger } = cluster;
     const gate = new BlockNodeGate({ replica, timers, logger, registry: NO_NODES });
     const row = (await readCluster(replica.state))!;
-    const own = followed(undefined, await gate.admit('b1', { node: undefined }, row));
-    const other = { node: undefined, known: { ...own, logSum: own.logSum! ^ 1 } };
+    const own = followed(undefined, await gate.admit('b1', { node: undefined, levelMax: LEVEL_MIN }, row));
+    const other = { node: undefined, levelMax: LEVEL_MIN, known: { ...own, logSum: own.logSum! ^ 1 } };
     await assert.rejects(gate.admit('b1', other, row), /set back/);
     t.mock.method(replica, 'logSum', () => undefined);
     await assert.rejects(gate.admit('b1', other, row), /set back/);
-    await gate.admit('b1', { node: undefined, known: own }, row);
+    await gate.admit('b1', { node: undefined, levelMax: LEVEL_MIN, known: own }, row);
     await cluster.stopAll();
   });
 });

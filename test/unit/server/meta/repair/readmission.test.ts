@@ -58,11 +58,11 @@ describe('the advice of a server that is not readmitted', () => {
 });
 
 describe('the leader', () => {
-  async function scene(levelMax = 6) {
+  async function scene() {
     const storages = new Map<string, MemoryMetaStorage>();
     const storage = async (id: string) =>
       storages.get(id) ?? storages.set(id, new MemoryMetaStorage()).get(id)!;
-    const cluster = new ReplicaCluster({ storage, levelMax: () => levelMax });
+    const cluster = new ReplicaCluster({ storage, levelMax: () => 6 });
     await cluster.startAll();
     const leader = await cluster.elect();
     await cluster.during(leader.propose(openSessionCommand(1)), 'a commit');
@@ -119,10 +119,9 @@ describe('the leader', () => {
     await cluster.stopAll();
   });
 
-  it('readmits after damage at level 5, but names the upgrade for a new disk', async () => {
-    const { cluster, id, ask, readmit } = await scene(5);
+  it('readmits after damage', async () => {
+    const { cluster, id, readmit } = await scene();
     await readmit({ newDisk: false });
-    assert.match(String((await ask()).value), /run: ringfs cluster upgrade$/);
     const replica = await cluster.start(id);
     await cluster.untilCaughtUp();
     assert.deepEqual([replica.isFetching, replica.status().lostEntries], [false, undefined]);
