@@ -2,7 +2,7 @@ import { BYTES_PER_OPERATION } from '../base/limits.ts';
 import { LOCK_END_MAX, rangeOf } from '../core/namespace/locks/ranges.ts';
 import type { HeldItem, SessionState, Sessions, SessionsRequest } from '../gen/ringfs/v1/admin.ts';
 import type { BusiestUser } from '../gen/ringfs/v1/meta.ts';
-import { CallUnknown, callAdmin } from '../io/grpc/admin-client.ts';
+import { callAdmin } from '../io/grpc/admin-client.ts';
 import { CliError } from '../text/cli-error.ts';
 import { askLeader } from './ask-leader.ts';
 import type { ClusterClient } from './cluster-client.ts';
@@ -23,12 +23,7 @@ export async function clientsByLoad(
   cluster: ClusterClient,
   callTimeoutMs?: number,
 ): Promise<SessionReport[]> {
-  const { sessions } = await askForSessions(
-    cluster,
-    { withItems: false },
-    () => Promise.reject(new CliError('the leader is of version 0.1')),
-    callTimeoutMs,
-  );
+  const { sessions } = await askForSessions(cluster, { withItems: false }, callTimeoutMs);
   return busiestFirst(await sessionReports(sessions, false, cluster));
 }
 
@@ -50,22 +45,16 @@ export async function evictSession(cluster: ClusterClient, id: number): Promise<
   );
 }
 
-/** `ofOldLeader` answers for a leader that lacks the call. Throws CliError. */
+/** Throws CliError. */
 export function askForSessions(
   cluster: ClusterClient,
   request: SessionsRequest,
-  ofOldLeader: (address: string) => Promise<Sessions>,
   callTimeoutMs: number = ASK_TIMEOUT_MS,
 ): Promise<Sessions> {
   return cluster.ask(async (leader) => {
-    try {
-      const { result } = await callAdmin(leader, 'listSessions', request, callTimeoutMs);
-      if (result?.$case === 'refused') throw new CliError(result.value);
-      return result?.$case === 'sessions' ? { done: result.value } : { retry: 'the leader has changed' };
-    } catch (error) {
-      if (!(error instanceof CallUnknown)) throw error;
-      return { done: await ofOldLeader(leader) };
-    }
+    const { result } = await callAdmin(leader, 'listSessions', request, callTimeoutMs);
+    if (result?.$case === 'refused') throw new CliError(result.value);
+    return result?.$case === 'sessions' ? { done: result.value } : { retry: 'the leader has changed' };
   });
 }
 

@@ -1,5 +1,4 @@
 import { compressSync, uncompressSync } from 'snappy';
-import { defined } from '../base/assert.ts';
 import { NO_POOL } from '../base/buffer-pool.ts';
 import { concatBytes } from '../base/bytes.ts';
 import { BLOCK_LEAF_BYTES, BLOCK_SIZE_BYTES_MAX } from '../base/limits.ts';
@@ -57,19 +56,12 @@ export function withCompressed(data: Uint8Array): Content {
   return { data, compressed: finish(compressing(data)) };
 }
 
-/** A put of this content, for a node that may be too old to take the compressed form. */
+/** A put of this content. It tells the length only if the bytes are compressed. */
 export function putRequest(
-  stored: StoredContent,
+  { bytes, length }: StoredContent,
   rest: Omit<PutBlock, 'data' | 'length'>,
-): (takesCompressed: boolean) => { readonly $case: 'put'; readonly value: PutBlock } {
-  return (takesCompressed) => {
-    const { bytes, length } = stored;
-    const content =
-      takesCompressed && bytes.length < length
-        ? { data: bytes, length }
-        : { data: defined(decompressed(stored), 'the content of a checked block') };
-    return { $case: 'put', value: { ...rest, ...content } };
-  };
+): { readonly $case: 'put'; readonly value: PutBlock } {
+  return { $case: 'put', value: { ...rest, data: bytes, ...(bytes.length < length && { length }) } };
 }
 
 /** The most content that the reply can have. */

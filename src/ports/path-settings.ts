@@ -4,8 +4,7 @@ export type KeptDirectories = Pick<ReadonlySet<number>, 'has'>;
 
 /**
  * The quotas, retentions, schedules and client keys of paths, for code that removes or replaces
- * directories. proto/ringfs/v1/paths.proto has the details. Every method throws FsError. With a
- * leader of RingFS 0.2.0, all directories must stay, and the other answers are empty.
+ * directories. proto/ringfs/v1/paths.proto has the details. Every method throws FsError.
  */
 export interface PathSettings {
   /** Whether a directory has a setting or a snapshot of its own. */

@@ -51,7 +51,7 @@ export interface PastOfDirectory {
 
 /** The snapshots that a client may read. Every method throws FsError. */
 export interface SnapshotService {
-  /** By name. Empty if the servers are of a release without snapshots. */
+  /** By name. */
   list(filter?: SnapshotFilter, signal?: AbortSignal): Promise<readonly FoundSnapshot[]>;
   pastOf(directory: Ino, signal?: AbortSignal): Promise<PastOfDirectory>;
   /** By its name, or by a time or `@INDEX`. Throws ENOENT. */

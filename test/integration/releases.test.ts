@@ -40,6 +40,9 @@ import {
 useDefaultRing();
 useCommandThread();
 
+/** The changelog names the successors of these. */
+const WITHDRAWN = /^metric ringfs_surplus_|\.ring\.repair\.surplusBlocks:/;
+
 function dataOf(release: Release, t: TestContext): ReleaseData {
   const old = new ReleaseData(release);
   t.after(() => {
@@ -116,9 +119,9 @@ describe('a cluster that a release has left behind in a crash', () => {
     );
     today.push(...fieldsOf('json down ', json('down', '--data', old.data)));
     const recorded = RELEASES.flatMap((release) => recordedInterface(release, RUNNING_KINDS));
-    assert.ok(recorded.includes('metric ringfs_surplus_blocks gauge'));
+    assert.ok(recorded.includes('metric ringfs_excess_replicas gauge'));
     assert.deepEqual(
-      [...new Set(recorded)].filter((line) => !today.includes(line)),
+      [...new Set(recorded)].filter((line) => !today.includes(line) && !WITHDRAWN.test(line)),
       [],
     );
   });

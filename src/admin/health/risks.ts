@@ -56,10 +56,7 @@ export function mayFailOf(seen: Seen): number {
 const isCatchingUp = ({ raft, metadataRepair }: ServerReport): boolean =>
   raft?.lostEntries?.regained === false || metadataRepair?.state === 'fetching';
 
-/** Servers of version 0.1 do not tell how their cluster was made. */
-const madeWithTwo = ({ servers }: Seen): boolean =>
-  servers.some(({ choices }) => choices?.peers === 2) ||
-  servers.every(({ choices }) => choices === undefined);
+const madeWithTwo = ({ servers }: Seen): boolean => servers.some(({ choices }) => choices?.peers === 2);
 
 function memberRisks(seen: Seen): readonly Finding[] {
   const { raft } = seen.leader;

@@ -224,8 +224,7 @@ function placementReport(block: NodeInfo) {
     domain: block.domain ?? null,
     domains: block.domains ?? null,
     replicas: block.replicas ?? 0,
-    // `surplusBlocks` is the earlier name of the field. Scripts still use it.
-    repair: repair === undefined ? null : { ...repair, surplusBlocks: repair.excessReplicas },
+    repair: repair ?? null,
   };
 }
 

@@ -153,8 +153,7 @@ async function usersOf(
   connectedFrom: readonly string[],
   flags: ClusterFlags,
 ): Promise<string[]> {
-  const none = { sessions: [], incomplete: true };
-  const { sessions } = await askForSessions(clientOf(flags), { withItems: false }, async () => none);
+  const { sessions } = await askForSessions(clientOf(flags), { withItems: false });
   return connectedFrom.map((remote) => {
     const session = sessions.find((each) => each.key === name && each.remote === remote);
     return session === undefined ? remote : `session ${session.id}, ${session.name}, from ${remote}`;

@@ -3,7 +3,7 @@ import type { Member } from '../../admin/cluster-client.ts';
 import { Fsck, type FsckResult } from '../../admin/fsck/fsck.ts';
 import { compareReplicas, isWrong, type ReplicaCalls } from '../../admin/fsck/replicas.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
-import { CallUnknown, callAdmin, fetchDump } from '../../io/grpc/admin-client.ts';
+import { callAdmin, fetchDump } from '../../io/grpc/admin-client.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
@@ -99,9 +99,7 @@ async function check(
 }
 
 const askReplica: ReplicaCalls['check'] = (address, index, timeoutMs) =>
-  callAdmin(address, 'checkReplica', { index }, timeoutMs).catch((error: unknown) => {
-    throw error instanceof CallUnknown ? new Error('it runs a RingFS before 0.4.0') : error;
-  });
+  callAdmin(address, 'checkReplica', { index }, timeoutMs);
 
 async function membersOf(flags: FsckFlags): Promise<{ leader: Member; members: Member[] }> {
   const members = await clientOf(flags).members();

@@ -61,13 +61,6 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     if (reply.node !== undefined) nodes.push(reply.node);
   }
   if (cluster === undefined) throw new CliError('no leader answers', 'see: ringfs status');
-  if (olderThanMs !== undefined && cluster.graceChosen === undefined) {
-    throw new CliError('the leader is of version 0.1, and cannot end the grace period', 'upgrade it');
-  }
-  // Such a leader cannot run at a level with history, so there is none to delete.
-  if (historyMs !== undefined && cluster.history === undefined) {
-    process.stderr.write('The leader is of a release without history, so there was none to delete.\n');
-  }
   const down = servers.filter((server) => server.health === 'down').map(({ id }) => id);
   if (down.length > 0) {
     warn(`servers that do not answer were left out: ${down.join(', ')}; see: ringfs status`);

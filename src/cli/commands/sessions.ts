@@ -7,9 +7,6 @@ import {
   SILENT_MS_MIN,
   sessionReports,
 } from '../../admin/sessions.ts';
-import type { Sessions, SessionsRequest } from '../../gen/ringfs/v1/admin.ts';
-import { CallDenied, fetchDump } from '../../io/grpc/admin-client.ts';
-import { SessionHoldings } from '../../server/meta/session-holdings.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { fittedTable, TABLE_COLUMNS } from '../../text/fitted-table.ts';
 import { formatBytes, numbered, plainTable, printJson, write } from '../../text/output.ts';
@@ -26,11 +23,7 @@ export interface SessionsFlags extends ClusterFlags {
 export async function runSessions(id: number | undefined, flags: SessionsFlags): Promise<void> {
   const request = { session: id, withItems: id !== undefined || flags.long === true };
   const cluster = clientOf(flags);
-  const found = await askForSessions(cluster, request, async (leader) => {
-    const ofDump = await sessionsOfDump(leader, request);
-    warn('the leader is of version 0.1, and tells only of locks and delegations');
-    return ofDump;
-  });
+  const found = await askForSessions(cluster, request);
   if (id !== undefined && found.sessions.length === 0) {
     throw new CliError(`there is no session ${id}`, 'see: ringfs sessions');
   }
@@ -45,25 +38,6 @@ export async function runEvict(id: number, flags: ClusterFlags): Promise<void> {
   await evictSession(clientOf(flags), id);
   if (flags.json === true) printJson({ evicted: id });
   else await write(`evicted session ${id}; its locks and directories are free\n`);
-}
-
-/** Reads all metadata: a leader of version 0.1 has no other way to show its sessions. */
-async function sessionsOfDump(address: string, request: SessionsRequest): Promise<Sessions> {
-  const holdings = new SessionHoldings(request);
-  try {
-    for await (const { body } of fetchDump(address)) {
-      if (body?.$case === 'trailer') return holdings.found;
-      if (body?.$case !== 'rows') continue;
-      for (const [at, key] of body.value.keys.entries()) holdings.add(key, body.value.values[at]!);
-    }
-  } catch (error) {
-    if (!(error instanceof CallDenied)) throw error;
-    throw new CliError(
-      'servers of version 0.1 show their sessions only to administrators',
-      'upgrade them, or name the key of the cluster: --key FILE',
-    );
-  }
-  throw new Error('the metadata ended early');
 }
 
 export function sessionLines(sessions: readonly SessionReport[]): readonly string[] {

@@ -37,7 +37,6 @@ import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS } from '../limits.ts';
 import type { Refusal } from '../refusal.ts';
 import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
-import { LeaderTooOld } from './connection/request-errors.ts';
 import type { SessionTicket } from './connection/session.ts';
 import { findLock } from './find-lock.ts';
 import { MetaReads } from './meta-reads.ts';
@@ -127,12 +126,7 @@ export class MetaClient extends MetaReads implements MetaService {
 
   async usage(inos: readonly Ino[], flush: boolean, signal?: AbortSignal): Promise<UsageReply> {
     const deadline = this.#state.deadline('usage', signal);
-    try {
-      return (await this.#state.requests.ask('getUsage', { inos: [...inos], flush }, deadline)).value;
-    } catch (error) {
-      if (error instanceof LeaderTooOld) return { usages: [], silentClients: 0 };
-      throw error;
-    }
+    return (await this.#state.requests.ask('getUsage', { inos: [...inos], flush }, deadline)).value;
   }
 
   readChanges(request: ReadChanges, signal?: AbortSignal): Promise<ChangesPage> {

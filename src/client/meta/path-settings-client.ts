@@ -7,10 +7,6 @@ import type {
 } from '../../gen/ringfs/v1/paths.ts';
 import type { KeptDirectories, PathSettings } from '../../ports/path-settings.ts';
 import type { ClientState } from './client-state.ts';
-import { LeaderTooOld } from './connection/request-errors.ts';
-
-/** The answer in place of a leader that does not know the request. */
-const UNKNOWN: PathSettingsReply = { inos: [], settings: [], rooms: [] };
 
 export class PathSettingsClient implements PathSettings {
   readonly #state: ClientState;
@@ -43,7 +39,7 @@ export class PathSettingsClient implements PathSettings {
 
   async plan(present: number, copy: number, signal?: AbortSignal): Promise<KeptDirectories> {
     const reply = await this.#ask({ $case: 'plan', value: { present, copy } }, signal);
-    return reply === UNKNOWN ? { has: () => true } : new Set(reply.inos);
+    return new Set(reply.inos);
   }
 
   async handOver(value: HandOver): Promise<readonly HandedSetting[]> {
@@ -53,13 +49,8 @@ export class PathSettingsClient implements PathSettings {
   }
 
   async #ask(question: PathSettingsRequest['question'], signal?: AbortSignal): Promise<PathSettingsReply> {
-    try {
-      return (
-        await this.#state.requests.ask('pathSettings', { question }, this.#state.deadline('settings', signal))
-      ).value;
-    } catch (error) {
-      if (error instanceof LeaderTooOld) return UNKNOWN;
-      throw error;
-    }
+    return (
+      await this.#state.requests.ask('pathSettings', { question }, this.#state.deadline('settings', signal))
+    ).value;
   }
 }

@@ -78,8 +78,6 @@ class Node {
   readonly connecting = new Map<Lane | Connector, Promise<Connection>>();
   /** Id of the node that answered the last hello on the control lane. */
   nodeId: string | undefined;
-  /** The node takes compressed blocks. Older ones do not. */
-  takesCompressed = false;
   files: StoreFiles | undefined;
   /** The node knows LocateBlocks. Older ones do not. */
   locates = false;
@@ -110,7 +108,6 @@ class Node {
   add(key: Lane | Connector, opened: Opened): void {
     this.connections.set(key, opened.connection);
     this.failedConnects = 0;
-    this.takesCompressed = opened.compressed === true;
     this.files = opened.files;
     this.locates = opened.locates === true;
   }
@@ -186,14 +183,10 @@ export class BlockNodePool {
   }
 
   /**
-   * Sends a request, by default on the lane `control`. It can depend on whether the node takes
-   * compressed blocks. Throws RpcError, and FsError EIO if the node belongs to another cluster.
+   * Sends a request, by default on the lane `control`. Throws RpcError, and FsError EIO if the node
+   * belongs to another cluster.
    */
-  async call(
-    address: string,
-    body: RequestBody | ((takesCompressed: boolean) => RequestBody),
-    options: NodeCallOptions = {},
-  ): Promise<ReplyBody> {
+  async call(address: string, body: RequestBody, options: NodeCallOptions = {}): Promise<ReplyBody> {
     const { lane = 'control', blockBytes = 0 } = options;
     const { timers } = this.#c;
     const node = this.#node(address);
@@ -211,12 +204,11 @@ export class BlockNodePool {
         node.watch.heard();
         options.onProgress?.();
       };
-      const request = typeof body === 'function' ? body(node.takesCompressed) : body;
       const startMs = timers.nowMs();
       let reply: ReplyBody;
       node.watch.callBegins();
       try {
-        reply = await connection.call(request, { ...options, onProgress });
+        reply = await connection.call(body, { ...options, onProgress });
       } finally {
         node.watch.callEnds();
       }

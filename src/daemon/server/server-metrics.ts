@@ -297,14 +297,6 @@ function copyMetrics(block: NodeInfo): MetricFamily[] {
       'Excess copies that the last walk over all blocks kept',
       repair?.excessReplicas ?? 0,
     ),
-    // Earlier names of these three. Dashboards still use them.
-    counter('ringfs_surplus_dropped_total', 'As ringfs_excess_dropped_total', repair?.droppedBlocks ?? 0),
-    counter(
-      'ringfs_surplus_dropped_bytes_total',
-      'As ringfs_excess_dropped_bytes_total',
-      repair?.droppedBytes ?? 0,
-    ),
-    gauge('ringfs_surplus_blocks', 'As ringfs_excess_replicas', repair?.excessReplicas ?? 0),
     gauge(
       'ringfs_repair_walking',
       '1 during a walk that compares all blocks with other nodes',

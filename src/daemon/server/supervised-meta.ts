@@ -2,7 +2,7 @@ import path from 'node:path';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import type { CheckReplicaReply } from '../../gen/ringfs/v1/admin.ts';
 import type { MetaReply, MetaRequest } from '../../gen/ringfs/v1/meta.ts';
-import { CallUnknown, callAdmin } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import { storeFaultOf } from '../../io/rocksdb/rocks-error.ts';
 import { FolderRenewal } from '../../io/rocksdb/store-renewal.ts';
@@ -19,11 +19,7 @@ import { MetaRole } from './meta-role.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 
-const ask: AskReadmit = (address, request, timeoutMs) =>
-  callAdmin(address, 'readmit', request, timeoutMs).catch((error: unknown) => {
-    if (error instanceof CallUnknown) return 'older';
-    throw error;
-  });
+const ask: AskReadmit = (address, request, timeoutMs) => callAdmin(address, 'readmit', request, timeoutMs);
 
 /** The role meta for the life of a process. Its MetaRole is replaced after a fault of the store. */
 export class SupervisedMeta implements RaftReceiver {

@@ -2,6 +2,7 @@ import { createHash } from 'node:crypto';
 import { toHex } from '../../../src/base/bytes.ts';
 import { BLOCK_LEAF_BYTES } from '../../../src/base/limits.ts';
 import { hashBlock } from '../../../src/content/block-hash.ts';
+import { decompressed, receivedContent } from '../../../src/content/compressed-block.ts';
 import {
   BlockErrorCode,
   type BlockReply,
@@ -149,7 +150,8 @@ export class FakeRing {
         const owners = this.owners(body.value.blockId);
         if (!owners.includes(address)) return blockError(BlockErrorCode.NOT_OWNER);
         const targets = body.value.replicate ? owners : [address];
-        for (const target of targets) this.store(target, body.value.blockId, body.value.data);
+        const content = decompressed(receivedContent(body.value))!;
+        for (const target of targets) this.store(target, body.value.blockId, content);
         return { $case: 'put', value: { durableCopies: targets.length, existed: false } };
       }
       case 'get': {

@@ -2,7 +2,6 @@
 import assert from 'node:assert/strict';
 import { basename } from 'node:path';
 import { describe, it } from 'node:test';
-import { settlesWithin } from '../../../src/base/async.ts';
 import { SESSION_TTL_MS } from '../../../src/base/limits.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import { coveringDirectory } from '../../../src/core/namespace/delegations.ts';
@@ -12,7 +11,7 @@ import { BUSY_ELSEWHERE } from '../../support/meta/busy-holder.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { PathUser } from '../../support/mount/path-user.ts';
-import { bytes, ROOT } from '../../support/mount/vfs-fixture.ts';
+import { ROOT } from '../../support/mount/vfs-fixture.ts';
 import { rename } from '../../support/namespace/namespace-ops.ts';
 
 const HELD = 'top/m';
@@ -275,34 +274,5 @@ describe('a delegation', () => {
       await site.timers.sleep(SESSION_TTL_MS - 5_000);
       const grants = await listGrants(site.scene.cluster.machine.store);
       assert.ok(grants.flatMap(({ delegated }) => delegated).includes(await site.plain.ino('top')));
-    }));
-});
-
-describe('a gateway of RingFS 0.1.0 gets the attributes of all listed files', () => {
-  const begin = async (site: Site): Promise<() => Promise<void>> => {
-    const { meta } = await site.scene.mount('old', { worksAhead: false, isOld: true });
-    const top = await site.plain.ino('top');
-    await HOLDINGS.file(site);
-    return async () => {
-      const { entries } = await meta.readdir(top, bytes(''), 1024, true);
-      assert.ok(entries.length > OTHERS.length && entries.every(({ attr }) => attr !== undefined));
-    };
-  };
-
-  it('from a holder that sleeps', () =>
-    Site.run(async (site) => {
-      const list = await begin(site);
-      site.silence('sleeps');
-      await list();
-    }));
-
-  it('from a holder that keeps making more', () =>
-    Site.run(async (site) => {
-      const list = await begin(site);
-      const listed = site.timers.sleep(5).then(() => site.assertPrompt(list));
-      for (let i = 0; !(await settlesWithin(listed, 0.1, site.timers)); i++) {
-        await site.holder.put(`top/${i}`, 'x');
-      }
-      await listed;
     }));
 });

@@ -3,8 +3,6 @@ import { describe, it } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { History } from '../../../src/client/files/history/history.ts';
-import { MetaRequests } from '../../../src/client/meta/connection/meta-requests.ts';
-import { unknownRequestError } from '../../../src/client/meta/connection/request-errors.ts';
 import { readClients } from '../../../src/core/namespace/read.ts';
 import type { PathSettingsRequest } from '../../../src/gen/ringfs/v1/paths.ts';
 import { QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
@@ -96,27 +94,6 @@ describe('the settings of a path', () => {
         assert.deepEqual((await namespaceFindings(site.cluster.machine.store)).findings, []);
       }));
   }
-
-  it('hold after a rollback under a leader of RingFS 0.2.0', (t) =>
-    HistorySite.run(async (site) => {
-      await site.make(...TREE, '/top/p/d/');
-      await configure(site, '/top/p/sub', 'inner');
-      const [before, old, at] = [await listed(site), await site.tree('/top/p'), await site.later()];
-      await site.remove('/top/p/d');
-      await site.move('/top/p/f', '/top/p/d');
-      const { ask } = MetaRequests.prototype;
-      t.mock.method(
-        MetaRequests.prototype,
-        'ask',
-        function (this: MetaRequests, ...args: Parameters<typeof ask>) {
-          return args[0] === 'pathSettings'
-            ? Promise.reject(unknownRequestError(args[0]))
-            : ask.apply(this, args);
-        },
-      );
-      await rollBack(site, at);
-      assert.deepEqual([await listed(site), await site.tree('/top/p')], [before, old]);
-    }));
 
   it('come back from a snapshot alone, and their rows go with it', () =>
     HistorySite.run(async (site) => {

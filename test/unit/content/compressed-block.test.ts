@@ -39,11 +39,9 @@ describe('the compressed form of a block', () => {
       assert.equal(small, length >= 300, `${length} bytes`);
       if (small) assert.ok(block.compressed.length < 0.75 * length, `${length} bytes`);
       const put = putRequest(storedContent(block), { blockId: new Uint8Array(32), replicate: true });
-      const found = receivedBlock(put(true).value);
+      const found = receivedBlock(put.value);
       assert.equal(found?.id, block.id);
       assert.ok(Buffer.from(block.data).equals(found.data));
-      assert.equal(Buffer.compare(put(false).value.data, block.data), 0);
-      assert.equal(put(false).value.length, undefined);
     }
   });
 

@@ -94,9 +94,7 @@ async function addCluster(bundle: Bundle, chosen: ChosenCluster): Promise<void> 
     if (leader === null) throw new CliError('there is no leader');
     const addresses = findServers(chosen).map(({ address }) => address);
     const cluster = new ClusterClient(addresses, SESSIONS_TIMEOUT_MS);
-    const { sessions } = await askForSessions(cluster, { withItems: true }, () =>
-      Promise.reject(new CliError('the leader is of version 0.1')),
-    );
+    const { sessions } = await askForSessions(cluster, { withItems: true });
     bundle.addJson('sessions.json', await sessionReports(sessions, true));
   });
 }

@@ -47,7 +47,7 @@ export class MetaRequests {
     this.#c = components;
   }
 
-  /** Resolves with the reply. Throws FsError, which may be LeaderTooOld. */
+  /** Resolves with the reply. Throws FsError. */
   async ask<Q extends MetaQuestion>(
     question: Q,
     value: ValuesOf<MetaRequest>[Q],
@@ -89,7 +89,7 @@ export class MetaRequests {
       const options = deadline.callOptions(CLIENT_CALL_SILENCE_MS);
       return numbers.toLocal(await link.connection.call(numbers.toCluster(body), options));
     } catch (error) {
-      if (error instanceof UnknownRequest) throw unknownRequestError(body.$case);
+      if (error instanceof UnknownRequest) throw unknownRequestError();
       if (error instanceof RpcError && error.code === 'protocol') {
         this.#c.logger.error({ err: error, request: body.$case }, 'a request could not be sent');
         throw new FsError('EIO', 'the request could not be sent', { cause: error });
@@ -112,7 +112,7 @@ export class MetaRequests {
   }
 
   #final(body: RequestBody, reply: ReplyBody): FsError {
-    if (reply.$case === 'error') return errorOfReply(body.$case, reply.value);
+    if (reply.$case === 'error') return errorOfReply(reply.value);
     this.#c.logger.error({ request: body.$case, reply: reply.$case }, 'a request got an unexpected reply');
     return new FsError('EIO', `${body.$case} answered with ${reply.$case}`);
   }

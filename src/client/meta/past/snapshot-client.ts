@@ -24,7 +24,6 @@ import type {
 } from '../../../ports/snapshots.ts';
 import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
 import type { ClientState } from '../client-state.ts';
-import { LeaderTooOld } from '../connection/request-errors.ts';
 import { PastTree } from './past-tree.ts';
 
 export type SnapshotOverview = Omit<SnapshotList, 'end'>;
@@ -58,20 +57,15 @@ export class SnapshotClient implements SnapshotService {
         await this.#state.requests.ask('listSnapshots', request, this.#state.deadline('snapshots', signal))
       ).value;
     };
-    try {
-      const first = await page('');
-      const snapshots = [...first.snapshots];
-      for (let last = first; !last.end; snapshots.push(...last.snapshots)) {
-        last = await page(snapshots.at(-1)!.name);
-      }
-      return { ...first, snapshots };
-    } catch (error) {
-      if (error instanceof LeaderTooOld) return NONE;
-      throw error;
+    const first = await page('');
+    const snapshots = [...first.snapshots];
+    for (let last = first; !last.end; snapshots.push(...last.snapshots)) {
+      last = await page(snapshots.at(-1)!.name);
     }
+    return { ...first, snapshots };
   }
 
-  /** Throws EOPNOTSUPP for a client with a path, and if the servers are too old. */
+  /** Throws EOPNOTSUPP for a client with a path. */
   async history(signal?: AbortSignal): Promise<HistoryStatus> {
     const { history } = await this.overview({}, signal);
     if (history !== undefined) return history;

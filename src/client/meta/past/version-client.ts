@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { FsError, unless } from '../../../base/errno.ts';
+import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import type { Random } from '../../../base/random.ts';
 import { SNAPSHOT_REQUEST_BYTES } from '../../../core/namespace/limits.ts';
@@ -61,8 +61,7 @@ export class VersionClient implements VersionService {
   }
 
   async links(value: CountLinks, signal?: AbortSignal): Promise<readonly number[] | undefined> {
-    // A leader of version 0.2 sees a request without a question.
-    return (await this.#ask([], { $case: 'links', value }, signal).catch(unless('EINVAL')))?.counts;
+    return (await this.#ask([], { $case: 'links', value }, signal))?.counts;
   }
 
   async changed(

@@ -5,7 +5,6 @@ import type { ReadDirReply, ReadDirRequest } from '../../../gen/ringfs/v1/meta.t
 import { busyAmong } from '../busy-inodes.ts';
 import type { SessionContext } from '../context.ts';
 import type { ReadResult } from '../current-read.ts';
-import { fetchesMissingAttrs } from '../leader/sessions/sessions.ts';
 import { leasedRead } from '../leased-read.ts';
 
 /**
@@ -14,7 +13,6 @@ import { leasedRead } from '../leased-read.ts';
 export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<ReadDirReply> {
   const { ino, after, withAttrs } = request;
   const limit = request.limit === 0 ? READDIR_ENTRIES_MAX : Math.min(request.limit, READDIR_ENTRIES_MAX);
-  const hasExtras = fetchesMissingAttrs(ctx.session);
   let sparesFiles = request.sparesFiles === true;
   const read = async (mark: number): Promise<ReadResult<ReadDirReply>> => {
     const { entries, end, attr } = await readdir(ctx.replica.state, ino, after, limit, withAttrs);
@@ -26,9 +24,9 @@ export function readDir(ctx: SessionContext, request: ReadDirRequest): Promise<R
       if (entry.attr !== undefined && spared.has(entry.attr)) entry.attr = undefined;
     }
     // Delegated files are borrowed together, and only once. Their holder may go on making new ones.
-    sparesFiles ||= hasExtras;
+    sparesFiles = true;
     const attrs = children.filter((child) => !spared.has(child));
     return { reply: { entries, end, attr, leased: false }, attrs: [attr, ...attrs] };
   };
-  return leasedRead(ctx, [ino], read, { hasExtras });
+  return leasedRead(ctx, [ino], read, { hasExtras: true });
 }

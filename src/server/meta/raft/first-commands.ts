@@ -19,9 +19,9 @@ export interface NewClusterOptions {
 }
 
 /**
- * The commands that a leader must commit before it serves. They make a new cluster at `level`, begin
- * the epoch of a restored one, and raise an old one to the level of the last release. Each peer that
- * may take part knows that level.
+ * The commands that a leader must commit before it serves. They make a new cluster at `level`,
+ * begin the epoch of a restored one, and raise an old one to the level of the last release. Each
+ * peer that may take part knows that level.
  */
 export function firstCommands(
   cluster: ClusterRow | undefined,

@@ -71,7 +71,7 @@ export class LogWatch {
   alarm(): string | undefined {
     const { lost } = this.#core.status();
     if (lost === undefined || lost.regained) return undefined;
-    return `${lossOf(lost)}; it is catching up. A leader of version 0.1 must hand over first: ringfs cluster transfer`;
+    return `${lossOf(lost)}; it is catching up`;
   }
 
   /**

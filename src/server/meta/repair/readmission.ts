@@ -14,7 +14,7 @@ export type AskReadmit = (
   address: string,
   request: ReadmitRequest,
   timeoutMs: number,
-) => Promise<ReadmitReply | 'older'>;
+) => Promise<ReadmitReply>;
 
 export interface ReadmissionOptions {
   readonly id: string;
@@ -27,7 +27,7 @@ export interface ReadmissionOptions {
   readonly contacts: readonly string[];
 }
 
-type Answer = ReadmitReply | 'older' | 'silent';
+type Answer = ReadmitReply | 'silent';
 
 /** The advice says why the server waits, and what an operator can do. */
 export type RoundResult = { readonly admission: RaftAdmission } | { readonly advice: string };
@@ -84,9 +84,6 @@ function adviceOf(answers: readonly Answer[]): string {
   for (const { result } of replies) {
     if (result?.$case === 'refused') return `the leader refuses to readmit it: ${result.value}`;
     if (result?.$case === 'retry') return `it waits for the leader: ${result.value}`;
-  }
-  if (answers.includes('older')) {
-    return 'it waits for a leader of RingFS 0.4.0 or later: upgrade the other servers';
   }
   for (const { result } of replies) {
     if (result?.$case === 'notLeader' && result.value.id !== '') {

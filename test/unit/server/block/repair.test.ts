@@ -21,9 +21,8 @@ import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 function setUp(bytesPerSecond: number) {
   const [timers, logger, store] = [new VirtualTimers(), new RecordingLogger(), new MemoryBlockStore()];
   const other = { blocks: new Set<string>(), fails: false };
-  const call: BlockNodePool['call'] = async (_, body) => {
+  const call: BlockNodePool['call'] = async (_, request) => {
     if (other.fails) throw new Error('no answer');
-    const request = typeof body === 'function' ? body(false) : body;
     if (request.$case === 'has') {
       const present = request.value.blockIds.map((id) => other.blocks.has(toHex(id)));
       return { $case: 'has', value: { present } };

@@ -105,10 +105,6 @@ export interface Session extends NamedSession {
   expired: boolean;
 }
 
-/** The Redis gateway of RingFS 0.1.0 skips a file without attributes. Later clients take credit. */
-export const fetchesMissingAttrs = ({ worksAhead, takesCredit }: Session): boolean =>
-  worksAhead || takesCredit === true;
-
 /** The name of a client with a key of its own. */
 const clientOf = (principal: Principal | undefined): string | undefined =>
   principal?.role === 'client' ? principal.name : undefined;

@@ -14,12 +14,12 @@ const NO_LEADER: Result = { $case: 'notLeader', value: { id: '', address: '' } }
 const DAMAGED: Result = { $case: 'noReplica', value: '' };
 
 describe('the advice of a server that is not readmitted', () => {
-  async function adviceAfter(...answers: (Result | 'older')[]): Promise<string> {
+  async function adviceAfter(...answers: Result[]): Promise<string> {
     const contacts = answers.map((_, at) => `s${at + 2}:1`);
     const voters = ['s1:1', ...contacts].map((address) => ({ id: address.slice(0, 2), address }));
     const ask = async (address: string) => {
       const result = answers[contacts.indexOf(address)] ?? assert.fail('no answer');
-      return result === 'older' ? result : { id: address.slice(0, 2), voters, result };
+      return { id: address.slice(0, 2), voters, result };
     };
     const options = { id: 's1', clusterId: 'c', address: 's1:1', isAddressChosen: true, contacts };
     const round = await new Readmission(ask, options).round(false, new AbortController().signal);
@@ -49,9 +49,8 @@ describe('the advice of a server that is not readmitted', () => {
       /^it waits until the other servers elect a leader: /,
     );
     assert.match(await adviceAfter(NO_LEADER, NO_LEADER, NO_LEADER, DAMAGED), /network between them$/);
-    assert.match(await adviceAfter('older', known), /upgrade the other servers$/);
     assert.match(
-      await adviceAfter({ $case: 'retry', value: 'busy' }, 'older'),
+      await adviceAfter({ $case: 'retry', value: 'busy' }, NO_LEADER),
       /waits for the leader: busy$/,
     );
   });
