@@ -4,7 +4,7 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, readFileSync, rmSync, wr
 import path from 'node:path';
 import { after, before, describe, it, type TestContext } from 'node:test';
 import { whileLocked } from '../../src/cli/migrate/old-directory.ts';
-import { LEVEL, LEVEL_MAX } from '../../src/core/namespace/level.ts';
+import { LEVEL, LEVEL_MAX, LEVEL_MIN } from '../../src/core/namespace/level.ts';
 import { ownClusters, ownKeyFile } from '../../src/io/os/own-clusters.ts';
 import { ringfsProcesses } from '../../src/io/os/ringfs-processes.ts';
 import { connect } from '../../src/library/index.ts';
@@ -39,6 +39,9 @@ import {
 
 useDefaultRing();
 useCommandThread();
+
+/** The changelog names the successors of these. */
+const WITHDRAWN = /^metric ringfs_surplus_|\.ring\.repair\.surplusBlocks:/;
 
 function dataOf(release: Release, t: TestContext): ReleaseData {
   const old = new ReleaseData(release);
@@ -116,9 +119,9 @@ describe('a cluster that a release has left behind in a crash', () => {
     );
     today.push(...fieldsOf('json down ', json('down', '--data', old.data)));
     const recorded = RELEASES.flatMap((release) => recordedInterface(release, RUNNING_KINDS));
-    assert.ok(recorded.includes('metric ringfs_surplus_blocks gauge'));
+    assert.ok(recorded.includes('metric ringfs_excess_replicas gauge'));
     assert.deepEqual(
-      [...new Set(recorded)].filter((line) => !today.includes(line)),
+      [...new Set(recorded)].filter((line) => !today.includes(line) && !WITHDRAWN.test(line)),
       [],
     );
   });
@@ -175,7 +178,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
   const roundedUp = (field: string, value: string): unknown =>
     field === 'taken' && release === 'a24003d2' ? new Date(Date.parse(value) + 1).toISOString() : value;
 
-  /** Unlike `ringfs up`, it does not raise the level. Returns the addresses. */
+  /** Unlike `ringfs up`, it leaves the level at that of the last release. Returns the addresses. */
   async function start(data: string, count: number): Promise<string> {
     const { clusterId, replicas } = JSON.parse(text(`${data}/cluster.json`));
     const base = await freePorts(count);
@@ -233,7 +236,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
     assertWhole();
   });
 
-  function hasOneKeyPerName(): void {
+  function hasLastLevel(): void {
     writeFileSync(
       old.path('alice.key'),
       ringfs('client', 'add', 'alice', '--root', '--servers', source).stdout,
@@ -241,15 +244,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
         mode: 0o600,
       },
     );
-    for (const args of [
-      ['token', 'alice'],
-      ['home', 'bob', '--owner', '1:1'],
-    ]) {
-      assert.match(
-        ringfs('client', ...args, '--servers', source).stderr,
-        /cluster level 6.*cluster upgrade/s,
-      );
-    }
+    assert.match(ringfs('client', 'token', 'alice', '--servers', source).stdout, /^rft1\.alice\./);
     for (const args of [
       ['add', 'laptop'],
       ['add', 'bob', '--squash', '1:1', '--groups', '2'],
@@ -296,7 +291,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
   }
 
   if (itsLevel < LEVEL.people) {
-    it('give a name one key at their level, and say what a second one needs', hasOneKeyPerName);
+    it('rise to level 6 by themselves, and say what needs level 7', hasLastLevel);
   } else {
     it('have their keys, tokens, links, invitations and last backup', hasItsPeople);
   }
@@ -304,7 +299,7 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
   it('have all that at the level of this release too', () => {
     for (const each of [standby, source]) {
       const raised = json('cluster', 'upgrade', '--servers', each) as { before: number; level: number };
-      assert.deepEqual([raised.before, raised.level], [itsLevel, LEVEL_MAX]);
+      assert.deepEqual([raised.before, raised.level], [LEVEL_MIN, LEVEL_MAX]);
     }
     writeFileSync(old.path('mnt/kept/new'), 'for the next delta');
     assertWhole();

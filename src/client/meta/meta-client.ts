@@ -1,7 +1,7 @@
 import { assert } from '../../base/assert.ts';
 import { errnoName, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import { knownLevel, LEVEL } from '../../core/namespace/level.ts';
+import { hasAccounts, knownLevel } from '../../core/namespace/level.ts';
 import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
 import type { BlockNodeState, ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type {
@@ -37,7 +37,6 @@ import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS } from '../limits.ts';
 import type { Refusal } from '../refusal.ts';
 import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
-import { LeaderTooOld } from './connection/request-errors.ts';
 import type { SessionTicket } from './connection/session.ts';
 import { findLock } from './find-lock.ts';
 import { MetaReads } from './meta-reads.ts';
@@ -127,12 +126,7 @@ export class MetaClient extends MetaReads implements MetaService {
 
   async usage(inos: readonly Ino[], flush: boolean, signal?: AbortSignal): Promise<UsageReply> {
     const deadline = this.#state.deadline('usage', signal);
-    try {
-      return (await this.#state.requests.ask('getUsage', { inos: [...inos], flush }, deadline)).value;
-    } catch (error) {
-      if (error instanceof LeaderTooOld) return { usages: [], silentClients: 0 };
-      throw error;
-    }
+    return (await this.#state.requests.ask('getUsage', { inos: [...inos], flush }, deadline)).value;
   }
 
   readChanges(request: ReadChanges, signal?: AbortSignal): Promise<ChangesPage> {
@@ -199,7 +193,7 @@ export class MetaClient extends MetaReads implements MetaService {
     const { writeBehind, commits, closing, recoveries } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
     const { preconditions = [], sameSession = false, uploadedAt, guard, signal, login } = options;
-    const uid = knownLevel(this.stamp) >= LEVEL.history ? options.uid : undefined;
+    const uid = hasAccounts(knownLevel(this.stamp)) ? options.uid : undefined;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
     const submit = (): Promise<CommitResult> => {
       // The commit may have waited for rows or blocks. The queue knows only those that it holds.

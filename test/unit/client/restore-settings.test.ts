@@ -3,10 +3,6 @@ import { describe, it } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
 import { seededRandom } from '../../../src/base/random.ts';
 import type { History } from '../../../src/client/files/history/history.ts';
-import { MetaRequests } from '../../../src/client/meta/connection/meta-requests.ts';
-import { unknownRequestError } from '../../../src/client/meta/connection/request-errors.ts';
-import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
-import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { readClients } from '../../../src/core/namespace/read.ts';
 import type { PathSettingsRequest } from '../../../src/gen/ringfs/v1/paths.ts';
 import { QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
@@ -98,46 +94,6 @@ describe('the settings of a path', () => {
         assert.deepEqual((await namespaceFindings(site.cluster.machine.store)).findings, []);
       }));
   }
-
-  it('hold after a rollback at the level of RingFS 0.2.0, which gets no new row', () =>
-    HistorySite.run(
-      async (site) => {
-        await site.make(...TREE);
-        await configure(site, '/top/p/sub', 'inner');
-        const [before, at] = [await listed(site), await site.later()];
-        await rollBack(site, at);
-        assert.deepEqual(await listed(site), before);
-        await removeForGood(site, '/top/p');
-        const { settings } = await site.history.undelete('/top/p');
-        assert.match(settings![0]!.problem!, /cluster upgrade/);
-        for (const table of [TABLE.endedQuota, TABLE.restored]) {
-          assert.deepEqual(site.cluster.machine.store.scanSync(tableRange(table)), []);
-        }
-      },
-      true,
-      LEVEL.tiers,
-    ));
-
-  it('hold after a rollback under a leader of RingFS 0.2.0', (t) =>
-    HistorySite.run(async (site) => {
-      await site.make(...TREE, '/top/p/d/');
-      await configure(site, '/top/p/sub', 'inner');
-      const [before, old, at] = [await listed(site), await site.tree('/top/p'), await site.later()];
-      await site.remove('/top/p/d');
-      await site.move('/top/p/f', '/top/p/d');
-      const { ask } = MetaRequests.prototype;
-      t.mock.method(
-        MetaRequests.prototype,
-        'ask',
-        function (this: MetaRequests, ...args: Parameters<typeof ask>) {
-          return args[0] === 'pathSettings'
-            ? Promise.reject(unknownRequestError(args[0]))
-            : ask.apply(this, args);
-        },
-      );
-      await rollBack(site, at);
-      assert.deepEqual([await listed(site), await site.tree('/top/p')], [before, old]);
-    }));
 
   it('come back from a snapshot alone, and their rows go with it', () =>
     HistorySite.run(async (site) => {

@@ -89,8 +89,6 @@ export interface Session extends NamedSession {
   lendsFiles?: boolean;
   /** It answers no growth ahead without credit. */
   takesCredit?: boolean;
-  /** It answers FinishReleases. Undefined until it has said hello to this leader. */
-  finishesReleases?: boolean;
   /** The subdirectories that its mount points show. */
   mounted?: readonly number[];
   handOvers?: DeferredHandOvers;
@@ -106,10 +104,6 @@ export interface Session extends NamedSession {
   expiring: boolean;
   expired: boolean;
 }
-
-/** The Redis gateway of RingFS 0.1.0 skips a file without attributes. Later clients take credit. */
-export const fetchesMissingAttrs = ({ worksAhead, takesCredit }: Session): boolean =>
-  worksAhead || takesCredit === true;
 
 /** The name of a client with a key of its own. */
 const clientOf = (principal: Principal | undefined): string | undefined =>
@@ -280,17 +274,9 @@ export class SessionTable {
       lends = false,
       lendsFiles = false,
       takesCredit = false,
-      finishesReleases = false,
     }: Pick<
       Hello,
-      | 'client'
-      | 'lends'
-      | 'lendsFiles'
-      | 'worksAhead'
-      | 'takesFiles'
-      | 'takesTurns'
-      | 'takesCredit'
-      | 'finishesReleases'
+      'client' | 'lends' | 'lendsFiles' | 'worksAhead' | 'takesFiles' | 'takesTurns' | 'takesCredit'
     >,
   ): Session {
     const session = this.#ensure(id);
@@ -304,7 +290,6 @@ export class SessionTable {
     session.lends = lends;
     session.lendsFiles = lends && lendsFiles;
     session.takesCredit = takesCredit;
-    session.finishesReleases = finishesReleases;
     session.takesFiles = takesFiles;
     session.takesTurns = takesTurns;
     session.client = clientOf(link.principal);

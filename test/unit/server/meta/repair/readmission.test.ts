@@ -14,12 +14,12 @@ const NO_LEADER: Result = { $case: 'notLeader', value: { id: '', address: '' } }
 const DAMAGED: Result = { $case: 'noReplica', value: '' };
 
 describe('the advice of a server that is not readmitted', () => {
-  async function adviceAfter(...answers: (Result | 'older')[]): Promise<string> {
+  async function adviceAfter(...answers: Result[]): Promise<string> {
     const contacts = answers.map((_, at) => `s${at + 2}:1`);
     const voters = ['s1:1', ...contacts].map((address) => ({ id: address.slice(0, 2), address }));
     const ask = async (address: string) => {
       const result = answers[contacts.indexOf(address)] ?? assert.fail('no answer');
-      return result === 'older' ? result : { id: address.slice(0, 2), voters, result };
+      return { id: address.slice(0, 2), voters, result };
     };
     const options = { id: 's1', clusterId: 'c', address: 's1:1', isAddressChosen: true, contacts };
     const round = await new Readmission(ask, options).round(false, new AbortController().signal);
@@ -49,20 +49,19 @@ describe('the advice of a server that is not readmitted', () => {
       /^it waits until the other servers elect a leader: /,
     );
     assert.match(await adviceAfter(NO_LEADER, NO_LEADER, NO_LEADER, DAMAGED), /network between them$/);
-    assert.match(await adviceAfter('older', known), /upgrade the other servers$/);
     assert.match(
-      await adviceAfter({ $case: 'retry', value: 'busy' }, 'older'),
+      await adviceAfter({ $case: 'retry', value: 'busy' }, NO_LEADER),
       /waits for the leader: busy$/,
     );
   });
 });
 
 describe('the leader', () => {
-  async function scene(levelMax = 6) {
+  async function scene() {
     const storages = new Map<string, MemoryMetaStorage>();
     const storage = async (id: string) =>
       storages.get(id) ?? storages.set(id, new MemoryMetaStorage()).get(id)!;
-    const cluster = new ReplicaCluster({ storage, levelMax: () => levelMax });
+    const cluster = new ReplicaCluster({ storage, levelMax: () => 6 });
     await cluster.startAll();
     const leader = await cluster.elect();
     await cluster.during(leader.propose(openSessionCommand(1)), 'a commit');
@@ -119,10 +118,9 @@ describe('the leader', () => {
     await cluster.stopAll();
   });
 
-  it('readmits after damage at level 5, but names the upgrade for a new disk', async () => {
-    const { cluster, id, ask, readmit } = await scene(5);
+  it('readmits after damage', async () => {
+    const { cluster, id, readmit } = await scene();
     await readmit({ newDisk: false });
-    assert.match(String((await ask()).value), /run: ringfs cluster upgrade$/);
     const replica = await cluster.start(id);
     await cluster.untilCaughtUp();
     assert.deepEqual([replica.isFetching, replica.status().lostEntries], [false, undefined]);
