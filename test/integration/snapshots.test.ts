@@ -317,10 +317,11 @@ describe('snapshots of a real cluster', () => {
     assert.equal(command('snapshot', 'delete', 'first', 'none').status, 1);
     ok('snapshot', 'delete', 'first', 'db1', 'db2', 'db3', 'keys');
     // The leader frees the files of the last test in the background, which adds rows to the past.
-    await until('no row of the past is left', () => {
+    const left = await until('no row of the past is left', () => {
       ok('gc', '--history', '0', '--now');
-      return list().pastRows === 0;
+      const listed = list();
+      return listed.pastRows === 0 && listed;
     });
-    assert.deepEqual(list(), { snapshots: [], schedules: [], pastRows: 0, heldBytes: 0 });
+    assert.deepEqual(left, { snapshots: [], schedules: [], pastRows: 0, heldBytes: 0 });
   });
 });
