@@ -58,7 +58,7 @@ interface Pod {
     readonly securityContext: Record<string, unknown>;
     readonly containers: {
       image: string;
-      args: string[];
+      name: string;
       env: { name: string; value: string }[];
       resources: { requests: Record<string, string> };
     }[];
@@ -109,7 +109,7 @@ it("the mount's request and its memory budget follow each other", () => {
   for (const [values, both] of Object.entries(expected)) {
     const { resources, env } = podsIn(render(values))
       .map(({ spec }) => spec.containers[0]!)
-      .find((container) => container.args?.[0] === '-o')!;
+      .find(({ name }) => name === 'mount')!;
     assert.deepEqual(
       [resources.requests['memory'], env.find(({ name }) => name === 'RINGFS_MOUNT_MEMORY')?.value],
       both,
