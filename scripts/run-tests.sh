@@ -12,6 +12,7 @@ cd "$(dirname "$0")/.."
 files=$(sh scripts/list-tests.sh "$@")
 if [ -z "$files" ]; then
   echo "no tests in: $*"
+  [ -z "${RINGFS_TALLY:-}" ] || echo '0 1' >>"$RINGFS_TALLY"
   echo '0 passed, 1 failed'
   exit 1
 fi
