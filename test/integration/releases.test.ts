@@ -228,6 +228,10 @@ function serversAfterACrash(release: Release, itsLevel: number): void {
     ringfs('umount', old.path('mnt'));
     for (const { child } of servers) child.kill('SIGKILL');
     for (const { ended } of servers) await ended;
+    // A process of the mount that is still ending would make its log anew.
+    await until('the mount has ended', () =>
+      ringfsProcesses().every(({ args }) => !args.includes(old.path('mnt'))),
+    );
     old.remove();
   });
 

@@ -201,7 +201,11 @@ describe('tiers of a cluster', () => {
       proxy.takeForms().map((line) => line.endsWith('range')),
       [true, true],
     );
-    await Promise.all(Array.from({ length: 16 }, () => readAll(['a'])));
+    // On busy cores, 48 handshakes at once in one process outlast the limit of a connection.
+    const clients = [];
+    for (let n = 0; n < 16; n++) clients.push(await open());
+    const read = await Promise.all(clients.map((each) => each.readFile('/a').finally(() => each.close())));
+    for (const content of read) assert.ok(files.get('a')!.equals(content));
     const gets = proxy.takeForms();
     assert.equal(gets.length, 2, gets.join('\n'));
   });
