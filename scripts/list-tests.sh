@@ -6,13 +6,12 @@
 #   EXCEPT=REGEXP   leaves out the files whose path matches
 set -u
 cd "$(dirname "$0")/../test"
-# A file that the arguments name twice keeps its first place.
 of_part() {
   awk -v wanted="${PART:-}" '
     FILENAME == "main.txt" { listed[$0] = "main"; next }
     FILENAME == "matrix.txt" { listed[$0] = "matrix"; next }
     { part = ($0 in listed) ? listed[$0] : ($0 ~ /^(posix|integration)\//) ? "matrix" : "main" }
-    (wanted == "" || part == wanted) && !seen[$0]++
+    wanted == "" || part == wanted
   ' main.txt matrix.txt -
 }
 # The sources decide, because dist/ may have deleted tests or lack new ones.

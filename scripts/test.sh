@@ -14,10 +14,10 @@ unset EXCEPT ISOLATE JOBS PART RINGFS_IMAGE
 if [ -n "${RINGFS_LONG:-}" ]; then holds=1; else holds=0.3; fi
 
 # Both parts run these two functions, and scripts/list-tests.sh divides the files between the parts.
-# The longest processes come first, so that no core is idle at the end.
+# The layers with the longest processes come first, so that no core is idle at the end.
 with_clusters() (
   export PART="$part" JOBS="$1"
-  tests posix integration/stream-memory.test.js integration/tiers.test.js integration
+  tests posix integration
 )
 
 # These tests only compute. They use the time in which real processes wait for timers and disks.
@@ -43,7 +43,7 @@ matrix() {
   stage 'tests: other versions of Node.js'
   sh scripts/test-node-versions.sh || echo 'FAILED: other versions of Node.js'
   # These files often wait for timeouts.
-  with_clusters 4
+  with_clusters 3
   check 'rig: a mount is killed' node dist/test/rig/main.js --scale "$holds" kill-mount
   check 'rig: all servers lose their power' node dist/test/rig/main.js --scale "$holds" power-cut
   stage 'images of the containers'
