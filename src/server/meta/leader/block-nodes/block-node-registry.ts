@@ -82,7 +82,7 @@ export class BlockNodeRegistry {
   readonly credit: BlockCredit;
   #rowChanges = 0;
   #size = 0;
-  #measured: { readonly pass: Pass; readonly of: number; readonly capacity: Capacity } | undefined;
+  #measured: { readonly pass: Pass; readonly replicas: number; readonly capacity: Capacity } | undefined;
 
   constructor(components: BlockNodeRegistryComponents) {
     this.#c = components;
@@ -204,8 +204,9 @@ export class BlockNodeRegistry {
 
   /** What fits on the block nodes, if each block is stored `replicas` times. */
   async capacity(replicas: number): Promise<Capacity> {
-    const [pass, of] = [this.beginPass(), replicas];
-    if (this.#measured?.of === of && this.isRecent(this.#measured.pass)) return this.#measured.capacity;
+    const pass = this.beginPass();
+    const last = this.#measured;
+    if (last?.replicas === replicas && this.isRecent(last.pass)) return last.capacity;
     // A new leader uses the rows until all nodes have had time to report.
     const fresh = this.#c.timers.nowMs() - this.#sinceMs <= BLOCK_NODE_ALIVE_MS;
     const nodes = (await this.states()).filter(takesBlocks).flatMap(({ info, alive }) => {
@@ -213,7 +214,7 @@ export class BlockNodeRegistry {
       const report = this.#reports.get(info.id);
       return [{ info, alive: alive || (fresh && report === undefined), disk: report?.disk }];
     });
-    this.#measured = { pass, of, capacity: this.#meter.measure(nodes, replicas) };
+    this.#measured = { pass, replicas, capacity: this.#meter.measure(nodes, replicas) };
     return this.#measured.capacity;
   }
 
