@@ -26,16 +26,38 @@ const ROOMS = [
   'src/gen',
   'src/base',
 ];
+const META_ROOMS = [
+  '(meta-server|watched-replica).ts',
+  'streams',
+  'handlers',
+  'admin',
+  'invitations',
+  'paths',
+  'access',
+  'usage',
+  'requests',
+  'leader',
+  'grace',
+  'voters',
+  'repair',
+  'maintenance',
+  'raft',
+  'replica',
+].map((room) => `src/server/meta/${room}`);
 const anyOf = (rooms) => `^(${rooms.join('|')})(/|$)`;
-const downwards = ROOMS.slice(1).map((room, above) =>
-  forbid('imports-go-down', '', { path: anyOf([room]) }, { path: anyOf(ROOMS.slice(0, above + 1)) }),
-);
+const downwards = (rooms) =>
+  rooms
+    .slice(1)
+    .map((room, above) =>
+      forbid('imports-go-down', '', { path: anyOf([room]) }, { path: anyOf(rooms.slice(0, above + 1)) }),
+    );
 
 const POLICY = 'src/(server/meta/leader/coherence|client/meta/write-behind)/policy/';
 
 module.exports = {
   forbidden: [
-    ...downwards,
+    ...downwards(ROOMS),
+    ...downwards(META_ROOMS),
     forbid('no-circular', 'A cycle has no layer.', { pathNot: '^src/gen' }, { circular: true }),
     forbid(
       'every-file-has-a-room',

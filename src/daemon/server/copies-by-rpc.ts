@@ -9,11 +9,11 @@ import type { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import { listBlockNodes } from '../../core/namespace/read.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { blockConnector } from '../../io/grpc/connectors.ts';
+import type { HasCopies } from '../../server/meta/leader/block-nodes/removal-cost.ts';
 import type { DeleteCopies } from '../../server/meta/leader/garbage/garbage-collector.ts';
+import type { ListCopies } from '../../server/meta/leader/purge/erase-garbage.ts';
 import { PACK_CACHE_BYTES } from '../../server/meta/limits.ts';
-import type { ListCopies } from '../../server/meta/purge/erase-garbage.ts';
-import type { HasCopies } from '../../server/meta/removal-cost.ts';
-import type { Replica } from '../../server/meta/replica.ts';
+import type { Replica } from '../../server/meta/replica/replica.ts';
 
 /** Requests of the metadata leader to block nodes. */
 

@@ -11,11 +11,11 @@ import type { Guest } from '../../io/tls/guest.ts';
 import type { KeyRing } from '../../io/tls/key-ring.ts';
 import { keyWrapOf } from '../../io/tls/key-wrap.ts';
 import type { Timers } from '../../ports/clock.ts';
+import { manageLinks } from '../../server/meta/admin/manage-links.ts';
 import { manageInvitations } from '../../server/meta/invitations/manage-invitations.ts';
 import { askForAnother, redeem, refusal } from '../../server/meta/invitations/redeem.ts';
-import { manageLinks } from '../../server/meta/manage-links.ts';
-import { proposeOrFail } from '../../server/meta/propose.ts';
-import { isTransient } from '../../server/meta/replica.ts';
+import { proposeOrFail } from '../../server/meta/replica/propose.ts';
+import { isTransient } from '../../server/meta/replica/replica.ts';
 import type { MetaRole } from './meta-role.ts';
 
 /** The requests with which machines join and leave a cluster, and with which people share links. */

@@ -5,7 +5,7 @@ import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { FolderRenewal } from '../../io/rocksdb/store-renewal.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../server/meta/bootstrap.ts';
+import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../server/meta/voters/bootstrap.ts';
 import { CliError } from '../../text/cli-error.ts';
 import type { Peer } from '../../text/values.ts';
 import {

@@ -5,6 +5,7 @@ import { GC_GRACE_MS_DEFAULT } from '../../base/limits.ts';
 import { ReadPoints } from '../../client/meta/read-points.ts';
 import { BlockNodePool } from '../../content/ring/block-node-pool.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
+import { KEEP_SECONDS_DEFAULT } from '../../core/namespace/limits.ts';
 import { diskBudget } from '../../core/space/budget.ts';
 import { blockConnector, metaConnector } from '../../io/grpc/connectors.ts';
 import { GrpcRaftTransport } from '../../io/grpc/raft-transport.ts';
@@ -12,6 +13,7 @@ import { memoryBudget } from '../../io/os/memory-budget.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import type { BlockService } from '../../ports/block-service.ts';
 import type { Logger } from '../../ports/logger.ts';
+import type { GarbageGrace } from '../../server/meta/grace/garbage-grace.ts';
 import { keepDroppingKeys } from '../../server/meta/invitations/content-keys.ts';
 import { leasesFor } from '../../server/meta/limits.ts';
 import { Dumps, dumpOf } from '../../server/meta/maintenance/dumps.ts';
@@ -20,12 +22,11 @@ import { logLimitsOf } from '../../server/meta/raft/compactor.ts';
 import type { Failpoint } from '../../server/meta/raft/failpoint.ts';
 import { RaftReplica } from '../../server/meta/raft/raft-replica.ts';
 import type { RaftReplicaComponents } from '../../server/meta/raft/replica-parts.ts';
-import type { Retention } from '../../server/meta/retention.ts';
 import { VoterKeeper } from '../../server/meta/voters/voter-keeper.ts';
 import { asksBy, deletesBy, listsBy, packsClient } from './copies-by-rpc.ts';
 import { failpointOf } from './failpoint.ts';
 import type { FirstStart } from './first-start.ts';
-import { firstRetentionSeconds, retentionOf } from './retention-of.ts';
+import { garbageGraceOf } from './garbage-grace-of.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 
@@ -36,7 +37,7 @@ interface Parts {
   readonly blockNodes: BlockNodePool;
   readonly blocks: BlockService;
   readonly readPoints: ReadPoints;
-  readonly retention: Retention;
+  readonly grace: GarbageGrace;
   readonly voters: VoterKeeper;
   /** Ends the work that has no object of its own. */
   readonly stopping: AbortController;
@@ -47,7 +48,7 @@ export class MetaRole {
   readonly replica: RaftReplica;
   readonly server: MetaServer;
   readonly dumps: Dumps;
-  readonly retention: Retention;
+  readonly grace: GarbageGrace;
   readonly voters: VoterKeeper;
   readonly #parts: Parts;
   readonly #options: ServerOptions;
@@ -56,7 +57,7 @@ export class MetaRole {
     this.replica = parts.replica;
     this.server = parts.server;
     this.dumps = new Dumps(dumpOf(parts.replica, parts.server.unleased));
-    this.retention = parts.retention;
+    this.grace = parts.grace;
     this.voters = parts.voters;
     this.#parts = parts;
     this.#options = options;
@@ -129,7 +130,7 @@ export class MetaRole {
       { replica, timers, random, logger },
       { clientName: `packs at ${id}`, clusterId, replicas },
     );
-    const retention = await retentionOf(replica, { timers, logger }, options);
+    const grace = await garbageGraceOf(replica, { timers, logger }, options);
     const server = new MetaServer(
       {
         blocks,
@@ -141,7 +142,7 @@ export class MetaRole {
         logger,
         audit,
         health,
-        garbage: { graceMs: GC_GRACE_MS_DEFAULT, retention, deleteCopies: deletesBy(blockNodes) },
+        garbage: { graceMs: GC_GRACE_MS_DEFAULT, grace, deleteCopies: deletesBy(blockNodes) },
         hasCopies: asksBy(blockNodes),
         listCopies: listsBy(blockNodes),
       },
@@ -151,7 +152,7 @@ export class MetaRole {
     const stopping = new AbortController();
     keepDroppingKeys({ replica, timers, logger, signal: stopping.signal });
     return new MetaRole(
-      { replica, server, transport, blockNodes, blocks, readPoints, retention, voters, stopping },
+      { replica, server, transport, blockNodes, blocks, readPoints, grace, voters, stopping },
       options,
     );
   }
@@ -159,7 +160,7 @@ export class MetaRole {
   async start(): Promise<void> {
     this.server.start();
     await this.replica.start();
-    this.retention.start();
+    this.grace.start();
   }
 
   /** The reason why this server accepts no changes; undefined if it does. */
@@ -191,7 +192,7 @@ export class MetaRole {
   async close(): Promise<void> {
     this.quiesce();
     try {
-      await this.retention.stop().finally(() => this.replica.stop());
+      await this.grace.stop().finally(() => this.replica.stop());
     } finally {
       await this.#parts.transport.close();
     }
@@ -206,4 +207,12 @@ function failpoint(
   if (spec === undefined) return {};
   logger.warn(spec, 'RINGFS_FAILPOINT is set: this process will kill itself');
   return { failpoint: failpointOf(spec, isLeader, () => process.kill(process.pid, 'SIGKILL')) };
+}
+
+/**
+ * The history that a new cluster keeps. A grace period below the default asks for the space of
+ * deleted files soon, so that cluster begins without history.
+ */
+export function firstRetentionSeconds({ gcGraceMs }: Pick<ServerOptions, 'gcGraceMs'>): number | undefined {
+  return gcGraceMs !== undefined && gcGraceMs < GC_GRACE_MS_DEFAULT ? undefined : KEEP_SECONDS_DEFAULT;
 }

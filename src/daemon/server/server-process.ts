@@ -34,9 +34,9 @@ import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts
 import { afterHello } from '../../server/block/greeting.ts';
 import { HealthMonitor } from '../../server/health/health-monitor.ts';
 import { OwnHealth } from '../../server/health/own-health.ts';
-import { changeMembers } from '../../server/meta/change-members.ts';
+import { changeMembers } from '../../server/meta/admin/change-members.ts';
+import { forSender } from '../../server/meta/admin/manage-clients.ts';
 import { RAFT_HEARTBEAT_TICKS, RAFT_TICK_MS } from '../../server/meta/limits.ts';
-import { forSender } from '../../server/meta/manage-clients.ts';
 import { answerReadmit } from '../../server/meta/repair/readmit.ts';
 import { watchedReplica } from '../../server/meta/watched-replica.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -430,7 +430,7 @@ export class ServerProcess implements MetricsSource {
     if (!dryRun && release === true) await this.#meta?.server.releaseGarbage();
     if (!dryRun) await this.#meta?.server.sweepPast(historyMs);
     const releases = !dryRun && olderThanMs !== undefined && this.#meta?.replica.isLeader() === true;
-    if (releases) await this.#meta?.retention.release(olderThanMs);
+    if (releases) await this.#meta?.grace.release(olderThanMs);
     const cluster = await this.#meta?.server.garbage(!dryRun);
     const block = this.#block;
     if (block === undefined) return { cluster, node: undefined };

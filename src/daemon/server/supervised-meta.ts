@@ -13,7 +13,7 @@ import { SnapshotRefusedError } from '../../server/meta/raft/errors.ts';
 import { type AskReadmit, Readmission } from '../../server/meta/repair/readmission.ts';
 import { renewStore } from '../../server/meta/repair/renew-store.ts';
 import { ReplicaSupervisor } from '../../server/meta/repair/replica-supervisor.ts';
-import { NotLeaderError } from '../../server/meta/replica.ts';
+import { NotLeaderError } from '../../server/meta/replica/replica.ts';
 import type { FirstStart } from './first-start.ts';
 import { MetaRole } from './meta-role.ts';
 import type { RoleComponents } from './role-components.ts';

@@ -29,23 +29,23 @@ import type {
 } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
 import type { RpcAcceptor, RpcPeer, RpcStreamHandler } from '../../ports/rpc.ts';
-import { ClientRegistry } from './client-registry.ts';
-import { ClientStream, type RequestCounters } from './client-stream.ts';
-import type { MetaServerComponents, ServerContext } from './context.ts';
+import { listSessions } from './admin/list-sessions.ts';
+import { manageBlockNodes } from './admin/manage-block-nodes.ts';
+import { manageClients } from './admin/manage-clients.ts';
+import { tierStatuses } from './admin/manage-tiers.ts';
+import { raiseLevel } from './admin/raise-level.ts';
 import { readPoint } from './handlers/read-point.ts';
 import { CoherenceCounters } from './leader/coherence/counters.ts';
 import { flushHolders } from './leader/coherence/flush-holders.ts';
 import { LeaderState, type LeaderStateOptions, servingNodes } from './leader/leader-state.ts';
-import { evictSession } from './leader/sessions/evict.ts';
-import { listSessions } from './list-sessions.ts';
-import { manageBlockNodes } from './manage-block-nodes.ts';
-import { manageClients } from './manage-clients.ts';
-import { eraseGarbage } from './purge/erase-garbage.ts';
-import { raiseLevel } from './raise-level.ts';
-import { NotLeaderError } from './replica.ts';
-import { tierStatuses } from './tiers/manage-tiers.ts';
-import { UnleasedReads } from './unleased-reads.ts';
-import { WrongClusterError } from './wrong-cluster-error.ts';
+import { eraseGarbage } from './leader/purge/erase-garbage.ts';
+import { NotLeaderError } from './replica/replica.ts';
+import { WrongClusterError } from './replica/wrong-cluster-error.ts';
+import { ClientRegistry } from './requests/client-registry.ts';
+import type { MetaServerComponents, ServerContext } from './requests/context.ts';
+import { evictSession } from './requests/evict.ts';
+import { UnleasedReads } from './requests/unleased-reads.ts';
+import { ClientStream, type RequestCounters } from './streams/client-stream.ts';
 
 /** A silent mount must not keep an operator from adding a client. */
 const PATH_FLUSH_MS_MAX = 1_000;

@@ -21,16 +21,16 @@ import {
   type TiersRow,
 } from '../../../src/gen/ringfs/v1/tiers.ts';
 import { RpcError } from '../../../src/ports/rpc.ts';
+import { manageBlockNodes } from '../../../src/server/meta/admin/manage-block-nodes.ts';
+import { manageTiers } from '../../../src/server/meta/admin/manage-tiers.ts';
 import {
   BlockNodeRegistry,
   stateOf,
 } from '../../../src/server/meta/leader/block-nodes/block-node-registry.ts';
+import { FormService } from '../../../src/server/meta/leader/form-service.ts';
 import { GarbageCollector } from '../../../src/server/meta/leader/garbage/garbage-collector.ts';
 import { servingNodes } from '../../../src/server/meta/leader/leader-state.ts';
-import { manageBlockNodes } from '../../../src/server/meta/manage-block-nodes.ts';
-import { FormService } from '../../../src/server/meta/tiers/form-service.ts';
-import { manageTiers } from '../../../src/server/meta/tiers/manage-tiers.ts';
-import { Timeline } from '../../../src/server/meta/timeline.ts';
+import { Timeline } from '../../../src/server/meta/leader/timeline.ts';
 import type { TestBlock } from '../../support/blocks/test-blocks.ts';
 import { wholeBlock } from '../../support/blocks/tier-site.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';

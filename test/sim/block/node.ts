@@ -18,7 +18,7 @@ import type { TierAdapters } from '../../../src/server/block/tiers/tiers.ts';
 import { WatchedDisk } from '../../../src/server/disks/watched-disk.ts';
 import { OwnHealth } from '../../../src/server/health/own-health.ts';
 import type { ReportDetails } from '../../../src/server/meta/leader/block-nodes/block-node-registry.ts';
-import { isTransient } from '../../../src/server/meta/replica.ts';
+import { isTransient } from '../../../src/server/meta/replica/replica.ts';
 import { CHECKING_POOL } from '../../support/blocks/checking-pool.ts';
 import type { MemoryNetwork } from '../../support/net/memory-rpc.ts';
 import { SimLogger, SimProcess, Violation, type World } from '../harness/world.ts';

@@ -5,7 +5,7 @@ import {
   Bootstrap,
   BootstrapRefusedError,
   bootstrapReply,
-} from '../../../src/server/meta/bootstrap.ts';
+} from '../../../src/server/meta/voters/bootstrap.ts';
 import { SimLogger, SimProcess, Violation, type World } from '../harness/world.ts';
 import type { BootstrapOptions, noCounts } from './options.ts';
 

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { test } from 'node:test';
 import { S_IFREG } from '../../../src/base/posix.ts';
 import type { Command, Op, TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { Applied } from '../../../src/server/meta/replica.ts';
+import type { Applied } from '../../../src/server/meta/replica/replica.ts';
 import type { Violation } from '../harness/world.ts';
 import { AnsweredChanges } from './answered-changes.ts';
 import type { SimWorld } from './world.ts';

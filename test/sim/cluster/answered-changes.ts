@@ -1,6 +1,6 @@
 import { isRegular } from '../../../src/base/posix.ts';
 import type { Attr, Batch, Change, Command, Op, TouchedInode } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { Applied } from '../../../src/server/meta/replica.ts';
+import type { Applied } from '../../../src/server/meta/replica/replica.ts';
 import { text } from '../../support/namespace/namespace-ops.ts';
 import { Violation } from '../harness/world.ts';
 import type { SimWorld } from './world.ts';

@@ -21,7 +21,7 @@ import {
   SNAPSHOT_META_KEY,
   unseal,
 } from '../../../src/server/meta/raft/log-codec.ts';
-import type { Applied } from '../../../src/server/meta/replica.ts';
+import type { Applied } from '../../../src/server/meta/replica/replica.ts';
 import type { MemoryKvStore } from '../../support/namespace/memory-kv-store.ts';
 import { Violation } from '../harness/world.ts';
 import { Oracle } from '../raft/oracle.ts';

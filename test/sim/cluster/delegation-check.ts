@@ -1,5 +1,5 @@
 import { isDirectory } from '../../../src/base/posix.ts';
-import type { Applied } from '../../../src/server/meta/replica.ts';
+import type { Applied } from '../../../src/server/meta/replica/replica.ts';
 import { Violation } from '../harness/world.ts';
 import type { SimWorld } from './world.ts';
 

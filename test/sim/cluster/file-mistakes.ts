@@ -1,7 +1,7 @@
 import { CommitContext } from '../../../src/core/namespace/context.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
 import { Reach } from '../../../src/server/meta/leader/coherence/reach.ts';
-import { RelayOrder } from '../../../src/server/meta/relay-order.ts';
+import { RelayOrder } from '../../../src/server/meta/streams/relay-order.ts';
 import { plantParts } from '../../support/meta/planted-parts.ts';
 import type { Mutation } from './mutation.ts';
 

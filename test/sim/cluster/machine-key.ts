@@ -6,7 +6,7 @@ import { ERRNO } from '../../../src/base/errno.ts';
 import { isDirectory } from '../../../src/base/posix.ts';
 import type { Principal } from '../../../src/core/rules/access.ts';
 import type { ClientRights, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { ReplyBody } from '../../../src/server/meta/context.ts';
+import type { ReplyBody } from '../../../src/server/meta/requests/context.ts';
 
 export const MACHINE: Principal = { role: 'client', name: 'machine', keyId: 'b'.repeat(32) };
 export const MACHINE_RIGHTS: ClientRights = {

@@ -2,7 +2,7 @@ import type { TestContext } from 'node:test';
 import type { WriteBehindParts } from '../../../src/client/meta/write-behind/write-behind.ts';
 import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { RpcConnector } from '../../../src/ports/rpc.ts';
-import type { Replica } from '../../../src/server/meta/replica.ts';
+import type { Replica } from '../../../src/server/meta/replica/replica.ts';
 import type { SimDisk } from './disk.ts';
 import type { Breakable } from './faults.ts';
 import type { LinkTampering } from './links.ts';

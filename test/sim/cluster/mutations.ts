@@ -28,7 +28,7 @@ import {
   readHeader,
   readRows,
 } from '../../../src/server/meta/raft/snapshot-stream.ts';
-import { type Applied, NotLeaderError, type Replica } from '../../../src/server/meta/replica.ts';
+import { type Applied, NotLeaderError, type Replica } from '../../../src/server/meta/replica/replica.ts';
 import { HOLDER_MISTAKES } from '../../support/meta/holder-mistakes.ts';
 import { NO_IMPLICIT_DELEGATIONS, plantParts } from '../../support/meta/planted-parts.ts';
 import { SimProcess } from '../harness/world.ts';

@@ -7,12 +7,12 @@ import type { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts'
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import type { RpcStreamHandler } from '../../../src/ports/rpc.ts';
 import type { HealthMonitor } from '../../../src/server/health/health-monitor.ts';
-import type { ReplyBody } from '../../../src/server/meta/context.ts';
 import { defaultPolicy } from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/server/meta/raft/errors.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
-import type { Replica } from '../../../src/server/meta/replica.ts';
+import type { Replica } from '../../../src/server/meta/replica/replica.ts';
+import type { ReplyBody } from '../../../src/server/meta/requests/context.ts';
 import { watchedReplica } from '../../../src/server/meta/watched-replica.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { evictSilent } from '../../support/meta/evict-silent.ts';

@@ -4,7 +4,7 @@ import type { Random } from '../../../src/base/random.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { MetaReply, MetaRequest } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { RpcConnector, RpcMessage } from '../../../src/ports/rpc.ts';
-import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../src/server/meta/replica/propose.ts';
 import { mkdir, mkfile, setAttr } from '../../support/namespace/namespace-ops.ts';
 import { MemoryNetwork, type MemoryNetworkOptions } from '../../support/net/memory-rpc.ts';
 import type { FileCall } from '../../support/oracles/file-model.ts';

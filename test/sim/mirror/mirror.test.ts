@@ -5,7 +5,7 @@ import { MirrorClient } from '../../../src/client/meta/mirror-client.ts';
 import { MomentBaseline, NOTHING_CHANGED } from '../../../src/mirror/baseline.ts';
 import { DirectoryMover } from '../../../src/mirror/directory-mover.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
-import { MirrorState } from '../../../src/server/meta/mirror/mirror-state.ts';
+import { MirrorState } from '../../../src/server/meta/leader/mirror-state.ts';
 import { orLong } from '../../support/long.ts';
 import { plantParts } from '../../support/meta/planted-parts.ts';
 import { searchSeed } from '../harness/seed-search.ts';

@@ -2,10 +2,14 @@ import type { ServerId } from '../../../src/base/ids.ts';
 import type { InitialMembers } from '../../../src/core/bootstrap/decide.ts';
 import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import type { BootstrapReply } from '../../../src/gen/ringfs/v1/admin.ts';
-import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../../src/server/meta/bootstrap.ts';
 import { MetaServer } from '../../../src/server/meta/meta-server.ts';
 import { DataDirectoryError } from '../../../src/server/meta/raft/errors.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
+import {
+  Bootstrap,
+  BootstrapRefusedError,
+  bootstrapReply,
+} from '../../../src/server/meta/voters/bootstrap.ts';
 import { SHORT_PATIENCE_MS } from '../../support/meta/patience.ts';
 import { addressOf } from '../cluster/server.ts';
 import { SimLogger, type SimProcess } from '../harness/world.ts';

@@ -9,7 +9,6 @@ import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
 import { BeginEpoch } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { RaftMessageType } from '../../../src/gen/ringfs/v1/raft.ts';
 import { ClusterPin } from '../../../src/server/block/cluster-pin.ts';
-import { Bootstrap } from '../../../src/server/meta/bootstrap.ts';
 import { BlockNodeGate } from '../../../src/server/meta/leader/block-nodes/block-node-gate.ts';
 import { SpaceAdmission } from '../../../src/server/meta/leader/block-nodes/space-admission.ts';
 import { GarbageBrake } from '../../../src/server/meta/leader/garbage/garbage-brake.ts';
@@ -18,7 +17,8 @@ import { PeerGate } from '../../../src/server/meta/raft/peer-gate.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
 import { StateInstall } from '../../../src/server/meta/raft/state-store.ts';
 import { StorageFaults } from '../../../src/server/meta/raft/storage-faults.ts';
-import { WrongClusterError } from '../../../src/server/meta/wrong-cluster-error.ts';
+import { WrongClusterError } from '../../../src/server/meta/replica/wrong-cluster-error.ts';
+import { Bootstrap } from '../../../src/server/meta/voters/bootstrap.ts';
 import type { StepKind } from './options.ts';
 
 /** A bug that is planted in the product, and the check that has to find it in one kind of step. */

@@ -2,7 +2,7 @@ import { defined } from '../../../src/base/assert.ts';
 import type { Random } from '../../../src/base/random.ts';
 import type { ChangeMembersRequest } from '../../../src/gen/ringfs/v1/admin.ts';
 import { MemberChangeLaterError } from '../../../src/server/meta/raft/membership.ts';
-import { isTransient } from '../../../src/server/meta/replica.ts';
+import { isTransient } from '../../../src/server/meta/replica/replica.ts';
 import { type SimProcess, Violation } from '../harness/world.ts';
 import { BlockMachine } from './block-machine.ts';
 import { Ledger } from './ledger.ts';

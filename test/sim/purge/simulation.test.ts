@@ -3,7 +3,7 @@ import { describe, it, type TestContext } from 'node:test';
 import { PastTree } from '../../../src/client/meta/past/past-tree.ts';
 import { TABLE } from '../../../src/core/namespace/keys.ts';
 import { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { PackEraser } from '../../../src/server/meta/purge/pack-eraser.ts';
+import { PackEraser } from '../../../src/server/meta/leader/purge/pack-eraser.ts';
 import { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { searchSeed } from '../harness/seed-search.ts';
 import { addCounts, type Counts } from '../harness/simulator.ts';

@@ -6,7 +6,7 @@ import { TABLE, tableRange } from '../../../src/core/namespace/keys.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
 import { DEFAULT_QUOTA } from '../../../src/core/namespace/usage/quotas.ts';
 import { type Quota, type QuotaId, QuotaKind } from '../../../src/gen/ringfs/v1/usage.ts';
-import { DIMENSIONS } from '../../../src/server/meta/usage/account.ts';
+import { DIMENSIONS } from '../../../src/server/meta/leader/usage/account.ts';
 import type { MemoryReplica } from '../../support/meta/memory-replica.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';

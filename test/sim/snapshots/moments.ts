@@ -14,9 +14,9 @@ import * as read from '../../../src/core/namespace/read.ts';
 import type { RowSource } from '../../../src/core/namespace/types.ts';
 import type { ReadAt } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { Attr, Command } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { SessionContext } from '../../../src/server/meta/context.ts';
 import { readAt } from '../../../src/server/meta/handlers/read-at.ts';
-import { Catalog } from '../../../src/server/meta/snapshots/catalog.ts';
+import { Catalog } from '../../../src/server/meta/leader/snapshots/catalog.ts';
+import type { SessionContext } from '../../../src/server/meta/requests/context.ts';
 import { MemoryKvStore } from '../../support/namespace/memory-kv-store.ts';
 import { Violation } from '../harness/world.ts';
 

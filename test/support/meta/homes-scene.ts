@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { errnoName } from '../../../src/base/errno.ts';
 import { formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import { type Attr, type ClientRights, Command, type Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import type { ReplyBody, RequestBody } from '../../../src/server/meta/context.ts';
+import type { ReplyBody, RequestBody } from '../../../src/server/meta/requests/context.ts';
 import { acl } from '../namespace/acls.ts';
 import * as op from '../namespace/namespace-ops.ts';
 import { leaderFixture, type MetaServerFixture } from './meta-server-fixture.ts';

@@ -10,7 +10,7 @@ import {
   ProposalLostError,
   type Replica,
   type SilentSession,
-} from '../../../src/server/meta/replica.ts';
+} from '../../../src/server/meta/replica/replica.ts';
 import type { MemoryKvStore } from '../namespace/memory-kv-store.ts';
 import { NamespaceMachine } from '../namespace/namespace-machine.ts';
 

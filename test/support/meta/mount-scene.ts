@@ -11,7 +11,7 @@ import { readUsageState } from '../../../src/core/namespace/usage/read.ts';
 import { isAllCounted } from '../../../src/core/namespace/usage/tables.ts';
 import type { UsageStateRow } from '../../../src/gen/ringfs/v1/usage.ts';
 import type { OpContext } from '../../../src/ports/file-system.ts';
-import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../src/server/meta/replica/propose.ts';
 import { MemoryBlockService } from '../blocks/memory-block-service.ts';
 import { bytes } from '../namespace/namespace-ops.ts';
 import { type ClientChoices, MetaCluster } from './meta-cluster.ts';

@@ -10,7 +10,7 @@ import type { LogLimits } from '../../../src/server/meta/raft/compactor.ts';
 import type { Failpoint } from '../../../src/server/meta/raft/failpoint.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
 import type { StateCheckLimits } from '../../../src/server/meta/raft/state-check-limits.ts';
-import type { Applied } from '../../../src/server/meta/replica.ts';
+import type { Applied } from '../../../src/server/meta/replica/replica.ts';
 import { SteppedTimers } from '../clock/stepped-timers.ts';
 import { mkfile } from '../namespace/namespace-ops.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';

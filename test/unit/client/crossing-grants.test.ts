@@ -6,7 +6,7 @@ import type { Granted } from '../../../src/core/namespace/types.ts';
 import type { Command } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { DelegationTable } from '../../../src/server/meta/leader/coherence/delegation-table.ts';
 import { SessionTable } from '../../../src/server/meta/leader/sessions/sessions.ts';
-import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../src/server/meta/replica/propose.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';
 import { plantParts } from '../../support/meta/planted-parts.ts';
 import { FILES_ONLY } from '../../support/meta/policies.ts';

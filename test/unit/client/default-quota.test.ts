@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { Quotas } from '../../../src/library/quotas.ts';
-import { DEFAULT_ACCOUNTS_MAX, QuotaTable } from '../../../src/server/meta/usage/quota-table.ts';
+import { DEFAULT_ACCOUNTS_MAX, QuotaTable } from '../../../src/server/meta/leader/usage/quota-table.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
 import { mkdir, mkfile, owned } from '../../support/namespace/namespace-ops.ts';

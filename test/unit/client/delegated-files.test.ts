@@ -6,7 +6,7 @@ import { FILES_HELD_MAX } from '../../../src/client/limits.ts';
 import { listGrants } from '../../../src/core/namespace/read.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../src/server/meta/replica/propose.ts';
 import { FILES_ONLY } from '../../support/meta/policies.ts';
 import type { ClusterMount } from '../../support/mount/cluster-mount.ts';
 import { append, mv, put, rm, Scene, type Tree, type Work } from '../../support/mount/replay-scene.ts';

@@ -5,7 +5,7 @@ import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import type { Hello } from '../../../src/gen/ringfs/v1/meta.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { STEADY_READER_MS } from '../../../src/server/meta/leader/coherence/policy/shared-files-choice.ts';
-import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../src/server/meta/replica/propose.ts';
 import { large } from '../../support/meta/large-directory.ts';
 import {
   bytes,

@@ -5,7 +5,7 @@ import { ownFolder } from '../../../src/client/files/own-folder.ts';
 import { treePath } from '../../../src/client/files/tree-path.ts';
 import type { MetaClient } from '../../../src/client/meta/meta-client.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
-import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../src/server/meta/replica/propose.ts';
 import { HistorySite } from '../../support/meta/history-site.ts';
 import { errnoOf, inodeAt, pastMountOf } from '../../support/mount/past-mount.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';

@@ -8,7 +8,7 @@ import { seededRandom } from '../../../src/base/random.ts';
 import { Files } from '../../../src/client/files/files.ts';
 import { newNode, nodeOfClient } from '../../../src/core/namespace/conflict-nodes.ts';
 import type { ClientRights, Op } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../src/server/meta/replica/propose.ts';
 import { all } from '../../support/meta/history-site.ts';
 import { ALICE, BOB, MACHINE, PERSON, STAFF } from '../../support/meta/homes-scene.ts';
 import { MountScene, type SceneMount } from '../../support/meta/mount-scene.ts';

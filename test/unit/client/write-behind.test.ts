@@ -12,7 +12,7 @@ import { RELATIVE_INO_MAX, RESERVED_INOS } from '../../../src/core/namespace/lim
 import { formatAcl } from '../../../src/core/namespace/posix-acl.ts';
 import type { Op } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { SpaceAdmission } from '../../../src/server/meta/leader/block-nodes/space-admission.ts';
-import { withoutPacks } from '../../../src/server/meta/packed-content.ts';
+import { withoutPacks } from '../../../src/server/meta/replica/packed-content.ts';
 import { MemoryBlockService } from '../../support/blocks/memory-block-service.ts';
 import { withoutRequests } from '../../support/meta/holder-mistakes.ts';
 import { type ClientChoices, MetaCluster } from '../../support/meta/meta-cluster.ts';

@@ -21,7 +21,7 @@ import { begin, promote } from '../../../src/mirror/standby.ts';
 import { verify } from '../../../src/mirror/verify.ts';
 import { storedContent } from '../../../src/protocols/s3/objects/content.ts';
 import { RESTORE_INDEX_GAP } from '../../../src/server/meta/limits.ts';
-import { proposeCommand } from '../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../src/server/meta/replica/propose.ts';
 import { SimSite } from '../../sim/mirror/sim-site.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';

@@ -19,7 +19,7 @@ export interface CreditHooks {
   hasPendingChange(directory: number): boolean;
 }
 
-/** The credit of this client. `server/meta/usage/quotas.ts` is the other side. */
+/** The credit of this client. `server/meta/leader/usage/quotas.ts` is the other side. */
 export class Credit implements CreditService {
   isNeeded = false;
   readonly #timers: Timers;

@@ -4,9 +4,9 @@ import { ANSWER, DENTRY, SESSION, SESSION_GRANTS } from '../../../core/namespace
 import { ChangeChecks } from '../../../core/rules/permissions/changes.ts';
 import { isDenial, type KeyRights } from '../../../core/rules/permissions/key-rights.ts';
 import type { ClientRights, Op, Precondition } from '../../../gen/ringfs/v1/namespace.ts';
-import { AccessError } from '../access-error.ts';
-import type { SessionContext } from '../context.ts';
-import { hotRow } from './permissions.ts';
+import { hotRow } from '../leader/permissions.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { AccessError } from './access-error.ts';
 
 /** A commit, or one change of a batch. */
 export interface Judged {

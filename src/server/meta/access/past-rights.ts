@@ -19,8 +19,8 @@ import {
 } from '../../../core/namespace/versions/path-spans.ts';
 import { denied, KeyRights, type KeyUsers } from '../../../core/rules/permissions/key-rights.ts';
 import type { Attr, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
-import type { LeaderContext, SessionContext } from '../context.ts';
-import { accessListIn } from './permissions.ts';
+import { accessListIn } from '../leader/permissions.ts';
+import type { LeaderContext, SessionContext } from '../requests/context.ts';
 
 /** The permissions of a squashed key in snapshots and in history. */
 

@@ -2,10 +2,10 @@ import { isRegular } from '../../../base/posix.ts';
 import { isCreated } from '../../../core/namespace/change-set.ts';
 import type { ApplyOutcome } from '../../../core/namespace/types.ts';
 import type { KeyRights } from '../../../core/rules/permissions/key-rights.ts';
-import type { SessionContext } from '../context.ts';
+import { isSquashed } from '../leader/permissions.ts';
 import type { Session } from '../leader/sessions/sessions.ts';
-import { isSquashed } from './permissions.ts';
-import { WrittenInodes } from './written-inodes.ts';
+import { WrittenInodes } from '../leader/sessions/written-inodes.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /**
  * The checks for a request of a session. Undefined: nothing is checked. Only a batch has `onLate`,

@@ -1,6 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import type { BlockNodeReport, BlockNodeReportReply } from '../../../gen/ringfs/v1/meta.ts';
-import { type LeaderContext, memberAddresses } from '../context.ts';
+import { type LeaderContext, memberAddresses } from '../requests/context.ts';
 
 /**
  * Takes the report of a block node, and answers with the registry or its changes. Throws FsError

@@ -11,9 +11,9 @@ import {
   type QuotaStatus,
   type Usage,
 } from '../../../gen/ringfs/v1/usage.ts';
-import type { SessionContext } from '../context.ts';
-import { proposeOrFail } from '../propose.ts';
-import { DIMENSIONS, usedOf } from '../usage/account.ts';
+import { DIMENSIONS, usedOf } from '../leader/usage/account.ts';
+import { proposeOrFail } from '../replica/propose.ts';
+import type { SessionContext } from '../requests/context.ts';
 import { recallForQuota } from '../usage/recall.ts';
 
 const KIND_NAMES: Readonly<Record<number, string>> = {

@@ -1,5 +1,5 @@
 import type { ChangeSnapshots, ChangeSnapshotsReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** Only for administrators. Throws what the methods of Snapshots, Purge and History throw. */
 export async function changeSnapshots(

@@ -24,13 +24,13 @@ import {
   LockOutcome,
   type Op,
 } from '../../../gen/ringfs/v1/namespace.ts';
+import { type Changes, type PermittedCommand, permitted, withRefusals } from '../access/key-rights.ts';
 import { noteCreated } from '../access/session-rights.ts';
-import type { SessionContext } from '../context.ts';
-import { evictLockHolders } from '../leader/sessions/evict.ts';
-import { checkImports } from '../mirror/check-imports.ts';
-import { type Changes, type PermittedCommand, permitted, withRefusals } from '../permission.ts';
-import type { Applied } from '../replica.ts';
+import type { Applied } from '../replica/replica.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { evictLockHolders } from '../requests/evict.ts';
 import { proposeWithinQuotas } from '../usage/commit-gate.ts';
+import { checkImports } from './check-imports.ts';
 
 /**
  * Puts a commit or a batch into the log, as the client encoded it. Answers once it is applied and

@@ -4,8 +4,8 @@ import type {
   ReturnCreditReply,
   WantCredit,
 } from '../../../gen/ringfs/v1/usage.ts';
-import { AccessError } from '../access-error.ts';
-import type { SessionContext } from '../context.ts';
+import { AccessError } from '../access/access-error.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** Throws FsError EDQUOT, EAGAIN, and EROFS for a client that cannot spend credit. */
 export async function wantCredit(

@@ -1,10 +1,10 @@
 import { findAttrs, getattr } from '../../../core/namespace/read.ts';
 import type { GetAttrReply, GetAttrRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import { busyAmong } from '../busy-inodes.ts';
-import type { SessionContext } from '../context.ts';
-import { leasedRead } from '../leased-read.ts';
-import { onlyInside } from '../permission.ts';
+import { onlyInside } from '../access/key-rights.ts';
+import { busyAmong } from '../requests/busy-inodes.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { leasedRead } from '../requests/leased-read.ts';
 
 /** Leases the inode, and the next ones that it returns. Throws FsError ESTALE. */
 export function getAttr(ctx: SessionContext, request: GetAttrRequest): Promise<GetAttrReply> {

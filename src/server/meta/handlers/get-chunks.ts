@@ -10,11 +10,11 @@ import { referenceCounts } from '../../../core/namespace/read-reclaim.ts';
 import type { RowSource } from '../../../core/namespace/types.ts';
 import type { GetChunksReply, GetChunksRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { Chunk } from '../../../gen/ringfs/v1/namespace.ts';
-import { isSquashed } from '../access/permissions.ts';
-import type { SessionContext } from '../context.ts';
-import { leasedRead } from '../leased-read.ts';
-import { withoutPacks } from '../packed-content.ts';
-import { insideAmong } from '../permission.ts';
+import { insideAmong } from '../access/key-rights.ts';
+import { isSquashed } from '../leader/permissions.ts';
+import { withoutPacks } from '../replica/packed-content.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { leasedRead } from '../requests/leased-read.ts';
 
 const CHUNKS_PER_FILE_MAX = FILE_SIZE_BYTES_MAX / CHUNK_SIZE_BYTES;
 

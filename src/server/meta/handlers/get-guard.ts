@@ -5,8 +5,8 @@ import { findAttrs } from '../../../core/namespace/read.ts';
 import { denied } from '../../../core/rules/permissions/key-rights.ts';
 import type { GetGuard, GuardReply } from '../../../gen/ringfs/v1/meta.ts';
 import { rightsAt } from '../access/past-rights.ts';
-import type { SessionContext } from '../context.ts';
-import { scopeOf } from '../snapshots/scope-of.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { scopeOf } from './scope-of.ts';
 
 /** Throws FsError ESTALE or EACCES if the client may not read the inode at this moment. */
 export async function getGuard(

@@ -7,10 +7,10 @@ import type {
   ReleasesFinished,
   ReleasesFinishedReply,
 } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
-import { evictLockHolders } from '../leader/sessions/evict.ts';
 import { silenceOf } from '../leader/sessions/silent-clients.ts';
-import { plainRead } from '../leased-read.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { evictLockHolders } from '../requests/evict.ts';
+import { plainRead } from '../requests/leased-read.ts';
 
 /** Four pings are missing by then. No machine starts again so quickly. */
 const HOLDER_SILENCE_MS = 1_000;

@@ -3,8 +3,8 @@ import { isAllCounted } from '../../../core/namespace/usage/tables.ts';
 import { maySum } from '../../../core/rules/permissions/requests.ts';
 import type { GetUsage, UsageReply } from '../../../gen/ringfs/v1/usage.ts';
 import { Usage } from '../../../gen/ringfs/v1/usage.ts';
-import type { SessionContext } from '../context.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** Patience with a silent mount. The asking client gives a request up after 5 s. */
 export const USAGE_FLUSH_MS_MAX = 3_000;

@@ -1,10 +1,10 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { getxattrs } from '../../../core/namespace/read.ts';
 import type { GetXattrsReply, GetXattrsRequest } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
-import { plainRead } from '../leased-read.ts';
-import { shownRead } from '../mirror/shown-read.ts';
-import { insideAmong } from '../permission.ts';
+import { insideAmong } from '../access/key-rights.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { plainRead } from '../requests/leased-read.ts';
+import { shownRead } from './shown-read.ts';
 
 /** Not leased, like getXattr. */
 export function getXattrs(ctx: SessionContext, { inos, name }: GetXattrsRequest): Promise<GetXattrsReply> {

@@ -1,5 +1,5 @@
 import type { GoodbyeReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /**
  * Ends the session at once, instead of after SESSION_TTL_MS of silence. Then the inodes that it had

@@ -6,11 +6,11 @@ import { LEVEL, releaseRefusal } from '../../../core/namespace/level.ts';
 import type { Principal } from '../../../core/rules/access.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
-import { clusterTime, type LeaderContext, type ServerContext } from '../context.ts';
 import { LEASE_TTL_MS } from '../limits.ts';
-import { proposeCommand } from '../propose.ts';
-import { readSession, sessionExists } from '../session-rows.ts';
-import { WrongClusterError } from '../wrong-cluster-error.ts';
+import { proposeCommand } from '../replica/propose.ts';
+import { readSession, sessionExists } from '../replica/session-rows.ts';
+import { WrongClusterError } from '../replica/wrong-cluster-error.ts';
+import { clusterTime, type LeaderContext, type ServerContext } from '../requests/context.ts';
 
 /** Throws FsError EINVAL if the client expects another cluster. */
 export function checkCluster(hello: Hello, cluster: ClusterRow | undefined): void {

@@ -2,9 +2,9 @@ import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { msOfInstant } from '../../../base/instant.ts';
 import type { LastBackup } from '../../../gen/ringfs/v1/last_backups.ts';
 import type { HoldTree, HoldTreeReply } from '../../../gen/ringfs/v1/versions.ts';
-import { AccessError } from '../access-error.ts';
-import type { SessionContext } from '../context.ts';
-import { proposeOrFail } from '../propose.ts';
+import { AccessError } from '../access/access-error.ts';
+import { proposeOrFail } from '../replica/propose.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** Throws AccessError for a client that may only read, and what SessionSnapshots throws. */
 export async function holdTree(

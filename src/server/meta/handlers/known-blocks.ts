@@ -1,6 +1,6 @@
 import { knownBlocks as readKnownBlocks } from '../../../core/namespace/read.ts';
 import type { KnownBlocksReply, KnownBlocksRequest } from '../../../gen/ringfs/v1/meta.ts';
-import type { LeaderContext } from '../context.ts';
+import type { LeaderContext } from '../requests/context.ts';
 
 /**
  * Tells which blocks have references already, so that the client need not upload them. It is a

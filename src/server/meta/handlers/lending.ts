@@ -1,6 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import type { LendingReply, Looked, Reclaim } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** The holder of delegations has answered a flush callback. */
 export function looked({ lead, session }: SessionContext, request: Looked): Promise<LendingReply> {

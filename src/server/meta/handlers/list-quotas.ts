@@ -10,10 +10,10 @@ import {
   type QuotaList,
 } from '../../../gen/ringfs/v1/usage.ts';
 import { mayKnow } from '../access/past-rights.ts';
-import { isSquashed } from '../access/permissions.ts';
-import type { SessionContext } from '../context.ts';
-import { InodePaths } from '../inode-paths.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
+import { isSquashed } from '../leader/permissions.ts';
+import { InodePaths } from '../replica/inode-paths.ts';
+import type { SessionContext } from '../requests/context.ts';
 import { checkCounted } from './change-quota.ts';
 import { USAGE_FLUSH_MS_MAX } from './get-usage.ts';
 

@@ -10,9 +10,9 @@ import { only } from '../../../core/rules/permissions/reads.ts';
 import type { ListSnapshots, SnapshotList, TimeSpan } from '../../../gen/ringfs/v1/meta.ts';
 import type { Retention, Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import { mayKnow } from '../access/past-rights.ts';
-import type { SessionContext } from '../context.ts';
 import { SNAPSHOTS_PER_REPLY_MAX } from '../limits.ts';
-import { scopeOf } from '../snapshots/scope-of.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { scopeOf } from './scope-of.ts';
 
 /**
  * One page of the snapshots that the client may read. A name that no snapshot has may name a moment

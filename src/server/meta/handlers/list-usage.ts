@@ -10,9 +10,9 @@ import { scanOwners } from '../../../core/namespace/usage/read.ts';
 import { maySum } from '../../../core/rules/permissions/requests.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { type ListUsage, QuotaKind, type QuotaStatus, type UsagePage } from '../../../gen/ringfs/v1/usage.ts';
-import { AccessError } from '../access-error.ts';
-import type { SessionContext } from '../context.ts';
+import { AccessError } from '../access/access-error.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
+import type { SessionContext } from '../requests/context.ts';
 import { checkCounted } from './change-quota.ts';
 import { USAGE_FLUSH_MS_MAX } from './get-usage.ts';
 

@@ -1,8 +1,8 @@
 import { requestOf } from '../../../core/namespace/ops/lock.ts';
 import { lockWaits, readLocks } from '../../../core/namespace/read.ts';
 import type { LockWaitReply, LockWaitRequest } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
-import { evictLockHolders } from '../leader/sessions/evict.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { evictLockHolders } from '../requests/evict.ts';
 
 /** Tells whether a lock request of the client still waits. It waits for no overdue mount. */
 export async function lockWait(

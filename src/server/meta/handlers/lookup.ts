@@ -1,7 +1,7 @@
 import { lookup as readLookup } from '../../../core/namespace/read.ts';
 import type { LookupReply, LookupRequest } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
-import { leasedRead } from '../leased-read.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { leasedRead } from '../requests/leased-read.ts';
 
 /** Leases the directory, and the inode if the name exists. Throws FsError ESTALE, ENOTDIR. */
 export function lookup(ctx: SessionContext, request: LookupRequest): Promise<LookupReply> {

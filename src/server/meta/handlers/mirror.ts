@@ -5,10 +5,10 @@ import { firstInoAt, identityOf } from '../../../core/namespace/identity.ts';
 import { listGrants, readCounters } from '../../../core/namespace/read.ts';
 import type { Deed } from '../../../core/rules/audit.ts';
 import type { ChangeMirror, Freeze, MirrorReply, MirrorRequest } from '../../../gen/ringfs/v1/mirror.ts';
-import type { SessionContext } from '../context.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
-import { checkImports } from '../mirror/check-imports.ts';
-import { proposeOrFail } from '../propose.ts';
+import { proposeOrFail } from '../replica/propose.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { checkImports } from './check-imports.ts';
 
 type Change = NonNullable<ChangeMirror['change']>;
 

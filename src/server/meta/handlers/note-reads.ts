@@ -5,9 +5,9 @@ import { findAttrs } from '../../../core/namespace/read.ts';
 import { only } from '../../../core/rules/permissions/reads.ts';
 import type { NoteReadsReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { NoteReads } from '../../../gen/ringfs/v1/namespace.ts';
-import { clusterTime, type SessionContext } from '../context.ts';
-import { onlyInside } from '../permission.ts';
-import { proposeCommand } from '../propose.ts';
+import { onlyInside } from '../access/key-rights.ts';
+import { proposeCommand } from '../replica/propose.ts';
+import { clusterTime, type SessionContext } from '../requests/context.ts';
 
 /**
  * Logs the reads that move an access time. So a file that many clients have read costs one entry.

@@ -1,5 +1,5 @@
 import type { OpenInodesReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** The client has told which of the unlinked inodes of a query it has open. */
 export function openInodesReply({ lead, session }: SessionContext, reply: OpenInodesReply): void {

@@ -12,13 +12,13 @@ import type {
   QuotaRoom,
 } from '../../../gen/ringfs/v1/paths.ts';
 import { QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
-import { AccessError } from '../access-error.ts';
-import type { SessionContext } from '../context.ts';
-import { DeferredHandOvers } from '../paths/deferred.ts';
+import { AccessError } from '../access/access-error.ts';
+import { checkInside } from '../access/key-rights.ts';
+import { DeferredHandOvers } from '../leader/sessions/deferred-hand-overs.ts';
 import { handOver } from '../paths/hand-over.ts';
 import { listMounts } from '../paths/mounts.ts';
 import { planReplacement } from '../paths/replacement.ts';
-import { checkInside } from '../permission.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** Throws AccessError for a client that may only read, and FsError EDQUOT, EINVAL, ESTALE. */
 export async function pathSettings(

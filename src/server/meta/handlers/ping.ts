@@ -1,6 +1,11 @@
 import type { Ping, PingReply } from '../../../gen/ringfs/v1/meta.ts';
-import { clusterTime, memberAddresses, type ServerContext, type SessionContext } from '../context.ts';
 import { METADATA_BYTES_LARGE } from '../limits.ts';
+import {
+  clusterTime,
+  memberAddresses,
+  type ServerContext,
+  type SessionContext,
+} from '../requests/context.ts';
 
 /**
  * Keeps the session alive. While no other leader can exist, it also extends the lease time by

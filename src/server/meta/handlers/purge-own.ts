@@ -6,12 +6,12 @@ import { LEVEL } from '../../../core/namespace/level.ts';
 import { pathOfNames } from '../../../core/namespace/paths/names.ts';
 import type { Attr, ClientRights } from '../../../gen/ringfs/v1/namespace.ts';
 import type { PurgeOwn, PurgeOwnReply } from '../../../gen/ringfs/v1/versions.ts';
-import { AccessError } from '../access-error.ts';
-import { checkLevel } from '../check-level.ts';
-import type { SessionContext } from '../context.ts';
-import { InodePaths } from '../inode-paths.ts';
-import { checkInside } from '../permission.ts';
-import { scopeOf } from '../snapshots/scope-of.ts';
+import { AccessError } from '../access/access-error.ts';
+import { checkInside } from '../access/key-rights.ts';
+import { checkLevel } from '../replica/check-level.ts';
+import { InodePaths } from '../replica/inode-paths.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { scopeOf } from './scope-of.ts';
 
 /** Throws AccessError, FsError EOPNOTSUPP below level 7, and what OwnPurges throws. */
 export async function purgeOwn(ctx: SessionContext, request: PurgeOwn): Promise<PurgeOwnReply> {

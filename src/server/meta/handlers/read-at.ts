@@ -1,5 +1,6 @@
 import { FsError } from '../../../base/errno.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
+import { outcomeOf, unwrap } from '../../../base/outcome.ts';
 import { momentName } from '../../../core/namespace/history/moments.ts';
 import { View } from '../../../core/namespace/history/view.ts';
 import { chunkKey } from '../../../core/namespace/keys.ts';
@@ -18,10 +19,9 @@ import { inodesRead } from '../../../core/rules/subtree.ts';
 import type { FileStart, ReadAt, ReadAtReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import { rightsAt } from '../access/past-rights.ts';
-import type { SessionContext } from '../context.ts';
-import { outcomeOf, unwrap } from '../outcome.ts';
-import { scopeOf } from '../snapshots/scope-of.ts';
+import type { SessionContext } from '../requests/context.ts';
 import { checkChunkRange, hidePacks, layoutsIn } from './get-chunks.ts';
+import { scopeOf } from './scope-of.ts';
 
 export type Read = NonNullable<ReadAt['read']>;
 

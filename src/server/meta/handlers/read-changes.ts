@@ -1,6 +1,6 @@
 import type { KeyRights } from '../../../core/rules/permissions/key-rights.ts';
 import type { ChangesPage, ReadChanges } from '../../../gen/ringfs/v1/journal.ts';
-import type { SessionContext } from '../context.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** One page of the changes of a path. It may wait for them. */
 export async function readChanges(ctx: SessionContext, request: ReadChanges): Promise<ChangesPage> {

@@ -2,10 +2,10 @@ import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { readdir } from '../../../core/namespace/read.ts';
 import type { ReadDirReply, ReadDirRequest } from '../../../gen/ringfs/v1/meta.ts';
-import { busyAmong } from '../busy-inodes.ts';
-import type { SessionContext } from '../context.ts';
-import type { ReadResult } from '../current-read.ts';
-import { leasedRead } from '../leased-read.ts';
+import { busyAmong } from '../requests/busy-inodes.ts';
+import type { SessionContext } from '../requests/context.ts';
+import type { ReadResult } from '../requests/current-read.ts';
+import { leasedRead } from '../requests/leased-read.ts';
 
 /**
  * Leases the directory, and all inodes whose attributes it returns. Throws FsError ESTALE, ENOTDIR.

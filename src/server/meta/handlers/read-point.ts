@@ -1,5 +1,5 @@
 import type { ReadPoint } from '../../../gen/ringfs/v1/meta.ts';
-import type { LeaderContext } from '../context.ts';
+import type { LeaderContext } from '../requests/context.ts';
 
 /**
  * Tells a follower which state it may read from. The read point is valid for reads that the

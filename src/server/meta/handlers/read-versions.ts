@@ -21,11 +21,11 @@ import type {
   ReadVersionsReply,
   Visitor,
 } from '../../../gen/ringfs/v1/versions.ts';
+import { checkInside, onlyInside } from '../access/key-rights.ts';
 import { closedPeriods, mayKnow } from '../access/past-rights.ts';
-import type { SessionContext } from '../context.ts';
 import { flushHolders } from '../leader/coherence/flush-holders.ts';
-import { checkInside, onlyInside } from '../permission.ts';
-import { scopeOf } from '../snapshots/scope-of.ts';
+import type { SessionContext } from '../requests/context.ts';
+import { scopeOf } from './scope-of.ts';
 
 /** A search lets other work run after this time. */
 const TURN_MS = 5;

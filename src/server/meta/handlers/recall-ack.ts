@@ -1,5 +1,5 @@
 import type { RecallAck } from '../../../gen/ringfs/v1/meta.ts';
-import type { SessionContext } from '../context.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** The client has dropped the recalled inodes from its cache. */
 export function recallAck({ lead, session }: SessionContext, ack: RecallAck): void {

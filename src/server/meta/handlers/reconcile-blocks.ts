@@ -1,5 +1,5 @@
 import type { ReconcileBlocks, ReconcileBlocksReply } from '../../../gen/ringfs/v1/meta.ts';
-import type { LeaderContext } from '../context.ts';
+import type { LeaderContext } from '../requests/context.ts';
 import { checkHistory } from './hello.ts';
 
 /**

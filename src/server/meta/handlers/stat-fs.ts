@@ -4,8 +4,8 @@ import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import { activeTier } from '../../../core/tiers/tier.ts';
 import type { StatFsReply, StatFsRequest } from '../../../gen/ringfs/v1/meta.ts';
 import type { TiersRow } from '../../../gen/ringfs/v1/tiers.ts';
-import type { LeaderContext } from '../context.ts';
 import type { Capacity } from '../leader/block-nodes/capacity.ts';
+import type { LeaderContext } from '../requests/context.ts';
 import { withinQuotas } from '../usage/tightest.ts';
 
 /** Room of the metadata that the rows of one empty file take, and those of one block of 1 MiB. */

@@ -1,13 +1,18 @@
 import { inodesRead } from '../../../core/rules/subtree.ts';
 import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
-import { checkedRequest } from '../access/checked-request.ts';
-import { isSquashed } from '../access/permissions.ts';
-import type { LeaderContext, ReplyBody, RequestBody, ServerContext, SessionContext } from '../context.ts';
-import { isRead, shownRead } from '../mirror/shown-read.ts';
-import { checkInside } from '../permission.ts';
+import { checkInside } from '../access/key-rights.ts';
+import { isSquashed } from '../leader/permissions.ts';
+import type {
+  LeaderContext,
+  ReplyBody,
+  RequestBody,
+  ServerContext,
+  SessionContext,
+} from '../requests/context.ts';
 import { blockNodeReport } from './block-node-report.ts';
 import { changeQuota } from './change-quota.ts';
 import { changeSnapshots } from './change-snapshots.ts';
+import { checkedRequest } from './checked-request.ts';
 import { commit } from './commit.ts';
 import { returnCredit, wantCredit } from './credit.ts';
 import { getAttr } from './get-attr.ts';
@@ -37,6 +42,7 @@ import { readDir } from './read-dir.ts';
 import { readPoint } from './read-point.ts';
 import { readVersions } from './read-versions.ts';
 import { reconcileBlocks } from './reconcile-blocks.ts';
+import { isRead, shownRead } from './shown-read.ts';
 import { statFs } from './stat-fs.ts';
 import { forms, tiers } from './tiers.ts';
 import { topology } from './topology.ts';

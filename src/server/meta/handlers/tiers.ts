@@ -5,8 +5,8 @@ import {
   type TiersReply,
   type TiersRequest,
 } from '../../../gen/ringfs/v1/tiers.ts';
-import type { LeaderContext } from '../context.ts';
-import { manageTiers } from '../tiers/manage-tiers.ts';
+import { manageTiers } from '../admin/manage-tiers.ts';
+import type { LeaderContext } from '../requests/context.ts';
 import { checkHistory } from './hello.ts';
 
 /** Block nodes delete objects by the answer. Throws what `checkHistory` and propose throw. */

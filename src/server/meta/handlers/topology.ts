@@ -2,8 +2,8 @@ import { listBlockNodes } from '../../../core/namespace/read.ts';
 import { readTiers } from '../../../core/namespace/tiers/read.ts';
 import type { Topology, TopologyRequest } from '../../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
-import type { ServerContext } from '../context.ts';
 import { stateOf } from '../leader/block-nodes/block-node-registry.ts';
+import type { ServerContext } from '../requests/context.ts';
 
 /**
  * The cluster as this member knows it. Every member answers. Only the leader gets the reports of

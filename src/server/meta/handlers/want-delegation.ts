@@ -3,9 +3,9 @@ import { W_OK, X_OK } from '../../../core/access/permission.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import { only } from '../../../core/rules/permissions/reads.ts';
 import type { WantDelegation, WantDelegationReply } from '../../../gen/ringfs/v1/meta.ts';
-import { isSquashed } from '../access/permissions.ts';
 import { rightsOfSession } from '../access/session-rights.ts';
-import type { SessionContext } from '../context.ts';
+import { isSquashed } from '../leader/permissions.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /** Delegates directories if the policy allows it. */
 export async function wantDelegation(

@@ -3,10 +3,10 @@ import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { KeyWrap } from '../../../ports/key-wrap.ts';
-import { clusterTime } from '../context.ts';
-import { proposeCommand } from '../propose.ts';
-import type { Replica } from '../replica.ts';
-import { Chore, type ChoreComponents } from '../snapshots/chore.ts';
+import { Chore, type ChoreComponents } from '../replica/chore.ts';
+import { proposeCommand } from '../replica/propose.ts';
+import type { Replica } from '../replica/replica.ts';
+import { clusterTime } from '../requests/context.ts';
 
 /** The content key in the records of invitations. docs/internals/invitations.md has the rules. */
 

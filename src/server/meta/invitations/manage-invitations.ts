@@ -5,11 +5,11 @@ import type { Invitations, InvitationsRequest } from '../../../gen/ringfs/v1/adm
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { KeyWrap } from '../../../ports/key-wrap.ts';
-import { checkGrant } from '../check-level.ts';
-import { clusterTime } from '../context.ts';
-import { directoryAt } from '../directory-at.ts';
-import { proposeOrFail } from '../propose.ts';
-import type { Replica } from '../replica.ts';
+import { checkGrant } from '../replica/check-level.ts';
+import { directoryAt } from '../replica/directory-at.ts';
+import { proposeOrFail } from '../replica/propose.ts';
+import type { Replica } from '../replica/replica.ts';
+import { clusterTime } from '../requests/context.ts';
 import { wrapsKeys } from './content-keys.ts';
 
 export interface ManageInvitationsComponents {

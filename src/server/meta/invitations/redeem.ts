@@ -5,9 +5,9 @@ import type { NewServer, RedeemRefusal, RedeemReply, Welcome } from '../../../ge
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { Invitation, InvitationUse } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
-import { clusterTime } from '../context.ts';
-import { proposeCommand } from '../propose.ts';
-import type { Replica } from '../replica.ts';
+import { proposeCommand } from '../replica/propose.ts';
+import type { Replica } from '../replica/replica.ts';
+import { clusterTime } from '../requests/context.ts';
 import { type KeyWraps, sealedKeyOf, wrapsKeys } from './content-keys.ts';
 import { votersFirst } from './manage-invitations.ts';
 import { placeOf } from './new-server.ts';

@@ -11,16 +11,10 @@ import type { BlockService } from '../../../ports/block-service.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { RunningTime } from '../../../ports/running-time.ts';
-import { Permissions } from '../access/permissions.ts';
-import { type KnownNames, noKnownNames } from '../inode-paths.ts';
 import { BLOCK_NODE_ALIVE_MS, REST_AFTER_MS, SESSIONS_AWAKE_MAX } from '../limits.ts';
-import { MirrorState } from '../mirror/mirror-state.ts';
-import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
-import { Past } from '../snapshots/past.ts';
-import { FormService } from '../tiers/form-service.ts';
-import { Timeline } from '../timeline.ts';
-import { Quotas } from '../usage/quotas.ts';
-import { UsageCounter } from '../usage/usage-counter.ts';
+import { DirectoryParents } from '../replica/directory-parents.ts';
+import { type KnownNames, noKnownNames } from '../replica/inode-paths.ts';
+import { type Applied, NotLeaderError, type Replica } from '../replica/replica.ts';
 import { BlockNodeGate } from './block-nodes/block-node-gate.ts';
 import { BlockNodeRegistry } from './block-nodes/block-node-registry.ts';
 import { RegistryFeed } from './block-nodes/registry-feed.ts';
@@ -29,8 +23,8 @@ import { announceReads } from './coherence/announce-reads.ts';
 import { Coherence, type CoherenceOptions, isBatch } from './coherence/coherence.ts';
 import { GracePeriod } from './coherence/leases/grace-period.ts';
 import { LeaseTable, type SessionChange } from './coherence/leases/leases.ts';
-import { DirectoryParents } from './directory-parents.ts';
 import { EntryHistory } from './entry-history.ts';
+import { FormService } from './form-service.ts';
 import {
   type DeleteCopies,
   GarbageCollector,
@@ -38,9 +32,15 @@ import {
 } from './garbage/garbage-collector.ts';
 import { OrphanReaper } from './garbage/orphan-reaper.ts';
 import { Repacker } from './garbage/repacker.ts';
+import { MirrorState } from './mirror-state.ts';
+import { Past } from './past.ts';
+import { Permissions } from './permissions.ts';
 import { SentRows } from './sent-rows.ts';
 import { LockHolders } from './sessions/lock-holders.ts';
 import { SessionTable } from './sessions/sessions.ts';
+import { Timeline } from './timeline.ts';
+import { Quotas } from './usage/quotas.ts';
+import { UsageCounter } from './usage/usage-counter.ts';
 
 const BULK_COMMIT_INODES_MIN = 64;
 

@@ -1,6 +1,6 @@
 import type { SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
 import { DUMPS_MAX } from '../limits.ts';
-import { NotLeaderError } from '../replica.ts';
+import { NotLeaderError } from '../replica/replica.ts';
 
 interface Dumpable {
   /** Begins a dump of the whole state. Throws NotLeaderError. */

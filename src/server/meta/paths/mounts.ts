@@ -1,7 +1,7 @@
 import type { Setting } from '../../../core/namespace/paths/settings.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import { SettingKind } from '../../../gen/ringfs/v1/namespace.ts';
-import type { LeaderContext } from '../context.ts';
+import type { LeaderContext } from '../requests/context.ts';
 
 /** The mounted subdirectories of all sessions. A client with a path has none outside that path. */
 export async function listMounts({ lead, replica }: LeaderContext): Promise<Setting[]> {

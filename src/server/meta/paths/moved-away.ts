@@ -3,9 +3,9 @@ import { directoriesAlong, namesOfPath, pathOfNames } from '../../../core/namesp
 import { listSettings } from '../../../core/namespace/paths/settings.ts';
 import { findAttrs } from '../../../core/namespace/read.ts';
 import type { HandedSetting, HandOver } from '../../../gen/ringfs/v1/paths.ts';
-import type { SessionContext } from '../context.ts';
-import { InodePaths } from '../inode-paths.ts';
-import { onlyInside } from '../permission.ts';
+import { onlyInside } from '../access/key-rights.ts';
+import { InodePaths } from '../replica/inode-paths.ts';
+import type { SessionContext } from '../requests/context.ts';
 
 /**
  * The settings of directories that were renamed, and of which the restore has made a copy at the

@@ -6,8 +6,8 @@ import { findAttrs } from '../../../core/namespace/read.ts';
 import { SettingKind } from '../../../gen/ringfs/v1/namespace.ts';
 import type { PlanReplacement } from '../../../gen/ringfs/v1/paths.ts';
 import { type Quota, QuotaKind } from '../../../gen/ringfs/v1/usage.ts';
-import type { SessionContext } from '../context.ts';
-import { amountOf, DIMENSIONS, usedOf } from '../usage/account.ts';
+import { amountOf, DIMENSIONS, usedOf } from '../leader/usage/account.ts';
+import type { SessionContext } from '../requests/context.ts';
 import { listMounts } from './mounts.ts';
 
 /**

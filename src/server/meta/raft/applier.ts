@@ -11,7 +11,7 @@ import type { Command } from '../../../gen/ringfs/v1/namespace.ts';
 import { EntryType, type RaftConfState, type RaftEntry } from '../../../gen/ringfs/v1/raft.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { APPLY_WRITE_ROWS_MAX, ROW_CACHE_BYTES_MAX } from '../limits.ts';
-import type { Applied } from '../replica.ts';
+import type { Applied } from '../replica/replica.ts';
 import { BlockingReads } from './blocking-reads.ts';
 import { UnknownCommandError } from './errors.ts';
 import type { Failpoint } from './failpoint.ts';

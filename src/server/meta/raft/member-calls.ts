@@ -1,7 +1,7 @@
 import type { ServerId } from '../../../base/ids.ts';
 import type { ReadmitRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { RaftAdmission } from '../../../gen/ringfs/v1/raft.ts';
-import { NotLeaderError, type Replica } from '../replica.ts';
+import { NotLeaderError, type Replica } from '../replica/replica.ts';
 import type { MemberChange } from './membership.ts';
 import type { ReplicaParts } from './replica-parts.ts';
 

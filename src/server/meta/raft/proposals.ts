@@ -1,6 +1,6 @@
 import { assert } from '../../../base/assert.ts';
 import type { RaftEntry } from '../../../gen/ringfs/v1/raft.ts';
-import { type Applied, ProposalLostError } from '../replica.ts';
+import { type Applied, ProposalLostError } from '../replica/replica.ts';
 
 interface Pending {
   readonly term: number;

@@ -15,7 +15,7 @@ import {
   OverloadedError,
   type Replica,
   type SilentSession,
-} from '../replica.ts';
+} from '../replica/replica.ts';
 import type { DiskRoom } from './disk-room.ts';
 import { ReplicaStoppedError, SnapshotRefusedError, StateDivergedError } from './errors.ts';
 import { type Failpoint, noFailpoint } from './failpoint.ts';

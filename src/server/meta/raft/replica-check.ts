@@ -1,6 +1,6 @@
 import type { CheckReplicaReply } from '../../../gen/ringfs/v1/admin.ts';
 import { STATE_AUDIT_PAGE_ROWS } from '../limits.ts';
-import type { Applied } from '../replica.ts';
+import type { Applied } from '../replica/replica.ts';
 import { auditFinding, wrongDiskError } from './state-audit.ts';
 import { CHECK_STATE, type StateChecks } from './state-checks.ts';
 import type { StateStore } from './state-store.ts';

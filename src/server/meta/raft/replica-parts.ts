@@ -14,7 +14,7 @@ import {
   RAFT_HEARTBEAT_TICKS,
   RAFT_INFLIGHT_MAX,
 } from '../limits.ts';
-import { type Applied, NotLeaderError, type Replica } from '../replica.ts';
+import { type Applied, NotLeaderError, type Replica } from '../replica/replica.ts';
 import { AdmissionGate } from './admission-gate.ts';
 import { Applier } from './applier.ts';
 import { ApplyLoop } from './apply-loop.ts';

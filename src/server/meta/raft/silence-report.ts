@@ -1,7 +1,7 @@
 import { type RaftMessage, RaftMessageType } from '../../../gen/ringfs/v1/raft.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { SESSION_SILENCE_TOLD_AGE_MS_MAX } from '../limits.ts';
-import type { SilentSession } from '../replica.ts';
+import type { SilentSession } from '../replica/replica.ts';
 
 /**
  * The sessions from which the leader has not heard for a while. The leader sends them with its

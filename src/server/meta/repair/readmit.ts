@@ -1,7 +1,7 @@
 import type { ReadmitReply, ReadmitRequest } from '../../../gen/ringfs/v1/admin.ts';
 import { MemberChangeLaterError, MemberChangeRefusedError } from '../raft/membership.ts';
 import type { RaftReplica } from '../raft/raft-replica.ts';
-import { NotLeaderError } from '../replica.ts';
+import { NotLeaderError } from '../replica/replica.ts';
 
 type Result = NonNullable<ReadmitReply['result']>;
 type Asked = Pick<RaftReplica, 'readmit' | 'leader' | 'members'>;

@@ -5,12 +5,12 @@ import { chargedBytes } from '../../../core/namespace/reservations.ts';
 import type { ApplyOutcome, ChangeSet } from '../../../core/namespace/types.ts';
 import { Charges, chargedDirectory, guestsOf } from '../../../core/namespace/usage/charge.ts';
 import type { Commit, CommitResult } from '../../../gen/ringfs/v1/namespace.ts';
-import type { LeaderContext } from '../context.ts';
-import { proposeCommand } from '../propose.ts';
-import type { Applied } from '../replica.ts';
-import { type Account, type Amount, amountOf, type Needs, NOTHING, sum } from './account.ts';
+import { type Account, type Amount, amountOf, type Needs, NOTHING, sum } from '../leader/usage/account.ts';
+import { type ChangedFiles, changedFiles } from '../leader/usage/overlaps.ts';
+import { proposeCommand } from '../replica/propose.ts';
+import type { Applied } from '../replica/replica.ts';
+import type { LeaderContext } from '../requests/context.ts';
 import { dryRun } from './dry-run.ts';
-import { type ChangedFiles, changedFiles } from './overlaps.ts';
 
 /** A commit waits so often for the batch before it. Then its client sends it again. */
 const BATCH_WAITS_MAX = 250;

@@ -12,7 +12,7 @@ import { RowView } from '../../../core/namespace/row-view.ts';
 import { DENTRY } from '../../../core/namespace/rows.ts';
 import { type ApplyOutcome, RowNotLoaded } from '../../../core/namespace/types.ts';
 import type { Commit } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Replica } from '../replica.ts';
+import type { Replica } from '../replica/replica.ts';
 
 /** Rows that are thrown away need no reference counts. */
 class ScratchRows extends RowView {

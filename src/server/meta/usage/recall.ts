@@ -1,4 +1,4 @@
-import type { LeaderContext } from '../context.ts';
+import type { LeaderContext } from '../requests/context.ts';
 
 type Lead = LeaderContext['lead'];
 

@@ -2,8 +2,8 @@ import { findAttrs } from '../../../core/namespace/read.ts';
 import { chargedDirectory, groupId, userId } from '../../../core/namespace/usage/charge.ts';
 import type { StatFsReply } from '../../../gen/ringfs/v1/meta.ts';
 import { QuotaKind, type QuotaPlace } from '../../../gen/ringfs/v1/usage.ts';
-import type { LeaderContext } from '../context.ts';
-import { type Account, type Amount, usedOf } from './account.ts';
+import { type Account, type Amount, usedOf } from '../leader/usage/account.ts';
+import type { LeaderContext } from '../requests/context.ts';
 
 /** The figures of the whole tree, replaced by those of the quotas with the least room. */
 export async function withinQuotas(

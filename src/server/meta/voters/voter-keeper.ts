@@ -8,7 +8,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { type MemberChange, MemberChangeLaterError, MemberChangeRefusedError } from '../raft/membership.ts';
 import type { RaftReplica } from '../raft/raft-replica.ts';
-import { Chore } from '../snapshots/chore.ts';
+import { Chore } from '../replica/chore.ts';
 
 const LOOK_INTERVAL_MS = 250;
 /** A follower that keeps up stores a committed entry within some 20 ms. */

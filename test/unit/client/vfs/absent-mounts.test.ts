@@ -9,7 +9,7 @@ import { O_RDWR } from '../../../../src/base/posix.ts';
 import { LOCK_END_MAX } from '../../../../src/core/namespace/locks/ranges.ts';
 import { findAttrs } from '../../../../src/core/namespace/read.ts';
 import { ABSENCE_MS_MAX } from '../../../../src/server/meta/limits.ts';
-import { readSession } from '../../../../src/server/meta/session-rows.ts';
+import { readSession } from '../../../../src/server/meta/replica/session-rows.ts';
 import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';
 import { openFile } from '../../../support/meta/scene-file.ts';
 import { SurvivingMount } from '../../../support/mount/surviving-mount.ts';

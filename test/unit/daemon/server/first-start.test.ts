@@ -10,7 +10,7 @@ import {
   storedIdentity,
 } from '../../../../src/daemon/server/identity.ts';
 import { BootstrapState } from '../../../../src/gen/ringfs/v1/admin.ts';
-import { BootstrapRefusedError } from '../../../../src/server/meta/bootstrap.ts';
+import { BootstrapRefusedError } from '../../../../src/server/meta/voters/bootstrap.ts';
 import { CliError } from '../../../../src/text/cli-error.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';

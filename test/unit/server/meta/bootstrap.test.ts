@@ -1,7 +1,11 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { BootstrapReply, BootstrapRequest } from '../../../../src/gen/ringfs/v1/admin.ts';
-import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../../../src/server/meta/bootstrap.ts';
+import {
+  Bootstrap,
+  BootstrapRefusedError,
+  bootstrapReply,
+} from '../../../../src/server/meta/voters/bootstrap.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 

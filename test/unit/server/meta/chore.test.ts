@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Deferred, deferred } from '../../../../src/base/async.ts';
-import { Chore } from '../../../../src/server/meta/snapshots/chore.ts';
+import { Chore } from '../../../../src/server/meta/replica/chore.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { isSettled } from '../../../support/meta/meta-server-fixture.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { ROOT_INO } from '../../../../src/base/ids.ts';
-import { forSender } from '../../../../src/server/meta/manage-clients.ts';
+import { forSender } from '../../../../src/server/meta/admin/manage-clients.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import * as op from '../../../support/namespace/namespace-ops.ts';
 

@@ -11,10 +11,10 @@ import {
   Coherence,
   type CoherenceComponents,
 } from '../../../../src/server/meta/leader/coherence/coherence.ts';
-import { DirectoryParents } from '../../../../src/server/meta/leader/directory-parents.ts';
 import type { Session } from '../../../../src/server/meta/leader/sessions/sessions.ts';
 import { SESSIONS_MAX } from '../../../../src/server/meta/limits.ts';
-import { OverloadedError } from '../../../../src/server/meta/replica.ts';
+import { DirectoryParents } from '../../../../src/server/meta/replica/directory-parents.ts';
+import { OverloadedError } from '../../../../src/server/meta/replica/replica.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { MetaCluster } from '../../../support/meta/meta-cluster.ts';
 import { isSettled } from '../../../support/meta/meta-server-fixture.ts';

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { S_IFDIR } from '../../../../src/base/posix.ts';
 import type { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
-import { DirectoryParents } from '../../../../src/server/meta/leader/directory-parents.ts';
 import { DIRECTORY_PARENTS_MAX } from '../../../../src/server/meta/limits.ts';
+import { DirectoryParents } from '../../../../src/server/meta/replica/directory-parents.ts';
 
 /** Each directory lies in the one with the next lower number. */
 const attrOf = (ino: number) => ({ ino, parent: ino - 1, mode: S_IFDIR, nlink: 2 }) as Attr;

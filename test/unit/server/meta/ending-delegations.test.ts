@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { ERRNO } from '../../../../src/base/errno.ts';
 import { ROOT_INO } from '../../../../src/base/ids.ts';
-import { proposeCommand } from '../../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../../src/server/meta/replica/propose.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
 import { inoOf } from '../../../support/meta/stub-meta-client.ts';
 import { bytes, mkdir, mkfile } from '../../../support/namespace/namespace-ops.ts';

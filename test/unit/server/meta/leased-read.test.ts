@@ -2,9 +2,9 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { S_IFDIR, S_IFREG } from '../../../../src/base/posix.ts';
 import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
-import type { SessionContext } from '../../../../src/server/meta/context.ts';
 import { LeaseTable } from '../../../../src/server/meta/leader/coherence/leases/leases.ts';
-import { leasedRead } from '../../../../src/server/meta/leased-read.ts';
+import type { SessionContext } from '../../../../src/server/meta/requests/context.ts';
+import { leasedRead } from '../../../../src/server/meta/requests/leased-read.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 
 const [FROM, TO, FILE, OTHER] = [5, 6, 7, 8];

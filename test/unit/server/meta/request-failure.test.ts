@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { ReplicaStoppedError } from '../../../../src/server/meta/raft/errors.ts';
-import { requestFailure } from '../../../../src/server/meta/request-failure.ts';
+import { requestFailure } from '../../../../src/server/meta/streams/request-failure.ts';
 import { MemoryReplica } from '../../../support/meta/memory-replica.ts';
 import { NamespaceMachine } from '../../../support/namespace/namespace-machine.ts';
 

@@ -8,7 +8,7 @@ import {
   SESSION_HELLO_MS,
   SESSION_SWEEP_INTERVAL_MS,
 } from '../../../../src/server/meta/limits.ts';
-import { sessionExists } from '../../../../src/server/meta/session-rows.ts';
+import { sessionExists } from '../../../../src/server/meta/replica/session-rows.ts';
 import { leaderFixture, type MetaServerFixture, turn } from '../../../support/meta/meta-server-fixture.ts';
 import { nonceOf, type RequestBody, type StubMetaClient } from '../../../support/meta/stub-meta-client.ts';
 import { mkfile } from '../../../support/namespace/namespace-ops.ts';

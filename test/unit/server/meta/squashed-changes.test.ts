@@ -4,7 +4,7 @@ import { F_RDLCK, F_UNLCK, F_WRLCK, S_IFBLK } from '../../../../src/base/posix.t
 import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { RELATIVE_INO_MAX } from '../../../../src/core/namespace/limits.ts';
 import type { Op, Precondition } from '../../../../src/gen/ringfs/v1/namespace.ts';
-import { proposeCommand } from '../../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../../src/server/meta/replica/propose.ts';
 import {
   ALICE,
   accessList,

@@ -18,7 +18,7 @@ import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { ChangesUpTo, ChangeType } from '../../../../src/gen/ringfs/v1/journal.ts';
 import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { UnknownRequest } from '../../../../src/ports/rpc.ts';
-import { proposeCommand } from '../../../../src/server/meta/propose.ts';
+import { proposeCommand } from '../../../../src/server/meta/replica/propose.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
 import { MountScene, type SceneMount } from '../../../support/meta/mount-scene.ts';

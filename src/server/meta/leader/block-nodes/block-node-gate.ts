@@ -8,8 +8,8 @@ import type { ClusterRow } from '../../../../gen/ringfs/v1/rows.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import { BLOCK_NODE_ALIVE_MS } from '../../limits.ts';
-import type { Replica } from '../../replica.ts';
-import { WrongClusterError } from '../../wrong-cluster-error.ts';
+import type { Replica } from '../../replica/replica.ts';
+import { WrongClusterError } from '../../replica/wrong-cluster-error.ts';
 import type { BlockNodeRegistry } from './block-node-registry.ts';
 
 /** One entry is not enough: two histories may have the same comparison of replicas at one index. */

@@ -22,8 +22,8 @@ import {
 } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import { BLOCK_NODE_ALIVE_MS, BLOCK_NODE_USED_CHANGE_BYTES } from '../../limits.ts';
-import { proposeCommand } from '../../propose.ts';
-import type { Replica } from '../../replica.ts';
+import { proposeCommand } from '../../replica/propose.ts';
+import type { Replica } from '../../replica/replica.ts';
 import { BlockCredit } from './block-credit.ts';
 import { type Capacity, CapacityMeter } from './capacity.ts';
 

@@ -9,7 +9,7 @@ import type { CommitRequest } from '../../../../gen/ringfs/v1/meta.ts';
 import type { Batch, Commit } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
-import type { Replica } from '../../replica.ts';
+import type { Replica } from '../../replica/replica.ts';
 
 const CHECK_INTERVAL_MS = 250;
 /** A full cluster takes new files again with this much room. So its answer does not flicker. */

@@ -7,7 +7,7 @@ import type { ApplyOutcome, Granted } from '../../../../core/namespace/types.ts'
 import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import { DELEGATION_CHECK_MS } from '../../limits.ts';
-import type { Replica } from '../../replica.ts';
+import type { Replica } from '../../replica/replica.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
 import { CoherenceCounters, countTransition } from './counters.ts';
 import { type DelegationRecord, DelegationTable } from './delegation-table.ts';

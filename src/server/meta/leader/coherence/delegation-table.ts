@@ -16,8 +16,8 @@ import { step } from '../../../../core/coherence/table.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import { DELEGATION_CHECK_MS, DELEGATION_MEMORY_MAX, LEASE_MARGIN_MS, LEASE_TTL_MS } from '../../limits.ts';
-import { proposeCommand } from '../../propose.ts';
-import { isTransient, type Replica } from '../../replica.ts';
+import { proposeCommand } from '../../replica/propose.ts';
+import { isTransient, type Replica } from '../../replica/replica.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
 import type { CoherencePolicy } from './policy/policy.ts';
 

@@ -1,6 +1,6 @@
 import type { Timers } from '../../../../ports/clock.ts';
 import { SNAPSHOT_FLUSH_MS_MAX, SNAPSHOT_FLUSH_RETRY_MS } from '../../limits.ts';
-import type { Replica } from '../../replica.ts';
+import type { Replica } from '../../replica/replica.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
 import type { Coherence } from './coherence.ts';
 

@@ -3,7 +3,7 @@ import { S_IFDIR } from '../../../../base/posix.ts';
 import { readdir } from '../../../../core/namespace/read.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
-import type { Replica } from '../../replica.ts';
+import type { Replica } from '../../replica/replica.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
 import type { CoherenceCounters } from './counters.ts';
 import type { DelegationTable } from './delegation-table.ts';

@@ -1,7 +1,7 @@
 import { coveringDirectory } from '../../../../core/namespace/delegations.ts';
 import { findAttrs, lookup } from '../../../../core/namespace/read.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
-import type { Replica } from '../../replica.ts';
+import type { Replica } from '../../replica/replica.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { Downgrades, Obstacle } from './downgrades.ts';
 import type { ImplicitDelegations } from './implicit-delegations.ts';

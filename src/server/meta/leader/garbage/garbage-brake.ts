@@ -3,8 +3,8 @@ import { readReclaim } from '../../../../core/namespace/read-reclaim.ts';
 import { isImplausible } from '../../../../core/namespace/suspect-copies.ts';
 import type { BlockCopy, GarbageHold } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { Logger } from '../../../../ports/logger.ts';
-import { proposeCommand } from '../../propose.ts';
-import type { Replica } from '../../replica.ts';
+import { proposeCommand } from '../../replica/propose.ts';
+import type { Replica } from '../../replica/replica.ts';
 
 const ALARM =
   'garbage collection has stopped, because implausibly many blocks belong to no file. If the metadata is ' +

@@ -14,6 +14,8 @@ import type { BlockNodeState } from '../../../../gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
+import type { GarbageGrace } from '../../grace/garbage-grace.ts';
+import { IndexHistory } from '../../grace/index-history.ts';
 import {
   GC_BATCH_BLOCKS,
   GC_BATCHES_MAX,
@@ -25,11 +27,9 @@ import {
   GC_SETTLE_MS,
   GC_UNREFERENCED_GRACES,
 } from '../../limits.ts';
-import { proposeCommand } from '../../propose.ts';
-import { isTransient, NotLeaderError, type Replica } from '../../replica.ts';
-import type { Retention } from '../../retention.ts';
+import { proposeCommand } from '../../replica/propose.ts';
+import { isTransient, NotLeaderError, type Replica } from '../../replica/replica.ts';
 import { GarbageBrake } from './garbage-brake.ts';
-import { IndexHistory } from './index-history.ts';
 
 /**
  * Tells the block node at `address` to delete copies with an upload index below `before`. Throws if
@@ -58,7 +58,7 @@ export interface GarbageCollectorOptions {
   /** The grace period unless an operator has chosen one. */
   readonly graceMs: number;
   /** Absent: no period is chosen, and each leader begins the grace period anew. */
-  readonly retention?: Pick<Retention, 'history' | 'chosenMs' | 'known' | 'releasedIndex'>;
+  readonly grace?: Pick<GarbageGrace, 'history' | 'chosenMs' | 'known' | 'releasedIndex'>;
 }
 
 /** Blocks that one command has marked. */
@@ -107,11 +107,11 @@ export class GarbageCollector {
     this.#c = components;
     this.brake = new GarbageBrake(components);
     this.#options = options;
-    this.#history = options.retention?.history ?? new IndexHistory();
+    this.#history = options.grace?.history ?? new IndexHistory();
   }
 
   get graceMs(): number {
-    return this.#options.retention?.chosenMs ?? this.#options.graceMs;
+    return this.#options.grace?.chosenMs ?? this.#options.graceMs;
   }
 
   /** The grace period in force. A nearly full node shortens only a period that is not chosen. */
@@ -121,7 +121,7 @@ export class GarbageCollector {
       const left = info.availableBytes ?? info.capacityBytes - info.usedBytes;
       return left < GC_NEARLY_FULL_PART * info.capacityBytes ? [info.id] : [];
     });
-    const chosen = this.#options.retention?.chosenMs !== undefined;
+    const chosen = this.#options.grace?.chosenMs !== undefined;
     const shortened = !chosen && nearlyFull.length > 0;
     return {
       graceMs: shortened ? Math.min(this.graceMs, GC_GRACE_FULL_MS) : this.graceMs,
@@ -277,7 +277,7 @@ export class GarbageCollector {
 
   /** The grace period is over for blocks that were condemned up to this index. -1: for none. */
   #dueIndex(graceMs: number): number {
-    const { known = true, releasedIndex = -1 } = this.#options.retention ?? {};
+    const { known = true, releasedIndex = -1 } = this.#options.grace ?? {};
     const due = known ? this.#history.before(this.#c.timers.nowMs() - graceMs) : undefined;
     return Math.max(due ?? -1, releasedIndex, this.#releasedIndex);
   }

@@ -12,9 +12,9 @@ import {
   ORPHANS_PER_REAP_MAX,
   ORPHANS_URGENT_MIN,
 } from '../../limits.ts';
-import { type Pace, pauseAfterStep } from '../../pace.ts';
-import { proposeCommand } from '../../propose.ts';
-import { isTransient, type Replica } from '../../replica.ts';
+import { type Pace, pauseAfterStep } from '../../replica/pace.ts';
+import { proposeCommand } from '../../replica/propose.ts';
+import { isTransient, type Replica } from '../../replica/replica.ts';
 import type { Session, SessionTable } from '../sessions/sessions.ts';
 import { type Answer, OpenQueries } from './open-queries.ts';
 import { OrphanQueue } from './orphan-queue.ts';

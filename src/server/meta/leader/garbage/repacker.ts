@@ -8,9 +8,9 @@ import type { BlockService } from '../../../../ports/block-service.ts';
 import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import { REPACK_BYTES_MAX, REPACK_PAGE_PACKS, REPACK_PAUSE_MS } from '../../limits.ts';
-import { readPacked } from '../../packed-content.ts';
-import { proposeCommand } from '../../propose.ts';
-import { isTransient, type Replica } from '../../replica.ts';
+import { readPacked } from '../../replica/packed-content.ts';
+import { proposeCommand } from '../../replica/propose.ts';
+import { isTransient, type Replica } from '../../replica/replica.ts';
 
 export interface RepackerComponents {
   readonly replica: Replica;

@@ -1,7 +1,7 @@
 import { sessionGrantsKey } from '../../../../core/namespace/keys.ts';
 import { SESSION_GRANTS } from '../../../../core/namespace/rows.ts';
 import type { RowSource } from '../../../../core/namespace/types.ts';
-import { readSession } from '../../session-rows.ts';
+import { readSession } from '../../replica/session-rows.ts';
 
 /** `host:pid:/mount point`, the name of a mount of any release. */
 const MOUNT_NAME = /^[^:]*:\d+:\//;

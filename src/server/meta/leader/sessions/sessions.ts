@@ -23,8 +23,6 @@ import type { NoteReads } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { RecallCredit } from '../../../../gen/ringfs/v1/usage.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
-import type { CheckOrder } from '../../access/check-order.ts';
-import type { WrittenInodes } from '../../access/written-inodes.ts';
 import {
   ABSENCE_MS_MAX,
   SESSION_SWEEP_INTERVAL_MS,
@@ -33,14 +31,16 @@ import {
   SESSIONS_MAX,
   SESSIONS_PER_CLIENT_MAX,
 } from '../../limits.ts';
-import type { DeferredHandOvers } from '../../paths/deferred.ts';
-import { proposeCommand } from '../../propose.ts';
-import { isTransient, ProposalLostError, type Replica } from '../../replica.ts';
+import { proposeCommand } from '../../replica/propose.ts';
+import { isTransient, ProposalLostError, type Replica } from '../../replica/replica.ts';
 import type { LeaseHolder } from '../coherence/leases/lease-holder.ts';
 import type { LeaseTable } from '../coherence/leases/leases.ts';
+import type { CheckOrder } from './check-order.ts';
+import type { DeferredHandOvers } from './deferred-hand-overs.ts';
 import { readHoldings } from './holdings.ts';
 import { SilenceClock } from './silence-clock.ts';
 import { type NamedSession, SilentClients, sessionFields } from './silent-clients.ts';
+import type { WrittenInodes } from './written-inodes.ts';
 
 /** Four pings are missing by then. */
 const QUIET_MS = 1_000;

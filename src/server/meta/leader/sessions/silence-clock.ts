@@ -1,6 +1,6 @@
 import type { Clock } from '../../../../ports/clock.ts';
 import { SESSION_HELLO_MS, SESSION_SWEEP_INTERVAL_MS } from '../../limits.ts';
-import type { SilentSession } from '../../replica.ts';
+import type { SilentSession } from '../../replica/replica.ts';
 
 interface Heard {
   lastContactMs: number;

@@ -12,8 +12,8 @@ import { decodeDump } from '../../../../../src/server/meta/maintenance/dump-form
 import { Dumps } from '../../../../../src/server/meta/maintenance/dumps.ts';
 import { MaintenanceError } from '../../../../../src/server/meta/maintenance/errors.ts';
 import { loadDump } from '../../../../../src/server/meta/maintenance/load-dump.ts';
-import { proposeCommand } from '../../../../../src/server/meta/propose.ts';
-import { NotLeaderError } from '../../../../../src/server/meta/replica.ts';
+import { proposeCommand } from '../../../../../src/server/meta/replica/propose.ts';
+import { NotLeaderError } from '../../../../../src/server/meta/replica/replica.ts';
 import { fileOf, inOrder, streamOf } from '../../../../support/meta/dumps.ts';
 import { namespaceFindings } from '../../../../support/namespace/namespace-findings.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';

@@ -17,7 +17,7 @@ import { Proposals } from '../../../../../src/server/meta/raft/proposals.ts';
 import { ReadRounds } from '../../../../../src/server/meta/raft/read-rounds.ts';
 import { StateStore } from '../../../../../src/server/meta/raft/state-store.ts';
 import { Ticker } from '../../../../../src/server/meta/raft/ticker.ts';
-import { type Applied, ProposalLostError } from '../../../../../src/server/meta/replica.ts';
+import { type Applied, ProposalLostError } from '../../../../../src/server/meta/replica/replica.ts';
 import { SteppedTimers } from '../../../../support/clock/stepped-timers.ts';
 import { RecordingLogger } from '../../../../support/output/recording-logger.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';

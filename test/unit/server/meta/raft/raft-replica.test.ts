@@ -9,7 +9,7 @@ import { openMetaStorage } from '../../../../../src/io/rocksdb/meta-storage.ts';
 import type { MetaStorage } from '../../../../../src/ports/meta-storage.ts';
 import { SESSION_SILENCE_TOLD_AGE_MS_MAX } from '../../../../../src/server/meta/limits.ts';
 import type { RaftReplica } from '../../../../../src/server/meta/raft/raft-replica.ts';
-import { NotLeaderError, ProposalLostError } from '../../../../../src/server/meta/replica.ts';
+import { NotLeaderError, ProposalLostError } from '../../../../../src/server/meta/replica/replica.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
 import { makeClustersAt } from '../../../../support/raft/old-level.ts';
 import { CLUSTER_ID, openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';

@@ -1,0 +1,165 @@
+import { errnoName, FsError } from '../../../base/errno.ts';
+import { ROOT_INO } from '../../../base/ids.ts';
+import { needsPermissions } from '../../../core/access/grant.ts';
+import { LEVEL } from '../../../core/namespace/level.ts';
+import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
+import { findAttrs, readClients } from '../../../core/namespace/read.ts';
+import type { RowSource } from '../../../core/namespace/types.ts';
+import type { ClientsReply, ClientsRequest } from '../../../gen/ringfs/v1/admin.ts';
+import type { ClientRights, Command, Subtree } from '../../../gen/ringfs/v1/namespace.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import { checkGrant, checkLevel } from '../replica/check-level.ts';
+import { directoryAt } from '../replica/directory-at.ts';
+import { proposeCommand } from '../replica/propose.ts';
+import { isTransient, type Replica } from '../replica/replica.ts';
+import type { ClientRegistry } from '../requests/client-registry.ts';
+import { clusterTime } from '../requests/context.ts';
+
+interface ManageClientsComponents {
+  readonly replica: Replica;
+  readonly timers: Timers;
+  readonly clients: ClientRegistry;
+  /** The streams of a client to this server. */
+  readonly streamsOf: (name: string) => readonly { readonly remote: string; readonly keyId: string }[];
+  /** Has mounts send their pending changes. */
+  readonly flush: () => Promise<unknown>;
+}
+
+type Result = NonNullable<ClientsReply['result']>;
+
+/**
+ * Makes a change if the administrator asks for one, and lists all clients. A refusal is an answer,
+ * so it rejects only with unexpected errors.
+ */
+export async function manageClients(
+  { replica, timers, clients, streamsOf, flush }: ManageClientsComponents,
+  { change }: ClientsRequest,
+): Promise<Result> {
+  try {
+    if (change?.$case === 'revoke') {
+      await clients.refresh();
+      if (!clients.table.list.clients.some(({ name }) => name === change.value)) {
+        return { $case: 'refused', value: `there is no client ${change.value}` };
+      }
+    }
+    // A mount may have made the directory ahead of the cluster.
+    if (change?.$case === 'add' && change.value.subtree !== undefined) await flush();
+    if (change?.$case === 'set' && change.value.wanted?.subtree?.ino === 0) await flush();
+    const command = change && (await commandOf(change, { replica, timers }));
+    const refused = command && (await propose(replica, command));
+    if (refused !== undefined) return { $case: 'refused', value: refused };
+    await replica.readBarrier();
+    await clients.refresh();
+    const rooted = clients.table.list.clients.map((rights) => ({
+      rights,
+      root: rights.subtree?.ino ?? ROOT_INO,
+      path: rights.subtree?.path ?? '/',
+    }));
+    const list = (await withPresentPaths(replica.state, rooted)).map(({ rights, root: ino, path }) => ({
+      rights: rights.subtree === undefined ? rights : { ...rights, subtree: { ino, path } },
+      connectedFrom: streamsOf(rights.name).map(({ remote }) => remote),
+      connectedKeys: streamsOf(rights.name).map(({ keyId }) => keyId),
+    }));
+    return { $case: 'clients', value: { clients: list } };
+  } catch (error) {
+    if (error instanceof FsError && change !== undefined && change.$case !== 'revoke') {
+      return { $case: 'refused', value: change.$case === 'credentials' ? error.reason : error.message };
+    }
+    if (!isTransient(error)) throw error;
+    const { id = '', address = '' } = replica.leader() ?? {};
+    return { $case: 'notLeader', value: { id, address } };
+  }
+}
+
+/**
+ * A gateway of release 0.4 would let the tokens of a person or a machine act as root. It refuses
+ * those of a suspended client.
+ */
+export function forSender(request: ClientsRequest, { result }: ClientsReply): ClientsReply {
+  if (request.checksPermissions === true || result?.$case !== 'clients') return { result };
+  const clients = result.value.clients.map(({ rights, ...state }) => ({
+    ...state,
+    rights: rights && needsPermissions(rights) ? { ...rights, suspended: true } : rights,
+  }));
+  return { result: { $case: 'clients', value: { clients } } };
+}
+
+/** Throws FsError ENOENT, ENOTDIR if the path of a client leads to no directory. */
+async function commandOf(
+  change: NonNullable<ClientsRequest['change']>,
+  { replica, timers }: Pick<ManageClientsComponents, 'replica' | 'timers'>,
+): Promise<NonNullable<Command['body']>> {
+  if (change.$case === 'revoke') return { $case: 'removeClient', value: { name: change.value } };
+  if (change.$case === 'resume') {
+    await replica.readBarrier();
+    const client = (await readClients(replica.state)).clients.find(({ name }) => name === change.value);
+    if (client === undefined) throw new FsError('ENOENT', `there is no client ${change.value}`);
+    return { $case: 'setClient', value: { client: { ...client, suspended: undefined } } };
+  }
+  const added = clusterTime(timers);
+  if (change.$case === 'credentials') {
+    await replica.readBarrier();
+    const { name, change: asked } = change.value;
+    const timed = asked?.$case === 'add' ? { ...asked, value: { ...asked.value, added } } : asked;
+    return { $case: 'changeCredentials', value: { name, change: timed } };
+  }
+  await replica.readBarrier();
+  const { state } = replica;
+  if (change.$case !== 'add') {
+    await checkLevel(state, LEVEL.permissions, 'a change of rights that keeps the keys needs');
+    const { seen, wanted } = change.value;
+    if (seen === undefined || wanted === undefined) throw new FsError('EINVAL', 'incomplete');
+    const next = change.$case === 'set' ? await placed(state, seen, wanted) : followed(seen, wanted);
+    return { $case: 'changeRights', value: { seen, wanted: { ...next, added } } };
+  }
+  await checkGrant(state, change.value);
+  const { subtree, ...rights } = change.value;
+  // A command of release 0.4 lacks the field, and must not make a machine root.
+  const earlier = (await readClients(state)).clients.find(({ name }) => name === rights.name);
+  const isMachine = rights.squash === undefined && (rights.rootSquash ?? earlier?.rootSquash) === true;
+  const rootSquash = isMachine ? true : undefined;
+  const credentials = rights.credentials && {
+    all: rights.credentials.all.map((each) => ({ ...each, added })),
+  };
+  const client: ClientRights = { ...rights, rootSquash, suspended: undefined, added, credentials };
+  if (subtree !== undefined) {
+    client.subtree =
+      subtree.ino === 0
+        ? { ...subtree, ino: await directoryAt(state, subtree.path, 'be the path of a client') }
+        : await keptSubtree(state, rights.name, subtree);
+  }
+  return { $case: 'setClient', value: { client } };
+}
+
+/** `wanted` with the inode of its directory. Throws FsError ENOENT, ENOTDIR. */
+async function placed(state: RowSource, seen: ClientRights, wanted: ClientRights): Promise<ClientRights> {
+  const { subtree } = wanted;
+  if (subtree === undefined || subtree.ino === seen.subtree?.ino) return wanted;
+  const ino = await directoryAt(state, subtree.path, 'be the path of a client');
+  return { ...wanted, subtree: { ...subtree, ino } };
+}
+
+/** Takes from `wanted` only what a user database decides. Throws FsError EINVAL. */
+function followed(seen: ClientRights, { squash, groups, groupsSource }: ClientRights): ClientRights {
+  if (seen.account !== undefined && squash?.uid === seen.squash?.uid) {
+    return { ...seen, squash, groups, groupsSource };
+  }
+  throw new FsError('EINVAL', `${seen.name} follows no such account`);
+}
+
+/**
+ * The directory that a client has already. Its path may lead to another directory by now. Throws
+ * FsError ENOENT.
+ */
+async function keptSubtree(state: RowSource, name: string, { ino, path }: Subtree): Promise<Subtree> {
+  const kept = (await readClients(state)).clients.find((client) => client.name === name)?.subtree;
+  if (kept?.ino === ino && (await findAttrs(state, [ino])).some(({ nlink }) => nlink > 0)) return kept;
+  throw new FsError('ENOENT', `${name} has its directory no longer; name one with --path`, { path });
+}
+
+/** Returns the reason if the state machine refuses the command. */
+async function propose(replica: Replica, command: NonNullable<Command['body']>): Promise<string | undefined> {
+  const { body } = (await proposeCommand(replica, command)).outcome.result;
+  if (body?.$case !== 'rejected') return undefined;
+  return `${errnoName(body.value.errno)}: ${body.value.detail}`;
+}

@@ -1,0 +1,74 @@
+import { FsError } from '../../../base/errno.ts';
+import { msOfInstant } from '../../../base/instant.ts';
+import { openLinks, readLinks } from '../../../core/namespace/links.ts';
+import { withPresentPaths } from '../../../core/namespace/paths/places.ts';
+import { findAttrs, readClients } from '../../../core/namespace/read.ts';
+import type { RowSource } from '../../../core/namespace/types.ts';
+import type { LinkState, Links, LinksRequest } from '../../../gen/ringfs/v1/admin.ts';
+import type { Timers } from '../../../ports/clock.ts';
+import { proposeOrFail } from '../replica/propose.ts';
+import type { Replica } from '../replica/replica.ts';
+import { clusterTime } from '../requests/context.ts';
+
+/**
+ * Makes a change if the request has one, and lists the open links. Throws FsError for a refusal,
+ * and what `Replica.propose` throws.
+ */
+export async function manageLinks(
+  { replica, timers }: { readonly replica: Replica; readonly timers: Timers },
+  { login, ask }: LinksRequest,
+): Promise<Links> {
+  await replica.readBarrier();
+  const now = clusterTime(timers);
+  const nowSec = now.sec;
+  const list = (id?: string): Promise<Found> => find(replica.state, nowSec, { id, maker: login?.name });
+  if (ask?.$case === 'add') {
+    if (login === undefined) throw new FsError('EINVAL', 'a link needs a maker');
+    const { lifeSec, ...target } = ask.value;
+    const { name: maker, keyId } = login;
+    const add = { ...target, maker, keyId, createdSec: nowSec, expiresSec: nowSec + lifeSec };
+    // Links to deleted files are not listed, so they must not count against the maker.
+    const { gone: revoke } = await list();
+    await proposeOrFail(replica, { $case: 'changeLinks', value: { nowSec, revoke, add } });
+  } else if (ask?.$case === 'revoke') {
+    const { links, gone } = await list(ask.value);
+    if (links.length + gone.length === 0) throw new FsError('ENOENT', 'there is no such link');
+    await proposeOrFail(replica, { $case: 'changeLinks', value: { nowSec, revoke: [ask.value] } });
+  }
+  const only = ask?.$case === 'add' ? ask.value.id : ask?.value;
+  return { links: (await list(only)).links, nowMs: msOfInstant(now) };
+}
+
+interface Found {
+  readonly links: LinkState[];
+  /** The ids of the links whose file was deleted. */
+  readonly gone: string[];
+}
+
+async function find(
+  state: RowSource,
+  nowSec: number,
+  wanted: { readonly id: string | undefined; readonly maker: string | undefined },
+): Promise<Found> {
+  const fitting = (await readLinks(state)).filter(
+    ({ id, maker }) => id === (wanted.id ?? id) && maker === (wanted.maker ?? maker),
+  );
+  const open = openLinks(fitting, (await readClients(state)).clients, nowSec);
+  const attrs = await findAttrs(state, [...new Set(open.map(({ link }) => link.ino))]);
+  const living = new Set(attrs.filter(({ nlink }) => nlink > 0).map(({ ino }) => ino));
+  const places = [...new Set(open.flatMap(({ maker }) => maker.subtree ?? []))];
+  const placed = await withPresentPaths(
+    state,
+    places.map(({ ino, path }) => ({ root: ino, path })),
+  );
+  const subtrees = new Map(placed.map(({ root: ino, path }) => [ino, { ino, path }]));
+  return {
+    links: open
+      .filter(({ link }) => living.has(link.ino))
+      .map(({ link, maker: { subtree } }) => ({
+        link,
+        subtree: subtree && (subtrees.get(subtree.ino) ?? subtree),
+      })),
+    gone: open.filter(({ link }) => !living.has(link.ino)).map(({ link }) => link.id),
+  };
+}

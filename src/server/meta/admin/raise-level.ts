@@ -1,0 +1,60 @@
+import { LEVEL_MAX, levelOf } from '../../../core/namespace/level.ts';
+import { readCluster } from '../../../core/namespace/read.ts';
+import type { ServerLevel, UpgradeReply, UpgradeRequest } from '../../../gen/ringfs/v1/admin.ts';
+import { proposeCommand } from '../replica/propose.ts';
+import { isTransient, type Replica } from '../replica/replica.ts';
+
+export interface RaiseLevelComponents {
+  readonly replica: Replica;
+  /** The block nodes that are not removed, with the highest level that each has reported. */
+  readonly blockNodes: () => Promise<readonly ServerLevel[]>;
+}
+
+type Result = NonNullable<UpgradeReply['result']>;
+
+/**
+ * Raises the cluster to the highest level that this leader knows, if all servers know it too. A
+ * refusal is an answer, so it rejects only with unexpected errors.
+ */
+export async function raiseLevel(
+  components: RaiseLevelComponents,
+  { dryRun, force }: UpgradeRequest,
+): Promise<Result> {
+  const { replica } = components;
+  try {
+    await replica.readBarrier();
+    const before = levelOf(await readCluster(replica.state));
+    const target = replica.levelMaxOf(replica.id) ?? LEVEL_MAX;
+    const servers = await serverLevels(components);
+    if (dryRun || before >= target) return { $case: 'levels', value: { before, level: before, servers } };
+    const older = servers.filter(({ levelMax = target }) => levelMax < target);
+    if (older.length > 0) {
+      return { $case: 'refused', value: `level ${target} is unknown to the RingFS on ${names(older)}` };
+    }
+    const silent = servers.filter(({ levelMax }) => levelMax === undefined);
+    if (silent.length > 0 && !force) {
+      return {
+        $case: 'retry',
+        value: `no word from ${names(silent)}; start or remove what is down, or use --force`,
+      };
+    }
+    await proposeCommand(replica, { $case: 'raiseLevel', value: { level: target } });
+    return { $case: 'levels', value: { before, level: levelOf(await readCluster(replica.state)), servers } };
+  } catch (error) {
+    if (!isTransient(error)) throw error;
+    const { id = '', address = '' } = replica.leader() ?? {};
+    return { $case: 'notLeader', value: { id, address } };
+  }
+}
+
+/** Members and block nodes. A server with both roles appears once, with the lower of its levels. */
+async function serverLevels({ replica, blockNodes }: RaiseLevelComponents): Promise<ServerLevel[]> {
+  const members = replica.members().map(({ id }) => ({ id, levelMax: replica.levelMaxOf(id) }));
+  const all = [...members, ...(await blockNodes())];
+  return [...new Set(all.map(({ id }) => id))].sort().map((id) => {
+    const told = all.flatMap((server) => (server.id === id ? (server.levelMax ?? []) : []));
+    return { id, levelMax: told.length === 0 ? undefined : Math.min(...told) };
+  });
+}
+
+const names = (servers: readonly ServerLevel[]): string => servers.map(({ id }) => id).join(', ');
