@@ -118,6 +118,12 @@ module.exports = {
       },
     ),
     forbid(
+      'one-supervisor',
+      'A process that is restarted runs under children/supervisor.ts. `detach` leaves its child alone.',
+      { path: '^(src|mount)/', pathNot: '/(children/supervisor|detach)\\.ts$' },
+      { path: '^src/daemon/children/child\\.ts$', dependencyTypesNot: ['type-only'] },
+    ),
+    forbid(
       'protocols-are-separate',
       'S3 is HTTP, and uses its parts.',
       { path: '^src/protocols/([^/]+)/' },

@@ -52,7 +52,29 @@ const oneStateWriter = {
   },
 };
 
+/** Allows only those imports of `child_process` that run a program to its end. */
+const oneSupervisor = {
+  meta: {
+    type: 'problem',
+    schema: [],
+    messages: { second: 'Start a process that keeps running with src/daemon/children/supervisor.ts.' },
+  },
+  create: (context) => ({
+    ImportDeclaration({ source, specifiers, importKind }) {
+      if (!/^(node:)?child_process$/.test(source.value) || importKind === 'type') return;
+      for (const node of specifiers) {
+        const isAllowed = node.importKind === 'type' || /^(execFile|\w+Sync)$/.test(node.imported?.name);
+        if (!isAllowed) context.report({ node, messageId: 'second' });
+      }
+    },
+  }),
+};
+
 export default {
   meta: { name: 'ringfs' },
-  rules: { 'comment-width': commentWidth, 'one-state-writer': oneStateWriter },
+  rules: {
+    'comment-width': commentWidth,
+    'one-state-writer': oneStateWriter,
+    'one-supervisor': oneSupervisor,
+  },
 };

@@ -19,7 +19,7 @@ export type Exit = number | NodeJS.Signals;
 
 export type Message<Type> = Extract<WorkerMessage, { type: Type }>;
 
-/** A message for the parent of the keeper: a ChildMessage of ringfs-child.ts. */
+/** A message for the parent of the keeper: a ChildMessage of children/child.ts. */
 export interface ParentMessage {
   readonly type?: undefined;
   readonly error?: string;

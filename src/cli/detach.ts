@@ -1,5 +1,5 @@
-import type { ChildProcess } from 'node:child_process';
-import { type ChildMessage, spawnRingfs, untilReady } from '../daemon/local-cluster/ringfs-child.ts';
+import { Child } from '../daemon/children/child.ts';
+import { ringfsCommand, untilReady } from '../daemon/local-cluster/ringfs-child.ts';
 import { CliError } from '../text/cli-error.ts';
 
 /**
@@ -12,23 +12,23 @@ export async function detach(
   signal?: AbortSignal,
 ): Promise<Record<string, unknown>> {
   const child = start(args, logFile);
-  const end = (): void => void child.kill();
+  const end = (): void => void child.process.kill();
   signal?.addEventListener('abort', end);
   const waits = new Promise<Record<string, unknown>>((resolve) => {
-    child.on('message', ({ waiting }: ChildMessage) => waiting !== undefined && resolve({ waiting }));
+    child.onMessage(({ waiting }) => waiting !== undefined && resolve({ waiting }));
   });
   try {
     return await Promise.race([untilReady(child, { logFile }), waits]);
   } finally {
     signal?.removeEventListener('abort', end);
-    if (child.connected) child.disconnect();
-    child.unref();
+    if (child.process.connected) child.process.disconnect();
+    child.process.unref();
   }
 }
 
-function start(args: readonly string[], logFile: string): ChildProcess {
+function start(args: readonly string[], logFile: string): Child {
   try {
-    return spawnRingfs(args, logFile);
+    return new Child(ringfsCommand(args, logFile));
   } catch (error) {
     const { message, syscall } = error as NodeJS.ErrnoException;
     if (syscall === 'spawn') throw new CliError(`cannot start a process: ${message}`);

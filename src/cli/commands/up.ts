@@ -7,6 +7,7 @@ import { checkMountable, holdMountPoint } from '../../../mount/guard/mount-on.ts
 import { abortMount, findDeadMount, resolveMount, unmountDead } from '../../../mount/mount-point.ts';
 import { ClusterClient } from '../../admin/cluster-client.ts';
 import { administratorName, keyFileInUse, useKeys } from '../../daemon/keys.ts';
+import { type ChildSpec, LocalProcess } from '../../daemon/local-cluster/local-process.ts';
 import { isPortFree } from '../../daemon/local-cluster/processes.ts';
 import { reportToParent } from '../../daemon/local-cluster/ringfs-child.ts';
 import {
@@ -17,7 +18,6 @@ import {
   runningProcesses,
   writeRun,
 } from '../../daemon/local-cluster/run-state.ts';
-import { type ChildSpec, SupervisedChild } from '../../daemon/local-cluster/supervisor.ts';
 import { findOrphan } from '../../daemon/mount/dead-mounts.ts';
 import { chooseDriver } from '../../daemon/mount/mount-driver.ts';
 import { driverText } from '../../daemon/mount/mount-limits.ts';
@@ -54,9 +54,9 @@ const POLL_MS = 200;
 class LocalCluster {
   readonly #options: UpOptions;
   readonly #logger: Logger;
-  readonly #servers: SupervisedChild[];
-  readonly #mount: SupervisedChild;
-  readonly #gateway: SupervisedChild | undefined;
+  readonly #servers: LocalProcess[];
+  readonly #mount: LocalProcess;
+  readonly #gateway: LocalProcess | undefined;
   #driver: string;
   #stopping = false;
   #hasMounted = false;
@@ -75,11 +75,11 @@ class LocalCluster {
       }
     };
     this.#servers = options.cluster.servers.map(
-      (server, i) => new SupervisedChild(components, serverSpec(options, server, options.metrics[i]), save),
+      (server, i) => new LocalProcess(components, serverSpec(options, server, options.metrics[i]), save),
     );
-    this.#mount = new SupervisedChild(components, mountSpec(options), save);
+    this.#mount = new LocalProcess(components, mountSpec(options), save);
     if ((options.http ?? options.s3 ?? options.redis) !== undefined) {
-      this.#gateway = new SupervisedChild(components, gatewaySpec(options), save);
+      this.#gateway = new LocalProcess(components, gatewaySpec(options), save);
     }
   }
 

@@ -1,13 +1,10 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { setTimeout as sleep } from 'node:timers/promises';
 import { deferred, raceAbort } from '../../base/async.ts';
-import { Backoff } from '../../base/backoff.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily } from '../../ports/metrics.ts';
 import { gauge } from '../../ports/metrics.ts';
 import { CliError } from '../../text/cli-error.ts';
-import type { ChildMessage } from '../local-cluster/ringfs-child.ts';
+import { type Attempt, Supervisor } from '../children/supervisor.ts';
 import { tryDisk } from './disk-marker.ts';
 import { DISK_VARIABLE, type DiskTask } from './disk-node.ts';
 
@@ -29,7 +26,7 @@ export class DiskNodes {
   readonly #problems = new Map<string, string>();
   /** Resolves when the first node serves. */
   readonly #served = deferred();
-  readonly #children = new Map<string, { readonly child: ChildProcess; readonly ended: Promise<void> }>();
+  readonly #supervisors: readonly Supervisor[];
 
   constructor(
     disks: readonly string[],
@@ -38,6 +35,7 @@ export class DiskNodes {
     this.#disks = disks;
     this.#timers = timers;
     this.#logger = logger;
+    this.#supervisors = disks.map(() => new Supervisor(timers, RESTART_PAUSE));
   }
 
   /**
@@ -47,9 +45,12 @@ export class DiskNodes {
   async start(clusterId: string | undefined, mayBeNone: boolean): Promise<void> {
     const { signal } = this.#abort;
     for (const disk of this.#disks) this.#problems.set(disk, `the node of ${disk} has not started yet`);
-    const tries = this.#disks.map(
-      (disk, at) => new Promise<void>((tried) => void this.#keep({ disk, at, clusterId }, tried)),
-    );
+    const tries = this.#supervisors.map((supervisor, at) => {
+      const task = { disk: this.#disks[at]!, at, clusterId };
+      return new Promise<void>(
+        (tried) => void supervisor.repeat(() => this.#attempt(supervisor, task, tried)),
+      );
+    });
     const overdue = deferred();
     const timer = this.#timers.after(START_MS, () =>
       overdue.resolve(mayBeNone ? undefined : this.#served.promise),
@@ -80,38 +81,20 @@ export class DiskNodes {
 
   async stop(): Promise<void> {
     this.#abort.abort();
-    await Promise.all(
-      [...this.#children.values()].map(async ({ child, ended }) => {
-        child.kill('SIGTERM');
-        // A process that waits for a dead disk may never end.
-        await Promise.race([ended, sleep(STOP_MS, undefined, { ref: false })]);
-        child.kill('SIGKILL');
-      }),
-    );
+    await Promise.all(this.#supervisors.map((supervisor) => supervisor.stop('SIGTERM', STOP_MS)));
   }
 
-  /** Never rejects. */
-  async #keep(task: DiskTask, tried: () => void): Promise<void> {
-    const { signal } = this.#abort;
-    const backoff = new Backoff(RESTART_PAUSE);
-    while (!signal.aborted) {
-      const startMs = performance.now();
-      const unusable = await tryDisk(task.disk).then(
-        () => undefined,
-        ({ message, hint }: CliError) => `${message}: ${hint}`,
-      );
-      if (signal.aborted) break;
-      const problem = unusable ?? endOf(task.disk, await this.#run(task, tried));
-      if (signal.aborted) break;
-      this.#note(task.disk, problem);
-      tried();
-      const isRepeated = unusable === undefined && performance.now() - startMs < RESTART_PAUSE.maxMs;
-      if (!isRepeated) backoff.reset();
-      await sleep(isRepeated ? backoff.nextMs() : RESTART_PAUSE.minMs, undefined, { signal }).catch(
-        () => undefined,
-      );
-    }
+  /** Runs the node of a disk to its end, if the disk works. */
+  async #attempt(supervisor: Supervisor, task: DiskTask, tried: () => void): Promise<Attempt> {
+    const startMs = this.#timers.nowMs();
+    const unusable = await tryDisk(task.disk).then(
+      () => undefined,
+      ({ message, hint }: CliError) => `${message}: ${hint}`,
+    );
+    const problem = unusable ?? endOf(task.disk, await this.#run(supervisor, task, tried));
+    if (!supervisor.isHalted) this.#note(task.disk, problem);
     tried();
+    return unusable === undefined && this.#timers.nowMs() - startMs < RESTART_PAUSE.maxMs ? 'failed' : 'done';
   }
 
   #note(disk: string, problem: string): void {
@@ -120,18 +103,16 @@ export class DiskNodes {
   }
 
   /** Resolves with the reason when the process has ended. */
-  async #run(task: DiskTask, onReady: () => void): Promise<string> {
-    const child = spawn(process.execPath, [...process.execArgv, ...process.argv.slice(1)], {
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
+  async #run(supervisor: Supervisor, task: DiskTask, onReady: () => void): Promise<string> {
+    const child = supervisor.start({
+      program: process.execPath,
+      args: [...process.execArgv, ...process.argv.slice(1)],
       env: { ...process.env, [DISK_VARIABLE]: JSON.stringify(task) },
+      detached: false,
     });
-    const ended = deferred();
-    let reason: string | undefined;
-    this.#children.set(task.disk, { child, ended: ended.promise });
-    child.on('message', ({ ready, error, diskProblem }: ChildMessage) => {
+    child.onMessage(({ ready, error, diskProblem }) => {
       if (diskProblem === '') this.#problems.delete(task.disk);
       else if (diskProblem !== undefined) this.#problems.set(task.disk, diskProblem);
-      reason = error;
       // The process cannot end while one of its threads waits for a hung disk.
       if (error !== undefined) this.#note(task.disk, endOf(task.disk, error));
       if (ready === undefined) return;
@@ -139,13 +120,7 @@ export class DiskNodes {
       this.#served.resolve();
       onReady();
     });
-    child.on('error', ({ message }) => {
-      reason = message;
-      if (child.pid === undefined) ended.resolve();
-    });
-    child.once('close', () => ended.resolve());
-    await ended.promise;
-    this.#children.delete(task.disk);
-    return reason ?? child.signalCode ?? `status ${child.exitCode}`;
+    const how = await child.ended;
+    return child.failure?.error ?? how;
   }
 }

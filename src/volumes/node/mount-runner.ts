@@ -1,5 +1,3 @@
-import { type ChildProcess, spawn } from 'node:child_process';
-import { once } from 'node:events';
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { StoreReport } from '../../../mount/control-socket.ts';
@@ -7,8 +5,8 @@ import { isAlive, type KeptMount } from '../../../mount/keeper/kept-mount.ts';
 import { findMount } from '../../../mount/mount-point.ts';
 import { keptMount } from '../../../mount/serving-process.ts';
 import { settlesWithin } from '../../base/async.ts';
-import { Backoff } from '../../base/backoff.ts';
-import type { ChildMessage } from '../../daemon/local-cluster/ringfs-child.ts';
+import type { Child } from '../../daemon/children/child.ts';
+import { Supervisor } from '../../daemon/children/supervisor.ts';
 import { findOrphan } from '../../daemon/mount/dead-mounts.ts';
 import { linkToMount } from '../../daemon/mount/mount-link.ts';
 import { forbiddenChanges, withFixedOf } from '../../daemon/mount/options/compare.ts';
@@ -58,12 +56,11 @@ export const mountProblem = (mountPoint: string): string | undefined =>
 export class MountRunner {
   readonly #logger: Logger;
   readonly #options: MountRunnerOptions;
-  #keeper: ChildProcess | undefined;
+  readonly #supervisor = new Supervisor(timers, PAUSE);
   /** Keeps the plugin waiting from an unmount to the end of the next attempt to mount. */
   #lock: Disposable | undefined;
   #isServing = false;
   #hasServed = false;
-  #isStopping = false;
 
   constructor(logger: Logger, options: MountRunnerOptions) {
     this.#logger = logger;
@@ -74,8 +71,7 @@ export class MountRunner {
   async run(): Promise<void> {
     const { mountPoint, stateFile } = this.#options;
     writeFileSync(stateFile, 'the mount is starting\n');
-    const backoff = new Backoff(PAUSE);
-    while (!this.#isStopping) {
+    await this.#supervisor.repeat(async () => {
       const entry = await findMount(mountPoint);
       if (entry === undefined) mkdirSync(mountPoint, { recursive: true });
       const kept = entry && (await keptMount(entry));
@@ -83,10 +79,8 @@ export class MountRunner {
       // A pod that was replaced takes the mount back only if its successor dies.
       const waits = this.#hasServed && (replaces || (await this.#isSuccessorMounting()));
       const live = replaces ? kept : await findOrphan(mountPoint);
-      const hasFailed = !waits && !this.#isStopping && !(await this.#keep(live, replaces));
-      if (!hasFailed) backoff.reset();
-      await sleep(backoff.nextMs());
-    }
+      return waits || (await this.#keep(live, replaces)) ? 'done' : 'failed';
+    });
   }
 
   async #isSuccessorMounting(): Promise<boolean> {
@@ -103,28 +97,23 @@ export class MountRunner {
     if (keyFile !== undefined) args.push('--key', keyFile);
     if (replaces) args.push('--replace');
     // The script chooses the options of V8 for a mount.
-    const keeper = spawn(`${packageFolder()}/ringfs`, args, {
-      stdio: ['ignore', 'inherit', 'inherit', 'ipc'],
-      detached: true,
-    });
-    this.#keeper = keeper;
-    const closed = once(keeper, 'close');
-    let problem: string | undefined;
+    const keeper = this.#supervisor.start({ program: `${packageFolder()}/ringfs`, args, detached: true });
     let remounting: Promise<Disposable | undefined> | undefined;
-    keeper.on('message', ({ ready, error, hint }: ChildMessage) => {
-      if (error !== undefined) problem = hint === undefined ? error : `${error}; ${hint}`;
+    keeper.onMessage(({ ready }) => {
       if (ready === undefined) return;
       this.#isServing = true;
       this.#hasServed = true;
       this.#report(undefined);
       this.#unlock();
-      if (postponed.length > 0) remounting = this.#unmountWhenUnused(keeper, closed, postponed);
+      if (postponed.length > 0) remounting = this.#unmountWhenUnused(keeper, postponed);
     });
-    const [code, signal] = await closed;
+    const how = await keeper.ended;
     const hasServed = this.#isServing;
     this.#isServing = false;
-    this.#keeper = undefined;
-    if (code !== 0 && !this.#isStopping) this.#report(problem ?? `the mount ended with ${signal ?? code}`);
+    if (keeper.process.exitCode !== 0 && !this.#supervisor.isHalted) {
+      const { error = `the mount ended with ${how}`, hint } = keeper.failure ?? {};
+      this.#report(hint === undefined ? error : `${error}; ${hint}`);
+    }
     this.#unlock();
     this.#lock = await remounting;
     return hasServed;
@@ -136,13 +125,9 @@ export class MountRunner {
   }
 
   /** Returns the lock, if it has ended the keeper. Never rejects. */
-  async #unmountWhenUnused(
-    keeper: ChildProcess,
-    closed: Promise<unknown>,
-    options: readonly string[],
-  ): Promise<Disposable | undefined> {
+  async #unmountWhenUnused(keeper: Child, options: readonly string[]): Promise<Disposable | undefined> {
     const { mountPoint } = this.#options;
-    const isCurrent = (): boolean => this.#keeper === keeper && !this.#isStopping;
+    const isCurrent = (): boolean => keeper.isRunning && !this.#supervisor.isHalted;
     const lockIfUnused = async (): Promise<Disposable | undefined> => {
       if ((await hasPublications(mountPoint)) || (await this.#store(STORE_MS)) === 'pending') {
         return undefined;
@@ -159,8 +144,7 @@ export class MountRunner {
       );
       if (!lock) continue;
       this.#logger.info({ options }, 'mounting anew, with the new options');
-      keeper.kill('SIGTERM');
-      if (!(await settlesWithin(closed, UNMOUNT_MS_MAX, timers))) this.#kill();
+      await keeper.stop('SIGTERM', UNMOUNT_MS_MAX, timers);
       return lock;
     }
     return undefined;
@@ -188,12 +172,6 @@ export class MountRunner {
     return state;
   }
 
-  /** Any other signal would make the keeper unmount. */
-  #kill(): void {
-    const pid = this.#keeper?.pid;
-    if (pid !== undefined) ifReadable(() => process.kill(-pid, 'SIGKILL'));
-  }
-
   /**
    * Serves until a successor takes over, no pod has a volume, or the time is over. Then it ends the
    * processes. The plugin holds the mount for the next pod. Without a plugin, the node may be
@@ -201,7 +179,7 @@ export class MountRunner {
    */
   async stop(): Promise<boolean> {
     const { mountPoint, lingerMs } = this.#options;
-    this.#isStopping = true;
+    this.#supervisor.halt();
     let isStored = true;
     for (const endMs = timers.nowMs() + lingerMs; this.#isServing; await sleep(POLL_MS)) {
       const isLast = timers.nowMs() >= endMs || !(await hasPublications(mountPoint));
@@ -211,19 +189,19 @@ export class MountRunner {
     const wasServing = this.#isServing;
     const entry = await findMount(mountPoint);
     const kept = entry && (await keptMount(entry));
-    const keeper = this.#keeper;
-    this.#kill();
-    if (kept !== undefined && keeper?.pid === kept.state.keeper.pid) await untilDead(keeper, kept);
+    const keeper = this.#supervisor.child;
+    // Any other signal would make the keeper unmount.
+    keeper?.kill();
+    if (kept !== undefined && keeper?.process.pid === kept.state.keeper.pid) await untilDead(keeper, kept);
     await saveIfLast(mountPoint, this.#logger);
     return isStored || !wasServing;
   }
 }
 
 /** The keeper counts as a holder until its last thread has ended, which only its parent learns. */
-async function untilDead(keeper: ChildProcess, { state: { worker } }: KeptMount): Promise<void> {
-  const hasEnded = (): boolean => keeper.exitCode !== null || keeper.signalCode !== null;
+async function untilDead(keeper: Child, { state: { worker } }: KeptMount): Promise<void> {
   const endMs = timers.nowMs() + DEATH_MS_MAX;
-  while ((!hasEnded() || isAlive(worker)) && timers.nowMs() < endMs) await sleep(10);
+  while ((keeper.isRunning || isAlive(worker)) && timers.nowMs() < endMs) await sleep(10);
 }
 
 /** The options for the next keeper, and the names of those that the live mount cannot take. */

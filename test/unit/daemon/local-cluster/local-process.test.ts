@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
+import { type ChildSpec, LocalProcess } from '../../../../src/daemon/local-cluster/local-process.ts';
 import { tail } from '../../../../src/daemon/local-cluster/ringfs-child.ts';
-import { type ChildSpec, SupervisedChild } from '../../../../src/daemon/local-cluster/supervisor.ts';
 import { cliError } from '../../../support/cli/cli-errors.ts';
 import { Events } from '../../../support/clock/events.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
@@ -31,7 +31,7 @@ describe('a supervised child', () => {
   let timers = new VirtualTimers();
   let logger = new RecordingLogger();
   let changes = new Events();
-  const children: SupervisedChild[] = [];
+  const children: LocalProcess[] = [];
 
   beforeEach(() => {
     dir = mkdtempSync(path.join(tmpdir(), 'ringfs-child-'));
@@ -45,8 +45,8 @@ describe('a supervised child', () => {
     rmSync(dir, { recursive: true });
   });
 
-  function supervise(args: readonly string[], more: Partial<ChildSpec> = {}): SupervisedChild {
-    const child = new SupervisedChild(
+  function supervise(args: readonly string[], more: Partial<ChildSpec> = {}): LocalProcess {
+    const child = new LocalProcess(
       { logger, timers, entry: path.join(dir, 'child.mjs') },
       { name: 'server s1', args, logFile: path.join(dir, 'logs', 's1.log'), readyTimeoutMs: 5000, ...more },
       changes.add,
@@ -175,7 +175,7 @@ describe('a supervised child', () => {
   it('is released if it was killed and cannot end, after two sightings', async () => {
     const released = new Events();
     let state = 'S';
-    const child = new SupervisedChild(
+    const child = new LocalProcess(
       {
         logger,
         timers,
