@@ -4,6 +4,8 @@ const forbid = (name, comment, from, to) => ({ name, comment, severity: 'error',
 // A room imports only from those behind it.
 const ROOMS = [
   'src/cli',
+  'src/setup',
+  'src/migrate',
   'src/volumes',
   'src/daemon',
   'src/admin',

@@ -4,7 +4,7 @@ import { configDirectory } from '../io/os/config-directory.ts';
 import type { NoServersError } from '../library/tree-client.ts';
 import { CliError } from '../text/cli-error.ts';
 import { KEY_VARIABLE } from '../text/settings.ts';
-import { isSetUp, mayRead, readMachineFiles } from './machine-clusters.ts';
+import { isSetUp, mayRead, readMachineFiles } from './discovery/machine-clusters.ts';
 
 const ADVICE: Readonly<Record<Exclude<ProblemKind, 'key'>, string>> = {
   clock: 'compare `date -u` here and on the server, and correct the wrong clock',

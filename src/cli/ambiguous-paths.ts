@@ -1,8 +1,8 @@
 import path from 'node:path';
+import { describeMount, directoryOf, mountInfo, ringfsMountOf } from '../../mount/local-mounts.ts';
 import { isRingfs, type MountEntry, mountOf, parseMountInfo } from '../../mount/mount-point.ts';
 import { type CliError, usageError } from '../text/cli-error.ts';
 import { printable } from '../text/terminal-text.ts';
-import { describeMount, directoryOf, mountInfo, ringfsMountOf } from './local-mounts.ts';
 import { mountPathOf } from './mount-paths.ts';
 
 /** An argument can mean a path of the tree, and another one through a mount of this machine. */

@@ -1,16 +1,16 @@
 import { KeylessMount } from '../../mount/keyless/keyless-mount.ts';
+import { directoryOf, isOwnMount, ringfsMountOf, ringfsMounts } from '../../mount/local-mounts.ts';
 import type { MountEntry } from '../../mount/mount-point.ts';
 import { splitSource } from '../../mount/source.ts';
-import { shareServer } from '../admin/machine-clusters.ts';
+import type { ClusterChoice } from '../admin/discovery/cluster-choice.ts';
+import { addressesFor } from '../admin/discovery/find-servers.ts';
+import { shareServer } from '../admin/discovery/machine-clusters.ts';
 import { askServers } from '../admin/server-statuses.ts';
 import { FsError } from '../base/errno.ts';
-import type { ClusterChoice } from '../daemon/cluster-choice.ts';
 import { processKeys } from '../io/tls/process-keys.ts';
 import { CliError } from '../text/cli-error.ts';
 import { printable } from '../text/terminal-text.ts';
 import { refuseWayOut } from './ambiguous-paths.ts';
-import { addressesFor } from './find-servers.ts';
-import { directoryOf, isOwnMount, ringfsMountOf, ringfsMounts } from './local-mounts.ts';
 import { mountPathOf } from './mount-paths.ts';
 
 /** For the commands that need no key on a mount. They then have the rights of their user. */

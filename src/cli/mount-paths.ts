@@ -1,8 +1,8 @@
 import { realpath, stat } from 'node:fs/promises';
 import { constants } from 'node:os';
 import path from 'node:path';
+import { describeMount, directoryOf, ringfsMountOf } from '../../mount/local-mounts.ts';
 import type { MountEntry } from '../../mount/mount-point.ts';
-import { describeMount, directoryOf, ringfsMountOf } from './local-mounts.ts';
 
 /** For commands that take a path of the tree, or one that leads into a mount of this machine. */
 

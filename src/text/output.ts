@@ -1,9 +1,11 @@
 import { once } from 'node:events';
+import { fchmodSync, fstatSync } from 'node:fs';
 import Table from 'cli-table3';
 import { formatBytes } from '../base/format-bytes.ts';
 import { jsonText, printable } from './terminal-text.ts';
 
 /** Answers of commands on standard output. */
+const STDOUT = 1;
 
 export function printJson(value: unknown): void {
   process.stdout.write(`${jsonText(value, 2)}\n`);
@@ -99,3 +101,9 @@ export class JsonList {
 /** `1 file`, `2 files`. */
 export const numbered = (count: number, one: string, many = `${one}s`): string =>
   `${count} ${count === 1 ? one : many}`;
+
+/** Prints a secret. If standard output is a file, only its owner keeps access to it. */
+export function printSecret(text: string): void {
+  if (fstatSync(STDOUT).isFile()) fchmodSync(STDOUT, 0o600);
+  process.stdout.write(text);
+}

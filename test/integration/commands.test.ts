@@ -5,9 +5,9 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
+import { makeOwnKey } from '../../src/admin/new-keys.ts';
 import type { SessionReport } from '../../src/admin/sessions.ts';
 import { VERSION } from '../../src/base/version.ts';
-import { makeOwnKey } from '../../src/cli/commands/key.ts';
 import type { ProfileReport } from '../../src/cli/commands/profile/report.ts';
 import { program } from '../../src/cli/program.ts';
 import { CliError } from '../../src/text/cli-error.ts';

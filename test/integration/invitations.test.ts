@@ -4,6 +4,7 @@ import { readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
 import { ClusterClient } from '../../src/admin/cluster-client.ts';
+import { useAdministratorKeys } from '../../src/admin/discovery/keys.ts';
 import { beginCluster, enrolServer } from '../../src/admin/enrol.ts';
 import { awaitSurvival } from '../../src/admin/health/survival.ts';
 import {
@@ -14,9 +15,8 @@ import {
   redeem,
   type Welcome,
 } from '../../src/admin/invitations/redeem.ts';
-import { newKeyFile } from '../../src/cli/commands/key.ts';
-import { retireClient, retireServer } from '../../src/cli/commands/retire.ts';
-import { useAdministratorKeys } from '../../src/daemon/keys.ts';
+import { newKeyFile } from '../../src/admin/new-keys.ts';
+import { retireClient, retireServer } from '../../src/admin/retire.ts';
 import { fetchServerStatus } from '../../src/io/grpc/admin-client.ts';
 import { ClusterKey } from '../../src/io/tls/cluster-key.ts';
 import { issuePass, unseal } from '../../src/io/tls/guest.ts';

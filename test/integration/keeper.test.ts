@@ -5,7 +5,7 @@ import { after, before, describe, it } from 'node:test';
 import { holdConnection } from '../../mount/keeper/holder.ts';
 import { memoryFolder } from '../../mount/keeper/kept-mount.ts';
 import { findMount } from '../../mount/mount-point.ts';
-import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
+import { readRun } from '../../src/admin/discovery/run-state.ts';
 import { readProc } from '../../src/io/os/if-readable.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { exitOf, install, keptMounts } from '../support/processes/kept-mounts.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { askForClients, ClusterClient, changeRights } from '../../src/admin/cluster-client.ts';
+import { useAdministratorKeys } from '../../src/admin/discovery/keys.ts';
 import { belowPermissions } from '../../src/core/access/grant.ts';
-import { useAdministratorKeys } from '../../src/daemon/keys.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { PeopleSite } from '../support/processes/people-site.ts';
 import { fails, succeeds } from '../support/processes/run-ringfs.ts';

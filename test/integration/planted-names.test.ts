@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { after, before, describe, it } from 'node:test';
 import { createClient } from '@redis/client';
-import { makeRoot } from '../../src/cli/commands/volumes/keys.ts';
 import { connect, type RingFs } from '../../src/library/index.ts';
+import { makeRoot } from '../../src/volumes/processes/keys.ts';
 import { Volumes } from '../../src/volumes/volumes.ts';
 import { useCommandThread } from '../support/processes/command-thread.ts';
 import { PeopleSite } from '../support/processes/people-site.ts';

@@ -3,7 +3,7 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:f
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
+import { readRun } from '../../src/admin/discovery/run-state.ts';
 import { ringfs, TestCluster } from '../support/processes/test-cluster.ts';
 
 describe('a run.json from before a reboot, whose mount point another cluster uses now', () => {

@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
+import { readRun } from '../../src/admin/discovery/run-state.ts';
 import { BlockService, MetaService, RaftService } from '../../src/gen/ringfs/v1/service.ts';
 import { withWorkers } from '../support/processes/mount-processes.ts';
 import { RINGFS_SCRIPT, sh, TestCluster } from '../support/processes/test-cluster.ts';

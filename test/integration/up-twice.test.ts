@@ -6,7 +6,7 @@ import { open } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { readCluster } from '../../src/daemon/local-cluster/run-state.ts';
+import { readCluster } from '../../src/admin/discovery/run-state.ts';
 import { storedIdentity } from '../../src/daemon/server/identity.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { environment, RINGFS_MAIN, ringfs } from '../support/processes/test-cluster.ts';

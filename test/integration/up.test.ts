@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { after, before, describe, it } from 'node:test';
-import { readRun } from '../../src/daemon/local-cluster/run-state.ts';
+import { readRun } from '../../src/admin/discovery/run-state.ts';
 import { NO_SHRINK_FLAG } from '../../src/io/unstable/heap-growth.ts';
 import { withWorkers } from '../support/processes/mount-processes.ts';
 import { isAlive, ringfs, sh, TestCluster, until } from '../support/processes/test-cluster.ts';

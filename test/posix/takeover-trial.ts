@@ -9,7 +9,7 @@ import path from 'node:path';
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isAlive } from '../../mount/keeper/kept-mount.ts';
-import { signalAll } from '../../src/daemon/local-cluster/processes.ts';
+import { signalAll } from '../../src/admin/discovery/processes.ts';
 import { ifReadable, readProc } from '../../src/io/os/if-readable.ts';
 import { keptAt, killMount, servingWorker } from '../support/processes/mount-processes.ts';
 import { RINGFS_SCRIPT, shAsync, type TestCluster, until } from '../support/processes/test-cluster.ts';

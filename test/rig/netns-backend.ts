@@ -4,7 +4,7 @@ import { closeSync, cpSync, existsSync, mkdirSync, openSync, symlinkSync } from 
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
-import { signalAll } from '../../src/daemon/local-cluster/processes.ts';
+import { signalAll } from '../../src/admin/discovery/processes.ts';
 import { withWorkers } from '../support/processes/mount-processes.ts';
 import { type Backend, type Build, KEY_FILE } from './backend.ts';
 import type { Machine } from './cluster.ts';

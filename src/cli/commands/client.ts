@@ -1,71 +1,31 @@
-import { askForClients, changeRights } from '../../admin/cluster-client.ts';
-import { credentialsOf } from '../../core/namespace/credentials.ts';
-import { LEVEL } from '../../core/namespace/level.ts';
-import type { ClientState, ClientsRequest } from '../../gen/ringfs/v1/admin.ts';
-import type { Credential, Time } from '../../gen/ringfs/v1/namespace.ts';
-import { CliError, usageError } from '../../text/cli-error.ts';
-import { dryRunJson } from '../../text/dry-run.ts';
-import { printJson, table } from '../../text/output.ts';
-import { warn } from '../../text/terminal-text.ts';
 import {
+  addClientKey,
+  addCredential,
   type Client,
+  type ClientFlags,
   type CredentialFlags,
+  change,
   changeCredential,
   existingClient,
   kindOf,
   named,
-  newCredential,
-  warnOfEnd,
-} from './client-credentials.ts';
-import { type GrantFlags, grantFor, hasPermissions } from './client-grant.ts';
-import { actorJson, actorText, describeRights, machineAdvice, rightsNotice } from './client-rights.ts';
-import { clientOf } from './cluster.ts';
-import { printSecret } from './key.ts';
+} from '../../admin/clients/credentials.ts';
+import { grantFor, hasPermissions } from '../../admin/clients/grant.ts';
+import { type HomeFlags, provideHome } from '../../admin/clients/home.ts';
+import { actorJson, actorText, describeRights, rightsNotice } from '../../admin/clients/rights.ts';
+import { changeRights } from '../../admin/cluster-client.ts';
+import { clientOf } from '../../admin/discovery/find-servers.ts';
+import { credentialsOf } from '../../core/namespace/credentials.ts';
+import { LEVEL } from '../../core/namespace/level.ts';
+import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
+import type { Time } from '../../gen/ringfs/v1/namespace.ts';
+import { CliError, usageError } from '../../text/cli-error.ts';
+import { dryRunJson } from '../../text/dry-run.ts';
+import { printJson, printSecret, table } from '../../text/output.ts';
+import { warn } from '../../text/terminal-text.ts';
 
 /** Enough to find the key in the audit log. */
 const ID_DIGITS_SHOWN = 8;
-
-interface ClientFlags extends GrantFlags, CredentialFlags {
-  /** The path of a person's home. */
-  readonly home?: string;
-  readonly all?: boolean;
-  /** The label of the one credential to revoke. */
-  readonly only?: string;
-}
-
-/**
- * Adds a client, or replaces all its keys and tokens, and returns the new one. The client keeps
- * each right that no flag names. Throws CliError.
- */
-export async function addClientKey(name: string, flags: ClientFlags): Promise<string> {
-  const { credential, text } = newCredential(name, flags);
-  await admitClient(name, credential, flags);
-  return text;
-}
-
-/** Like `addClientKey`, for a credential that is made already. */
-export async function admitClient(name: string, credential: Credential, flags: ClientFlags): Promise<void> {
-  const earlier = named(await change(flags, undefined), name);
-  const before = earlier?.rights;
-  const wanted = await grantFor(name, before, flags);
-  if (earlier !== undefined) await warnOfEnd(earlier, flags);
-  const value = {
-    ...wanted,
-    home: flags.home ?? wanted.home,
-    name,
-    keyId: credential.keyId,
-    added: undefined,
-    credentials: { all: [credential] },
-  };
-  const granted = named(await change(flags, { $case: 'add', value }), name)?.rights;
-  process.stderr.write(`ringfs: ${rightsNotice(name, { before, wanted, granted })}\n`);
-  if (wanted.rootSquash === true && before?.rootSquash !== true) {
-    warn(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
-  }
-  if (flags.label !== undefined && granted?.credentials === undefined) {
-    warn('warning: the label was not stored; that needs cluster level 6, see: ringfs cluster upgrade');
-  }
-}
 
 export async function runClientAdd(name: string, flags: ClientFlags): Promise<void> {
   printSecret(await addClientKey(name, flags));
@@ -145,9 +105,6 @@ export async function runClientList(name: string | undefined, flags: ClientFlags
   print(flags, clients, `clients with keys of their own: ${clients.length}${advice}`);
 }
 
-const change = (flags: ClientFlags, wanted: ClientsRequest['change']): Promise<readonly ClientState[]> =>
-  askForClients(clientOf(flags), wanted);
-
 const timeText = (time: Time | undefined): string => new Date((time?.sec ?? 0) * 1000).toISOString();
 
 function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
@@ -208,4 +165,18 @@ function print(flags: ClientFlags, clients: readonly ClientState[], line: string
   ]);
   const head = ['client', 'may', 'path', 'acts as', 'added', 'connected from'];
   process.stdout.write(`${table(head, cells)}\n${line}\n`);
+}
+
+export async function runClientKey(name: string, flags: CredentialFlags): Promise<void> {
+  printSecret(await addCredential(await existingClient(name, flags), flags));
+}
+
+export const runClientToken = (name: string, flags: CredentialFlags): Promise<void> =>
+  runClientKey(name, { ...flags, token: true });
+
+export async function runClientHome(name: string, flags: HomeFlags): Promise<void> {
+  const home = await provideHome(name, flags);
+  if (flags.json !== true) return printSecret(home.token);
+  printSecret('');
+  printJson({ ...home, token: home.token.trim() });
 }

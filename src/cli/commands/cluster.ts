@@ -1,26 +1,19 @@
-import { type Change, ClusterClient, find, type Member } from '../../admin/cluster-client.ts';
-import { hasCaughtUp, hasRightVoters, setVotersGoal } from '../../admin/enrol.ts';
-import { CliError } from '../../text/cli-error.ts';
+import { type Change, find, type Member } from '../../admin/cluster-client.ts';
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
+import { hasRightVoters, setVotersGoal } from '../../admin/enrol.ts';
+import {
+  addVoter,
+  checkAddition,
+  nodeIn,
+  type RemoveFlags,
+  removeServer,
+  upgradeCluster,
+} from '../../admin/members.ts';
+import { NodeClient } from '../../admin/node-client.ts';
+import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
+import { dryRunJson } from '../../text/dry-run.ts';
 import { printJson, table } from '../../text/output.ts';
 import type { Peer } from '../../text/values.ts';
-import { findServers } from '../find-servers.ts';
-
-export interface ClusterFlags {
-  readonly data?: string;
-  readonly servers?: readonly string[];
-  /** Seconds. */
-  readonly timeout: number;
-  readonly json?: boolean;
-  readonly learner?: boolean;
-  readonly force?: boolean;
-  readonly dryRun?: boolean;
-}
-
-/** Throws CliError if no cluster is found. */
-export function clientOf(flags: Pick<ClusterFlags, 'data' | 'servers' | 'timeout'>): ClusterClient {
-  const addresses = findServers(flags).map((server) => server.address);
-  return new ClusterClient(addresses, flags.timeout * 1000);
-}
 
 export function print(
   flags: ClusterFlags,
@@ -66,31 +59,6 @@ export async function runClusterVoters(wanted: string | undefined, flags: Cluste
   print(flags, members, line, { votersGoal: goal ?? null });
 }
 
-/** Adds a server that runs with --join, and waits until it votes. Idempotent. */
-export async function addVoter(
-  client: ClusterClient,
-  { id, address }: Peer,
-  onWait: (members: readonly Member[]) => void = () => undefined,
-): Promise<Member[]> {
-  const add: Change = { $case: 'add', value: { id, address, learner: false } };
-  const wasMember = find(await client.members(), id) !== undefined;
-  await client.change(add, (all) => find(all, id) !== undefined);
-  const isNoLearner = (all: readonly Member[]): boolean => find(all, id)?.role !== 'learner';
-  if (wasMember) {
-    // The leader never promotes a member that was added with --learner by itself.
-    await client.wait((all) => isNoLearner(all) || hasCaughtUp(find(all, id)), onWait);
-    await client.change({ $case: 'promote', value: id }, isNoLearner).catch(async (error: unknown) => {
-      // The leader refuses if it has just promoted the member by itself.
-      if (!isNoLearner(await client.members())) throw error;
-    });
-  }
-  const members = await client.wait(isNoLearner, onWait);
-  if (find(members, id) === undefined) {
-    throw new CliError(`${id} was removed before it became a voter`, 'see: ringfs cluster list');
-  }
-  return members;
-}
-
 export async function runClusterPromote(id: string, flags: ClusterFlags): Promise<void> {
   const members = await clientOf(flags).change({ $case: 'promote', value: id }, (all) => {
     const member = find(all, id);
@@ -103,4 +71,66 @@ export async function runClusterTransfer(id: string, flags: ClusterFlags): Promi
   const change: Change = { $case: 'transferTo', value: id };
   const members = await clientOf(flags).change(change, (all) => find(all, id)?.role === 'leader');
   print(flags, members, `${id} is the leader`);
+}
+
+export async function runClusterAdd({ id, address }: Peer, flags: ClusterFlags): Promise<void> {
+  const client = clientOf(flags);
+  const isAutomatic = (await client.leaderStatus()).votersGoal !== undefined;
+  const learner = flags.learner === true || isAutomatic;
+  checkAddition(await client.members(), { id, address });
+  const members = learner
+    ? await client.change(
+        { $case: 'add', value: { id, address, learner } },
+        (all) => find(all, id) !== undefined,
+      )
+    : await addVoter(client, { id, address }, (all) => progress(flags, id, find(all, id)));
+  // `cluster remove` has removed the block node of this name too.
+  const nodes = new NodeClient(client);
+  if (nodeIn(await nodes.list(), id)?.mode === 'removed' && (await client.runsBlockNode(id, address))) {
+    await nodes.change({ id, mode: BlockNodeMode.UNSPECIFIED, force: false });
+  }
+  const role = learner ? 'a learner' : 'a voter';
+  print(
+    flags,
+    members,
+    isAutomatic ? `${id} is a member; the cluster chooses its voters by itself` : `${id} is ${role}`,
+  );
+}
+
+function progress(flags: ClusterFlags, id: string, member: Member | undefined): void {
+  if (flags.json === true) return;
+  const state =
+    member?.answers === true
+      ? `${member.behind ?? '?'} ${member.behind === 1 ? 'entry' : 'entries'} behind`
+      : 'does not answer yet';
+  process.stderr.write(`${id}: ${state}; it becomes a voter once it has caught up\n`);
+}
+
+export async function runClusterRemove(id: string, flags: ClusterFlags & RemoveFlags): Promise<void> {
+  const client = clientOf(flags);
+  const { members, line } = await removeServer(client, new NodeClient(client), id, flags);
+  print(flags, members, line, dryRunJson(flags));
+}
+
+export interface UpgradeFlags extends ClusterFlags {
+  readonly dryRun?: boolean;
+}
+
+export async function runClusterUpgrade(flags: UpgradeFlags): Promise<void> {
+  const request = { dryRun: flags.dryRun === true, force: flags.force === true };
+  const { before, level, servers } = await upgradeCluster(clientOf(flags), request);
+  if (flags.json === true) {
+    printJson({
+      before,
+      level,
+      servers: servers.map(({ id, levelMax }) => ({ id, levelMax: levelMax ?? null })),
+    });
+    return;
+  }
+  const rows = servers.map(({ id, levelMax }) => [id, levelMax ?? 'does not answer']);
+  const line =
+    level > before
+      ? `raised the cluster from level ${before} to level ${level}; older releases cannot run it any more`
+      : `the cluster has level ${level}; nothing was changed`;
+  process.stdout.write(`${table(['server', 'knows level'], rows)}\n${line}\n`);
 }

@@ -1,12 +1,12 @@
 import type { Command } from 'commander';
+import { chosenCluster } from '../../admin/discovery/chosen-cluster.ts';
+import { useAdministratorKeys } from '../../admin/discovery/keys.ts';
+import { withFiles } from '../../admin/file-session.ts';
 import { leadingOptions } from '../../base/leading-options.ts';
 import type { FileInfo } from '../../client/files/file-info.ts';
-import { useAdministratorKeys } from '../../daemon/keys.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
 import { write } from '../../text/output.ts';
 import type { Shell } from '../../text/values.ts';
-import { chosenCluster } from '../chosen-cluster.ts';
-import { withFiles } from './files/session.ts';
 
 /** Completion of the command line: scripts for shells, and the words that they ask for. */
 

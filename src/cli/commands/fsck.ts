@@ -1,8 +1,12 @@
 import { tmpdir } from 'node:os';
 import type { Member } from '../../admin/cluster-client.ts';
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { Fsck, type FsckResult } from '../../admin/fsck/fsck.ts';
 import { compareReplicas, isWrong, type ReplicaCalls } from '../../admin/fsck/replicas.ts';
+import { type OpenCensus, openCensus } from '../../admin/open-census.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
+import { withKv, withScratch } from '../../daemon/maintenance/scratch.ts';
+import { withAdvice } from '../../daemon/maintenance/stopped-server.ts';
 import { callAdmin, fetchDump } from '../../io/grpc/admin-client.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
@@ -11,11 +15,7 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
 import { copyRows, readDumpHeader } from '../../server/meta/maintenance/load-dump.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { type ClusterFlags, clientOf } from './cluster.ts';
 import { FSCK_STATUS, FsckOutput, outcomeOf } from './fsck-output.ts';
-import { withAdvice } from './meta-data.ts';
-import { type OpenCensus, openCensus } from './open-census.ts';
-import { withKv, withScratch } from './scratch.ts';
 
 export interface FsckFlags extends ClusterFlags {
   readonly repair?: boolean;

@@ -1,8 +1,9 @@
+import { type ClusterChoice, withAddresses } from '../../admin/discovery/cluster-choice.ts';
+import { findServers } from '../../admin/discovery/find-servers.ts';
 import { type Erasure, erase } from '../../admin/erase.ts';
 import { clusterReport } from '../../admin/health/cluster-report.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
 import { allDownError, deniedError } from '../../admin/no-servers.ts';
-import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
 import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -10,8 +11,6 @@ import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
-import { findServers } from '../find-servers.ts';
-import { withAddresses } from './status.ts';
 
 /** Long, because a pass reads and writes whole segments. */
 const PASS_TIMEOUT_MS = 600_000;

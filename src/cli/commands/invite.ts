@@ -1,22 +1,21 @@
+import { named } from '../../admin/clients/credentials.ts';
+import { type GrantFlags, grantFor } from '../../admin/clients/grant.ts';
+import { actorJson, describeRights, machineAdvice } from '../../admin/clients/rights.ts';
 import { askForClients } from '../../admin/cluster-client.ts';
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
+import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { askForInvitations, type InvitationWish, invite } from '../../admin/invitations/invite.ts';
 import { readInvitation } from '../../admin/invitations/redeem.ts';
 import { isLoopback } from '../../base/address.ts';
 import { utcText } from '../../base/instant.ts';
 import type { Grant } from '../../core/access/grant.ts';
 import { stateOf } from '../../core/namespace/invitations.ts';
-import { keyFileInUse } from '../../daemon/keys.ts';
 import type { Invitations } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { dryRunJson } from '../../text/dry-run.ts';
-import { numbered, printJson, table } from '../../text/output.ts';
+import { numbered, printJson, printSecret, table } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-import { named } from './client-credentials.ts';
-import { type GrantFlags, grantFor } from './client-grant.ts';
-import { actorJson, describeRights, machineAdvice } from './client-rights.ts';
-import { type ClusterFlags, clientOf } from './cluster.ts';
-import { printSecret } from './key.ts';
 
 interface InviteFlags extends GrantFlags {
   readonly uses: number;

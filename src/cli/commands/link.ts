@@ -1,3 +1,4 @@
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { askForLinks } from '../../admin/links.ts';
 import { FsError } from '../../base/errno.ts';
 import { textOf } from '../../client/files/file-info.ts';
@@ -6,7 +7,6 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { didOrWould, dryRunJson } from '../../text/dry-run.ts';
 import { numbered, printJson, table } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
-import { type ClusterFlags, clientOf } from './cluster.ts';
 
 /** The links that people have made, for an administrator. No output opens a link. */
 

@@ -1,16 +1,16 @@
 import path from 'node:path';
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { deniedError } from '../../admin/no-servers.ts';
 import { defined } from '../../base/assert.ts';
 import { toHex } from '../../base/bytes.ts';
+import { writeDumpFile } from '../../daemon/maintenance/dump-file.ts';
+import { openStoppedServer, withAdvice } from '../../daemon/maintenance/stopped-server.ts';
 import { holdsMetadata } from '../../daemon/server/identity.ts';
 import type { SnapshotHeader, SnapshotPart, SnapshotTrailer } from '../../gen/ringfs/v1/raft.ts';
 import { CallDenied, fetchDump } from '../../io/grpc/admin-client.ts';
 import { encodeDump } from '../../server/meta/maintenance/dump-format.ts';
 import { offlineDump } from '../../server/meta/maintenance/offline-dump.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { type ClusterFlags, clientOf } from './cluster.ts';
-import { writeDumpFile } from './dump-file.ts';
-import { openStoppedServer, withAdvice } from './meta-data.ts';
 
 export interface DumpFlags extends ClusterFlags {
   readonly out: string;

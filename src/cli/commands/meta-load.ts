@@ -2,6 +2,8 @@ import { existsSync, readdirSync } from 'node:fs';
 import { mkdir, rename, rm } from 'node:fs/promises';
 import path from 'node:path';
 import type { ServerId } from '../../base/ids.ts';
+import { readDumpFile } from '../../daemon/maintenance/dump-file.ts';
+import { metaFolder, withAdvice } from '../../daemon/maintenance/stopped-server.ts';
 import { claimDataDirectory, recordInitialMembers, storedIdentity } from '../../daemon/server/identity.ts';
 import { LockHeld, lockFile } from '../../io/folder/lock-file.ts';
 import { syncDirectory } from '../../io/os/sync-directory.ts';
@@ -16,8 +18,6 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { formatPeers, type Peer } from '../../text/values.ts';
-import { readDumpFile } from './dump-file.ts';
-import { metaFolder, withAdvice } from './meta-data.ts';
 import { recoveredClientsLines } from './recovered-clients.ts';
 
 export interface LoadFlags {

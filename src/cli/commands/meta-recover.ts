@@ -1,4 +1,5 @@
 import { newEpoch } from '../../core/namespace/identity.ts';
+import { openStoppedServer, withAdvice } from '../../daemon/maintenance/stopped-server.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
@@ -9,7 +10,6 @@ import {
 } from '../../server/meta/maintenance/force-single.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { numbered, printJson } from '../../text/output.ts';
-import { openStoppedServer, withAdvice } from './meta-data.ts';
 import { recoveredClientsLines } from './recovered-clients.ts';
 
 export interface RecoverFlags {

@@ -1,4 +1,6 @@
 import type { KeylessMount } from '../../../mount/keyless/keyless-mount.ts';
+import { ringfsMountOf } from '../../../mount/local-mounts.ts';
+import { messageOf } from '../../admin/file-session.ts';
 import { FsError, unless } from '../../base/errno.ts';
 import { failedAt } from '../../client/files/failed-at.ts';
 import { treePath } from '../../client/files/tree-path.ts';
@@ -6,8 +8,6 @@ import { QuotaKind, type QuotaList } from '../../gen/ringfs/v1/usage.ts';
 import { infoOf, type QuotaInfo } from '../../library/quotas.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { OWN_RIGHTS, treePathThrough } from '../keyless.ts';
-import { ringfsMountOf } from '../local-mounts.ts';
-import { messageOf } from './files/hints.ts';
 
 export type TypedTarget = { readonly path: string } | { readonly uid: number } | { readonly gid: number };
 

@@ -1,5 +1,7 @@
 import { createInterface } from 'node:readline';
+import { findServers } from '../../admin/discovery/find-servers.ts';
 import { erase } from '../../admin/erase.ts';
+import { type FileFlags, type Hints, messageOf, withHints } from '../../admin/file-session.ts';
 import { defined } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { type AskPurge, askingAs, purgeOwn } from '../../library/own-purge.ts';
@@ -7,11 +9,9 @@ import { type PurgeInfo, purge } from '../../library/purge.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
-import { findServers } from '../find-servers.ts';
 import { keylessMount, treePathThrough } from '../keyless.ts';
-import { type Hints, messageOf, NEEDS_KEY, withHints } from './files/hints.ts';
+import { NEEDS_KEY } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
-import type { FileFlags } from './files/session.ts';
 
 interface PurgeFlags extends FileFlags {
   readonly wait?: boolean;

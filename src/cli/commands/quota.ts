@@ -1,12 +1,12 @@
+import { type FileFlags, type Hints, type Session, withHints } from '../../admin/file-session.ts';
+import { ownerId } from '../../admin/owners.ts';
 import { type DefaultQuota, hasOwnLimit, Quotas, type QuotaTarget } from '../../library/quotas.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { printJson } from '../../text/output.ts';
 import { keylessMount } from '../keyless.ts';
-import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
+import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
-import type { FileFlags, Session } from './files/session.ts';
 import { callersQuotas, type GetQuotas, type TypedTarget, withOwnQuotas } from './own-quota.ts';
-import { ownerId } from './owner-names.ts';
 import { nameOf, printQuotas } from './quota-table.ts';
 
 interface TargetFlags extends FileFlags {

@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { type FileFlags, type Hints, type Session, withHints } from '../../admin/file-session.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
 import { FsError } from '../../base/errno.ts';
 import { type HistoryInfo, historyInfo, Retentions } from '../../library/retentions.ts';
@@ -6,9 +7,8 @@ import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { printJson, table } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
-import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
+import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
-import type { FileFlags, Session } from './files/session.ts';
 
 type ChangeFlags = FileFlags & { readonly force?: boolean };
 

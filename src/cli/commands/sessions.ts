@@ -1,3 +1,4 @@
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import {
   askForSessions,
   busiestFirst,
@@ -9,10 +10,9 @@ import {
 } from '../../admin/sessions.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { fittedTable, TABLE_COLUMNS } from '../../text/fitted-table.ts';
+import { timeText } from '../../text/local-time.ts';
 import { formatBytes, numbered, plainTable, printJson, write } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-import { type ClusterFlags, clientOf } from './cluster.ts';
-import { timeText } from './files/file-format.ts';
 import { loadTable, whatOf } from './load-table.ts';
 
 export interface SessionsFlags extends ClusterFlags {

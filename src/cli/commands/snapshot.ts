@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { type FileFlags, type Hints, type Session, withHints } from '../../admin/file-session.ts';
 import { instantOfMs, utcText } from '../../base/instant.ts';
 import { GapsError } from '../../client/tree/restore/survey.ts';
 import { identityOfClient } from '../../core/access/person.ts';
@@ -12,9 +13,8 @@ import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
 import { refuseAmbiguous } from '../ambiguous-paths.ts';
-import { type Hints, NEEDS_KEY, PATHS, report, withHints } from './files/hints.ts';
+import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
-import type { FileFlags, Session } from './files/session.ts';
 import { copying, reportCopy, sumsText } from './history/restore.ts';
 import { gapsError } from './history/session.ts';
 

@@ -1,3 +1,5 @@
+import { type ClusterChoice, withAddresses } from '../../admin/discovery/cluster-choice.ts';
+import { findServers } from '../../admin/discovery/find-servers.ts';
 import { type ReportWithSpace, withFreeSpace } from '../../admin/free-space.ts';
 import { drainFinding, silentClientFindings } from '../../admin/health/cluster-findings.ts';
 import { clusterReport, type ServerReport } from '../../admin/health/cluster-report.ts';
@@ -10,12 +12,10 @@ import { survivalOf } from '../../admin/health/survival.ts';
 import { tierLines } from '../../admin/health/tier-report.ts';
 import { allDownError, isRejection } from '../../admin/no-servers.ts';
 import { instantOfMs, utcText } from '../../base/instant.ts';
-import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { wrap } from '../../text/wrap.ts';
-import { findServers } from '../find-servers.ts';
 import { STATUS_COLUMNS, serverLines } from './status-table.ts';
 
 export interface StatusFlags extends ClusterChoice {
@@ -52,14 +52,6 @@ export function statusText(report: ReportWithSpace): string {
 /** A table would show these servers as down, although they run. */
 export const refusesAll = (servers: readonly ServerReport[]): boolean =>
   servers.every(({ health }) => health === 'down') && servers.some(({ detail }) => isRejection(detail));
-
-/** The servers may be named by the argument, by --servers, or by both. */
-export function withAddresses(
-  addresses: readonly string[] | undefined,
-  { servers, data }: ClusterChoice,
-): ClusterChoice {
-  return { servers: addresses === undefined ? servers : [...addresses, ...(servers ?? [])], data };
-}
 
 /** Totals of the tree, from the server that has applied most. */
 function contentNotes(servers: readonly ServerReport[]): string[] {

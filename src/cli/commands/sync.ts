@@ -1,12 +1,13 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseMountInfo } from '../../../mount/mount-point.ts';
+import type { ClusterChoice } from '../../admin/discovery/cluster-choice.ts';
+import { findServers } from '../../admin/discovery/find-servers.ts';
+import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { contactAdvice, noServersError } from '../../admin/no-servers.ts';
 import { askServers } from '../../admin/server-statuses.ts';
 import { isConflictName } from '../../base/conflict-name.ts';
 import { modeWithoutListAt } from '../../client/files/access-list.ts';
-import type { ClusterChoice } from '../../daemon/cluster-choice.ts';
-import { keyFileInUse } from '../../daemon/keys.ts';
 import { WrongPartner } from '../../daemon/sync/sync-partner.ts';
 import {
   DiskMissing,
@@ -26,7 +27,6 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { printJson } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { printable, printableLines, shown } from '../../text/terminal-text.ts';
-import { findServers } from '../find-servers.ts';
 import { isVisible, problemsOf, reportPlan, reportResult } from './sync-report.ts';
 
 export interface SyncFlags extends ClusterChoice {

@@ -1,5 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { type TierReport, takesText } from '../../admin/health/tier-report.ts';
+import { NodeClient } from '../../admin/node-client.ts';
 import { type NodeAnswers, TierClient } from '../../admin/tier-client.ts';
 import { availableBytes, takesBlocks } from '../../core/namespace/block-nodes.ts';
 import { bucketUrl } from '../../core/tiers/names.ts';
@@ -10,8 +12,6 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
-import { type ClusterFlags, clientOf } from './cluster.ts';
-import { NodeClient } from './node.ts';
 
 interface TierFlags extends ClusterFlags, BucketFlags {
   readonly code?: Code;

@@ -1,4 +1,5 @@
 import { ClusterClient } from '../../admin/cluster-client.ts';
+import { type FileFlags, type Hints, type Session, withHints } from '../../admin/file-session.ts';
 import { userNames } from '../../admin/user-names.ts';
 import { ownerNames } from '../../io/os/owner-names.ts';
 import { type QuotaInfo, Quotas, type UsageList } from '../../library/quotas.ts';
@@ -6,9 +7,8 @@ import { usageError } from '../../text/cli-error.ts';
 import { fittedTable } from '../../text/fitted-table.ts';
 import { numbered, printJson, write } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-import { type Hints, NEEDS_KEY, PATHS, withHints } from './files/hints.ts';
+import { NEEDS_KEY, PATHS } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
-import type { FileFlags, Session } from './files/session.ts';
 import { DEFAULT_NOTE, QUOTA_COLUMNS, quotaCells } from './quota-table.ts';
 
 type Kind = QuotaInfo['type'];

@@ -1,12 +1,12 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { type ServedCache, servedMounts } from '../../../mount/serving-process.ts';
+import { administratorName, useKeys } from '../../admin/discovery/keys.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
 import { chunksOf } from '../../client/tree/inode-rows.ts';
-import { administratorName, useKeys } from '../../daemon/keys.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';

@@ -1,10 +1,10 @@
+import { isRingfsProcess, signalAll } from '../../admin/discovery/processes.ts';
+import { type RunFile, readRun } from '../../admin/discovery/run-state.ts';
 import { askServers, leaderAmong } from '../../admin/server-statuses.ts';
 import { FsError } from '../../base/errno.ts';
 import type { TimerHandle, Timers } from '../../ports/clock.ts';
 import type { LocalCluster } from '../../protocols/mcp/scenario-tools.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { isRingfsProcess, signalAll } from './processes.ts';
-import { type RunFile, readRun } from './run-state.ts';
 
 /** Breaks the servers that `ringfs up` has started in a data directory, and no others. */
 export class StartedCluster implements LocalCluster {

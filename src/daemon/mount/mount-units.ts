@@ -12,10 +12,10 @@ import {
 import { isServed, servedMounts } from '../../../mount/serving-process.ts';
 import { untilSharedEnds } from '../../../mount/shared-mount.ts';
 import { rootFolder } from '../../../mount/user-folder.ts';
+import { signalAll, waitForExit } from '../../admin/discovery/processes.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { warn } from '../../text/terminal-text.ts';
-import { signalAll, waitForExit } from '../local-cluster/processes.ts';
 import { type MountLink, storeAndUnmount, type UnmountPlan } from './mount-link.ts';
 import { DETACHED_WAIT_MS_MAX, SESSION_END_MS_MAX } from './stop-mount.ts';
 import { isStopping, notifyReady, type StopCause, stopCause } from './systemd.ts';

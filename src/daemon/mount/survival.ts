@@ -13,6 +13,7 @@ import {
 } from '../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import type { Succession } from '../../../mount/keeper/messages.ts';
+import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { defined } from '../../base/assert.ts';
 import { processState } from '../../io/os/process-state.ts';
 import { KeyRing } from '../../io/tls/key-ring.ts';
@@ -20,7 +21,6 @@ import { processKeys } from '../../io/tls/process-keys.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { TakeoverError } from '../../ports/shared-memory.ts';
-import { keyFileInUse } from '../keys.ts';
 import { guardAgainstCleaners } from './cleaner-guard.ts';
 import { keepNoting } from './cluster-note.ts';
 import type { KeeperLink } from './keeper-link.ts';

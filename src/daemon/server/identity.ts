@@ -1,6 +1,7 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
 import { z } from 'zod';
+import { IDENTITY_FILE, migrationRefusal } from '../../admin/old-release.ts';
 import { toHex } from '../../base/bytes.ts';
 import type { ReadableVersions } from '../../base/format-version.ts';
 import { crc32 } from '../../content/checksum.ts';
@@ -10,7 +11,6 @@ import { systemRandom } from '../../io/os/system-random.ts';
 import { RENEWAL_FILE } from '../../io/rocksdb/store-renewal.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { refuseVersion } from '../../text/versions.ts';
-import { IDENTITY_FILE, migrationRefusal } from '../old-release.ts';
 
 /**
  * ringfs.json in the data directory of a server. It keeps other servers and clusters from using the

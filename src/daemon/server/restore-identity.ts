@@ -1,7 +1,7 @@
 import path from 'node:path';
+import { IDENTITY_FILE } from '../../admin/old-release.ts';
 import { openMetaStorage } from '../../io/rocksdb/meta-storage.ts';
 import { RaftLogStore } from '../../server/meta/raft/log-store.ts';
-import { IDENTITY_FILE } from '../old-release.ts';
 import { holdsMetadata, type Identity, newInstanceId, storeIdentity } from './identity.ts';
 
 /**

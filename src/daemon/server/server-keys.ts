@@ -1,3 +1,4 @@
+import { useKeys } from '../../admin/discovery/keys.ts';
 import { isLoopback } from '../../base/address.ts';
 import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { fingerprintsOfPem } from '../../io/tls/certificate.ts';
@@ -8,7 +9,6 @@ import type { Clock } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
 import { usageError } from '../../text/cli-error.ts';
-import { useKeys } from '../keys.ts';
 import type { ServerValues } from './server-settings.ts';
 
 /** Certificates are renewed when they have 60 days left. So this is a fault that has time. */

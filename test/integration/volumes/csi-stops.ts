@@ -6,7 +6,7 @@ import { existsSync, readFileSync, rmSync } from 'node:fs';
 import { it } from 'node:test';
 import { findMount } from '../../../mount/mount-point.ts';
 import { keptMount } from '../../../mount/serving-process.ts';
-import { readRun } from '../../../src/daemon/local-cluster/run-state.ts';
+import { readRun } from '../../../src/admin/discovery/run-state.ts';
 import { listUnsent, unsentFolder } from '../../../src/io/os/unsent-folder.ts';
 import { shAsync, type TestCluster, until } from '../../support/processes/test-cluster.ts';
 import type { CsiDriver } from '../../support/volumes/csi-driver.ts';

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, openSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { signalAll } from '../../../src/daemon/local-cluster/processes.ts';
+import { signalAll } from '../../../src/admin/discovery/processes.ts';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { formatClusterKey, SECRET_BYTES } from '../../../src/io/tls/cluster-key.ts';
 import { KEY_VARIABLE } from '../../../src/text/settings.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { type Command, CommanderError } from 'commander';
 import { defined } from '../../../src/base/assert.ts';
-import type { UpFlags } from '../../../src/cli/commands/up-options.ts';
 import { program } from '../../../src/cli/program.ts';
+import type { UpFlags } from '../../../src/daemon/local-cluster/up-options.ts';
 import { SERVER_SETTINGS, type ServerValues } from '../../../src/daemon/server/server-settings.ts';
 import { settingsOf } from '../../../src/text/settings.ts';
 

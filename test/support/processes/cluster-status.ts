@@ -2,12 +2,13 @@
  * What `ringfs status --json` prints, without a process. Tests poll it, and a process for each look
  * would keep a core busy.
  */
+
+import type { ClusterChoice } from '../../../src/admin/discovery/cluster-choice.ts';
+import { addressesFor, findServers, namesServers } from '../../../src/admin/discovery/find-servers.ts';
+import { keyFileFor } from '../../../src/admin/discovery/keys.ts';
 import { clusterReport } from '../../../src/admin/health/cluster-report.ts';
 import type { MirrorReport } from '../../../src/admin/health/mirror-report.ts';
 import type { TierReport } from '../../../src/admin/health/tier-report.ts';
-import { addressesFor, findServers, namesServers } from '../../../src/cli/find-servers.ts';
-import type { ClusterChoice } from '../../../src/daemon/cluster-choice.ts';
-import { keyFileFor } from '../../../src/daemon/keys.ts';
 import type { ServerHealth } from '../../../src/gen/ringfs/v1/health.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { KeyRing } from '../../../src/io/tls/key-ring.ts';

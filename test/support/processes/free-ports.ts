@@ -3,7 +3,7 @@
  * restart. So each test process claims a range, by listening on its first port until it exits.
  */
 import { createServer, type Server } from 'node:net';
-import { isPortFree } from '../../../src/daemon/local-cluster/processes.ts';
+import { isPortFree } from '../../../src/admin/discovery/processes.ts';
 
 const HOST = '127.0.0.1';
 /** All ranges are below the ephemeral ports, which outgoing connections take. */

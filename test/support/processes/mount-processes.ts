@@ -3,7 +3,7 @@ import assert from 'node:assert/strict';
 import { hasWorker, type KeptMount } from '../../../mount/keeper/kept-mount.ts';
 import { findMount } from '../../../mount/mount-point.ts';
 import { keptMount } from '../../../mount/serving-process.ts';
-import { signalAll } from '../../../src/daemon/local-cluster/processes.ts';
+import { signalAll } from '../../../src/admin/discovery/processes.ts';
 import { ringfsProcesses } from '../../../src/io/os/ringfs-processes.ts';
 
 export async function keptAt(directory: string): Promise<KeptMount> {

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { writeFileSync } from 'node:fs';
 import { request } from 'node:http';
 import path from 'node:path';
-import { newKeyFile } from '../../../src/cli/commands/key.ts';
+import { newKeyFile } from '../../../src/admin/new-keys.ts';
 import { runRingfs, succeeds } from './run-ringfs.ts';
 import { ServerGroup, ServerHandle } from './server-group.ts';
 import { type Finished, until } from './test-cluster.ts';

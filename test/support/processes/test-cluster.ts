@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { readRun } from '../../../src/daemon/local-cluster/run-state.ts';
+import { readRun } from '../../../src/admin/discovery/run-state.ts';
 import { ifReadable } from '../../../src/io/os/if-readable.ts';
 import { ownKeyFile } from '../../../src/io/os/own-clusters.ts';
 import { type RingfsProcess, ringfsProcesses } from '../../../src/io/os/ringfs-processes.ts';

@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { Command } from 'commander';
+import { namesServers } from '../../../src/admin/discovery/find-servers.ts';
 import { noServersError } from '../../../src/admin/no-servers.ts';
-import { namesServers } from '../../../src/cli/find-servers.ts';
 import { program } from '../../../src/cli/program.ts';
 
 describe('a command that reaches no server', () => {

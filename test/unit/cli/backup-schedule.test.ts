@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { it } from 'node:test';
 import { instantOfMs } from '../../../src/base/instant.ts';
 import { checkBarePeriod, onSchedule } from '../../../src/cli/commands/backup/schedule.ts';
-import { Stopped } from '../../../src/cli/until-signal.ts';
 import { CliError } from '../../../src/text/cli-error.ts';
+import { Stopped } from '../../../src/text/until-signal.ts';
 
 const MINUTE_MS = 60_000;
 

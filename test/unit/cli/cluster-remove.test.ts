@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { ClusterClient } from '../../../src/admin/cluster-client.ts';
-import { type RemoveFlags, removeServer } from '../../../src/cli/commands/cluster-change.ts';
-import { type ManageCall, NodeClient } from '../../../src/cli/commands/node.ts';
+import { type RemoveFlags, removeServer } from '../../../src/admin/members.ts';
+import { type ManageCall, NodeClient } from '../../../src/admin/node-client.ts';
 import { RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';

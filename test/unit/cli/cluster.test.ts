@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
-import { addVoter } from '../../../src/cli/commands/cluster.ts';
-import { checkAddition } from '../../../src/cli/commands/cluster-change.ts';
+import { addVoter, checkAddition } from '../../../src/admin/members.ts';
 import { type ChangeMembersReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import { CallDenied } from '../../../src/io/grpc/admin-client.ts';
 import { CliError } from '../../../src/text/cli-error.ts';

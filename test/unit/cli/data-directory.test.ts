@@ -13,15 +13,15 @@ import {
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { makeOwnKey } from '../../../src/cli/commands/key.ts';
-import { saveCluster, upOptions } from '../../../src/cli/commands/up-options.ts';
 import {
   readCluster,
   readRun,
   removeRun,
   runningProcesses,
   writeRun,
-} from '../../../src/daemon/local-cluster/run-state.ts';
+} from '../../../src/admin/discovery/run-state.ts';
+import { makeOwnKey } from '../../../src/admin/new-keys.ts';
+import { saveCluster, upOptions } from '../../../src/daemon/local-cluster/up-options.ts';
 import { claimDataDirectory, storedIdentity } from '../../../src/daemon/server/identity.ts';
 import { CliError } from '../../../src/text/cli-error.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';

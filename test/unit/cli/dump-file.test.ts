@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { PassThrough } from 'node:stream';
 import { describe, it } from 'node:test';
-import { writeDumpFile } from '../../../src/cli/commands/dump-file.ts';
+import { writeDumpFile } from '../../../src/daemon/maintenance/dump-file.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 
 /** A dump that has written `start`, and waits for the end of `rest`. */

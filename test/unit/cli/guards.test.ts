@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Command } from 'commander';
+import { parseKeep } from '../../../src/cli/definitions/retention.ts';
 import { program } from '../../../src/cli/program.ts';
-import { parseKeep } from '../../../src/cli/usage/retention.ts';
 import { parseSize } from '../../../src/text/values.ts';
 
 /** Runs the guards of a command line, without its cluster and its work. `X` stands for `value`. */

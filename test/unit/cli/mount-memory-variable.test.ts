@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { it } from 'node:test';
-import { optionsOf } from '../../../src/cli/commands/mount-settings.ts';
+import { optionsOf } from '../../../src/daemon/mount/start/settings.ts';
 
 it('RINGFS_MOUNT_MEMORY is the budget of a mount without the option', (t) => {
   const budget = (options: string): number | undefined =>

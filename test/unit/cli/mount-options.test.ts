@@ -3,14 +3,7 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { splitSource } from '../../../mount/source.ts';
-import {
-  changedFixedOptions,
-  type MountSettings,
-  optionsOf,
-  withFlags,
-} from '../../../src/cli/commands/mount-settings.ts';
 import { wantsKeeper } from '../../../src/cli/keeper-entry.ts';
-import { mountRequest } from '../../../src/cli/mount-source.ts';
 import { switchedOff } from '../../../src/client/meta/mechanisms.ts';
 import { commonOptions, conflictsWith } from '../../../src/daemon/mount/options/compare.ts';
 import {
@@ -19,6 +12,13 @@ import {
   parseMountOptions,
   squashOf,
 } from '../../../src/daemon/mount/options/parse.ts';
+import { mountRequest } from '../../../src/daemon/mount/start/request.ts';
+import {
+  changedFixedOptions,
+  type MountSettings,
+  optionsOf,
+  withFlags,
+} from '../../../src/daemon/mount/start/settings.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 
 const DEFAULTS = {

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type ClusterCalls, ClusterClient } from '../../../src/admin/cluster-client.ts';
-import { checkOwnersAnswer, NodeClient, type NodeReport, reportsOf } from '../../../src/cli/commands/node.ts';
+import { checkOwnersAnswer, NodeClient, type NodeReport, reportsOf } from '../../../src/admin/node-client.ts';
 import { type BlockNodesReply, RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../src/gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../src/gen/ringfs/v1/namespace.ts';

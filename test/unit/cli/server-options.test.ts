@@ -3,14 +3,14 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { optionsOf, serveUntil } from '../../../src/cli/commands/server.ts';
-import { upOptions } from '../../../src/cli/commands/up-options.ts';
+import { upOptions } from '../../../src/daemon/local-cluster/up-options.ts';
 import { replicasMismatch } from '../../../src/daemon/server/block-role.ts';
 import {
   claimDataDirectory,
   recordInitialMembers,
   storedIdentity,
 } from '../../../src/daemon/server/identity.ts';
+import { optionsOf, serveUntil } from '../../../src/daemon/server/run-server.ts';
 import { RaftStatus, ServerStatus } from '../../../src/gen/ringfs/v1/admin.ts';
 import { CliError } from '../../../src/text/cli-error.ts';
 import { REPLICAS_MAX } from '../../../src/text/values.ts';

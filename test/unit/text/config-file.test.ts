@@ -3,9 +3,9 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from 'nod
 import { homedir, tmpdir, userInfo } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it, type TestContext } from 'node:test';
-import { withFormerNames } from '../../../src/cli/commands/former-names.ts';
+import { withDashes } from '../../../src/cli/definitions/lenient.ts';
 import { program } from '../../../src/cli/program.ts';
-import { withDashes } from '../../../src/cli/usage/lenient.ts';
+import { withFormerNames } from '../../../src/daemon/server/former-names.ts';
 import { storeIdentity } from '../../../src/daemon/server/identity.ts';
 import type { ServerValues } from '../../../src/daemon/server/server-settings.ts';
 import { parseDuration } from '../../../src/text/duration.ts';

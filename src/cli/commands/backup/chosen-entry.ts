@@ -8,7 +8,7 @@ import { type Entry, Repository } from '../../../backup/repository.ts';
 import { equalBytes } from '../../../base/bytes.ts';
 import { type Names, namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { warn } from '../../../text/terminal-text.ts';
-import { atPath } from '../files/session.ts';
+import { atPath } from '../files/paths.ts';
 import { missingText } from './report.ts';
 import type { Place } from './session.ts';
 

@@ -1,3 +1,4 @@
+import { withFiles } from '../../../admin/file-session.ts';
 import { mirrorLines, mirrorReport } from '../../../admin/health/mirror-report.ts';
 import { createBackup, originOf } from '../../../backup/create.ts';
 import { type Backup, readManifests, timeOf } from '../../../backup/manifests.ts';
@@ -15,7 +16,7 @@ import type { TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
-import { atPath, withFiles } from '../files/session.ts';
+import { atPath } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
 import { refuseMachine } from './machine-key.ts';
 import { jsonOf, OMITTED, pathsText, prunedLines, report, textOf } from './report.ts';

@@ -2,9 +2,9 @@ import { type Backup, shortName, timeOf } from '../../../backup/manifests.ts';
 import type { PathList } from '../../../backup/path-list.ts';
 import type { Pruned } from '../../../backup/prune.ts';
 import type { BackupSums } from '../../../gen/ringfs/v1/backup.ts';
+import { whenText } from '../../../text/local-time.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { whenText } from '../history/session.ts';
 
 export interface BackupJson extends BackupSums {
   readonly name: string;

@@ -1,3 +1,4 @@
+import { type Session, withFiles } from '../../../admin/file-session.ts';
 import { hasForeignBytes } from '../../../backup/manifests.ts';
 import { checkContentKey } from '../../../backup/marker.ts';
 import { planRestore, type RestoreComponents, restore } from '../../../backup/restore.ts';
@@ -6,8 +7,7 @@ import { identityOfClient } from '../../../core/access/person.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { warn } from '../../../text/terminal-text.ts';
-import { treePathText } from '../files/paths.ts';
-import { atPath, type Session, withFiles } from '../files/session.ts';
+import { atPath, treePathText } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
 import { chosenEntry, manifestsOf } from './chosen-entry.ts';
 import { refuseMachine } from './machine-key.ts';

@@ -1,12 +1,12 @@
 import { posix } from 'node:path';
+import { findServers } from '../../../admin/discovery/find-servers.ts';
+import { keyFileInUse } from '../../../admin/discovery/keys.ts';
+import type { FileFlags } from '../../../admin/file-session.ts';
 import { toBinary } from '../../../base/bytes.ts';
-import { keyFileInUse } from '../../../daemon/keys.ts';
 import { RECORD_FILE } from '../../../volumes/layout.ts';
 import { VolumeClient } from '../../../volumes/volume-client.ts';
 import { asVolumeError } from '../../../volumes/volume-error.ts';
-import { findServers } from '../../find-servers.ts';
 import { treePathText } from '../files/paths.ts';
-import type { FileFlags } from '../files/session.ts';
 
 /** Bounds the memory if other files have the name of a record. */
 const VOLUMES_MAX = 100_000;

@@ -2,7 +2,7 @@ import { msOfInstant } from '../../../base/instant.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { warn } from '../../../text/terminal-text.ts';
-import { Stopped } from '../../until-signal.ts';
+import { Stopped } from '../../../text/until-signal.ts';
 
 /** After a failure, a schedule tries again so soon. */
 const RETRY_MS = 300_000;

@@ -1,5 +1,6 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
+import type { FileFlags } from '../../../admin/file-session.ts';
 import { BackupError } from '../../../backup/backup-error.ts';
 import type { LockComponents } from '../../../backup/lock.ts';
 import { type Marker, readMarker } from '../../../backup/marker.ts';
@@ -16,8 +17,7 @@ import { CliError, usageError } from '../../../text/cli-error.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { Stopped, untilSignal } from '../../until-signal.ts';
-import type { FileFlags } from '../files/session.ts';
+import { Stopped, untilSignal } from '../../../text/until-signal.ts';
 
 export type BackupFlags = FileFlags &
   BucketFlags &

@@ -2,12 +2,12 @@ import { spawnSync } from 'node:child_process';
 import { hash } from 'node:crypto';
 import { mkdirSync, readFileSync, realpathSync, rmSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import { mountInfo } from '../../../../mount/local-mounts.ts';
 import { mountOf, parseMountInfo } from '../../../../mount/mount-point.ts';
 import { BackupError } from '../../../backup/backup-error.ts';
 import { ifReadable } from '../../../io/os/if-readable.ts';
 import { userStateFolder } from '../../../io/os/state-folder.ts';
 import { warn } from '../../../text/terminal-text.ts';
-import { mountInfo } from '../../local-mounts.ts';
 
 /** The mount points of fstab(5). None without findmnt(8). */
 function plannedMountPoints(): string[] {

@@ -1,4 +1,5 @@
 import { stat } from 'node:fs/promises';
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import { forEachLimited } from '../../../base/async.ts';
 import { toHex } from '../../../base/bytes.ts';
 import { MIB } from '../../../base/limits.ts';
@@ -6,7 +7,6 @@ import { systemRandom } from '../../../io/os/system-random.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printJson, table } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
-import { type FileFlags, withFiles } from '../files/session.ts';
 import { type Item, type Result, resultOf } from './results.ts';
 import { type BenchTarget, ClusterTarget, DirectoryTarget } from './targets.ts';
 

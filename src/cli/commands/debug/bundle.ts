@@ -1,7 +1,7 @@
 import { closeSync, fstatSync, openSync, readSync, realpathSync, statSync } from 'node:fs';
 import path from 'node:path';
 import { makeZip } from 'client-zip';
-import { ringfsMountOf } from '../../local-mounts.ts';
+import { ringfsMountOf } from '../../../../mount/local-mounts.ts';
 import { Redactor } from './redactor.ts';
 
 /** Of each file, only the end is taken. */

@@ -3,11 +3,11 @@ import os from 'node:os';
 import path from 'node:path';
 import { MountInspector } from '../../../../mount/inspection.ts';
 import { type MountEntry, runCommand } from '../../../../mount/mount-point.ts';
+import { defaultMountLog } from '../../../daemon/mount/start/log-file.ts';
 import { readManifest } from '../../../daemon/package-manifest.ts';
 import { ifReadable } from '../../../io/os/if-readable.ts';
 import { userName } from '../../../io/os/owner-names.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
-import { defaultMountLog } from '../../mount-log.ts';
 import { profileReport } from '../profile/report.ts';
 import { type Bundle, endOfFile } from './bundle.ts';
 

@@ -3,15 +3,15 @@ import path from 'node:path';
 import semver from 'semver';
 import { NAMELESS_ADVICE } from '../../../../mount/devfuse/user-mount.ts';
 import { MountError } from '../../../../mount/mount-point.ts';
+import { isPortFree } from '../../../admin/discovery/processes.ts';
+import type { LocalServer } from '../../../admin/discovery/run-state.ts';
+import { reasonOf } from '../../../admin/file-session.ts';
 import { type Finding, failure, ok, warning } from '../../../admin/health/finding.ts';
 import { MIB } from '../../../base/limits.ts';
-import { isPortFree } from '../../../daemon/local-cluster/processes.ts';
-import type { LocalServer } from '../../../daemon/local-cluster/run-state.ts';
 import { chooseDriver } from '../../../daemon/mount/mount-driver.ts';
 import { splitAddress } from '../../../io/http/split-address.ts';
 import { ownUserName } from '../../../io/os/own-account.ts';
 import { formatBytes } from '../../../text/output.ts';
-import { reasonOf } from '../files/session.ts';
 
 /** A new cluster needs space for logs and metadata, besides the files. */
 const FREE_BYTES_MIN = 1024 * MIB;

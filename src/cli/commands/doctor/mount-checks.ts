@@ -1,12 +1,12 @@
 import type { MountDescription } from '../../../../mount/inspection.ts';
 import { hasWorker, isAlive, type KeptMount } from '../../../../mount/keeper/kept-mount.ts';
+import { describeMount, fileSystemMounts, isOwnMount } from '../../../../mount/local-mounts.ts';
 import { keptMount } from '../../../../mount/serving-process.ts';
 import { memoryFinding } from '../../../admin/health/cluster-findings.ts';
 import { type Finding, ok, warning } from '../../../admin/health/finding.ts';
 import { bindingText } from '../../../daemon/mount/key-binding.ts';
 import { problemOfSuccession } from '../../../daemon/mount/takeover-checks.ts';
 import { numbered } from '../../../text/output.ts';
-import { describeMount, fileSystemMounts, isOwnMount } from '../../local-mounts.ts';
 
 const MANUAL = 'see docs/start/mounting.md';
 

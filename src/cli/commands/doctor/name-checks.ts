@@ -1,9 +1,9 @@
+import { clusterKeyInUse } from '../../../admin/clients/credentials.ts';
 import { askForClients, type ClusterClient } from '../../../admin/cluster-client.ts';
 import type { Finding } from '../../../admin/health/finding.ts';
 import { identityOfClient } from '../../../core/access/person.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { clusterKeyInUse } from '../client-credentials.ts';
 
 /** The names that are root. Only the key of the cluster may list them. */
 export async function nameFindings(cluster: ClusterClient): Promise<readonly Finding[]> {

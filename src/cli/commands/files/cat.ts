@@ -1,5 +1,6 @@
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import { write } from '../../../text/output.ts';
-import { type FileFlags, forEachPath, withFiles } from './session.ts';
+import { forEachPath } from './paths.ts';
 
 export async function runCat(paths: readonly string[], flags: FileFlags): Promise<void> {
   await withFiles(flags, async ({ files }) => {

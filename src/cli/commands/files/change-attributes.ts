@@ -1,3 +1,5 @@
+import { type FileFlags, type Session, withFiles } from '../../../admin/file-session.ts';
+import { ownerOfText } from '../../../admin/owners.ts';
 import { forEachLimited } from '../../../base/async.ts';
 import { FsError, unless } from '../../../base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../base/ids.ts';
@@ -10,10 +12,8 @@ import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { ownerOfText } from '../owner-names.ts';
 import { parseModeChange } from './mode-change.ts';
-import { treePathText } from './paths.ts';
-import { type FileFlags, forEachPath, pathError, type Session, withFiles } from './session.ts';
+import { forEachPath, pathError, treePathText } from './paths.ts';
 
 /** `ringfs chown` and `ringfs chmod`. */
 

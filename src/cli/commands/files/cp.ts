@@ -1,4 +1,5 @@
 import { posix } from 'node:path';
+import { type Session, withFiles } from '../../../admin/file-session.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { instantOfMs } from '../../../base/instant.ts';
 import { accessListAt, modeWithoutListAt } from '../../../client/files/access-list.ts';
@@ -16,8 +17,7 @@ import {
   type TreeFile,
   treeFiles,
 } from './cluster-files.ts';
-import { type Errand, errandsOf, joinPath } from './paths.ts';
-import { atPath, type Session, withFiles } from './session.ts';
+import { atPath, type Errand, errandsOf, joinPath } from './paths.ts';
 import { Transfer, type TransferFlags } from './transfer.ts';
 
 export interface CpFlags extends TransferFlags {

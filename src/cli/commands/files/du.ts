@@ -1,11 +1,11 @@
+import type { FileFlags } from '../../../admin/file-session.ts';
 import { KIB } from '../../../base/limits.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { warn } from '../../../text/terminal-text.ts';
 import { nameBytes, shortBytes } from './file-format.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
-import { treePathText } from './paths.ts';
-import { type FileFlags, forEachPath } from './session.ts';
+import { forEachPath, treePathText } from './paths.ts';
 
 export interface DuFlags extends FileFlags {
   readonly all?: boolean;

@@ -31,22 +31,6 @@ export function modeText({ type, mode }: Pick<FileInfo, 'type' | 'mode'>): strin
 /** `0644`. */
 export const octalMode = (mode: number): string => mode.toString(8).padStart(4, '0');
 
-/** `2026-05-31 17:05:09`, in the time zone of the user. */
-export function timeText(time: Date): string {
-  const two = (n: number): string => String(n).padStart(2, '0');
-  const day = [time.getFullYear(), two(time.getMonth() + 1), two(time.getDate())].join('-');
-  return `${day} ${[time.getHours(), time.getMinutes(), time.getSeconds()].map(two).join(':')}`;
-}
-
-/** Of the zone of the user. `--at` reads a time without an offset as UTC. */
-export function offsetText(time: Date): string {
-  const minutes = -time.getTimezoneOffset();
-  const offset = new Date(Math.abs(minutes) * 60_000).toISOString().slice(11, 16);
-  return minutes === 0 ? '' : `${minutes < 0 ? '-' : '+'}${offset}`;
-}
-
-export const zonedText = (time: Date): string => timeText(time) + offsetText(time);
-
 /** `1.5M`, as ls(1) and du(1) show sizes with -h. */
 export const shortBytes = (n: number): string =>
   formatBytes(n)

@@ -1,3 +1,4 @@
+import type { FileFlags } from '../../../admin/file-session.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
@@ -6,8 +7,7 @@ import { JsonList, write } from '../../../text/output.ts';
 import { fileJson, nameBytes } from './file-format.ts';
 import { type FindTests, matcher } from './find-match.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
-import { baseName, treePathText } from './paths.ts';
-import { atPath, type FileFlags, forEachPath } from './session.ts';
+import { atPath, baseName, forEachPath, treePathText } from './paths.ts';
 
 export interface FindFlags extends FileFlags, FindTests {
   /** A file of the tree. Others match if they were modified later. */

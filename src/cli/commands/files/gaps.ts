@@ -1,9 +1,9 @@
+import { type FileFlags, type Session, withFiles } from '../../../admin/file-session.ts';
 import type { WalkOptions } from '../../../client/files/walk-tree.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { numbered } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { treePathText } from './paths.ts';
-import { type FileFlags, type Session, withFiles } from './session.ts';
 
 export interface ListingSession extends Session {
   /** For the options of a walk. */

@@ -1,4 +1,5 @@
 import { chmod, lstat, mkdir, open, readlink, rename, rm, stat, symlink, utimes } from 'node:fs/promises';
+import { reasonOf } from '../../../admin/file-session.ts';
 import { utimesSeconds } from '../../../base/instant.ts';
 import { accessListAt, modeWithoutListAt } from '../../../client/files/access-list.ts';
 import type { CopyEnds } from '../../../client/files/copy-tree.ts';
@@ -10,7 +11,6 @@ import { type TreeFile, treeFiles } from './cluster-files.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
 import { errandsOf, joinPath, linkInTheWay } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
-import { reasonOf } from './session.ts';
 import { counted, followsChmod, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
 /** Only its owner reads a file or a directory that is not complete. */

@@ -1,15 +1,15 @@
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import type { Census, FormFinding, FoundCopy, ReferencedBlock } from '../../../admin/fsck/census.ts';
+import { type OpenCensus, openCensus } from '../../../admin/open-census.ts';
 import { toHex } from '../../../base/bytes.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { formatBytes, JsonList, numbered, table, write } from '../../../text/output.ts';
-import { type OpenCensus, openCensus } from '../open-census.ts';
 import { extentsOf } from './cluster-files.ts';
 import { fileJson } from './file-format.ts';
-import { treePathText } from './paths.ts';
-import { type FileFlags, forEachPath, withFiles } from './session.ts';
+import { forEachPath, treePathText } from './paths.ts';
 import { statLines } from './stat.ts';
 
 export interface InfoFlags extends FileFlags {

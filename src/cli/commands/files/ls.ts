@@ -1,10 +1,11 @@
+import type { FileFlags } from '../../../admin/file-session.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
+import { zonedText } from '../../../text/local-time.ts';
 import { JsonList, write } from '../../../text/output.ts';
 import { shown } from '../../../text/terminal-text.ts';
-import { fileJson, modeText, nameBytes, shortBytes, zonedText } from './file-format.ts';
+import { fileJson, modeText, nameBytes, shortBytes } from './file-format.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
-import { treePathText } from './paths.ts';
-import { type FileFlags, forEachPath } from './session.ts';
+import { forEachPath, treePathText } from './paths.ts';
 
 export interface LsFlags extends FileFlags {
   readonly all?: boolean;

@@ -1,4 +1,5 @@
-import { type FileFlags, forEachPath, withFiles } from './session.ts';
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
+import { forEachPath } from './paths.ts';
 
 export interface MkdirFlags extends FileFlags {
   readonly parents?: boolean;

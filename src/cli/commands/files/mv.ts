@@ -1,8 +1,8 @@
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { isDirectory } from './cluster-files.ts';
-import { errandsOf, nameTaken } from './paths.ts';
-import { atPath, type FileFlags, forEachPath, withFiles } from './session.ts';
+import { atPath, errandsOf, forEachPath, nameTaken } from './paths.ts';
 
 export interface MvFlags extends FileFlags {
   /** Commander's form of --no-clobber. */

@@ -1,14 +1,14 @@
 import path from 'node:path';
 import { askInode } from '../../../../mount/keyless/ask.ts';
+import { describeMount, isOwnMount } from '../../../../mount/local-mounts.ts';
+import { type FileFlags, type Session, withFiles } from '../../../admin/file-session.ts';
 import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isWithin } from '../../../base/is-within.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { ambiguous, refuseWayOut } from '../../ambiguous-paths.ts';
-import { describeMount, isOwnMount } from '../../local-mounts.ts';
 import { inodeOfAnchor, type MountPath, mountPathOf } from '../../mount-paths.ts';
-import { type FileFlags, type Session, withFiles } from './session.ts';
 
 /** For the commands that have no option --timeout. */
 const TIMEOUT_SECONDS = 60;

@@ -1,9 +1,18 @@
+import { reasonOf } from '../../../admin/file-session.ts';
+import { FsError } from '../../../base/errno.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { FilePath } from '../../../client/files/files.ts';
+import { KeyRefused } from '../../../ports/key-refused.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 
 /** Paths of commands that copy and move. */
+
+const HINTS: Readonly<Record<string, string>> = {
+  ENOENT: 'paths begin at the root of the RingFS tree; see: ringfs ls /',
+  EISDIR: 'for a directory with its content, add -r',
+  ENOTEMPTY: 'to remove it with its content, add -r',
+};
 
 const encoder = new TextEncoder();
 const bytesOf = (path: FilePath): Uint8Array => (typeof path === 'string' ? encoder.encode(path) : path);
@@ -58,4 +67,45 @@ export function errandsOf(
     const name = nameOf(from);
     return { from, to: name === '' ? target : `${directory}/${name}` };
   });
+}
+
+/**
+ * A failure with `path`, or with a file of the local disk, for the user. Errors that are no fault
+ * of a path stay as they are.
+ */
+export function pathError(path: string, error: unknown): unknown {
+  if (!(error instanceof FsError)) {
+    const { syscall, path: local = path } = error as NodeJS.ErrnoException;
+    return syscall === undefined ? error : new CliError(printable(`${local}: ${reasonOf(error)}`));
+  }
+  if (error.code === 'ETIMEDOUT' || error instanceof KeyRefused) return error;
+  return new CliError(printable(`${path}: ${reasonOf(error)}`), HINTS[error.code]);
+}
+
+/** Settles as `work` does. A failure names `path`. */
+export const atPath = <T>(path: string, work: Promise<T>): Promise<T> =>
+  work.catch((error: unknown) => {
+    throw pathError(path, error);
+  });
+
+/**
+ * Runs `task` for each path. After a failure it goes on with the next one, as rm(1) does, and
+ * throws CliError in the end.
+ */
+export async function forEachPath(
+  paths: readonly string[],
+  task: (path: string) => Promise<void>,
+): Promise<void> {
+  let failed = 0;
+  for (const path of paths) {
+    try {
+      await task(path);
+    } catch (thrown) {
+      const error = pathError(path, thrown);
+      if (paths.length === 1 || !(error instanceof CliError)) throw error;
+      failed++;
+      process.stderr.write(`ringfs: ${error.message}\n`);
+    }
+  }
+  if (failed > 0) throw new CliError(`${failed} of ${paths.length} paths failed`);
 }

@@ -1,6 +1,7 @@
 import { createReadStream } from 'node:fs';
 import { lstat, readdir, readlink, stat } from 'node:fs/promises';
 import path from 'node:path';
+import { reasonOf, type Session, withFiles } from '../../../admin/file-session.ts';
 import { msOfInstant } from '../../../base/instant.ts';
 import { ACCESS_LIST } from '../../../client/files/access-list.ts';
 import type { CopyEnds, SourceEntry } from '../../../client/files/copy-tree.ts';
@@ -20,9 +21,8 @@ import {
   replaceLink,
   setRights,
 } from './cluster-files.ts';
-import { errandsOf, joinPath } from './paths.ts';
+import { atPath, errandsOf, joinPath } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
-import { atPath, reasonOf, type Session, withFiles } from './session.ts';
 import { counted, followsChmod, sameTime, Transfer, type TransferFlags } from './transfer.ts';
 
 /** Size of one piece of a file that is read. It is large enough that a block takes few steps. */

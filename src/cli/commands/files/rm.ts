@@ -1,3 +1,4 @@
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import type { Files } from '../../../client/files/files.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
@@ -5,8 +6,7 @@ import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import { treePathText } from './paths.ts';
-import { type FileFlags, forEachPath, withFiles } from './session.ts';
+import { forEachPath, treePathText } from './paths.ts';
 
 export interface RmFlags extends FileFlags {
   readonly recursive?: boolean;

@@ -1,11 +1,11 @@
 import { type FileHandle, open } from 'node:fs/promises';
+import type { Session } from '../../../admin/file-session.ts';
 import { equalBytes, toHex } from '../../../base/bytes.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import type { FilePath } from '../../../client/files/files.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import { hashBlock } from '../../../content/block-hash.ts';
 import { extentsOf } from './cluster-files.ts';
-import type { Session } from './session.ts';
 
 /**
  * Whether a local file has the content of a file of the cluster with the same size. Equal times do

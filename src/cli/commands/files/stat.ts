@@ -1,9 +1,10 @@
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
+import { zonedText } from '../../../text/local-time.ts';
 import { formatBytes, JsonList, numbered, write } from '../../../text/output.ts';
 import { shown } from '../../../text/terminal-text.ts';
-import { fileJson, modeText, octalMode, zonedText } from './file-format.ts';
-import { treePathText } from './paths.ts';
-import { type FileFlags, forEachPath, withFiles } from './session.ts';
+import { fileJson, modeText, octalMode } from './file-format.ts';
+import { forEachPath, treePathText } from './paths.ts';
 
 export interface StatFlags extends FileFlags {
   readonly dereference?: boolean;

@@ -1,13 +1,14 @@
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { FileChange } from '../../../client/files/changes.ts';
 import type { Files } from '../../../client/files/files.ts';
 import { CliError } from '../../../text/cli-error.ts';
+import { whenText } from '../../../text/local-time.ts';
 import { write } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
-import { whenText } from '../history/session.ts';
 import { authorText } from './file-format.ts';
 import { treePathOf } from './path-argument.ts';
-import { type FileFlags, pathError, withFiles } from './session.ts';
+import { pathError } from './paths.ts';
 
 export interface WatchFlags extends FileFlags {
   readonly since?: string;

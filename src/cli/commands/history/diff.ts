@@ -1,10 +1,10 @@
+import type { FileFlags } from '../../../admin/file-session.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { Difference } from '../../../client/files/history/compare-trees.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { fileJson } from '../files/file-format.ts';
-import type { FileFlags } from '../files/session.ts';
 import { gapLines, seeHistory, withHistory } from './session.ts';
 
 export async function runDiff(

@@ -1,12 +1,13 @@
+import type { FileFlags } from '../../../admin/file-session.ts';
 import type { DeletedFile, FileVersion } from '../../../client/files/history/versions.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
 import { CliError } from '../../../text/cli-error.ts';
+import { whenText } from '../../../text/local-time.ts';
 import { formatBytes, numbered, plainTable, printJson, write } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { authorText, fileJson } from '../files/file-format.ts';
 import { treePathText } from '../files/paths.ts';
-import type { FileFlags } from '../files/session.ts';
-import { quoted, whenText, withHistory } from './session.ts';
+import { quoted, withHistory } from './session.ts';
 
 /** Of a directory, people want the deleted names. Each change of an entry is a version of it. */
 const DIRECTORY_VERSIONS_DEFAULT = 10;

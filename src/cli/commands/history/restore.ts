@@ -1,15 +1,16 @@
+import type { FileFlags } from '../../../admin/file-session.ts';
 import type { CopyingOptions, Restored } from '../../../client/files/history/restoring.ts';
 import type { OmissionReason } from '../../../client/tree/restore/omissions.ts';
 import type { RestoreSums } from '../../../client/tree/restore/past-copy.ts';
 import { gapsText } from '../../../client/tree/restore/survey.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
+import { whenText } from '../../../text/local-time.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
-import { untilSignal } from '../../until-signal.ts';
-import type { FileFlags } from '../files/session.ts';
-import { gapLines, quoted, seeHistory, whenText, withHistory, withKeyedHistory } from './session.ts';
+import { untilSignal } from '../../../text/until-signal.ts';
+import { gapLines, quoted, seeHistory, withHistory, withKeyedHistory } from './session.ts';
 import { reportSettings } from './settings-report.ts';
 
 /** The commands that copy: restore, undelete and clone. */

@@ -1,4 +1,5 @@
 import { withKeylessHistory } from '../../../../mount/keyless/keyless-history.ts';
+import { type FileFlags, type Hints, messageOf, withFiles } from '../../../admin/file-session.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { History } from '../../../client/files/history/history.ts';
 import { NoDirectory } from '../../../client/files/history/restoring.ts';
@@ -11,10 +12,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { numbered } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { keylessMount, OWN_RIGHTS, treePathThrough } from '../../keyless.ts';
-import { offsetText, timeText } from '../files/file-format.ts';
-import { type Hints, messageOf } from '../files/hints.ts';
 import { treePathOf } from '../files/path-argument.ts';
-import { type FileFlags, withFiles } from '../files/session.ts';
 
 export interface HistorySession {
   readonly history: History;
@@ -120,12 +118,6 @@ export function quoted(path: string): string {
     return `$'${word.replace(/[^\w ./-]/gu, escaped)}'`;
   }
   return /^[\w@%+=:,./-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`;
-}
-
-/** The time of a moment. Without its fraction, it would name an earlier one. */
-export function whenText(time: Date): string {
-  const fraction = time.toISOString().slice(-5, -1);
-  return `${timeText(time)}${fraction}${offsetText(time)}`;
 }
 
 export const seeHistory = (typed: string): string => printable(`see: ringfs history ${quoted(typed)}`);

@@ -1,10 +1,5 @@
+import type { FileFlags } from '../../../admin/file-session.ts';
 import { takesWrites } from '../../../core/namespace/mirror/row.ts';
-import { freeze } from '../../../mirror/pairing.ts';
-import { MirrorError } from '../../../mirror/site.ts';
-import { promote } from '../../../mirror/standby.ts';
-import { report } from '../backup/report.ts';
-import type { FileFlags } from '../files/session.ts';
-import { whenText } from '../history/session.ts';
 import {
   contactsOf,
   ownContact,
@@ -13,7 +8,12 @@ import {
   untilStopped,
   withMirror,
   withSite,
-} from './sites.ts';
+} from '../../../daemon/mirror/sites.ts';
+import { freeze } from '../../../mirror/pairing.ts';
+import { MirrorError } from '../../../mirror/site.ts';
+import { promote } from '../../../mirror/standby.ts';
+import { whenText } from '../../../text/local-time.ts';
+import { report } from '../backup/report.ts';
 
 interface Force {
   readonly force?: boolean;

@@ -1,10 +1,6 @@
+import type { FileFlags } from '../../../admin/file-session.ts';
 import { lineOf } from '../../../admin/health/finding.ts';
 import { mirrorLines, mirrorReport, mirrorRisks } from '../../../admin/health/mirror-report.ts';
-import { verify } from '../../../mirror/verify.ts';
-import { CliError } from '../../../text/cli-error.ts';
-import { numbered } from '../../../text/output.ts';
-import { report } from '../backup/report.ts';
-import type { FileFlags } from '../files/session.ts';
 import {
   contactsOf,
   ownContact,
@@ -13,7 +9,11 @@ import {
   untilStopped,
   withMirror,
   withSite,
-} from './sites.ts';
+} from '../../../daemon/mirror/sites.ts';
+import { verify } from '../../../mirror/verify.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { numbered } from '../../../text/output.ts';
+import { report } from '../backup/report.ts';
 
 export const runStatus = (flags: FileFlags): Promise<void> =>
   withSite(ownContact(flags), undefined, async ({ meta }) => {

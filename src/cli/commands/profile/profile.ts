@@ -1,5 +1,6 @@
 import path from 'node:path';
 import { InspectionEnded, MountInspector } from '../../../../mount/inspection.ts';
+import { isOwnMount, ringfsMountOf, ringfsMounts } from '../../../../mount/local-mounts.ts';
 import { isRingfs, type MountEntry, resolveMount } from '../../../../mount/mount-point.ts';
 import { type ProfileWindow, Tally } from '../../../../mount/profile/tally.ts';
 import { userName } from '../../../io/os/owner-names.ts';
@@ -8,7 +9,6 @@ import { CliError, usageError } from '../../../text/cli-error.ts';
 import { printJson, write } from '../../../text/output.ts';
 import { jsonText, warn } from '../../../text/terminal-text.ts';
 import { hasTerminal, showLive } from '../../live-screen.ts';
-import { isOwnMount, ringfsMountOf, ringfsMounts } from '../../local-mounts.ts';
 import { type ProfileReport, profileLines, profileReport } from './report.ts';
 
 export interface ProfileFlags {

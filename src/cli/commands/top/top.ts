@@ -1,4 +1,6 @@
 import { ClusterClient } from '../../../admin/cluster-client.ts';
+import type { ClusterChoice } from '../../../admin/discovery/cluster-choice.ts';
+import { findServers } from '../../../admin/discovery/find-servers.ts';
 import { withFreeSpace } from '../../../admin/free-space.ts';
 import { type ClusterReport, clusterReport, type Target } from '../../../admin/health/cluster-report.ts';
 import { eventsBetween } from '../../../admin/health/events.ts';
@@ -6,14 +8,12 @@ import { lineOf } from '../../../admin/health/finding.ts';
 import { loadBetween, type Sample } from '../../../admin/health/load.ts';
 import { allDownError } from '../../../admin/no-servers.ts';
 import { clientsByLoad, type SessionReport } from '../../../admin/sessions.ts';
-import type { ClusterChoice } from '../../../daemon/cluster-choice.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError } from '../../../text/cli-error.ts';
+import { timeText } from '../../../text/local-time.ts';
 import { printJson, write } from '../../../text/output.ts';
 import { printable, withControls } from '../../../text/terminal-text.ts';
-import { findServers } from '../../find-servers.ts';
 import { hasTerminal, showLive } from '../../live-screen.ts';
-import { timeText } from '../files/file-format.ts';
 import { refusesAll } from '../status.ts';
 import { frame, type TopSample } from './frame.ts';
 

@@ -6,9 +6,9 @@ import { mkdirSync, mkdtempSync, openSync, readFileSync, rmSync, statSync, write
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
+import { writeCluster } from '../../../../src/admin/discovery/run-state.ts';
 import { endOfFile } from '../../../../src/cli/commands/debug/bundle.ts';
 import { Redactor } from '../../../../src/cli/commands/debug/redactor.ts';
-import { writeCluster } from '../../../../src/daemon/local-cluster/run-state.ts';
 import { formatClientKey, issueClientKey } from '../../../../src/io/tls/client-key.ts';
 import { ClusterKey, formatClusterKey } from '../../../../src/io/tls/cluster-key.ts';
 import { formatContentKey } from '../../../../src/io/tls/content-key.ts';

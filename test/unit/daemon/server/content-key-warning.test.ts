@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
-import { makeOwnKey } from '../../../../src/cli/commands/key.ts';
+import { makeOwnKey } from '../../../../src/admin/new-keys.ts';
 import { warnOfContentKey } from '../../../../src/daemon/server/server-keys.ts';
 import { SystemTimers } from '../../../../src/io/os/system-timers.ts';
 import { KeyRing } from '../../../../src/io/tls/key-ring.ts';

@@ -1,0 +1,149 @@
+import { hostname } from 'node:os';
+import { getSystemErrorMap } from 'node:util';
+import { type ErrnoName, FsError } from '../base/errno.ts';
+import { Files } from '../client/files/files.ts';
+import { createLogger } from '../io/log/pino-logger.ts';
+import { SystemTimers } from '../io/os/system-timers.ts';
+import { requireEntrance } from '../library/history.ts';
+import { NoServersError, TreeClient } from '../library/tree-client.ts';
+import { KeyRefused } from '../ports/key-refused.ts';
+import { RpcError } from '../ports/rpc.ts';
+import { CliError } from '../text/cli-error.ts';
+import { numbered } from '../text/output.ts';
+import { printable } from '../text/terminal-text.ts';
+import type { ClusterChoice } from './discovery/cluster-choice.ts';
+import { findServers } from './discovery/find-servers.ts';
+import { contactAdvice, noServersError, refusedKeyError } from './no-servers.ts';
+import { askServers, leaderAmong, membersKnownTo } from './server-statuses.ts';
+
+/** Flags of all commands that work with files of the cluster. */
+export interface FileFlags extends ClusterChoice {
+  /** Seconds. */
+  readonly timeout: number;
+  readonly json?: boolean;
+  readonly dryRun?: boolean;
+  /** The name of a snapshot. */
+  readonly at?: string;
+}
+
+const CACHE_BYTES = 64 * 1024 * 1024;
+
+export interface Session {
+  readonly files: Files;
+  readonly client: TreeClient;
+  /** Of new files. */
+  readonly owner: { readonly uid: number; readonly gid: number };
+}
+
+/** Connects to the user's cluster for the duration of `work`. Throws CliError. */
+export async function withFiles(flags: FileFlags, work: (session: Session) => Promise<void>): Promise<void> {
+  const addresses = findServers(flags).map(({ address }) => address);
+  const timeoutMs = flags.timeout * 1000;
+  const client = await connect(addresses, timeoutMs, flags.at);
+  const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
+  try {
+    await requireEntrance(client, owner, flags.at);
+    await work({ files: new Files(client.treeOf(owner), owner), client, owner });
+  } catch (error) {
+    throw await explained(error, addresses);
+  } finally {
+    await client.close();
+  }
+}
+
+/** Fails at once if no server answers, instead of waiting for the timeout. */
+async function connect(
+  addresses: readonly string[],
+  timeoutMs: number,
+  at: string | undefined,
+): Promise<TreeClient> {
+  const { statuses, failures } = await askServers(addresses);
+  if (statuses.length === 0) throw noServersError(addresses, failures);
+  const components = {
+    timers: new SystemTimers(),
+    logger: createLogger({ level: 'error', format: 'auto' }),
+  };
+  const withoutMetadata = new Set(
+    statuses.filter(({ roles }) => !roles.includes('meta')).map(({ address }) => address),
+  );
+  const servers = addresses.filter((address) => !withoutMetadata.has(address));
+  const options = {
+    addresses: servers,
+    timeoutMs,
+    cacheBytesMax: CACHE_BYTES,
+    followers: true,
+    worksAhead: false,
+    at,
+  };
+  try {
+    return await TreeClient.connect(components, {
+      ...options,
+      clientName: `${hostname()}:${process.pid}:cli`,
+    });
+  } catch (error) {
+    if (error instanceof FsError && error.code === 'ENOENT') {
+      throw new CliError(printable(error.reason), 'see: ringfs snapshot list, and ringfs retention list');
+    }
+    if (!(error instanceof NoServersError)) throw error;
+    throw error.refused
+      ? new CliError(error.message, contactAdvice(error))
+      : await withoutMajority(addresses);
+  }
+}
+
+/** Servers answer, but files need a leader, and a leader needs a majority. */
+async function withoutMajority(addresses: readonly string[]): Promise<CliError> {
+  const { statuses, failures } = await askServers(addresses);
+  if (statuses.length === 0) return noServersError(addresses, failures);
+  const members = membersKnownTo(statuses);
+  const all = await askServers(members);
+  if (leaderAmong(all.statuses) !== undefined) {
+    return new CliError(
+      'the cluster did not answer in time',
+      'see: ringfs status, or wait longer with --timeout SECONDS',
+    );
+  }
+  return new CliError(
+    `there is no leader: ${all.statuses.length} of ${numbered(members.length, 'metadata server answers', 'metadata servers answer')}, and more than half are needed`,
+    'start the others; ringfs status shows them',
+  );
+}
+
+async function explained(error: unknown, addresses: readonly string[]): Promise<unknown> {
+  if (error instanceof FsError && error.code === 'ETIMEDOUT') return await withoutMajority(addresses);
+  if (error instanceof KeyRefused) return refusedKeyError(error.reason);
+  return error instanceof FsError || error instanceof RpcError
+    ? new CliError(printable(reasonOf(error)))
+    : error;
+}
+
+const MESSAGES = new Map([...getSystemErrorMap().values()]);
+
+/** What happened, for a failure of the cluster or of the local disk. */
+export function reasonOf(error: unknown): string {
+  if (error instanceof FsError) return error.reason;
+  const { code, message } = error as { readonly code?: unknown; readonly message?: unknown };
+  return (typeof code === 'string' ? MESSAGES.get(code) : undefined) ?? String(message ?? error);
+}
+
+/** What to do about an error. */
+export type Hints = Partial<Record<ErrnoName, string>>;
+
+export const messageOf = ({ path, reason }: FsError): string =>
+  printable(path === undefined ? reason : `${path}: ${reason}`);
+
+/** `withFiles` for a command that knows remedies. Throws CliError. */
+export function withHints(
+  flags: FileFlags,
+  hints: Hints,
+  work: (session: Session) => Promise<void>,
+): Promise<void> {
+  return withFiles(flags, async (session) => {
+    try {
+      await work(session);
+    } catch (error) {
+      if (!(error instanceof FsError) || hints[error.code] === undefined) throw error;
+      throw new CliError(messageOf(error), hints[error.code]);
+    }
+  });
+}

@@ -1,0 +1,92 @@
+import { callAdmin } from '../io/grpc/admin-client.ts';
+import { CliError } from '../text/cli-error.ts';
+import { askLeader } from './ask-leader.ts';
+import { type ClusterClient, find } from './cluster-client.ts';
+import { checkRemoval, removeBlockNode, removeServer } from './members.ts';
+import { NodeClient, type NodeReport, reportsOf } from './node-client.ts';
+
+/** The cluster's side of `ringfs leave`. Each function can be repeated, and throws CliError. */
+
+export interface RetireFlags {
+  /** Only lets the last server go. */
+  readonly force?: boolean;
+  readonly dryRun?: boolean;
+  readonly json?: boolean;
+}
+
+export interface Retirement {
+  readonly line: string;
+  /** No other server is left, and nothing was changed. */
+  readonly last: boolean;
+  /** Addresses of the metadata servers that stay. */
+  readonly others: readonly string[];
+}
+
+/** Takes the blocks and the vote of a server away, and removes it. It must run meanwhile. */
+export async function retireServer(
+  cluster: ClusterClient,
+  id: string,
+  flags: RetireFlags,
+): Promise<Retirement> {
+  const client = new NodeClient(cluster);
+  const members = await cluster.members();
+  const nodes = reportsOf(await client.list()).filter(({ mode }) => mode !== 'removed');
+  const others = members.filter((member) => member.id !== id).map(({ address }) => address);
+  const address = find(members, id)?.address ?? nodes.find((node) => node.id === id)?.address;
+  if (address === undefined) return { line: `${id} is not in the cluster any more`, last: false, others };
+  const own = nodes.filter(
+    (node) => node.id === id || (isDiskOf(node, id, address) && find(members, node.id) === undefined),
+  );
+  if (others.length === 0 && own.length === nodes.length) {
+    if (flags.force === true) {
+      return { line: `${id} is the last server, so the cluster ends`, last: true, others };
+    }
+    throw new CliError(
+      `${id} is the last server, so all files would go with it`,
+      'first let another server join; or end the cluster with --force',
+    );
+  }
+  const isMember = find(members, id) !== undefined;
+  if (isMember) await checkRemoval(cluster, members, { id, force: false });
+  if (own.length > 0 && !nodes.some((node) => !own.includes(node) && node.mode === 'active' && node.alive)) {
+    throw new CliError(
+      `no other server that answers can take the blocks of ${id}`,
+      'start the other servers, or let a new one join; see: ringfs node list',
+    );
+  }
+  const tasks = [
+    ...(own.length > 0 ? ['blocks'] : []),
+    ...((find(members, id)?.role ?? 'learner') === 'learner' ? [] : ['vote']),
+  ];
+  const handsOver = tasks.length === 0 ? '' : ` its ${tasks.join(' and its ')}, and`;
+  if (flags.dryRun === true) {
+    return {
+      line: `${id} would${handsOver && ' hand over'}${handsOver} leave the cluster`,
+      last: false,
+      others,
+    };
+  }
+  const quiet = { json: flags.json === true };
+  for (const node of own) await removeBlockNode(cluster, client, node.id, quiet);
+  if (isMember) await removeServer(cluster, client, id, quiet);
+  return {
+    line: `${id} has${handsOver && ' handed over'}${handsOver} left the cluster`,
+    last: false,
+    others,
+  };
+}
+
+const hostOf = (address: string): string => address.replace(/:\d+$/, '');
+
+/** See `diskValues`. */
+const isDiskOf = (node: NodeReport, id: string, address: string): boolean =>
+  hostOf(node.address) === hostOf(address) &&
+  (node.domain === id || (node.domain !== null && node.id.startsWith(`${id}-`)));
+
+/** Revokes the key of this process. A newer key of the same name stays. */
+export async function retireClient(cluster: ClusterClient): Promise<void> {
+  await askLeader(
+    cluster,
+    async (leader, timeoutMs) => (await callAdmin(leader, 'revokeOwnKey', {}, timeoutMs)).result,
+  );
+}

@@ -1,0 +1,136 @@
+import { type Command, Option } from 'commander';
+import { parseOwner, parseServerId, parseTreeFolder, space } from '../../text/values.ts';
+import { askingLeader, commands, lazily } from './common.ts';
+import { dryRun } from './guards.ts';
+import { pathOption, takingTreePaths } from './mount-path.ts';
+
+const CLIENT_HELP = `
+A client is the name of a person or a machine, with its rights. It is no administrator. A new name is a
+person if this machine has an ordinary account of that name, and otherwise a machine whose root is squashed.
+  ringfs client add alice --read-only > alice.key
+  ringfs mount HOST:PORT /mnt/ringfs -o key=alice.key
+
+One name can have several keys for mounts and tokens for gateways, and each can be revoked alone:
+  ringfs client token alice --label phone
+  ringfs client revoke alice --only phone
+
+Adding a name again ends all of them, and "set" ends none. Both keep each right that no flag names:
+  ringfs client set alice --read-write --path /
+  ringfs client set backup --root`;
+
+const HOME_HELP = `
+It makes the directory with the mode 700, sets its quota, and prints a token for the web page, which has
+her permissions in the whole tree. After an interruption, the same command goes on. It refuses a directory of
+another user.
+  ringfs client home alice --owner 1001:1001 --quota 50G > alice.token`;
+
+const LINK_HELP = `
+People make links on the web page. A link lets everybody who has it read one file or folder, until it expires.`;
+
+const label = (): Option =>
+  new Option('--label <label>', 'tells it from the others of this name, such as laptop').argParser(
+    parseServerId,
+  );
+
+/** The flags that choose the rights of a name. */
+export const withRights = (command: Command): Command =>
+  takingTreePaths(command, pathOption)
+    .option('--user <account>', 'a person with the uid of this account, whose groups follow the account')
+    .option(
+      '--squash <uid:gid>',
+      'a person with these ids, who also owns every file that she makes',
+      parseOwner,
+    )
+    .addOption(
+      new Option('--groups <list>', 'fixed further groups of a person, such as 2000,staff').conflicts([
+        'user',
+        'root',
+      ]),
+    )
+    .addOption(
+      new Option('--machine', 'a machine: its users keep their ids, and its root is squashed').conflicts([
+        ...['user', 'squash', 'groups', 'root'],
+      ]),
+    )
+    .option('--root', 'let it use the files of all users as root, like no_root_squash of NFS')
+    .option('--read-only', 'let it change nothing')
+    .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder);
+
+export function addClient(root: Command): void {
+  const client = root
+    .command('client')
+    .description('people and machines with keys of their own: add, home, set, key, token, list, revoke')
+    .addHelpText('after', CLIENT_HELP);
+  const add = (name: string): Command => askingLeader(client.command(name), 'give up after this time');
+  const changing = (name: string): Command =>
+    withRights(add(name))
+      .argument('<name>', 'client', parseServerId)
+      .addOption(
+        new Option('--read-write', 'let a client that could only read change files').conflicts('readOnly'),
+      )
+      .option('--no-squash', 'end --squash: a person becomes a machine, whose root is squashed');
+  changing('add')
+    .description('print a key for a new client, or for an old one, whose earlier keys and tokens then end')
+    .option('--token', 'print a token for gateways instead of a key for mounts')
+    .addOption(label())
+    .action(lazily(commands.client, (module) => module.runClientAdd));
+  changing('set')
+    .description('change the rights of a client; its keys and tokens stay')
+    .action(lazily(commands.client, (module) => module.runClientSet));
+  takingTreePaths(add('home'), pathOption)
+    .description('give a person a home directory, a quota and a token')
+    .argument('<name>', 'client', parseServerId)
+    .option(
+      '--owner <uid:gid>',
+      'owner of the home and its files (default: as before, or the user of this name on this machine)',
+    )
+    .option('--quota <size>', 'limit of the home, such as 50G', space('--quota'))
+    .option('--path <dir>', 'the home (default: as before, or /home/NAME)', parseTreeFolder)
+    .addHelpText('after', HOME_HELP)
+    .action(lazily(commands.client, (module) => module.runClientHome));
+  add('key')
+    .description('print a further key of a client, for a mount; nothing ends')
+    .argument('<name>', 'client', parseServerId)
+    .addOption(label())
+    .action(lazily(commands.client, (module) => module.runClientKey));
+  add('token')
+    .description('print a further token of a client, for the web page and other gateways; nothing ends')
+    .argument('<name>', 'client', parseServerId)
+    .addOption(label())
+    .action(lazily(commands.client, (module) => module.runClientToken));
+  add('list')
+    .description('show the clients, their rights, and where they are connected from')
+    .argument('[name]', 'show the keys and tokens of this client', parseServerId)
+    .action(lazily(commands.client, (module) => module.runClientList));
+  add('resume')
+    .description('accept the keys of clients again that a restore or a forced recovery has suspended')
+    .argument('[names...]', 'clients', (name: string, names: readonly string[] = []) => [
+      ...names,
+      parseServerId(name),
+    ])
+    .option('--all', 'all suspended clients; first revoke those that must stay out')
+    .action(lazily(commands.client, (module) => module.runClientResume));
+  add('revoke')
+    .description('disconnect a client, and refuse all its keys, tokens and links')
+    .argument('<name>', 'client', parseServerId)
+    .option('--only <label>', 'end only this key or token, with its links', parseServerId)
+    .addOption(dryRun())
+    .action(lazily(commands.client, (module) => module.runClientRevoke));
+}
+
+export function addLink(root: Command): void {
+  const link = root
+    .command('link')
+    .description('links to files and folders that people have shared: list, revoke')
+    .addHelpText('after', LINK_HELP);
+  const add = (name: string): Command => askingLeader(link.command(name), 'give up after this time');
+  add('list')
+    .description('show the open links')
+    .argument('[name]', 'only those of this client', parseServerId)
+    .action(lazily(commands.link, (module) => module.runLinkList));
+  add('revoke')
+    .description('end a link')
+    .argument('<id>', 'as in ringfs link list, or the address of the link')
+    .addOption(dryRun())
+    .action(lazily(commands.link, (module) => module.runLinkRevoke));
+}

@@ -1,0 +1,109 @@
+import path from 'node:path';
+import { type Command, InvalidArgumentError } from 'commander';
+import { isAddress, isWildcard } from '../../base/address.ts';
+import { DEFAULT_PORT, DEFAULT_SERVER_DATA } from '../../setup/layout.ts';
+import { parseLocalPath } from '../../text/local-path.ts';
+import { printable } from '../../text/terminal-text.ts';
+import { parseServerId } from '../../text/values.ts';
+import { commands, lazily } from './common.ts';
+import { dryRun } from './guards.ts';
+
+/** `host`, `host:port`, or an IPv6 address with or without brackets. */
+export function parseAdvertised(text: string): string {
+  const given = text.trim();
+  const forms = [given, `${given}:${DEFAULT_PORT}`, `[${given}]:${DEFAULT_PORT}`];
+  const address = forms.slice(0, /:.*:/.test(given) ? 3 : 2).find(isAddress);
+  if (address !== undefined && !isWildcard(address)) return address;
+  throw new InvalidArgumentError(
+    'Write the address that other machines use, such as 10.0.0.1 or host1:7400.',
+  );
+}
+
+/** The path goes into files that have one setting on each line. */
+export function parseDirectory(text: string): string {
+  const directory = path.resolve(parseLocalPath(text));
+  if (text !== '' && printable(directory) === directory && !/[\n\t]/.test(directory)) return directory;
+  throw new InvalidArgumentError('Write the path of a directory, without control characters.');
+}
+
+const REPEAT = `It needs root. Repeat it after an interruption. It overwrites no file that you wrote.
+Without systemd, it writes the settings and tells you what to run.`;
+
+const INIT_HELP = `
+It writes the key and the settings to /etc/ringfs, starts the service ringfs-server, and prints
+the lines that add further servers and clients.
+${REPEAT}
+
+Examples:
+  ringfs init
+  ringfs init --advertise 10.0.0.1 --data /srv/ringfs --mount /mnt/ringfs`;
+
+const JOIN_HELP = `
+An invitation comes from ringfs init, or from ringfs invite on a server. This command asks for it,
+or reads it from standard input. Every user can see an argument, so only an invitation with a single
+use may be one.
+A client gets a key of its own, and a hard mount that comes back at each boot.
+${REPEAT}
+
+Examples:
+  ringfs join                             this machine becomes a server
+  ringfs join /mnt/ringfs                 this machine becomes a client
+  ringfs join /mnt/ringfs <FILE           the same, with the invitation in a file
+  ringfs invite server | ssh root@host2 ringfs join
+  ringfs join --mount /mnt/ringfs         a server gets the mount too`;
+
+const LEAVE_HELP = `
+It unmounts, and waits until the other servers have all that this one stores. The key of a client
+is revoked. Settings and data are moved into folders named left-DATE, and the program stays.
+It needs root. Repeat it after an interruption, or stay after all with: ringfs join`;
+
+const INSTALL_HELP = `
+init and join do this too. It copies an unpacked archive to /opt/ringfs, and links
+/usr/local/bin/ringfs, the helpers of mount(8) and the units of systemd to this program.
+Running mounts are upgraded in place. Servers are upgraded when you restart them.
+
+Example, an upgrade:
+  tar -xzf ringfs-VERSION-linux-x64.tar.gz
+  ringfs-VERSION-linux-x64/ringfs install`;
+
+const withServerOptions = (command: Command, addressDefault: string): Command =>
+  command
+    .option('--name <name>', 'name of this machine in the cluster (default: its host name)', parseServerId)
+    .option(
+      '--advertise <host[:port]>',
+      `address at which others reach this server (default: ${addressDefault}, port ${DEFAULT_PORT})`,
+      parseAdvertised,
+    )
+    .option('--data <dir>', `where this server stores (default: ${DEFAULT_SERVER_DATA})`, parseDirectory)
+    .option('--mount <dir>', 'also mount the files on this server', parseDirectory);
+
+export function addSetup(root: Command): void {
+  withServerOptions(root.command('init'), 'that of its main network')
+    .description('make a new cluster, with this machine as its first server')
+    .addOption(dryRun())
+    .addHelpText('after', INIT_HELP)
+    .action(lazily(commands.init, (module) => module.runInit));
+  withServerOptions(root.command('join'), 'that on the route to the cluster')
+    .description('make this machine a server of a cluster, or with a directory a client')
+    .argument('[invitation]', 'leave it out, or write -, and the command asks for it', (text) =>
+      /^[/.~]/.test(text) ? parseDirectory(text) : text,
+    )
+    .argument('[dir]', 'mount point of a client; it is made if it is missing', parseDirectory)
+    .option('--replace', 'take the name of a dead server that had another address')
+    .addOption(dryRun())
+    .addHelpText('after', JOIN_HELP)
+    .action(lazily(commands.join, (module) => module.runJoin));
+  root
+    .command('leave')
+    .description('take this machine out of its cluster')
+    .option('--force', 'leave without asking the cluster, as its last server or when it is gone')
+    .addOption(dryRun())
+    .addHelpText('after', LEAVE_HELP)
+    .action(lazily(commands.leave, (module) => module.runLeave));
+  root
+    .command('install')
+    .description('let the services and the command of this machine use this program, as for an upgrade')
+    .addOption(dryRun())
+    .addHelpText('after', INSTALL_HELP)
+    .action(lazily(commands.install, (module) => module.runInstall));
+}

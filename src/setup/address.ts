@@ -1,0 +1,100 @@
+import { createSocket } from 'node:dgram';
+import { once } from 'node:events';
+import { isIPv6 } from 'node:net';
+import { hostname, networkInterfaces } from 'node:os';
+import { hostNames } from '../io/os/host-names.ts';
+import { readProc } from '../io/os/if-readable.ts';
+import { CliError } from '../text/cli-error.ts';
+
+/**
+ * The address at which other machines reach a new server. It is an IP address, because the others
+ * may not know this host's name, and the name often leads to 127.0.1.1 on the host itself.
+ */
+
+export interface OwnAddress {
+  readonly device: string;
+  readonly address: string;
+}
+
+export interface Network {
+  /** Without loopback. */
+  readonly addresses: readonly OwnAddress[];
+  /** What the host name resolves to. */
+  readonly named: readonly string[];
+  /** The device of the default route. */
+  readonly defaultDevice: string | undefined;
+}
+
+/** Bridges and tunnels of containers and virtual machines, which end on this host. */
+const LOCAL_DEVICE =
+  /^(docker|br-[0-9a-f]{12}|veth[0-9a-f]{7}|virbr|vmnet|vboxnet|lx[cd]br|incusbr|podman|cni|flannel|cali|cilium|kube-)/;
+const LINK_LOCAL = /^(169\.254\.|fe80:)/i;
+/** VirtualBox and QEMU give this address to each guest behind their NAT. */
+const GUEST_NAT = '10.0.2.15';
+
+/** The usable addresses, the best one first. */
+export function rankAddresses({ addresses, named, defaultDevice }: Network): OwnAddress[] {
+  const penalty = ({ device, address }: OwnAddress): number =>
+    (address === GUEST_NAT ? 8 : 0) +
+    (isIPv6(address) ? 4 : 0) +
+    (named.includes(address) ? 0 : 2) +
+    (device === defaultDevice ? 0 : 1);
+  return addresses
+    .filter(({ device }) => device === defaultDevice || !LOCAL_DEVICE.test(device))
+    .filter(({ address }) => !LINK_LOCAL.test(address))
+    .sort((a, b) => penalty(a) - penalty(b));
+}
+
+/** `routes` is the text of /proc/net/route. */
+export function defaultDeviceOf(routes: string): string | undefined {
+  const rows = routes.split('\n').map((line) => line.split(/\s+/));
+  const defaults = rows.filter((row) => row[1] === '00000000' && row[7] === '00000000');
+  return defaults.sort((a, b) => Number(a[6]) - Number(b[6]))[0]?.[0];
+}
+
+export async function thisNetwork(): Promise<Network> {
+  const addresses = Object.entries(networkInterfaces()).flatMap(([device, all = []]) =>
+    all.filter(({ internal }) => !internal).map(({ address }) => ({ device, address })),
+  );
+  const named = await hostNames.addressesOf(hostname()).catch(() => []);
+  return { addresses, named, defaultDevice: defaultDeviceOf(readProc('net/route')) };
+}
+
+export const withPort = (host: string, port: number): string =>
+  `${isIPv6(host) ? `[${host}]` : host}:${port}`;
+
+export function splitAddress(address: string): { readonly host: string; readonly port: number } {
+  const colon = address.lastIndexOf(':');
+  return { host: address.slice(0, colon).replace(/^\[|\]$/g, ''), port: Number(address.slice(colon + 1)) };
+}
+
+/** Connecting a UDP socket sends nothing. It only makes the kernel choose the route. */
+async function sourceFor(server: string): Promise<string> {
+  const { host, port } = splitAddress(server);
+  const found = await hostNames.addressesOf(host);
+  const target = found.find((address) => !isIPv6(address)) ?? found[0];
+  const socket = createSocket(isIPv6(target ?? '') ? 'udp6' : 'udp4');
+  try {
+    socket.connect(port, target);
+    await once(socket, 'connect');
+    return socket.address().address;
+  } finally {
+    socket.close();
+  }
+}
+
+/** The address of this machine on its route to the first server that has one. Throws CliError. */
+export async function addressTowards(servers: readonly string[]): Promise<string> {
+  const reasons: string[] = [];
+  for (const server of servers) {
+    try {
+      return await sourceFor(server);
+    } catch (error) {
+      reasons.push(`${server}: ${(error as Error).message}`);
+    }
+  }
+  throw new CliError(
+    `this machine has no route to the cluster (${reasons.join('; ')})`,
+    'check its network, and repeat this command; the invitation is not used',
+  );
+}

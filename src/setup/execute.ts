@@ -1,0 +1,186 @@
+import * as fs from 'node:fs';
+import path from 'node:path';
+import { setGuard } from '../../mount/guard/seal.ts';
+import { findMount, runCommand } from '../../mount/mount-point.ts';
+import { defined } from '../base/assert.ts';
+import { FAILPOINT_VARIABLE } from '../daemon/server/failpoint.ts';
+import { syncDirectorySync } from '../io/os/sync-directory.ts';
+import { CliError } from '../text/cli-error.ts';
+import type { DryRunFlags } from '../text/dry-run.ts';
+import { printable, warn } from '../text/terminal-text.ts';
+import { COMMAND, DEFAULT_SERVER_DATA, PACKAGE_COMMAND } from './layout.ts';
+import { type Account, hasServiceGroup, thisMachine } from './machine-view.ts';
+import {
+  actionOf,
+  type ClusterTask,
+  type FileStep,
+  previewOf,
+  resultOf,
+  SERVICE_USER,
+  type Step,
+} from './steps.ts';
+
+/** Carries out steps. Each one takes effect at once or not at all, and is durable when it ends. */
+
+export type ClusterTasks = Partial<Record<ClusterTask, () => Promise<void>>>;
+
+export const DRY_RUN_END = 'This was a dry run, and nothing has changed.';
+
+export function say(...lines: readonly string[]): void {
+  for (const line of lines) process.stdout.write(`${printable(line)}\n`);
+}
+
+/** The path at which this machine has the command. */
+export const installedCommand = (): string => (fs.existsSync(COMMAND) ? COMMAND : PACKAGE_COMMAND);
+
+/** A fixed name, so that a repetition clears what an interruption has left. */
+const draftOf = (file: string): string => path.join(path.dirname(file), `.${path.basename(file)}.ringfs-new`);
+
+const serviceUser = (): Account => defined(thisMachine().serviceUser(), `the user ${SERVICE_USER}`);
+
+async function run(program: string, ...args: string[]): Promise<void> {
+  const { failed, output } = await runCommand(program, args);
+  if (failed) throw new Error(output.replace(/^ringfs: /, '').replaceAll(/\n */g, '\n  '));
+}
+
+/** Unlike `recursive`, this makes each new name durable. */
+function makeFolder(folder: string, mode = 0o755): void {
+  if (fs.existsSync(folder)) return;
+  makeFolder(path.dirname(folder));
+  fs.mkdirSync(folder, { mode });
+  syncDirectorySync(path.dirname(folder));
+}
+
+/** Lets `make` fill a draft, which then takes the name `file`. */
+async function publish(file: string, replaces: boolean, make: (draft: string) => unknown): Promise<void> {
+  const draft = draftOf(file);
+  makeFolder(path.dirname(file));
+  fs.rmSync(draft, { recursive: true, force: true });
+  try {
+    await make(draft);
+    // link(2) fails if the file has appeared since the plan was made.
+    if (replaces) fs.renameSync(draft, file);
+    else fs.linkSync(draft, file);
+  } finally {
+    fs.rmSync(draft, { recursive: true, force: true });
+  }
+  syncDirectorySync(path.dirname(file));
+}
+
+const writeFile = ({ path: file, text, mode, isForService, replaces }: FileStep): Promise<void> =>
+  publish(file, replaces === true, (draft) => {
+    fs.writeFileSync(draft, '', { mode, flag: 'wx' });
+    if (isForService === true) fs.chownSync(draft, 0, serviceUser().gid);
+    fs.writeFileSync(draft, text, { flush: true });
+  });
+
+/** The copy belongs to root and all may read it, whoever has unpacked the archive. */
+function copyTree(from: string, to: string): void {
+  const found = fs.lstatSync(from);
+  if (found.isSymbolicLink()) fs.symlinkSync(fs.readlinkSync(from), to);
+  else if (found.isDirectory()) {
+    fs.mkdirSync(to);
+    for (const name of fs.readdirSync(from)) copyTree(path.join(from, name), path.join(to, name));
+  } else {
+    fs.copyFileSync(from, to);
+    fs.chownSync(to, 0, 0);
+    fs.chmodSync(to, found.mode & 0o100 ? 0o755 : 0o644);
+  }
+}
+
+async function copyProgram(from: string, draft: string): Promise<void> {
+  copyTree(from, draft);
+  await run('sync', '-f', draft);
+}
+
+function addUser(): Promise<void> {
+  const group = hasServiceGroup() ? ['--gid', SERVICE_USER] : ['--user-group'];
+  const home = ['--home-dir', DEFAULT_SERVER_DATA, '--no-create-home'];
+  const program = ['/usr/sbin/useradd', '/sbin/useradd'].find((file) => fs.existsSync(file)) ?? 'useradd';
+  return run(program, '--system', ...group, ...home, '--shell', '/usr/sbin/nologin', SERVICE_USER);
+}
+
+function prepareForService(folder: string): void {
+  const { uid, gid } = serviceUser();
+  makeFolder(folder, 0o700);
+  fs.chmodSync(folder, 0o700);
+  fs.chownSync(folder, uid, gid);
+}
+
+function move(file: string, folder: string): void {
+  makeFolder(folder, 0o700);
+  fs.renameSync(file, path.join(folder, path.basename(file)));
+  for (const changed of [folder, path.dirname(file)]) syncDirectorySync(changed);
+}
+
+/** The step is optional, and this machine cannot do it. The message is a warning. */
+class Skipped extends Error {}
+
+async function apply(step: Step, tasks: ClusterTasks): Promise<void> {
+  switch (step.kind) {
+    case 'file':
+      return await writeFile(step);
+    case 'copy':
+      return await publish(step.path, true, (draft) => copyProgram(step.from, draft));
+    case 'link':
+      return await publish(step.path, true, (draft) => fs.symlinkSync(step.target, draft));
+    case 'user':
+      return await addUser();
+    case 'folder':
+      return step.isForService === true ? prepareForService(step.path) : makeFolder(step.path);
+    case 'guard':
+      if (await setGuard(step.path, true)) return;
+      throw new Skipped(
+        `${step.path} cannot be made immutable, so programs can write to the local disk until it is mounted`,
+      );
+    case 'unguard':
+      return void (await setGuard(step.path, false));
+    case 'remove':
+      fs.rmSync(step.path, { force: true });
+      return syncDirectorySync(path.dirname(step.path));
+    case 'move':
+      if ((await findMount(step.path)) === undefined) return move(step.path, step.folder);
+      throw new Skipped(
+        `${step.path} stays, because it is a mount point; empty it before this machine joins again`,
+      );
+    case 'remount':
+      return await run(installedCommand(), 'mount', '--replace', step.path);
+    case 'unmount':
+      return await (await import('../daemon/mount/unmount.ts')).unmount(step.path, { force: step.force });
+    case 'reload':
+      return await run('systemctl', 'daemon-reload');
+    case 'start':
+      // An interrupted run may have written the unit.
+      await run('systemctl', 'daemon-reload');
+      return await run('systemctl', 'enable', '--now', step.unit);
+    case 'stop':
+      return await run('systemctl', 'disable', '--now', step.unit);
+    case 'cluster':
+      return await defined(tasks[step.task], step.task)();
+  }
+}
+
+/** Prints each step, and executes it unless this is a dry run. Throws CliError. */
+export async function execute(
+  steps: readonly Step[],
+  { dryRun }: DryRunFlags,
+  tasks: ClusterTasks = {},
+): Promise<void> {
+  if (dryRun === true) return say(...steps.flatMap(previewOf));
+  // Services must be able to read what root makes here.
+  process.umask(0o022);
+  for (const step of steps) {
+    const warning = await apply(step, tasks).catch((error: unknown) => {
+      if (error instanceof Skipped) return error.message;
+      if (error instanceof CliError) throw error;
+      throw new CliError(
+        `cannot ${actionOf(step)}: ${(error as Error).message}`,
+        'mend that, and repeat this command; it goes on where it has stopped',
+      );
+    });
+    if (warning === undefined) say(resultOf(step));
+    else warn(warning);
+    // For tests of interruptions: the process dies after the step that the variable names.
+    if (process.env[FAILPOINT_VARIABLE] === actionOf(step)) process.kill(process.pid, 'SIGKILL');
+  }
+}

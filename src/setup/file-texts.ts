@@ -1,0 +1,81 @@
+import { createHash } from 'node:crypto';
+import { stringify } from 'yaml';
+import { isLoopback } from '../base/address.ts';
+import { COMMAND, keyFileOf, PACKAGE_COMMAND } from './layout.ts';
+import type { MachineRecord, ServerRecord } from './record.ts';
+
+/** The content of the files that the setup writes. Each format gets its own quoting. */
+
+const isPlain = (text: string): boolean => /^[\w@+=:,./-]+$/.test(text);
+
+export const shellWord = (text: string): string =>
+  isPlain(text) ? text : `'${text.replaceAll("'", "'\\''")}'`;
+
+/** A value in an EnvironmentFile of systemd.exec(5). */
+const environmentValue = (text: string): string =>
+  isPlain(text) ? text : `"${text.replaceAll(/["\\$`]/g, '\\$&')}"`;
+
+/** A word in a unit, see systemd.syntax(7). */
+const unitWord = (text: string): string =>
+  isPlain(text) ? text : `"${text.replaceAll(/["\\]/g, '\\$&').replaceAll('%', '%%')}"`;
+
+/** All addresses, so that a later change of `advertise` is enough to move the server. */
+export function listenAddressOf(advertise: string): string {
+  if (isLoopback(advertise)) return advertise;
+  return `${advertise.startsWith('[') ? '[::]' : '0.0.0.0'}${advertise.slice(advertise.lastIndexOf(':'))}`;
+}
+
+export function serverText({ command, name, servers }: MachineRecord, server: ServerRecord): string {
+  const { advertise, data, roles, rejoin, replicas } = server;
+  const others = servers.filter((address) => address !== advertise);
+  const settings = {
+    id: name,
+    ...(roles.includes('meta') ? {} : { roles: roles.join(',') }),
+    listen: listenAddressOf(advertise),
+    advertise,
+    key: keyFileOf('server'),
+    data,
+    ...(command === 'init' ? { peers: `${name}=${advertise}` } : { join: others.join(',') }),
+    ...(replicas !== undefined && { replicas }),
+    ...(rejoin && { rejoin: 'yes' }),
+  };
+  const head = `# Written by ringfs ${command}. You may edit it. All settings: ringfs server --help`;
+  return `${head}\n${stringify(settings, { lineWidth: 0 })}`;
+}
+
+export const mountOptionsOf = ({ role, readOnly }: MachineRecord): string =>
+  `key=${keyFileOf(role)},bg${readOnly === true ? ',ro' : ''}`;
+
+export const mountText = (record: MachineRecord, directory: string): string =>
+  [
+    `# Written by ringfs ${record.command}. You may edit it. All options: ringfs mount --help`,
+    `SERVERS=${environmentValue(record.servers.join(','))}`,
+    `DIRECTORY=${environmentValue(directory)}`,
+    `OPTIONS=${environmentValue(mountOptionsOf(record))}`,
+    '# The service adds new servers to SERVERS, so that the next boot finds the cluster.',
+    'FOLLOW_SERVERS=yes',
+    '',
+  ].join('\n');
+
+const SIGNATURE = /^# Written by ringfs, which leaves this file alone once it is edited\. Checksum: (\w+)\n/;
+const checksumOf = (body: string): string => createHash('sha256').update(body).digest('hex').slice(0, 16);
+
+const signed = (body: string): string =>
+  `# Written by ringfs, which leaves this file alone once it is edited. Checksum: ${checksumOf(body)}\n${body}`;
+
+/** Whether some release has written this unit or drop-in, and no person has changed it. */
+export function isUnedited(text: string): boolean {
+  const [line, checksum] = SIGNATURE.exec(text) ?? [];
+  return line !== undefined && checksum === checksumOf(text.slice(line.length));
+}
+
+/** A unit of the Debian package, for another installation. `searchPath` leads to its Node.js. */
+export function unitText(packaged: string, searchPath: string | undefined): string {
+  const environment = searchPath === undefined ? '' : `Environment=${unitWord(`PATH=${searchPath}`)}\n`;
+  const body = packaged.replaceAll(PACKAGE_COMMAND, COMMAND);
+  return signed(body.replace('[Service]\n', (section) => section + environment));
+}
+
+/** Lets the server write to another data directory, and wait for the disk that has it. */
+export const dataDropInText = (data: string): string =>
+  signed(`[Unit]\nRequiresMountsFor=${unitWord(data)}\n\n[Service]\nReadWritePaths=${unitWord(data)}\n`);

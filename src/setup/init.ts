@@ -1,0 +1,138 @@
+import { ClusterClient } from '../admin/cluster-client.ts';
+import { withFiles } from '../admin/file-session.ts';
+import { invite } from '../admin/invitations/invite.ts';
+import { newKeyFile } from '../admin/new-keys.ts';
+import { CliError } from '../text/cli-error.ts';
+import { printSecret } from '../text/output.ts';
+import { warn } from '../text/terminal-text.ts';
+import { rankAddresses, thisNetwork, withPort } from './address.ts';
+import {
+  becomeMember,
+  CLUSTER_TIMEOUT_MS,
+  clusterOf,
+  describe,
+  planPreparation,
+  prepare,
+  resumed,
+  type SetupFlags,
+  tellState,
+} from './become-member.ts';
+import {
+  asSetup,
+  checkData,
+  checkMount,
+  checkOwnAddress,
+  defaultName,
+  requireNoSettings,
+  whileListening,
+} from './checks.ts';
+import { say } from './execute.ts';
+import { DEFAULT_PORT, DEFAULT_SERVER_DATA, keyFileOf } from './layout.ts';
+import { type MachineView, thisMachine } from './machine-view.ts';
+import { type MachineRecord, readRecord } from './record.ts';
+
+const TOP_MODE = 0o1777;
+
+/** Throws CliError. */
+async function chooseAddress(): Promise<string> {
+  const [best, ...rest] = rankAddresses(await thisNetwork());
+  if (best === undefined) {
+    throw new CliError(
+      'this machine has no address that other machines could reach',
+      'name one with --advertise HOST; for a cluster of this machine alone, write --advertise 127.0.0.1',
+    );
+  }
+  const others = rest.filter(({ device }) => device !== best.device);
+  if (others.length > 0) {
+    const list = others.map(({ address, device }) => `${address} (${device})`).join(', ');
+    warn(
+      `the server gets the address ${best.address} (${best.device}); --advertise chooses another: ${list}`,
+    );
+  }
+  return withPort(best.address, DEFAULT_PORT);
+}
+
+/** Checks the machine, and changes nothing. Throws CliError. */
+async function newCluster(machine: MachineView, flags: SetupFlags): Promise<MachineRecord> {
+  const { name = defaultName(), data = DEFAULT_SERVER_DATA, mount } = flags;
+  requireNoSettings(machine);
+  checkData(machine, data, mount);
+  if (mount !== undefined) await checkMount(mount);
+  const advertise = flags.advertise ?? (await chooseAddress());
+  await whileListening(advertise, () => checkOwnAddress(advertise));
+  const server = { advertise, data, roles: ['meta', 'block'], rejoin: false };
+  const key = newKeyFile(false);
+  return {
+    state: 'admitted',
+    command: 'init',
+    role: 'server',
+    name,
+    servers: [advertise],
+    server,
+    mount,
+    key,
+  };
+}
+
+/**
+ * The root of a client is squashed, so a newcomer could otherwise write nowhere. Returns whether
+ * the top directory is open.
+ */
+async function openTop(record: MachineRecord): Promise<boolean> {
+  const flags = { servers: clusterOf(record), timeout: CLUSTER_TIMEOUT_MS / 1000 };
+  let isOpen = false;
+  await withFiles(flags, async ({ files }) => {
+    const { size, mode } = await files.stat('/');
+    // A directory with entries is in use, and its mode is the administrator's.
+    if (size === 0) await files.setAttributes('/', { mode: TOP_MODE });
+    isOpen = size === 0 || mode === TOP_MODE;
+  });
+  return isOpen;
+}
+
+async function printInvitations(record: MachineRecord): Promise<void> {
+  const cluster = new ClusterClient(clusterOf(record), CLUSTER_TIMEOUT_MS);
+  const made = (kind: 'server' | 'client'): ReturnType<typeof invite> =>
+    invite(cluster, keyFileOf('server'), { kind });
+  const [second, third, client] = [await made('server'), await made('server'), await made('client')];
+  const until = second.expiresAt.toISOString().slice(0, 16).replace('T', ' ');
+  printSecret(`
+To add two more servers, run 'ringfs join' on each, and paste one of these invitations:
+  ${second.text}
+  ${third.text}
+To mount the files on another machine, run 'ringfs join /mnt/ringfs' there, and paste:
+  ${client.text}
+Each invitation is a secret, and works once, until ${until} UTC.
+Where the archive is only unpacked, begin the command with its folder: ringfs-*/ringfs join
+`);
+}
+
+/** Throws CliError. */
+export const runInit = (flags: SetupFlags): Promise<void> =>
+  asSetup('init', flags, async () => {
+    const machine = thisMachine();
+    const found = readRecord();
+    // A join that has got no key has changed nothing that matters here.
+    const stored = found?.state === 'asking' ? undefined : found;
+    if (stored?.command === 'join') {
+      throw new CliError(
+        `this machine has joined a cluster, as ${describe(stored)}`,
+        'to begin a new cluster here, first run: ringfs leave',
+      );
+    }
+    const record = await (stored === undefined
+      ? newCluster(machine, flags)
+      : resumed(machine, stored, flags));
+    await prepare(machine, await planPreparation(machine, record), record, flags);
+    let isOpen = false;
+    const onBegin = async (): Promise<void> => {
+      isOpen = await openTop(record);
+    };
+    if (!(await becomeMember(machine, record, flags, onBegin))) return;
+    await tellState(record);
+    if (isOpen) {
+      say('Every user may make files in the top directory, as in /tmp. To end that, run: ringfs chmod 755 /');
+    }
+    if (record.state !== 'member') await printInvitations(record);
+    say('For more invitations, run: ringfs invite server, or: ringfs invite client');
+  });

@@ -1,0 +1,40 @@
+import path from 'node:path';
+import { isWithin } from '../base/is-within.ts';
+import { configDirectory } from '../io/os/config-directory.ts';
+
+/** Where the setup of a machine puts things. */
+
+export const DEFAULT_PORT = 7400;
+export const DEFAULT_SERVER_DATA = '/var/lib/ringfs';
+/** Each archive is copied to a folder below this one. */
+export const PROGRAMS = '/opt/ringfs';
+/** The only pointer to the folder of the program. Units and helpers go through it. */
+export const COMMAND = '/usr/local/bin/ringfs';
+/** The units in packaging/systemd name this path. */
+export const PACKAGE_COMMAND = '/usr/bin/ringfs';
+export const PACKAGE_FOLDER = '/usr/lib/ringfs';
+export const UNITS = '/etc/systemd/system';
+export const SERVER_UNIT = 'ringfs-server.service';
+export const DATA_DROP_IN = `${UNITS}/${SERVER_UNIT}.d/ringfs-data.conf`;
+
+/** fstab(5) has the first type. For a remount or a bind mount, that of the mount table counts. */
+export const HELPERS = ['ringfs', 'fuse.ringfs', 'fuseblk.ringfs'].flatMap((type) =>
+  ['mount', 'umount'].map((helper) => `/sbin/${helper}.${type}`),
+);
+
+export const configPath = (name: string): string => path.join(configDirectory(), name);
+export const serverFile = (): string => configPath('server.yaml');
+export const recordFile = (): string => configPath('machine.json');
+export const mountFile = (): string => configPath('mount/main.conf');
+export const keyFileOf = (role: 'server' | 'client'): string =>
+  configPath(role === 'client' ? 'client.key' : 'cluster.key');
+
+/** The unit that reads a file such as /etc/ringfs/mount/main.conf. */
+export const mountUnitOf = (file: string): string => `ringfs-mount@${path.basename(file, '.conf')}.service`;
+
+/** `ringfs leave` moves what it keeps into folders with such names. */
+export const isLeftFolder = (name: string): boolean => /^left-[\d-]+$/.test(name);
+
+/** ProtectHome and PrivateTmp hide these from a server, and a reboot empties /run and /dev/shm. */
+export const hiddenFolderOf = (file: string): string | undefined =>
+  ['/home', '/root', '/run', '/tmp', '/var/tmp', '/dev'].find((folder) => isWithin(file, folder));

@@ -1,0 +1,209 @@
+import { existsSync } from 'node:fs';
+import { hostname } from 'node:os';
+import path from 'node:path';
+import { describeMount, ringfsMounts } from '../../mount/local-mounts.ts';
+import { isRingfs, resolveMount } from '../../mount/mount-point.ts';
+import { ClusterClient } from '../admin/cluster-client.ts';
+import { useAdministratorKeys } from '../admin/discovery/keys.ts';
+import { type MachineCluster, readMachineFiles } from '../admin/discovery/machine-clusters.ts';
+import { awaitSurvival } from '../admin/health/survival.ts';
+import { retireClient, retireServer } from '../admin/retire.ts';
+import { configDirectory } from '../io/os/config-directory.ts';
+import type { KeyRing } from '../io/tls/key-ring.ts';
+import { CliError } from '../text/cli-error.ts';
+import type { DryRunFlags } from '../text/dry-run.ts';
+import { CLUSTER_TIMEOUT_MS } from './become-member.ts';
+import { asSetup } from './checks.ts';
+import { DRY_RUN_END, execute, say } from './execute.ts';
+import { configPath, keyFileOf, mountFile, recordFile, SERVER_UNIT, serverFile } from './layout.ts';
+import { thisMachine } from './machine-view.ts';
+import { type Leaving, type MountService, planLeave, waitsForStop } from './plan-leave.ts';
+import { type MachineRecord, readRecord } from './record.ts';
+import { serverAnswers } from './services.ts';
+import { directoryIn, ownServer } from './settings.ts';
+
+interface LeaveFlags extends DryRunFlags {
+  readonly force?: boolean;
+}
+
+type Farewell = Leaving['record'];
+
+const isMountFile = (file: string): boolean => path.dirname(file) === path.dirname(mountFile());
+
+/** The settings decide, because a person may have written or changed them. Throws CliError. */
+function farewellOf(stored: MachineRecord | undefined, clusters: readonly MachineCluster[]): Farewell {
+  if (stored?.state === 'left' && stored.leftFolder !== undefined) {
+    return { ...stored, leftFolder: stored.leftFolder };
+  }
+  const leftFolder = `left-${new Date().toISOString().slice(0, 19).replace('T', '-').replaceAll(':', '')}`;
+  const own = ownServer();
+  const base = {
+    command: 'join',
+    keepsKey: stored === undefined,
+    ...stored,
+    state: 'leaving',
+    leftFolder,
+  } as const;
+  if (own !== undefined) {
+    const { name, data } = own;
+    // The server may have been retired already, and then only an earlier run knows the others.
+    const servers = [...new Set([...own.servers, ...(stored?.servers ?? [])])];
+    const server = { advertise: servers[0] ?? '', data: path.resolve('/', data), roles: [], rejoin: false };
+    return { ...base, role: 'server', name, servers, server, keyFile: own.keyFile };
+  }
+  const client = clusters.find(({ keyFile }) => keyFile === keyFileOf('client'));
+  if (stored === undefined && client === undefined) {
+    throw new CliError(
+      `this machine is neither a server nor a client with a key of its own: ${configDirectory()} has no such settings`,
+      'to end a mount, run: ringfs umount DIR',
+    );
+  }
+  const [role, servers] = [stored?.role ?? 'client', client?.servers ?? stored?.servers ?? []];
+  return {
+    ...base,
+    role,
+    name: stored?.name ?? 'this machine',
+    servers,
+    keyFile: keyFileOf(role),
+  };
+}
+
+async function mountServices(users: readonly MachineCluster[]): Promise<MountService[]> {
+  const services: MountService[] = [];
+  for (const { file } of users.filter((each) => isMountFile(each.file))) {
+    const directory = directoryIn(file);
+    const mounted = directory === undefined ? undefined : await resolveMount(directory);
+    services.push({
+      file,
+      mountPoint: mounted !== undefined && isRingfs(mounted) ? mounted.mountPoint : undefined,
+    });
+  }
+  return services;
+}
+
+/** They would lose their key, and a mount could then no longer store its data. Throws CliError. */
+async function refuseOtherUsers(
+  { keyFile, role }: Farewell,
+  users: readonly MachineCluster[],
+  services: readonly MountService[],
+): Promise<void> {
+  if (keyFile !== keyFileOf(role)) return;
+  const other = users.find(({ file }) => file !== serverFile() && !isMountFile(file));
+  if (other !== undefined) {
+    throw new CliError(
+      `${other.file} uses ${keyFile} too`,
+      'stop what it describes, and remove that setting first',
+    );
+  }
+  for (const mounted of ringfsMounts()) {
+    const { mountPoint } = mounted;
+    if (services.some((each) => each.mountPoint === mountPoint)) continue;
+    if ((await describeMount(mounted))?.keyFile !== keyFile) continue;
+    throw new CliError(
+      `the mount on ${mountPoint} uses ${keyFile} too`,
+      `first run: ringfs umount ${mountPoint}`,
+    );
+  }
+}
+
+/** Asks the cluster whether this machine may leave, and learns the other servers. */
+async function withConsent(record: Farewell): Promise<Farewell> {
+  const cluster = new ClusterClient(record.servers, CLUSTER_TIMEOUT_MS);
+  if (record.role === 'client') {
+    await cluster.members();
+    return record;
+  }
+  const { others } = await retireServer(cluster, record.name, { dryRun: true });
+  return { ...record, servers: [...new Set([...others, ...record.servers])] };
+}
+
+function orForce(error: unknown): never {
+  if (!(error instanceof CliError) || error.hint?.includes('--force') === true) throw error;
+  const force = 'to leave without the cluster, and keep the key and the data here: ringfs leave --force';
+  throw new CliError(error.message, error.hint === undefined ? force : `${error.hint}\n  ${force}`);
+}
+
+/** A clone would retire the machine that it was made from. Throws CliError. */
+function refuseClone({ host, name }: Farewell): void {
+  if (host === undefined || host === hostname()) return;
+  throw new CliError(
+    `${name} has joined on the host ${host}, and this is ${hostname()}`,
+    `if this is a clone, run ringfs leave --force, and keep ${name} in the cluster; if it was renamed, correct host in ${recordFile()}`,
+  );
+}
+
+/** A missing or broken key must not keep a machine from the steps that need no cluster. */
+function keysOf(file: string | undefined, needsCluster: boolean): KeyRing | undefined {
+  try {
+    return useAdministratorKeys(file);
+  } catch (error) {
+    return needsCluster ? orForce(error) : undefined;
+  }
+}
+
+async function tellEnd(record: Farewell, hasKey: boolean): Promise<void> {
+  const { name, role, server, servers, leftFolder, isForced } = record;
+  if (isForced === true) {
+    const command = role === 'server' ? 'cluster remove' : 'client revoke';
+    const who = name.includes(' ') ? 'NAME' : name;
+    say('', `${name} has left, but its cluster was not told.`);
+    say(`If that still runs, and this is no clone, run on one of its servers: ringfs ${command} ${who}`);
+    if (role !== 'server') {
+      say(`If ${who} has other keys or tokens, add --only LABEL; see: ringfs client list ${who}`);
+    }
+  } else {
+    say('', `${name} has left the cluster.`);
+    const others = servers.filter((address) => address !== server?.advertise);
+    if (role === 'server' && hasKey && others.length > 0) say((await awaitSurvival(others)).sentence);
+  }
+  const [settings, data] = [configPath(leftFolder), server && path.join(server.data, leftFolder)];
+  if (existsSync(settings)) {
+    const hasKept = existsSync(path.join(settings, path.basename(keyFileOf(role))));
+    say(`The settings ${hasKept ? 'and the secret key ' : ''}are kept in ${settings}.`);
+  }
+  if (data !== undefined && existsSync(data)) {
+    say(`The data is kept in ${data}.${isForced === true ? '' : ' The cluster does not need it any more.'}`);
+  }
+  say('The program stays installed, so this machine can join again.');
+}
+
+/** Throws CliError. */
+export const runLeave = (flags: LeaveFlags): Promise<void> =>
+  asSetup('leave', flags, async () => {
+    const [machine, stored] = [thisMachine(), readRecord()];
+    if (stored?.state === 'asking') {
+      await execute([{ kind: 'remove', path: recordFile() }], flags);
+      return say(
+        '',
+        flags.dryRun === true ? DRY_RUN_END : 'This machine had not finished joining a cluster.',
+      );
+    }
+    const { clusters } = readMachineFiles(configDirectory());
+    let record = farewellOf(stored, clusters);
+    const { keyFile, name, server } = record;
+    const users = clusters.filter((each) => keyFile !== undefined && each.keyFile === keyFile);
+    const mounts = await mountServices(users);
+    await refuseOtherUsers(record, users, mounts);
+    const needsCluster = record.state === 'leaving' && flags.force !== true;
+    const keys = keysOf(keyFile, needsCluster);
+    const hasKey = keyFile === undefined || keys !== undefined;
+    // Invitations give servers no content key, so a person has added this one.
+    if (server !== undefined && keys?.contentKey !== undefined) record = { ...record, keepsKey: true };
+    if (needsCluster) refuseClone(record);
+    if (needsCluster) record = await withConsent(record).catch(orForce);
+    else if (record.state === 'leaving') record = { ...record, isForced: true };
+    const answers = hasKey && server !== undefined && (await serverAnswers(name, server.advertise));
+    const leaving = { record, mounts, serverAnswers: answers };
+    const waits = waitsForStop(machine, leaving);
+    const cluster = (): ClusterClient => new ClusterClient(record.servers, CLUSTER_TIMEOUT_MS);
+    await execute(planLeave(machine, leaving), flags, {
+      retire: async () => void (await retireServer(cluster(), name, {})),
+      revoke: () => retireClient(cluster()),
+    });
+    if (flags.dryRun === true) return say('', DRY_RUN_END);
+    if (!waits) return await tellEnd(record, hasKey);
+    say(
+      '',
+      `The server does not run as ${SERVER_UNIT}. Stop it for good, and then finish with: ringfs leave`,
+    );
+  });

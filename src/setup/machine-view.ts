@@ -1,0 +1,66 @@
+import { spawnSync } from 'node:child_process';
+import { existsSync, lstatSync, readdirSync, readFileSync, readlinkSync, realpathSync } from 'node:fs';
+import { programEnvironment } from '../../mount/system-programs.ts';
+import { ifReadable } from '../io/os/if-readable.ts';
+import { type Database, idOf } from '../io/os/owner-names.ts';
+import { SERVICE_USER } from './steps.ts';
+
+export type Entry =
+  | { readonly kind: 'file'; readonly text: string }
+  /** `real` is undefined if the link leads nowhere. */
+  | { readonly kind: 'link'; readonly target: string; readonly real: string | undefined }
+  | { readonly kind: 'folder'; readonly names: readonly string[]; readonly uid: number }
+  | { readonly kind: 'other' };
+
+export interface Account {
+  readonly uid: number;
+  readonly gid: number;
+}
+
+/** All that a plan knows of the machine. Nothing here changes it. */
+export interface MachineView {
+  readonly hasSystemd: boolean;
+  /** Undefined if the path is missing. Never call it for a mount point, which could hang. */
+  entry(path: string): Entry | undefined;
+  serviceUser(): Account | undefined;
+  isEnabled(unit: string): boolean;
+  /** Also while it starts, or waits for a restart. */
+  isActive(unit: string): boolean;
+}
+
+/** The output of a program of the system. Empty if the program is missing. */
+export function outputOf(program: string, ...args: string[]): string {
+  const { stdout } = spawnSync(program, args, { encoding: 'utf8', env: programEnvironment() });
+  return (stdout ?? '').trim();
+}
+
+const serviceId = (database: Database): number | undefined =>
+  idOf(database, SERVICE_USER, programEnvironment());
+
+export const hasServiceGroup = (): boolean => serviceId('group') !== undefined;
+
+function entry(path: string): Entry | undefined {
+  const found = ifReadable(() => lstatSync(path));
+  if (found === undefined) return undefined;
+  if (found.isSymbolicLink()) {
+    return { kind: 'link', target: readlinkSync(path), real: ifReadable(() => realpathSync(path)) };
+  }
+  if (found.isDirectory()) return { kind: 'folder', names: readdirSync(path).sort(), uid: found.uid };
+  return found.isFile() ? { kind: 'file', text: readFileSync(path, 'utf8') } : { kind: 'other' };
+}
+
+export function thisMachine(): MachineView {
+  // The test of sd_booted(3).
+  const hasSystemd = existsSync('/run/systemd/system');
+  const ask = (verb: string, unit: string): string => (hasSystemd ? outputOf('systemctl', verb, unit) : '');
+  return {
+    hasSystemd,
+    entry,
+    serviceUser: () => {
+      const [uid, gid] = [serviceId('passwd'), serviceId('group')];
+      return uid === undefined || gid === undefined ? undefined : { uid, gid };
+    },
+    isEnabled: (unit) => ask('is-enabled', unit) === 'enabled',
+    isActive: (unit) => ['active', 'activating', 'reloading'].includes(ask('is-active', unit)),
+  };
+}

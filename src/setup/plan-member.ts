@@ -1,0 +1,121 @@
+import { CliError } from '../text/cli-error.ts';
+import { dataDropInText, mountText, serverText } from './file-texts.ts';
+import {
+  DATA_DROP_IN,
+  DEFAULT_SERVER_DATA,
+  keyFileOf,
+  mountFile,
+  mountUnitOf,
+  SERVER_UNIT,
+  serverFile,
+} from './layout.ts';
+import type { MachineView } from './machine-view.ts';
+import { type Plan, planUnitFile, together } from './plan-program.ts';
+import { type MachineRecord, recordStep, type ServerRecord } from './record.ts';
+import type { FileStep, Step } from './steps.ts';
+
+/** The steps that make a machine a server or a client. Each function is pure. */
+
+/** What is known of the processes and of the mount point, which no plan may touch. */
+export interface Running {
+  readonly serverAnswers: boolean;
+  /** `bare`: an empty directory that programs can write to. */
+  readonly mountPoint: 'missing' | 'bare' | 'guarded' | 'mounted';
+}
+
+const steps = (...list: readonly (Step | false)[]): Plan => ({
+  steps: list.filter((step) => step !== false),
+  notes: [],
+});
+
+/** Settings belong to the operator from the moment that they exist. */
+const ifMissing = (machine: MachineView, file: Omit<FileStep, 'kind'>): Step | false =>
+  machine.entry(file.path) === undefined && { kind: 'file', ...file };
+
+const startOf = (machine: MachineView, unit: string): Step | false =>
+  machine.hasSystemd && !(machine.isEnabled(unit) && machine.isActive(unit)) && { kind: 'start', unit };
+
+export const planUser = (machine: MachineView): Plan =>
+  steps(machine.serviceUser() === undefined && { kind: 'user' });
+
+/** What needs no key. It comes before the invitation is used, since any step can fail. */
+export function planPlaces(machine: MachineView, { server, mount }: MachineRecord, running: Running): Plan {
+  const makes = mount !== undefined && running.mountPoint === 'missing';
+  const directory = steps(makes && { kind: 'folder', path: mount });
+  if (server === undefined) return directory;
+  const { data } = server;
+  const found = machine.entry(data);
+  const isReady = found?.kind === 'folder' && found.uid === machine.serviceUser()?.uid;
+  const needsDropIn = machine.hasSystemd && data !== DEFAULT_SERVER_DATA;
+  return together(
+    planUser(machine),
+    steps(!isReady && { kind: 'folder', path: data, isForService: true }),
+    needsDropIn ? planUnitFile(machine, DATA_DROP_IN, dataDropInText(data)) : steps(),
+    directory,
+  );
+}
+
+/** Throws CliError if the key is lost. */
+function planKey(machine: MachineView, { role, key }: MachineRecord): Plan {
+  const file = keyFileOf(role);
+  if (machine.entry(file) !== undefined) return steps();
+  if (key === undefined) {
+    throw new CliError(
+      `${file} is missing`,
+      role === 'server'
+        ? 'copy it from another server, with mode 640 and the group ringfs'
+        : 'run ringfs leave --force, and join with a new invitation',
+    );
+  }
+  const isForService = role === 'server';
+  const mode = isForService ? 0o640 : 0o600;
+  return steps({ kind: 'file', path: file, text: key, mode, isForService, isSecret: true });
+}
+
+/** Without systemd, the operator must start the server before the cluster can take it. */
+export const waitsForOperator = (machine: MachineView, record: MachineRecord, running: Running): boolean =>
+  record.server !== undefined && !machine.hasSystemd && !running.serverAnswers;
+
+/** `rejoin` must not stay, or a disk that is not mounted would pass for a new one. */
+function endOfRejoin(machine: MachineView, record: MachineRecord, server: ServerRecord): Step | false {
+  const found = machine.entry(serverFile());
+  const isOwn = found === undefined || (found.kind === 'file' && found.text === serverText(record, server));
+  const text = serverText(record, { ...server, rejoin: false });
+  return server.rejoin && isOwn && { kind: 'file', path: serverFile(), text, mode: 0o644, replaces: true };
+}
+
+/** The record of a finished setup has no secret. */
+export const asMember = (record: MachineRecord): MachineRecord => ({
+  ...record,
+  state: 'member',
+  claim: undefined,
+  key: undefined,
+  keyFile: undefined,
+  leftFolder: undefined,
+  server: record.server && { ...record.server, rejoin: false },
+});
+
+/** All that follows the admission by the cluster. Throws CliError. */
+export function planMember(machine: MachineView, record: MachineRecord, running: Running): Plan {
+  const { state, command, name, server, mount } = record;
+  const files = steps(
+    server !== undefined &&
+      ifMissing(machine, { path: serverFile(), text: serverText(record, server), mode: 0o644 }),
+    mount !== undefined && ['missing', 'bare'].includes(running.mountPoint) && { kind: 'guard', path: mount },
+    mount !== undefined &&
+      ifMissing(machine, { path: mountFile(), text: mountText(record, mount), mode: 0o644 }),
+  );
+  const enrols = state !== 'member' && server !== undefined;
+  const services = steps(
+    server !== undefined && startOf(machine, SERVER_UNIT),
+    enrols && { kind: 'cluster', task: command === 'init' ? 'begin' : 'enrol', name },
+    enrols && endOfRejoin(machine, record, server),
+    mount !== undefined && startOf(machine, mountUnitOf(mountFile())),
+    state !== 'member' && recordStep(asMember(record)),
+  );
+  return together(
+    planKey(machine, record),
+    files,
+    waitsForOperator(machine, record, running) ? steps() : services,
+  );
+}
