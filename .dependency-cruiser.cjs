@@ -116,7 +116,7 @@ module.exports = {
       'What survives a worker is declared through src/client/state. Its types are in kinds.ts.',
       { path: '^(src|mount)/', pathNot: '^src/(client/state|gen)/' },
       {
-        path: '^src/(gen/ringfs/v1/(kernel_)?intents|client/state/(record-store|segment|segment-pool))\\.ts$',
+        path: '^src/(gen/ringfs/v1/(kernel_)?intents|client/state/(record-store|segment|segment-pool|table))\\.ts$',
       },
     ),
     forbid(

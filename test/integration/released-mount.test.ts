@@ -5,6 +5,7 @@ import { after, before, describe, it } from 'node:test';
 import { Inbox } from '../../mount/devfuse/takeover/inbox.ts';
 import { bootId, keptMounts, memoryFolder, writeKept } from '../../mount/keeper/kept-mount.ts';
 import { F_WRLCK } from '../../src/base/posix.ts';
+import { TABLES } from '../../src/client/state/table.ts';
 import { readNote } from '../../src/daemon/mount/cluster-note.ts';
 import { ownPidSpace } from '../../src/io/os/process-state.ts';
 import { connect } from '../../src/library/index.ts';
@@ -45,12 +46,12 @@ function killedMount(release: Release): void {
       shared.regions.set(path.parse(file).name, new Uint8Array(readFileSync(path.join(folder, file))));
     }
     const memory = new WorkerMemory(new VirtualTimers(), shared);
-    const writes = memory.intents.table('WRITE');
+    const writes = memory.intents[TABLES].of('WRITE');
     const append = writes.inherited().at(-1)!;
     assert.equal(Buffer.from(writes.payloadOf(append.record)).toString(), ' unflushed');
-    const handles = memory.intents.table('HANDLE').inherited();
+    const handles = memory.intents[TABLES].of('HANDLE').inherited();
     const { handle } = handles.find(({ value }) => value.ino === append.value.ino)!.value;
-    const [owner] = memory.intents.table('LOCK_OWNER').inherited();
+    const [owner] = memory.intents[TABLES].of('LOCK_OWNER').inherited();
     assert.deepEqual(
       [owner!.value.handles, owner!.value.held.map(({ type }) => type)],
       [[handle], [F_WRLCK]],

@@ -1,5 +1,3 @@
-import type { RequestIntent } from '../../../src/client/state/kinds.ts';
-import type { IntentTable } from '../../../src/client/state/table.ts';
 import type { Call, IntentRecord } from '../../../src/ports/intents.ts';
 import { TakeoverError } from '../../../src/ports/shared-memory.ts';
 import { COPIED_REQUEST_BYTES_MAX } from '../limits.ts';
@@ -34,7 +32,6 @@ const isSmall = ({ bytes }: KeptRequest): boolean => bytes.length <= COPIED_REQU
 export class Inbox implements RequestBuffers {
   readonly #c: InboxComponents;
   readonly #buffers: InboxBuffers;
-  readonly #table: IntentTable<RequestIntent>;
   /** Requests in buffers whose handlers have a copy, oldest first. */
   readonly #movable: KeptRequest[] = [];
   readonly #readers: ((buffer: Buffer) => void)[] = [];
@@ -43,7 +40,6 @@ export class Inbox implements RequestBuffers {
   constructor(components: InboxComponents, requestBytesMax: number, bytesMax?: number) {
     this.#c = components;
     this.#buffers = new InboxBuffers(components, requestBytesMax, bytesMax);
-    this.#table = components.intents.table('REQUEST');
   }
 
   /**
@@ -62,9 +58,10 @@ export class Inbox implements RequestBuffers {
       open.set(unique, this.#begin(Buffer.from(bytes.subarray(0, length))));
       return open.get(unique);
     };
-    for (const { record } of this.#table.inherited()) {
-      const request = keep(Buffer.from(this.#table.payloadOf(record)));
-      if (request === undefined) this.#table.free(record);
+    const { calls } = this.#c.intents;
+    for (const { record, bytes } of calls.inheritedRequests()) {
+      const request = keep(Buffer.from(bytes));
+      if (request === undefined) calls.freeRequest(record);
       else request.record = record;
     }
     for (const buffer of this.#buffers.takeAll()) {
@@ -75,7 +72,7 @@ export class Inbox implements RequestBuffers {
         this.#movable.push(request);
       }
     }
-    this.#c.intents.calls.resumed();
+    calls.resumed();
     return [...open.values()].sort((a, b) => a.call.number - b.call.number);
   }
 
@@ -121,7 +118,7 @@ export class Inbox implements RequestBuffers {
   #begin(bytes: Buffer): KeptRequest {
     const request = new KeptRequest(bytes, this.#c.intents.calls.begin(peekUnique(bytes) ?? 0));
     request.call.afterReply(() => {
-      this.#table.free(request.record);
+      this.#c.intents.calls.freeRequest(request.record);
       this.#leaveBuffer(request);
     });
     return request;
@@ -135,7 +132,7 @@ export class Inbox implements RequestBuffers {
 
   #moveOut(request: KeptRequest | undefined): void {
     if (request === undefined) return;
-    request.record = this.#table.add({}, request.bytes);
+    request.record = this.#c.intents.calls.keepRequest(request.bytes);
     this.#leaveBuffer(request);
   }
 

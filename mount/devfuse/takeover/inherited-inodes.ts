@@ -1,7 +1,7 @@
 import type { Ino } from '../../../src/base/ids.ts';
 import { MIB } from '../../../src/base/limits.ts';
 import { O_ACCMODE, O_RDONLY } from '../../../src/base/posix.ts';
-import { DurableMap } from '../../../src/client/state/durable.ts';
+import { DurableMap, inheritedOf } from '../../../src/client/state/durable.ts';
 import type { IntentLog } from '../../../src/client/state/intent-log.ts';
 import type { FileHandle } from '../../../src/ports/file-system.ts';
 import { type SharedMemory, TakeoverError } from '../../../src/ports/shared-memory.ts';
@@ -33,8 +33,7 @@ export class InheritedInodes {
     this.#shared = intents.isInherited ? InodeFilter.open(shared) : InodeFilter.create(shared);
     this.#inherited = intents.isInherited ? this.#shared.copy() : undefined;
     this.#pinned = new DurableMap(intents, 'PINNED', 'ino');
-    const handles = intents.table('HANDLE').inherited();
-    this.files = handles.flatMap(({ value: { ino, handle, flags } }) =>
+    this.files = inheritedOf(intents, 'HANDLE').flatMap(({ ino, handle, flags }) =>
       flags === undefined ? [] : { ino: ino as Ino, handle, isWritable: (flags & O_ACCMODE) !== O_RDONLY },
     );
     this.#open = new Set(this.files.map(({ ino }) => ino));

@@ -35,6 +35,7 @@ import type { MetaClientStats } from '../client-stats.ts';
 import type { Deadline } from '../deadline.ts';
 import { CLIENT_CLOSE_WAIT_MS, CLIENT_GOODBYE_WAIT_MS } from '../limits.ts';
 import type { Refusal } from '../refusal.ts';
+import { commitRecorder } from '../state/commits.ts';
 import { ClientState } from './client-state.ts';
 import type { KnownServers } from './connection/known-servers.ts';
 import type { SessionTicket } from './connection/session.ts';
@@ -49,8 +50,6 @@ import { QuotaClient } from './quota/quota-client.ts';
 import { readChanges } from './read-changes.ts';
 import { RegistryCopy } from './registry-copy.ts';
 import type { ReplayReport } from './replay/replay.ts';
-import { commitRecorder } from './takeover/commit-records.ts';
-import { takeOver } from './takeover/take-over.ts';
 import type { Adoption, UnsentChanges } from './write-behind/log/change-log.ts';
 import { Packer } from './write-behind/log/packer.ts';
 
@@ -275,7 +274,7 @@ export class MetaClient extends MetaReads implements MetaService {
   }
 
   takeOver(blocks: BlockService): Takeover {
-    const takeover = takeOver(this.#state, { meta: this, blocks });
+    const takeover = this.#state.takeOver({ meta: this, blocks });
     this.#state.leader.start();
     return takeover;
   }

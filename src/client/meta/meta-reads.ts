@@ -19,7 +19,7 @@ import { attrFlight, Flights } from './flights.ts';
 import { FollowedFiles } from './read-ahead/followed-files.ts';
 import { NextPages, type PageRequest } from './read-ahead/next-pages.ts';
 import { ReadAhead } from './read-ahead/read-ahead.ts';
-import { askAhead } from './takeover/inherited-reads.ts';
+import { askAhead } from './write-behind/inherited-reads.ts';
 import type { Subject, WriteBehind } from './write-behind/write-behind.ts';
 
 export interface MetaReadsComponents {

@@ -3,8 +3,8 @@ import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { CommitOk } from '../../gen/ringfs/v1/namespace.ts';
 import type { OpContext } from '../../ports/file-system.ts';
 import type { Call, IntentRecord } from '../../ports/intents.ts';
-import type { ResultIntent } from './kinds.ts';
-import type { IntentTable } from './table.ts';
+import type { RequestIntent, ResultIntent } from './kinds.ts';
+import type { IntentTable, Tables } from './table.ts';
 
 class LoggedCall implements Call {
   readonly number: number;
@@ -56,12 +56,14 @@ class LoggedCall implements Call {
 /** The requests of the kernel that have no reply yet. */
 export class Calls {
   readonly #table: IntentTable<ResultIntent>;
+  readonly #requests: IntentTable<RequestIntent>;
   /** Those of earlier workers, until the front end has told which of them are open. */
   readonly #inherited = new Map<number, LoggedCall>();
 
-  constructor(table: IntentTable<ResultIntent>) {
-    this.#table = table;
-    for (const { record, value } of table.inherited()) {
+  constructor(tables: Tables) {
+    this.#table = tables.of('RESULT');
+    this.#requests = tables.of('REQUEST');
+    for (const { record, value } of this.#table.inherited()) {
       this.inherit(value.call).keep(record, value.step, value.ok);
     }
   }
@@ -78,6 +80,21 @@ export class Calls {
     this.#inherited.delete(number);
     inherited.isRepeated = true;
     return inherited;
+  }
+
+  /** Keeps the bytes of a request that leaves the inbox, until `freeRequest`. */
+  keepRequest(bytes: Uint8Array): IntentRecord {
+    return this.#requests.add({}, bytes);
+  }
+
+  freeRequest(record: IntentRecord | undefined): void {
+    this.#requests.free(record);
+  }
+
+  /** The requests that earlier workers have kept. `bytes` are valid until the log changes. */
+  *inheritedRequests(): Generator<{ record: IntentRecord; bytes: Uint8Array }> {
+    for (const { record } of this.#requests.inherited())
+      yield { record, bytes: this.#requests.payloadOf(record) };
   }
 
   /**

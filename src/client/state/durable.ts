@@ -8,7 +8,7 @@ import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import type { IntentLog } from './intent-log.ts';
 import { codecOf, type Intent, type Kind } from './kinds.ts';
-import type { IntentTable } from './table.ts';
+import { type IntentTable, TABLES } from './table.ts';
 
 /** A list can only be replaced, because a change inside it would write no record. */
 type Fields<T> = { [F in keyof T]: T[F] extends (infer E)[] ? readonly Readonly<E>[] : Readonly<T[F]> };
@@ -88,12 +88,12 @@ export function durable<K extends Kind>(
   fields?: Partial<Fields<Intent<K>>>,
 ): Durable<K> {
   const Class = classOf(kind);
-  return new Class(log?.table(kind), Object.assign(emptyOf(kind), fields)) as Durable<K>;
+  return new Class(log?.[TABLES].of(kind), Object.assign(emptyOf(kind), fields)) as Durable<K>;
 }
 
 /** The objects that earlier workers have left, in the order of their last changes. */
 export function inheritedOf<K extends Kind>(log: IntentLog | undefined, kind: K): Durable<K>[] {
-  const [Class, table] = [classOf(kind), log?.table(kind)];
+  const [Class, table] = [classOf(kind), log?.[TABLES].of(kind)];
   return (table?.inherited() ?? []).map(({ record, value }) => new Class(table, value, record) as Durable<K>);
 }
 

@@ -1,17 +1,21 @@
+/** The raw records. An import rule keeps this file inside its folder. */
 import { defined } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import { type Codec, encode } from '../../core/encode.ts';
+import { IntentKind } from '../../gen/ringfs/v1/intents.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
+import { TakeoverError } from '../../ports/shared-memory.ts';
+import { carrying, codecOf, type Intent, type Kind, OPTIONAL_KIND_MIN } from './kinds.ts';
 import type { RecordStore } from './record-store.ts';
-import type { RecordBody, StoredRecord } from './segment.ts';
+import { BUFFERED, type RecordBody, type StoredRecord } from './segment.ts';
 
 export interface Inherited<T> {
   readonly record: IntentRecord;
   readonly value: T;
 }
 
-export const bodyOf = (record: StoredRecord): RecordBody =>
-  defined(record.segment, 'a live record').read(record);
+const bodyOf = (record: StoredRecord): RecordBody => defined(record.segment, 'a live record').read(record);
 
 /** The records of one kind. */
 export class IntentTable<T> {
@@ -59,4 +63,57 @@ export class IntentTable<T> {
   free(record: IntentRecord | undefined): void {
     if (record !== undefined) this.#store.free(record as StoredRecord);
   }
+
+  /** Frees them atomically. They may be of any kind. */
+  freeAll(records: readonly IntentRecord[]): void {
+    if (records.length === 0) return;
+    this.#store.begin();
+    for (const record of records) this.#store.free(record as StoredRecord);
+    this.#store.end();
+  }
 }
+
+const KINDS: ReadonlySet<number> = new Set(Object.values(IntentKind));
+
+/** An optional kind that this release lacks counts as RESULT. */
+function kindOf(record: StoredRecord): number {
+  if (record.kind === IntentKind.WRITE + BUFFERED) return IntentKind.WRITE;
+  if (record.kind !== IntentKind.RESULT) return record.kind;
+  const { carried } = codecOf('RESULT').decode(bodyOf(record).message);
+  return carried !== undefined && KINDS.has(carried.kind) ? carried.kind : record.kind;
+}
+
+/** The table of each kind. */
+export class Tables {
+  readonly #store: RecordStore;
+  readonly #inherited = new Map<number, StoredRecord[]>();
+  readonly #tables = new Map<Kind, unknown>();
+
+  /** Throws TakeoverError. */
+  constructor(store: RecordStore) {
+    this.#store = store;
+    for (const record of store.records()) {
+      const kind = kindOf(record);
+      if (!KINDS.has(kind)) throw new TakeoverError('the intent log has records of a later RingFS');
+      getOrInsert(this.#inherited, kind, () => []).push(record);
+    }
+  }
+
+  of<K extends Kind>(kind: K): IntentTable<Intent<K>> {
+    return (this.#tables.get(kind) ?? this.#add(kind)) as IntentTable<Intent<K>>;
+  }
+
+  #add<K extends Kind>(kind: K): IntentTable<Intent<K>> {
+    const [number, codec] = [IntentKind[kind], codecOf(kind)];
+    const inherited = this.#inherited.get(number) ?? [];
+    const table =
+      number < OPTIONAL_KIND_MIN
+        ? new IntentTable(this.#store, number, codec, inherited)
+        : new IntentTable(this.#store, IntentKind.RESULT, carrying(number, codec), inherited);
+    this.#tables.set(kind, table);
+    return table;
+  }
+}
+
+/** The key of the tables in an IntentLog. So no code reaches them without importing this file. */
+export const TABLES = Symbol('tables');

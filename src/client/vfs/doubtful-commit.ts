@@ -2,16 +2,23 @@
  * A commit of slices may fail without an answer, and take effect all the same. Sent again, it would
  * repeat its appends, and overwrite what other mounts have written since.
  */
+
 import { totalLength } from '../../base/bytes.ts';
 import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { MIB } from '../../base/limits.ts';
+import { DirtyBuffer } from '../../content/dirty-buffer.ts';
 import { fetchExtents } from '../../content/extents.ts';
 import { chunkOf, extentsIn } from '../../core/namespace/extents.ts';
 import type { BlockService } from '../../ports/block-service.ts';
-import type { MetaService } from '../../ports/meta-service.ts';
+import type { InheritedCommit, MetaService } from '../../ports/meta-service.ts';
+import { freeDoubt } from '../state/commits.ts';
+import type { IntentLog } from '../state/intent-log.ts';
+import type { WriteIntent } from '../state/kinds.ts';
+import type { InheritedWrites } from '../state/writes.ts';
 import type { DirtyBudget } from './dirty-budget.ts';
 import type { InodeState } from './inode-state.ts';
+import type { InodeTable } from './inode-table.ts';
 import type { KernelCache } from './kernel-cache.ts';
 import type { VfsOptions } from './options.ts';
 import { sizeWithLayers } from './overlay.ts';
@@ -26,6 +33,35 @@ interface Components {
   readonly budget: DirtyBudget;
   readonly kernel: KernelCache;
   readonly options: VfsOptions;
+  readonly inodes: InodeTable;
+  readonly intents: IntentLog | undefined;
+}
+
+/**
+ * A commit that an earlier worker had in flight is in doubt, as after a timeout. Its slices are the
+ * oldest of their file.
+ */
+export function inheritDoubt(
+  core: Components,
+  { purpose, outcome }: InheritedCommit,
+  inherited: InheritedWrites,
+  stateFor: (write: WriteIntent) => InodeState,
+): void {
+  const { slices = [], sizeBefore = 0 } = purpose;
+  const group: WriteSlice[] = [];
+  const truncated = new Set<WriteSlice>();
+  let state: InodeState | undefined;
+  for (const { records, op } of slices) {
+    const buffer = new DirtyBuffer(core.options.blockSizeBytes, core.inodes.memory);
+    const writes = inherited.take(records, buffer);
+    for (const { value } of writes) state = stateFor(value);
+    const slice = state?.restoreSlice(buffer, writes, records);
+    if (slice === undefined) continue;
+    if (op === undefined) truncated.add(slice);
+    else group.push(slice);
+  }
+  if (state === undefined) freeDoubt(core.intents, purpose);
+  else state.doubt = { group, truncated, sizeBefore, outcome, purpose };
 }
 
 /**

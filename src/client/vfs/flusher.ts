@@ -7,6 +7,7 @@ import type { Call } from '../../ports/intents.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
 import type { LockGuard } from '../../ports/meta-service.ts';
 import { BlocksMissing, PreconditionFailed } from '../../ports/meta-service.ts';
+import { earlierCommit } from '../state/steps.ts';
 import { BlockUploads, uploadAgain, type WriteBackCounters } from './block-uploads.ts';
 import type { Compactor } from './compaction/compactor.ts';
 import type { Committed, VfsCore } from './core.ts';
@@ -26,7 +27,6 @@ import {
 import { makeConflictCopy } from './locks/conflict-copy.ts';
 import { isLost, LockLost, NO_TENURES } from './locks/tenure.ts';
 import { commitSlices, type SliceCommit } from './slice-commit.ts';
-import { earlierCommit } from './takeover/steps.ts';
 import { isStored, type WriteSlice } from './write-slice.ts';
 
 /** Operations to commit together with the flushed data. */

@@ -12,10 +12,11 @@ import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { Instant } from '../../ports/clock.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import { KeyRefused } from '../../ports/key-refused.ts';
+import { freeDoubt } from '../state/commits.ts';
 import { type Durable, durable } from '../state/durable.ts';
 import type { IntentLog } from '../state/intent-log.ts';
 import type { WriteIntent } from '../state/kinds.ts';
-import type { Inherited } from '../state/table.ts';
+import { type RecordedWrite, WriteRecords } from '../state/writes.ts';
 import {
   VFS_DIRTY_RUNS_MAX,
   VFS_RUNS_PER_SLICE_MAX,
@@ -25,7 +26,6 @@ import {
 import { NO_TENURES, recordOf } from './locks/tenure.ts';
 import type { OpenHandle } from './open-handle.ts';
 import { overlay, type Range, sizeWithLayers } from './overlay.ts';
-import { WriteRecords } from './takeover/write-records.ts';
 import type { DoubtfulCommit, OpenSlice, WriteSlice } from './write-slice.ts';
 
 /**
@@ -97,7 +97,7 @@ export class InodeState {
   readonly #blockSizeBytes: number;
   readonly #memory: WriteMemory;
   readonly #log: IntentLog | undefined;
-  /** Made at the first write. */
+  /** Made at its first use. */
   #records: WriteRecords | undefined;
 
   constructor(
@@ -215,7 +215,7 @@ export class InodeState {
    */
   precedeWrites(
     { mtime, setsMode }: { mtime: Instant | undefined; setsMode: boolean },
-    inherited?: Inherited<WriteIntent>,
+    inherited?: RecordedWrite,
   ): () => void {
     const layers = this.layers();
     const records = layers.length > 0 && (setsMode || mtime !== undefined) ? this.#writeRecords() : undefined;
@@ -228,7 +228,7 @@ export class InodeState {
       if (setsMode) layer.clearSuidSgid = false;
     }
     return () => {
-      if (effects !== undefined) this.#log?.free([effects.record]);
+      if (effects !== undefined) this.#writeRecords()?.free([effects.record]);
       // Slices that were frozen meanwhile have copied the change from the open one.
       const copies = this.slices.flatMap((layer) =>
         ofOpen && layer.sequence > lastSequence ? { ...ofOpen, layer } : [],
@@ -251,7 +251,7 @@ export class InodeState {
     data: Uint8Array,
     mtime: Instant,
     clearSuidSgid: boolean,
-    inherited?: Inherited<WriteIntent>,
+    inherited?: RecordedWrite,
   ): number {
     const open = this.#openSlice('write', mtime, clearSuidSgid);
     const sequential = offset === this.#writeEnd;
@@ -295,7 +295,7 @@ export class InodeState {
    * Copies `data` to the end of the file. Slices end between two writes, so the bytes of one write
    * stay together.
    */
-  append(data: Uint8Array, mtime: Instant, clearSuidSgid: boolean, inherited?: Inherited<WriteIntent>): void {
+  append(data: Uint8Array, mtime: Instant, clearSuidSgid: boolean, inherited?: RecordedWrite): void {
     const open = this.#openSlice('append', mtime, clearSuidSgid);
     this.#copyIn(open, open.buffer.end, data, open.buffer.end >= this.#blockSizeBytes / 4);
     this.#record(open, undefined, data, inherited);
@@ -303,18 +303,35 @@ export class InodeState {
   }
 
   /** Repeats a write of an earlier worker, which keeps its record. */
-  restore(write: Inherited<WriteIntent>, data: Uint8Array): void {
+  restore(write: RecordedWrite, data: Uint8Array): void {
     const { offset, mtime, clearSuidSgid } = write.value;
     if (data.length === 0) this.precedeWrites({ mtime, setsMode: !clearSuidSgid }, write);
     else if (offset === undefined) this.append(data, mtime!, clearSuidSgid, write);
     else this.write(offset, data, mtime!, clearSuidSgid, write);
   }
 
-  /** Adds a slice that an earlier worker has frozen. */
-  restoreSlice(layer: OpenSlice, records: IntentRecord[]): WriteSlice {
-    this.#memory.dirtyRuns += layer.buffer.runCount;
-    this.#memory.dirtyBytes += layer.buffer.bytes;
-    this.#freeze(layer, layer.buffer, records);
+  /** Adds a slice that an earlier worker has frozen. Undefined: `writes` have no bytes. */
+  restoreSlice(
+    buffer: DirtyBuffer,
+    writes: readonly RecordedWrite[],
+    records: IntentRecord[],
+  ): WriteSlice | undefined {
+    let layer: OpenSlice | undefined;
+    for (const { value, length } of writes) {
+      const { offset, mtime, clearSuidSgid } = value;
+      if (length > 0) {
+        const kind = offset === undefined ? 'append' : 'write';
+        const clears = clearSuidSgid || layer?.clearSuidSgid === true;
+        layer = { kind, buffer, mtime: mtime!, writtenAt: mtime!, clearSuidSgid: clears };
+      } else if (layer !== undefined) {
+        layer.mtime = mtime ?? layer.mtime;
+        layer.clearSuidSgid &&= clearSuidSgid;
+      }
+    }
+    if (layer === undefined) return undefined;
+    this.#memory.dirtyRuns += buffer.runCount;
+    this.#memory.dirtyBytes += buffer.bytes;
+    this.#freeze(layer, buffer, records);
     return this.slices.at(-1)!;
   }
 
@@ -327,10 +344,10 @@ export class InodeState {
     { buffer, mtime, clearSuidSgid }: OpenSlice,
     offset: number | undefined,
     data: Uint8Array,
-    inherited: Inherited<WriteIntent> | undefined,
+    inherited: RecordedWrite | undefined,
   ): void {
     const records = this.#writeRecords();
-    if (inherited !== undefined) records?.keep(inherited, data.length);
+    if (inherited !== undefined) records?.keep(inherited);
     else records?.add(this.#intent(offset, mtime, clearSuidSgid), data, buffer);
   }
 
@@ -341,10 +358,10 @@ export class InodeState {
   }
 
   /** The record lasts as long as the newest of the writes that it changes. */
-  #keepEffects(effects: Inherited<WriteIntent>): void {
-    if (this.open !== undefined) this.#writeRecords()?.keep(effects, 0);
+  #keepEffects(effects: RecordedWrite): void {
+    if (this.open !== undefined) this.#writeRecords()?.keep(effects);
     else if (this.slices.length > 0) this.slices.at(-1)!.records.push(effects.record);
-    else this.#log?.free([effects.record]);
+    else this.#writeRecords()?.free([effects.record]);
   }
 
   #copyIn({ buffer }: OpenSlice, offset: number, data: Uint8Array, streaming: boolean): number {
@@ -414,7 +431,7 @@ export class InodeState {
     });
     this.slices.splice(0, this.slices.length, ...kept);
     this.#memory.dirtyBytes -= bytes;
-    this.#log?.free([...gone].flatMap(({ records }) => records.splice(0)));
+    if (gone.size > 0) this.#writeRecords()?.free([...gone].flatMap(({ records }) => records.splice(0)));
     if (this.saved.isDisplaced && !this.dirty) this.saved.update({ isDisplaced: false, copy: 0 });
     return bytes;
   }
@@ -430,8 +447,7 @@ export class InodeState {
   }
 
   endDoubt(): void {
-    const record = this.doubt?.purpose?.doubt;
-    if (record !== undefined) this.#log?.free([record]);
+    freeDoubt(this.#log, this.doubt?.purpose);
     this.doubt = undefined;
   }
 

@@ -1,9 +1,15 @@
 import { forEachLimited } from '../../base/async.ts';
 import { asFsError, unless } from '../../base/errno.ts';
 import type { Takeover } from '../../ports/meta-service.ts';
-import type { VfsContext } from './context.ts';
+import { inheritedOf } from '../state/durable.ts';
+import type { IntentLog } from '../state/intent-log.ts';
+import type { WriteIntent } from '../state/kinds.ts';
+import { InheritedWrites } from '../state/writes.ts';
+import { inheritDoubt } from './doubtful-commit.ts';
 import { isOutage } from './flusher.ts';
 import type { InodeState } from './inode-state.ts';
+import type { Locks } from './locks/locks.ts';
+import { type HandleParts, inheritHandle } from './ops/open.ts';
 import { interruptible } from './wait.ts';
 
 /** Pause before attributes are read again, after the servers have not answered. */
@@ -11,9 +17,13 @@ const RETRY_MS = 100;
 /** Attributes that are read at the same time. */
 const READS_MAX = 64;
 
-type Parts = Pick<VfsContext, 'core' | 'writeBack'>;
+type Parts = HandleParts & { readonly locks: Locks };
 
-/** What a successor needs from the cluster, after it has restored its state from the intent log. */
+/**
+ * The start of a successor. It restores the VFS from the intent log, without the cluster. So the
+ * handlers of a lost session, lock or change find the same state as in the dead worker. Then it
+ * reads what calls need from the cluster.
+ */
 export class Settling {
   /** Resolves when calls can run. Never rejects. */
   readonly done: Promise<void>;
@@ -21,16 +31,46 @@ export class Settling {
   readonly #meta: Takeover | undefined;
   readonly #unread = new Set<InodeState>();
 
-  /** The caller must restore all inodes in the same turn of the event loop. */
-  constructor(parts: Parts, meta: Takeover | undefined) {
+  /** Throws TakeoverError. */
+  constructor(parts: Parts, log: IntentLog) {
+    const { core, locks } = parts;
     this.#parts = parts;
-    this.#meta = meta;
-    parts.core.isTakingOver = true;
+    this.#meta = core.meta.takeOver?.(core.blocks);
+    core.isTakingOver = true;
     this.done = this.#settle();
+    const stateOf = (ino: number, directory?: number): InodeState => this.#stateOf(ino, directory);
+    // A stale handle does not share its state with a later open of the same inode.
+    const handles = inheritedOf(log, 'HANDLE');
+    for (const saved of handles) if (saved.isStale) inheritHandle(parts, saved);
+    core.inodes.takeStale();
+    for (const saved of inheritedOf(log, 'INODE')) this.#unread.add(core.inodes.inherit(saved.ino, 0, saved));
+    for (const saved of handles) if (!saved.isStale) inheritHandle(parts, saved);
+    locks.takeOver(stateOf, this.done);
+    core.tenures.takeOver(stateOf);
+    if (this.#meta !== undefined) this.#inheritWrites(log, this.#meta);
+    core.tenures.closed();
+  }
+
+  /** Writes that no pending change has are unflushed data again. The lock owners come before. */
+  #inheritWrites(log: IntentLog, { keptWrites, commits }: Takeover): void {
+    const { core } = this.#parts;
+    // A write without `hasPages` is one of 0.3.0, which a worker of 0.4.0 has not flushed yet.
+    const stateFor = ({ ino, uid, tenures, hasPages = true }: WriteIntent): InodeState => {
+      const state = this.#stateOf(ino);
+      state.writer = uid;
+      state.hasPages ||= hasPages;
+      const inherited = tenures.map((tenure) => core.tenures.inherit(tenure, this.#stateOf(tenure.ino)));
+      core.tenures.writing(state, inherited);
+      return state;
+    };
+    const writes = new InheritedWrites(log, keptWrites);
+    for (const commit of commits) inheritDoubt(core, commit, writes, stateFor);
+    for (const [write, data] of writes.rest()) stateFor(write.value).restore(write, data);
+    core.budget.take(core.inodes.memory.dirtyBytes);
   }
 
   /** The state of an inode with data or locks. Its attributes are read before the first call. */
-  get(ino: number, directory = 0): InodeState {
+  #stateOf(ino: number, directory = 0): InodeState {
     const state = this.#parts.core.inodes.inherit(ino, directory);
     this.#unread.add(state);
     return state;

@@ -10,10 +10,10 @@ import { needsQuota } from '../../core/space/admission.ts';
 import type { Extent, Op } from '../../gen/ringfs/v1/namespace.ts';
 import type { Call, SliceRecords } from '../../ports/intents.ts';
 import type { CommitOptions, LockGuard, UnstoredBlocks } from '../../ports/meta-service.ts';
+import { purposeOf } from '../state/steps.ts';
 import type { Committed, VfsCore } from './core.ts';
 import type { InodeState } from './inode-state.ts';
 import { appendExtents, writeExtents } from './op.ts';
-import { purposeOf } from './takeover/steps.ts';
 import { holdAll, type WriteSlice } from './write-slice.ts';
 
 const NO_SLICES: ReadonlySet<WriteSlice> = new Set();

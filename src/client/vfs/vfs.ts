@@ -28,6 +28,7 @@ import type {
   WriteOptions,
 } from '../../ports/file-system.ts';
 import type { Expectation, FileChange, WholeContent, WholeFiles } from '../../ports/whole-files.ts';
+import { earlierWrite } from '../state/steps.ts';
 import type { WriteBackCounters } from './block-uploads.ts';
 import { Compactor } from './compaction/compactor.ts';
 import type { VfsComponents } from './components.ts';
@@ -45,7 +46,7 @@ import { copyRange } from './ops/copy-range.ts';
 import { fallocate } from './ops/fallocate.ts';
 import { lookup, lookupInode, tryLookup } from './ops/lookup.ts';
 import { commitExpected, link, linkOver, makeNode, symlink } from './ops/make.ts';
-import { create, open, opendir, tmpfile } from './ops/open.ts';
+import { create, open, opendir, releaseUnclaimed, tmpfile } from './ops/open.ts';
 import { rename } from './ops/rename.ts';
 import { seekData, seekHole } from './ops/seek.ts';
 import { setattr } from './ops/set-attr.ts';
@@ -57,10 +58,8 @@ import { writeOver } from './ops/write-over.ts';
 import { getxattr, lacksXattr, listxattr, removexattr, setxattr } from './ops/xattr.ts';
 import { DEFAULT_VFS_OPTIONS, type VfsOptions } from './options.ts';
 import { readFile } from './reader.ts';
-import type { Settling } from './settling.ts';
+import { Settling } from './settling.ts';
 import { storeAll, storeOrDrop } from './store-all.ts';
-import { earlierWrite } from './takeover/steps.ts';
-import { releaseUnclaimed, takeOver } from './takeover/take-over.ts';
 import { interruptible } from './wait.ts';
 import { WholeContents } from './whole-contents.ts';
 import { WriteBack } from './write-back.ts';
@@ -118,7 +117,7 @@ export class Vfs implements ConditionalFileSystem, WholeFiles {
     if (!encrypted) components.meta.packInto(components.blocks);
     const { intents } = components;
     const parts = { core: this.#core, writeBack: this.#writeBack, locks: this.#locks, files: this };
-    if (intents?.isInherited === true) this.#takeover = takeOver(parts, intents);
+    if (intents?.isInherited === true) this.#takeover = new Settling(parts, intents);
   }
 
   /** Resolves when a successor runs calls. They wait for it by themselves. */

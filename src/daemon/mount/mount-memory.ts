@@ -1,7 +1,7 @@
 /** The memory that the workers of one mount hand to each other. */
 import fs from 'node:fs';
 import path from 'node:path';
-import { abandonedChanges } from '../../client/meta/takeover/take-over.ts';
+import { abandonedChanges } from '../../client/meta/write-behind/log/abandoned-changes.ts';
 import { DamagedLog, LogHead } from '../../client/state/head.ts';
 import { IntentLog } from '../../client/state/intent-log.ts';
 import { ifReadable, readProc } from '../../io/os/if-readable.ts';

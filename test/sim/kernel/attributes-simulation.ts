@@ -4,6 +4,7 @@ import { INIT_FLAG2, OPCODE } from '../../../mount/devfuse/protocol/constants.ts
 import { type Ino, ROOT_INO } from '../../../src/base/ids.ts';
 import { O_APPEND, O_RDONLY, O_WRONLY, S_IFDIR, S_IFREG } from '../../../src/base/posix.ts';
 import { type Random, seededRandom } from '../../../src/base/random.ts';
+import { TABLES } from '../../../src/client/state/table.ts';
 import { KernelCache } from '../../../src/client/vfs/kernel-cache.ts';
 import { HandleIntent } from '../../../src/gen/ringfs/v1/intents.ts';
 import { Attr } from '../../../src/gen/ringfs/v1/namespace.ts';
@@ -198,7 +199,7 @@ export class AttributesSimulation {
       setattr: () => this.#fetch(),
       open: async ({ caller: { pid: handle } }, ino, flags) => {
         const record = { ...HandleIntent.decode(new Uint8Array()), handle, ino, flags };
-        this.#memory?.intents.table('HANDLE').add(record);
+        this.#memory?.intents[TABLES].of('HANDLE').add(record);
         return { handle, keepCache: true, directIo: false, lockable: true };
       },
       read: async (_ctx, _ino, _handle, _offset, length) => {

@@ -3,10 +3,10 @@
 import type { LruMap } from '../../../src/base/lru-map.ts';
 import type { Entry } from '../../../src/client/meta/commits/commit-entry.ts';
 import type { StrandedChanges } from '../../../src/client/meta/replay/stranded-changes.ts';
-import { withoutLargeRows } from '../../../src/client/meta/takeover/batch-records.ts';
 import type { ChangeLog } from '../../../src/client/meta/write-behind/log/change-log.ts';
 import type { PendingBatch } from '../../../src/client/meta/write-behind/log/pending-batch.ts';
 import { isTreeChange } from '../../../src/client/meta/write-behind/log/pending-change.ts';
+import { withoutLargeRows } from '../../../src/client/state/batches.ts';
 import { UnsentChange } from '../../../src/gen/ringfs/v1/unsent.ts';
 import { fieldsOf } from '../../support/private-fields.ts';
 import { CALLS, COUNTS, PORT, type Rules, SPEED, TASKS } from './survival.ts';
@@ -50,7 +50,7 @@ export const META_FIELDS: Rules = {
       recoveries: CALLS,
     },
   },
-  MetaRecords: {
+  SessionRecords: {
     volatile: { client: 'It has what the first worker has learned, and only later ones read it.' },
   },
   Session: {
@@ -139,7 +139,7 @@ export const META_FIELDS: Rules = {
     },
   },
   Transcript: {
-    sameAs: { '#records': (_, records: { id: number }[]) => records.map(({ id }) => id) },
+    same: '#records',
     volatile: { '#ahead #complete': 'They are the part of `#records` that this worker has not used yet.' },
   },
   WriteBehind: {

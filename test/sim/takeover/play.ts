@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import type { TestContext } from 'node:test';
-import { IntentLog } from '../../../src/client/state/intent-log.ts';
 import type { Kind } from '../../../src/client/state/kinds.ts';
+import { Tables } from '../../../src/client/state/table.ts';
 import { Stage, type Story } from './stories.ts';
 import type { Survival } from './survival.ts';
 
@@ -31,9 +31,9 @@ export async function play(story: Story, killAt: number, survival?: Survival): P
 
 /** A successor finds no record of the kind. */
 export const forgets = (kind: Kind) => (t: TestContext) => {
-  const { table } = IntentLog.prototype;
-  t.mock.method(IntentLog.prototype, 'table', function (this: IntentLog, ...args: Parameters<typeof table>) {
-    const found = table.apply(this, args);
+  const { of } = Tables.prototype;
+  t.mock.method(Tables.prototype, 'of', function (this: Tables, ...args: Parameters<typeof of>) {
+    const found = of.apply(this, args);
     return args[0] === kind ? Object.assign(found, { inherited: () => [] }) : found;
   });
 };

@@ -2,6 +2,7 @@ import { FsError } from '../../../src/base/errno.ts';
 import type { Ino } from '../../../src/base/ids.ts';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import type { Kind } from '../../../src/client/state/kinds.ts';
+import { TABLES } from '../../../src/client/state/table.ts';
 import { wholeFileRequests } from '../../../src/core/namespace/locks/releases.ts';
 import { IntentKind } from '../../../src/gen/ringfs/v1/intents.ts';
 import type { MountOptions, SceneMount } from '../../support/meta/mount-scene.ts';
@@ -158,7 +159,9 @@ async function checkIdle(mount: SurvivingMount): Promise<void> {
   for (let tries = 1; ; tries++) {
     const log = mount.readLog();
     const kinds = Object.keys(IntentKind).slice(1) as Kind[];
-    const left = kinds.filter((kind) => !LASTING.includes(kind) && log.table(kind).inherited().length > 0);
+    const left = kinds.filter(
+      (kind) => !LASTING.includes(kind) && log[TABLES].of(kind).inherited().length > 0,
+    );
     if (left.length === 0) return;
     if (tries === 5) throw new Violation('leak', `an idle mount has records: ${left.join(' ')}`);
     await mount.pause(1_000);

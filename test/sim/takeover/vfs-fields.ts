@@ -201,6 +201,5 @@ export const VFS_FIELDS: Rules = {
   WindowShare: SPEED,
   OperationStats: COUNTS,
   IntentLog: 'It is the way to the records. The objects that they restore are compared.',
-  IntentTable: 'See IntentLog.',
   MemoryBlockService: PORT,
 };

@@ -2,8 +2,11 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import type { CommitBody } from '../../../src/client/meta/commits/commit-entry.ts';
 import type { ReplayPort } from '../../../src/client/meta/replay/cluster-access.ts';
-import { Diverged, Transcript } from '../../../src/client/meta/takeover/transcript.ts';
+import { Diverged, Transcript } from '../../../src/client/meta/replay/transcript.ts';
+import { inheritedCommits } from '../../../src/client/state/commits.ts';
 import { IntentLog } from '../../../src/client/state/intent-log.ts';
+import { TABLES } from '../../../src/client/state/table.ts';
+import { InheritedWrites } from '../../../src/client/state/writes.ts';
 import type { CommitResult } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
 import { HeapMemory } from '../../support/mount/heap-memory.ts';
@@ -50,8 +53,8 @@ async function successorAfter(request: Request, isInFlight = false, edit?: (log:
   edit?.(IntentLog.open(components));
   const log = IntentLog.open(components);
   const transcript = new Transcript(log);
-  for (const { record, value } of log.table('COMMIT').inherited()) {
-    transcript.inheritStep(record, value.step, async (recorder) => recorder.ended({ result: RESULT }));
+  for (const inFlight of inheritedCommits(log, new InheritedWrites(log))) {
+    transcript.inheritStep(inFlight, async (recorder) => recorder.ended({ result: RESULT }));
   }
   assert.ok(await transcript.inheritedStart());
   // Each request that reaches this cluster throws a TypeError.
@@ -75,7 +78,7 @@ describe('the transcript of a reintegration', () => {
 
   it('of RingFS 0.3.0 has no digests, and is compared by names', async () => {
     const withoutDigests = (log: IntentLog): void => {
-      const table = log.table('REPLAY');
+      const table = log[TABLES].of('REPLAY');
       for (const { record, value } of table.inherited()) table.replace(record, { ...value, digest: '' });
     };
     await lookup('a')(await successorAfter(lookup('a'), false, withoutDigests));

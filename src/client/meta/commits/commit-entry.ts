@@ -5,30 +5,12 @@ import { FsError } from '../../../base/errno.ts';
 import type { Batch, CommitResult, Op, Precondition, Time } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle } from '../../../ports/clock.ts';
 import type { CommitOutcome, LockGuard } from '../../../ports/meta-service.ts';
-import type { NumberedBatch } from '../../state/kinds.ts';
+import type { CommitEnding, CommitRecorder } from '../../state/commits.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
 
 /** The content of a batch. CommitQueue adds the session and the sequence. */
 export type BatchBody = Pick<Batch, 'reliesOn' | 'changes' | 'giveBack' | 'giveBackAll'>;
-
-/**
- * How a commit has left its sequence number. Empty: it had no effect, and may get another number.
- */
-export interface CommitEnding {
-  readonly result?: CommitResult | undefined;
-  readonly error?: FsError;
-  readonly maybeApplied?: boolean;
-}
-
-/**
- * Follows a commit, and keeps it in the intent log. Both methods are called before the next message
- * is sent. That message may let the cluster forget the answer.
- */
-export interface CommitRecorder {
-  numbered(numbers: NumberedBatch): void;
-  ended(ending: CommitEnding): void;
-}
 
 /** Changes that this client has answered already. */
 export interface QueuedBatch extends CommitRecorder {

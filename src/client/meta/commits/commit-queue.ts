@@ -6,10 +6,10 @@ import type { CommitResult, Op, Time } from '../../../gen/ringfs/v1/namespace.ts
 import type { CommitOutcome } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
 import { CLIENT_BACKOFF, COMMITS_WAITING_MAX } from '../../limits.ts';
+import type { CommitEnding, CommitRecorder } from '../../state/commits.ts';
 import type { NumberedBatch } from '../../state/kinds.ts';
 import type { CacheToken } from '../cache/meta-cache.ts';
 import type { LeaderLink } from '../connection/leader-connection.ts';
-import type { CommitEnding, CommitRecorder } from './commit-entry.ts';
 import { type CommitBody, Entry, type QueuedBatch, SessionEnded } from './commit-entry.ts';
 import { type CommitComponents, CommitSender, type CommitSenderHooks } from './commit-sender.ts';
 import { CommitWindow, type WindowPosition } from './commit-window.ts';

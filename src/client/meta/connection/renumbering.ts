@@ -1,6 +1,6 @@
+import { durable, inheritedOf } from '../../state/durable.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
 import type { SwapIntent } from '../../state/kinds.ts';
-import type { IntentTable } from '../../state/table.ts';
 
 /** The fields of the metadata service that hold inode numbers. A test checks this list. */
 export const INO_FIELDS: ReadonlySet<string> = new Set([
@@ -44,18 +44,17 @@ export const OF_THE_PAST: ReadonlySet<unknown> = new Set([
 export class Renumbering {
   readonly #toCluster = new Map<number, number>();
   readonly #toLocal = new Map<number, number>();
-  readonly #records: IntentTable<SwapIntent> | undefined;
+  readonly #intents: IntentLog | undefined;
 
   constructor(intents?: IntentLog) {
-    this.#records = intents?.table('SWAP');
-    for (const { value } of this.#records?.inherited() ?? []) this.#swap(value);
+    this.#intents = intents;
+    for (const saved of inheritedOf(intents, 'SWAP')) this.#swap(saved);
   }
 
   /** From now on, each of these local numbers stands for the inode that the other one stood for. */
   swap(a: number, b: number): void {
     if (a === b) return;
-    this.#records?.add({ a, b });
-    this.#swap({ a, b });
+    this.#swap(durable(this.#intents, 'SWAP').update({ a, b }));
   }
 
   #swap({ a, b }: SwapIntent): void {

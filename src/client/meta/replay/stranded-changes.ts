@@ -8,15 +8,16 @@ import { inodesOf } from '../../../core/rules/subtree.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { UnsentName } from '../../../gen/ringfs/v1/unsent.ts';
 import { REFUSING_INODES_MAX } from '../../limits.ts';
+import { type Durable, durableCell } from '../../state/durable.ts';
 import { inheritedError } from '../../state/inherited-error.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
 import { atomically } from '../../state/intent-log.ts';
-import type { MetaRecords } from '../takeover/meta-records.ts';
-import { Diverged } from '../takeover/transcript.ts';
 import type { PendingBatch } from '../write-behind/log/pending-batch.ts';
 import { isTreeChange, type PendingChange, type TreeChange } from '../write-behind/log/pending-change.ts';
 import { ClusterAccess, EpochEnded, type ReplayPort } from './cluster-access.ts';
 import { type Conflict, Replay, type ReplayReport, type StrandedBatch } from './replay.ts';
 import type { Place } from './steps.ts';
+import { Diverged, Transcript } from './transcript.ts';
 
 /** Locks are never refused. Nor is a compaction, whose error no program would see. */
 const mayBeRefused = ({ body }: Op): boolean =>
@@ -37,7 +38,9 @@ export interface StrandedChangesHooks {
 export class StrandedChanges {
   readonly #port: ReplayPort;
   readonly #hooks: StrandedChangesHooks;
-  readonly #records: MetaRecords | undefined;
+  readonly #intents: IntentLog | undefined;
+  readonly #saved: Durable<'STRANDED'>;
+  readonly transcript: Transcript | undefined;
   /** Inodes whose next change fails, with the reason for each user who is to get the error. */
   readonly #refusing = new LruMap<number, Map<number, FsError>>(REFUSING_INODES_MAX);
   /** Defined while a replay runs. */
@@ -52,11 +55,13 @@ export class StrandedChanges {
   /** The file of unsent changes has the pending changes, so their failures are no losses. */
   isAbandoned = false;
 
-  constructor(hooks: StrandedChangesHooks, records?: MetaRecords) {
-    this.#port = records?.transcript.over(hooks.replay) ?? hooks.replay;
+  constructor(hooks: StrandedChangesHooks, intents?: IntentLog) {
+    this.transcript = intents && new Transcript(intents);
+    this.#port = this.transcript?.over(hooks.replay) ?? hooks.replay;
     this.#hooks = hooks;
-    this.#records = records;
-    const { isOldEpoch = false, places = [], refusing = [], refusingUids = [] } = records?.stranded ?? {};
+    this.#intents = intents;
+    this.#saved = durableCell(intents, 'STRANDED');
+    const { isOldEpoch, places, refusing, refusingUids } = this.#saved;
     this.#isOldEpoch = isOldEpoch;
     for (const place of places) this.places.set(place.ino, place);
     for (const [at, ino] of refusing.entries()) {
@@ -74,7 +79,7 @@ export class StrandedChanges {
     const refusals = [...this.#refusing.keys()].flatMap((ino) =>
       Array.from(this.#refusing.peek(ino)!.keys(), (uid) => ({ ino, uid })),
     );
-    this.#records?.stranded.update({
+    this.#saved.update({
       isOldEpoch: this.#isOldEpoch,
       places: this.names,
       refusing: refusals.map(({ ino }) => ino),
@@ -86,7 +91,7 @@ export class StrandedChanges {
   epochEnded(): void {
     this.#isOldEpoch = true;
     this.#cluster?.epochEnded();
-    this.#records?.transcript.end();
+    this.transcript?.end();
     this.save();
   }
 
@@ -113,9 +118,9 @@ export class StrandedChanges {
         ? { replayed: 0, doubtful: 0, conflicts: [], losses: new Map() }
         : await this.#replay(stranded, changes);
     for (const batch of batches) for (const { onLost } of batch.changes) onLost?.();
-    atomically(this.#records?.log, () => {
+    atomically(this.#intents, () => {
       for (const batch of batches) batch.fire('end');
-      this.#records?.transcript.end();
+      this.transcript?.end();
     });
     return report;
   }
@@ -144,7 +149,7 @@ export class StrandedChanges {
   }
 
   async #run(batches: readonly StrandedBatch[], changes: readonly TreeChange[]): Promise<ReplayReport> {
-    const transcript = this.#records?.transcript;
+    const { transcript } = this;
     let inherited = transcript && (await transcript.inheritedStart());
     let wasBegun = inherited?.wasBegun ?? false;
     for (; ; inherited = undefined) {

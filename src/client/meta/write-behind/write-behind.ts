@@ -1,6 +1,7 @@
-import { assert } from '../../../base/assert.ts';
+import { assert, defined } from '../../../base/assert.ts';
 import { unless } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
+import { type BlockTarget, keptBlocks } from '../../../content/block-upload.ts';
 import { isUsable } from '../../../core/coherence/holder.ts';
 import type { AnsweredChangeSet } from '../../../core/namespace/change-set.ts';
 import { delegatesTrees } from '../../../core/namespace/level.ts';
@@ -13,11 +14,13 @@ import type { Logger } from '../../../ports/logger.ts';
 import { type CommitOptions, type MetaService, PreconditionFailed } from '../../../ports/meta-service.ts';
 import type { Deadline } from '../../deadline.ts';
 import { HOLDER_IDLE_MS } from '../../limits.ts';
+import type { BatchRecords } from '../../state/batches.ts';
+import type { IntentLog } from '../../state/intent-log.ts';
+import type { InheritedWrites } from '../../state/writes.ts';
 import type { MetaCache } from '../cache/meta-cache.ts';
 import type { Credit } from '../quota/credit.ts';
 import { obtainAhead, payAhead } from '../quota/pay-ahead.ts';
 import { notePlaces } from '../replay/footprints.ts';
-import type { MetaRecords } from '../takeover/meta-records.ts';
 import {
   commitLocally,
   type DelegatedTree,
@@ -27,6 +30,7 @@ import {
 } from './local-commit.ts';
 import { DelegatedLocks, type DelegatedLocksHooks } from './locks/delegated-locks.ts';
 import { ChangeLog, type ChangeLogHooks } from './log/change-log.ts';
+import { restored } from './log/pending-change.ts';
 import { DefaultHolderPolicy } from './policy/default-policy.ts';
 import type { HolderFacts, HolderPolicy, ReturnOccasion } from './policy/policy.ts';
 import { ClientDowngrades, type DowngradesHooks, type UpgradeNeeded } from './rights/downgrades.ts';
@@ -46,7 +50,7 @@ interface WriteBehindComponents {
   readonly logger: Logger;
   readonly cache: MetaCache;
   readonly credit: Credit;
-  readonly records?: MetaRecords | undefined;
+  readonly intents?: IntentLog | undefined;
   readonly keptBytesMax?: number | undefined;
 }
 
@@ -428,6 +432,20 @@ export class WriteBehind {
       void this.log.giveBack('all').then(() => this.#returnsOfAll--);
     }
     this.#wasConnected = true;
+  }
+
+  /** Goes on with a batch of an earlier worker. Its blocks are built from `writes` again. */
+  inherit(batch: BatchRecords, writes: InheritedWrites, target: BlockTarget): void {
+    const changes = batch.changes.map(({ value }) => {
+      const change = defined(value.change, 'the change of a record');
+      if (change.ok === undefined) return this.locks.reports.inherit(change.time!, change.ops);
+      // Earlier sessions may have had higher numbers, before a restore of the cluster.
+      if (batch.inherited === undefined) this.delegations.numbered(change.ops);
+      const contents = (): Uint8Array[] => writes.blocksOf(change.ops, value.slices);
+      const hasBlocks = value.slices.length > 0 && change.ops.length > 0;
+      return restored(change, hasBlocks ? keptBlocks(target, 0, contents) : undefined);
+    });
+    this.log.inherit(batch, changes);
   }
 
   /** The log has the changes of an earlier worker. Its locks follow, and then its delegations. */

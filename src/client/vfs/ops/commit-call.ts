@@ -1,11 +1,11 @@
 import { entriesNamedBy } from '../../../core/namespace/operations.ts';
 import type { Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { CommitOptions } from '../../../ports/meta-service.ts';
+import { earlierCommit, purposeOf } from '../../state/steps.ts';
 import type { VfsContext } from '../context.ts';
 import type { Committed } from '../core.ts';
 import type { InodeState } from '../inode-state.ts';
 import { isLost, LockLost, NO_TENURES, type Tenure } from '../locks/tenure.ts';
-import { earlierCommit, purposeOf } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
 
 /** Commits `ops` for the calling process. `tenures` are the locks on which they rely. */

@@ -1,13 +1,13 @@
 import { concatBytes } from '../../../base/bytes.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
+import { earlierWrite } from '../../state/steps.ts';
 import type { VfsContext } from '../context.ts';
 import type { Committed } from '../core.ts';
 import { locksLostError } from '../handle-table.ts';
 import type { InodeState } from '../inode-state.ts';
 import * as op from '../op.ts';
 import { readFile } from '../reader.ts';
-import { earlierWrite } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit } from '../write-credit.ts';
 import { commitCall, noteWriter } from './commit-call.ts';

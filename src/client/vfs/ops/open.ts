@@ -15,7 +15,8 @@ import {
   S_IFREG,
 } from '../../../base/posix.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { FileHandle, OpenResult } from '../../../ports/file-system.ts';
+import type { FileHandle, FileSystem, OpenResult } from '../../../ports/file-system.ts';
+import type { Call } from '../../../ports/intents.ts';
 import type { Durable } from '../../state/durable.ts';
 import type { VfsContext } from '../context.ts';
 import type { VfsCore } from '../core.ts';
@@ -145,13 +146,59 @@ export async function opendir(
   return core.handles.add(directory);
 }
 
-export function newOpenDirectory(core: VfsCore, saved: Durable<'HANDLE'>): OpenDirectory {
+function newOpenDirectory(core: VfsCore, saved: Durable<'HANDLE'>): OpenDirectory {
   const view = (attr: Attr): Attr => core.viewNow(attr);
   const source = { meta: core.meta, root: core.root, changeCount: () => core.changeCount, view };
   return new OpenDirectory(saved, source, core.positions.open(saved.ino as Ino));
 }
 
-export function newOpenFile(core: VfsCore, saved: Durable<'HANDLE'>, state: InodeState): OpenFile {
+function newOpenFile(core: VfsCore, saved: Durable<'HANDLE'>, state: InodeState): OpenFile {
   const { blockSizeBytes, readAheadBlocksMax } = core.options;
   return new OpenFile(saved, state, new ReadAhead(blockSizeBytes, readAheadBlocksMax, core.windowShare));
+}
+
+export type HandleParts = Pick<VfsContext, 'core' | 'writeBack'> & {
+  readonly files: Pick<FileSystem, 'release' | 'releasedir'>;
+};
+
+/** Restores a handle of an earlier worker. */
+export function inheritHandle(parts: HandleParts, saved: Durable<'HANDLE'>): void {
+  const { core } = parts;
+  const opened = saved.flags === undefined ? inheritDirectory(core, saved) : inheritFile(parts, saved);
+  const call = saved.call === undefined ? undefined : core.intents?.calls.inherit(saved.call);
+  core.handles.add(opened, call);
+  call?.afterReply(() => {
+    // A call that is not repeated had its reply, so the kernel knows the handle.
+    if (call.isRepeated) releaseUnclaimed(parts, call);
+    else core.handles.takeOpenedBy(call);
+  });
+}
+
+function inheritFile({ core, writeBack }: HandleParts, saved: Durable<'HANDLE'>): OpenFile {
+  const file = newOpenFile(core, saved, core.inodes.inherit(saved.ino, 0));
+  file.state.handles++;
+  if (!saved.awaitsClose) writeBack.mapped.closed(file);
+  return file;
+}
+
+function inheritDirectory(core: VfsCore, saved: Durable<'HANDLE'>): OpenDirectory {
+  const directory = newOpenDirectory(core, saved);
+  const listing = core.listings?.inherited(saved.handle);
+  if (listing !== undefined) directory.stream.resume(listing);
+  return directory;
+}
+
+/**
+ * Releases the handle that an earlier worker has made for a repeated open, unless that open has
+ * returned it again. It must go before the reply, or a further successor would keep it for ever.
+ */
+export function releaseUnclaimed({ core, files }: Omit<HandleParts, 'writeBack'>, call: Call): void {
+  const handle = core.handles.takeOpenedBy(call);
+  if (handle === undefined) return;
+  const file = core.handles.openFile(handle);
+  const released =
+    file === undefined
+      ? files.releasedir(core.handles.directory(handle).ino, handle)
+      : files.release(file.state.ino, handle);
+  released.catch(() => undefined);
 }

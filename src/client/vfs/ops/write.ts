@@ -3,12 +3,12 @@ import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { withoutSuidSgid } from '../../../base/posix.ts';
 import type { TryWriteOptions, WriteOptions } from '../../../ports/file-system.ts';
 import { atomically } from '../../state/intent-log.ts';
+import { recordWrite } from '../../state/steps.ts';
 import type { VfsContext } from '../context.ts';
 import { locksLostError, staleError } from '../handle-table.ts';
 import { isLost, NO_TENURES, type Tenure } from '../locks/tenure.ts';
 import { writeExtents } from '../op.ts';
 import type { OpenFile } from '../open-file.ts';
-import { recordWrite } from '../takeover/steps.ts';
 import { interruptible } from '../wait.ts';
 import { needsCredit, payForWrite, tryPayForWrite } from '../write-credit.ts';
 

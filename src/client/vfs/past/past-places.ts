@@ -1,9 +1,7 @@
 import type { Ino } from '../../../base/ids.ts';
 import type { Clock } from '../../../ports/clock.ts';
-import type { IntentRecord } from '../../../ports/intents.ts';
+import { type Durable, durable, inheritedOf } from '../../state/durable.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
-import type { PastPlaceIntent } from '../../state/kinds.ts';
-import type { IntentTable } from '../../state/table.ts';
 import type { OpenSnapshot, OpenSnapshots } from './open-snapshots.ts';
 import type { PastUse } from './past-names.ts';
 import type { PastNumbers } from './past-numbers.ts';
@@ -22,7 +20,7 @@ export interface Place {
   real?: { readonly ino: Ino; readonly uid: number } | undefined;
   /** The directory in the snapshot. After a restore it is another inode with the same path. */
   top?: Ino | undefined;
-  record?: IntentRecord;
+  saved?: Durable<'PAST_PLACE'> | undefined;
 }
 
 export interface PastPlacesComponents {
@@ -39,18 +37,17 @@ export class PastPlaces implements PastUse {
   readonly #c: PastPlacesComponents;
   readonly #numbers: PastNumbers<Place>;
   readonly #places = new Map<string, Place>();
-  readonly #table: IntentTable<PastPlaceIntent> | undefined;
 
   constructor(components: PastPlacesComponents, numbers: PastNumbers<Place>) {
     this.#c = components;
     this.#numbers = numbers;
-    this.#table = components.intents?.table('PAST_PLACE');
   }
 
   /** Takes over the places of an earlier worker. Returns them in the order of their last use. */
   restore(open: OpenSnapshots): Place[] {
-    const { clock } = this.#c;
-    const places = (this.#table?.inherited() ?? []).map(({ record, value }): Place => {
+    const { clock, intents } = this.#c;
+    const places = inheritedOf(intents, 'PAST_PLACE').map((saved): Place => {
+      const value = saved.recorded!;
       const directory = value.directory as Ino;
       const place: Place = {
         key: keyOf(directory, value.snapshot?.moment),
@@ -61,7 +58,7 @@ export class PastPlaces implements PastUse {
         usedMs: clock.nowMs() - Math.max(0, clock.wallTime().sec - value.usedSec) * 1000,
         real: value.real as Place['real'],
         top: value.top as Ino | undefined,
-        record,
+        saved,
       };
       if (place.real === undefined) this.#places.set(place.key, place);
       this.#numbers.restore(place, value);
@@ -72,13 +69,13 @@ export class PastPlaces implements PastUse {
 
   /** To be called before the reply. A repeated request counts a reference too many. */
   record(place: Place): void {
-    const owned = this.#table && this.#numbers.ownedBy(place);
-    if (this.#table === undefined || owned === undefined) return;
-    const { clock } = this.#c;
+    const { clock, intents } = this.#c;
+    const owned = intents && this.#numbers.ownedBy(place);
+    if (owned === undefined) return;
     const { directory, name, top, real } = place;
     const usedSec = Math.max(0, clock.wallTime().sec - Math.floor((clock.nowMs() - place.usedMs) / 1000));
     const value = { directory, snapshot: place.snapshot?.source, name, top, real, usedSec, ...owned };
-    place.record = this.#table.replace(place.record, value);
+    place.saved = (place.saved ?? durable(intents, 'PAST_PLACE')).update(value);
   }
 
   /** A new place is kept from its first `refer` on. */
@@ -113,7 +110,8 @@ export class PastPlaces implements PastUse {
   }
 
   delete(place: Place): void {
-    this.#table?.free(place.record);
+    place.saved?.free();
+    place.saved = undefined;
     if (this.has(place)) this.#places.delete(place.key);
   }
 

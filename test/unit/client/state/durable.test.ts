@@ -4,6 +4,7 @@ import { EMPTY_BYTES } from '../../../../src/base/bytes.ts';
 import { DurableMap, durable, durableCell, inheritedOf } from '../../../../src/client/state/durable.ts';
 import { codecOf, type Kind, OPTIONAL_KIND_MIN } from '../../../../src/client/state/kinds.ts';
 import { RecordStore } from '../../../../src/client/state/record-store.ts';
+import { TABLES } from '../../../../src/client/state/table.ts';
 import { IntentKind } from '../../../../src/gen/ringfs/v1/intents.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { WorkerMemory } from '../../../support/mount/worker-memory.ts';
@@ -88,7 +89,7 @@ describe('a kind of record', () => {
   it('of a later release is dropped if it is optional, beside known ones that stay', () => {
     const worker = start();
     const carried = { kind: OPTIONAL_KIND_MIN + 1000, message: Uint8Array.of(1) };
-    worker.intents.table('RESULT').add({ call: 0, step: '', carried });
+    worker.intents[TABLES].of('RESULT').add({ call: 0, step: '', carried });
     durable(worker.intents, 'OVERDRAFT').bytes = 9;
     const successor = worker.afterKill();
     successor.intents.calls.resumed();

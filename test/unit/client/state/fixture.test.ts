@@ -4,10 +4,11 @@ import path from 'node:path';
 import { describe, it } from 'node:test';
 import { gunzipSync } from 'node:zlib';
 import { F_WRLCK, O_WRONLY } from '../../../../src/base/posix.ts';
-import { MetaRecords } from '../../../../src/client/meta/takeover/meta-records.ts';
-import { abandonedChanges } from '../../../../src/client/meta/takeover/take-over.ts';
+import { abandonedChanges } from '../../../../src/client/meta/write-behind/log/abandoned-changes.ts';
 import { IntentLog } from '../../../../src/client/state/intent-log.ts';
 import { RecordStore } from '../../../../src/client/state/record-store.ts';
+import { SessionRecords } from '../../../../src/client/state/session.ts';
+import { TABLES } from '../../../../src/client/state/table.ts';
 import { keptBlocks } from '../../../../src/content/block-upload.ts';
 import { Stage } from '../../../sim/takeover/stories.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
@@ -50,7 +51,7 @@ describe('an intent log', () => {
 
   it('of 0.4.0 is taken over with a record of an exposed directory', () => {
     const store = { memory: new HeapMemory(), timers: new VirtualTimers() };
-    IntentLog.create(store).table('EXPOSED').add({ ino: 3, parent: 2 });
+    IntentLog.create(store)[TABLES].of('EXPOSED').add({ ino: 3, parent: 2 });
     assert.deepEqual(
       RecordStore.open(store)
         .records()
@@ -73,18 +74,18 @@ describe('an intent log', () => {
       ['makeNode', 'writeExtents', 'rename'],
     );
     assert.equal(text(Buffer.concat(changes.flatMap(({ blocks }) => blocks))), LARGE.slice(0, 128));
-    const writes = log.table('WRITE');
+    const writes = log[TABLES].of('WRITE');
     const append = writes.inherited().at(-1)!;
     assert.deepEqual([append.value.offset, text(writes.payloadOf(append.record))], [undefined, ' unflushed']);
-    const [handle] = log.table('HANDLE').inherited();
+    const [handle] = log[TABLES].of('HANDLE').inherited();
     assert.deepEqual([handle!.value.ino, handle!.value.flags], [append.value.ino, O_WRONLY]);
-    const [owner] = log.table('LOCK_OWNER').inherited();
+    const [owner] = log[TABLES].of('LOCK_OWNER').inherited();
     assert.deepEqual(
       [owner!.value.handles, owner!.value.held.map(({ type }) => type)],
       [[handle!.value.handle], [F_WRLCK]],
     );
-    assert.deepEqual(log.table('DELEGATED_LOCKS').inherited()[0]?.value.held, owner!.value.held);
-    const { nonce, nextSequence } = new MetaRecords(log).inheritedSession();
+    assert.deepEqual(log[TABLES].of('DELEGATED_LOCKS').inherited()[0]?.value.held, owner!.value.held);
+    const { nonce, nextSequence } = new SessionRecords(log).inherited();
     assert.ok(nonce.length === 16 && nextSequence > 1);
   });
 });

@@ -5,6 +5,7 @@ import type { Ino } from '../../../../src/base/ids.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { IntentLog } from '../../../../src/client/state/intent-log.ts';
 import { RecordStore } from '../../../../src/client/state/record-store.ts';
+import { InheritedWrites } from '../../../../src/client/state/writes.ts';
 import { InodeTable } from '../../../../src/client/vfs/inode-table.ts';
 import { DEFAULT_VFS_OPTIONS } from '../../../../src/client/vfs/options.ts';
 import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
@@ -26,11 +27,7 @@ function worker(inherited?: HeapMemory) {
   log.buffers.isEnabled = true;
   const inodes = new InodeTable(OPTIONS, log, pool);
   const file = (ino = 2) => inodes.ensure(ino as Ino, Attr.decode(EMPTY_BYTES));
-  const table = log.table('WRITE');
-  for (const write of table.inherited().sort((a, b) => a.value.order - b.value.order)) {
-    const payload = table.payloadOf(write.record);
-    file(write.value.ino).restore(write, log.buffers.has(payload) ? payload : payload.slice());
-  }
+  for (const [write, data] of new InheritedWrites(log).rest()) file(write.value.ino).restore(write, data);
   const write = (offset: number, length: number, fill: number, ino = 2) =>
     file(ino).write(offset, new Uint8Array(length).fill(fill), NOW, false);
   const runs = (ino = 2) =>

@@ -5,6 +5,7 @@ import type { Ino } from '../../../../src/base/ids.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
 import { IntentLog } from '../../../../src/client/state/intent-log.ts';
 import { RecordStore } from '../../../../src/client/state/record-store.ts';
+import { TABLES } from '../../../../src/client/state/table.ts';
 import { InodeState } from '../../../../src/client/vfs/inode-state.ts';
 import { WriteMemory } from '../../../../src/content/write-memory.ts';
 import { Attr } from '../../../../src/gen/ringfs/v1/namespace.ts';
@@ -27,7 +28,7 @@ it('each slice has the records of exactly its bytes, also if a flush divides a w
     }
     state.freezeAll();
     assert.ok(state.slices.length > 1);
-    const table = IntentLog.open({ ...store, memory: store.memory.copy() }).table('WRITE');
+    const table = IntentLog.open({ ...store, memory: store.memory.copy() })[TABLES].of('WRITE');
     const writes = table.inherited().sort((a, b) => a.value.order - b.value.order);
     assert.equal(state.slices.flatMap(({ records }) => records).length, writes.length);
     for (const { buffer, records } of state.slices) {

@@ -1,8 +1,10 @@
 /** A worker dies between the record of a handle and the reply. Its successor fails that open. */
+
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { O_RDWR } from '../../../../src/base/posix.ts';
+import { TABLES } from '../../../../src/client/state/table.ts';
 import type { Vfs } from '../../../../src/client/vfs/vfs.ts';
 import type { OpContext } from '../../../../src/ports/file-system.ts';
 import { MountScene } from '../../../support/meta/mount-scene.ts';
@@ -22,7 +24,7 @@ describe('an open that a successor fails', () => {
       MountScene.run(async (scene) => {
         const mount = await SurvivingMount.start(scene, 'host');
         const file = (await mount.vfs.mknod(ROOT, ROOT_INO, bytes('file'), 0o100644, 0)).ino as Ino;
-        const handles = () => mount.readLog().table('HANDLE').inherited().length;
+        const handles = () => mount.readLog()[TABLES].of('HANDLE').inherited().length;
         const interrupt = new AbortController();
         mount.onEvent = (point) => {
           const isDue = mount.counts.kills === 0 ? handles() > 0 : point === 'reply';

@@ -6,7 +6,7 @@ import { asFsError, unless } from '../../../../src/base/errno.ts';
 import { type Ino, ROOT_INO } from '../../../../src/base/ids.ts';
 import { isDirectory, O_RDWR, O_WRONLY, RENAME_EXCHANGE } from '../../../../src/base/posix.ts';
 import { seededRandom } from '../../../../src/base/random.ts';
-import { WriteRecords } from '../../../../src/client/vfs/takeover/write-records.ts';
+import { WriteRecords } from '../../../../src/client/state/writes.ts';
 import type { Vfs } from '../../../../src/client/vfs/vfs.ts';
 import { pick } from '../../../sim/harness/pick.ts';
 import { MemoryBlockService } from '../../../support/blocks/memory-block-service.ts';
@@ -136,26 +136,21 @@ describe('a successor whose block nodes are stopped', () => {
       }));
   }
 
-  for (const [flags, change] of [
-    [O_RDWR, 'waits'],
-    [O_WRONLY, 'made'],
-  ] as const) {
-    it(`takes the writes of RingFS 0.3.0 for pages only if the flags ${flags} allow a map`, (t) =>
-      play(async ({ mount, d, mkdir, open, stopPuts, soon }) => {
-        const { add } = WriteRecords.prototype;
-        t.mock.method(
-          WriteRecords.prototype,
-          'add',
-          function (this: WriteRecords, ...[write, ...rest]: Parameters<typeof add>) {
-            add.call(this, { ...write, hasPages: undefined }, ...rest);
-          },
-        );
-        stopPuts();
-        await (await open(d, 'large', flags)).write(LARGE);
-        mount.kill();
-        assert.equal(await soon(mkdir(d, 'made').then(() => 'made')), change);
-      }));
-  }
+  it('takes a write that does not tell its origin for pages of a map', (t) =>
+    play(async ({ mount, d, mkdir, open, stopPuts, soon }) => {
+      const { add } = WriteRecords.prototype;
+      t.mock.method(
+        WriteRecords.prototype,
+        'add',
+        function (this: WriteRecords, ...[write, ...rest]: Parameters<typeof add>) {
+          add.call(this, { ...write, hasPages: undefined }, ...rest);
+        },
+      );
+      stopPuts();
+      await (await open(d, 'large', O_RDWR)).write(LARGE);
+      mount.kill();
+      assert.equal(await soon(mkdir(d, 'made')), 'waits');
+    }));
 
   for (const isReleased of [false, true]) {
     it(`lets changes wait for the pages of a map, ${isReleased ? 'after' : 'before'} its release`, () =>

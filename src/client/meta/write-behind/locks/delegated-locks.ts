@@ -44,7 +44,7 @@ import {
   LOCKS_SHARED_PAUSE,
 } from '../../../limits.ts';
 import { DurableMap } from '../../../state/durable.ts';
-import type { MetaRecords } from '../../takeover/meta-records.ts';
+import type { IntentLog } from '../../../state/intent-log.ts';
 import { CachedRows } from '../cached-rows.ts';
 import type { ChangeLog } from '../log/change-log.ts';
 import type { HeldDelegations } from '../rights/held-delegations.ts';
@@ -63,7 +63,7 @@ export interface DelegatedLocksComponents {
   readonly logger: Logger;
   readonly delegations: HeldDelegations;
   readonly log: ChangeLog;
-  readonly records?: MetaRecords | undefined;
+  readonly intents?: IntentLog | undefined;
   readonly slices: Pick<ClientTimeSlices, 'isContended'>;
   /** The current attributes of a delegated inode. Undefined: not known. */
   readonly ownAttr: (ino: number) => Attr | undefined;
@@ -111,7 +111,7 @@ export class DelegatedLocks {
   constructor(components: DelegatedLocksComponents, hooks: DelegatedLocksHooks) {
     this.#c = components;
     this.#hooks = hooks;
-    this.#records = components.records && new DurableMap(components.records.log, 'DELEGATED_LOCKS', 'ino');
+    this.#records = components.intents && new DurableMap(components.intents, 'DELEGATED_LOCKS', 'ino');
     this.reports = new LockReports(components, {
       now: () => hooks.now(),
       decides: (file) => this.#files.get(file.ino) === file,

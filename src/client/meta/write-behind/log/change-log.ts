@@ -16,14 +16,13 @@ import {
   BATCHES_IN_FLIGHT_MAX,
   UPLOADS_AGAIN_MAX,
 } from '../../../limits.ts';
+import { BatchRecords } from '../../../state/batches.ts';
 import { atomically, type IntentLog } from '../../../state/intent-log.ts';
 import type { BatchBody } from '../../commits/commit-entry.ts';
 import type { CommitQueue } from '../../commits/commit-queue.ts';
 import { storePatiently } from '../../replay/cluster-access.ts';
 import type { ReplayReport } from '../../replay/replay.ts';
 import { StrandedChanges, type StrandedChangesHooks } from '../../replay/stranded-changes.ts';
-import { BatchRecords } from '../../takeover/batch-records.ts';
-import type { MetaRecords } from '../../takeover/meta-records.ts';
 import { BatchPace } from './batch-pace.ts';
 import { type Packer, packableBytesOf } from './packer.ts';
 import {
@@ -123,7 +122,7 @@ export class ChangeLog {
   constructor(
     components: {
       readonly timers: Timers;
-      readonly records?: MetaRecords | undefined;
+      readonly intents?: IntentLog | undefined;
       readonly keptBytesMax?: number | undefined;
     },
     hooks: ChangeLogHooks,
@@ -131,8 +130,8 @@ export class ChangeLog {
     this.#timers = components.timers;
     this.#hooks = hooks;
     this.#keptBytesMax = components.keptBytesMax ?? ROOMY_SHARES.keptBytes;
-    this.#intents = components.records?.log;
-    this.replays = new StrandedChanges(hooks, components.records);
+    this.#intents = components.intents;
+    this.replays = new StrandedChanges(hooks, components.intents);
     this.#open = this.#newBatch();
     this.#group = [this.#open];
   }

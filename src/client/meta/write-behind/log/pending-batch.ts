@@ -17,14 +17,10 @@ import {
 import type { Delegation, Op } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { UnsentChange } from '../../../../gen/ringfs/v1/unsent.ts';
 import { BATCH_BYTES_MAX, BATCHES_IN_FLIGHT_MAX } from '../../../limits.ts';
+import type { BatchRecords } from '../../../state/batches.ts';
+import type { CommitEnding } from '../../../state/commits.ts';
 import type { BatchIntent, NumberedBatch } from '../../../state/kinds.ts';
-import {
-  type BatchBody,
-  type CommitEnding,
-  type QueuedBatch,
-  SessionEnded,
-} from '../../commits/commit-entry.ts';
-import type { BatchRecords } from '../../takeover/batch-records.ts';
+import { type BatchBody, type QueuedBatch, SessionEnded } from '../../commits/commit-entry.ts';
 import type { PendingChange } from './pending-change.ts';
 
 /** Room for the fields of an operation, and of an extent, that are not byte strings. */

@@ -3,17 +3,21 @@ import { crc32 } from '../../../content/checksum.ts';
 import { encode } from '../../../core/encode.ts';
 import { type MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import { Commit, type CommitResult, type Time } from '../../../gen/ringfs/v1/namespace.ts';
-import type { IntentRecord } from '../../../ports/intents.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
+import {
+  type CommitEnding,
+  type CommitRecorder,
+  commitRecorder,
+  type RecordedCommit,
+} from '../../state/commits.ts';
+import { type Durable, durable, inheritedOf } from '../../state/durable.ts';
 import type { IntentLog } from '../../state/intent-log.ts';
 import type { ReplayIntent, ReplayStart } from '../../state/kinds.ts';
-import type { IntentTable } from '../../state/table.ts';
-import type { CommitBody, CommitEnding, CommitRecorder } from '../commits/commit-entry.ts';
+import type { CommitBody } from '../commits/commit-entry.ts';
 import { SessionEnded } from '../commits/commit-entry.ts';
 import type { MetaQuestion } from '../connection/meta-requests.ts';
-import type { ReplayPort } from '../replay/cluster-access.ts';
-import { EpochEnded } from '../replay/cluster-access.ts';
-import { commitRecorder } from './commit-records.ts';
+import type { ReplayPort } from './cluster-access.ts';
+import { EpochEnded } from './cluster-access.ts';
 
 /** This program takes another path through a reintegration than the one that has begun it. */
 export class Diverged extends EpochEnded {}
@@ -45,8 +49,7 @@ const isOutage = (error: FsError): boolean =>
  */
 export class Transcript {
   readonly #log: IntentLog;
-  readonly #table: IntentTable<ReplayIntent>;
-  readonly #records: IntentRecord[];
+  readonly #records: Durable<'REPLAY'>[];
   /** The inputs of earlier workers that were not used yet. */
   readonly #ahead: ReplayIntent[];
   /** Resolves when `#ahead` has the outcome of their last step. */
@@ -54,25 +57,17 @@ export class Transcript {
 
   constructor(log: IntentLog) {
     this.#log = log;
-    this.#table = log.table('REPLAY');
-    const inherited = this.#table.inherited();
-    this.#records = inherited.map(({ record }) => record);
-    this.#ahead = inherited.map(({ value }) => value);
+    this.#records = inheritedOf(log, 'REPLAY');
+    this.#ahead = [...this.#records];
   }
 
   /** A step was in flight. If `withdraw` stops it, the reintegration sends it again. */
-  inheritStep(
-    record: IntentRecord,
-    digest: string,
-    withdraw: (recorder: CommitRecorder) => Promise<unknown>,
-  ): void {
+  inheritStep(step: RecordedCommit, withdraw: (recorder: CommitRecorder) => Promise<unknown>): void {
     const ended = ({ result, maybeApplied }: CommitEnding): void => {
       if (result === undefined && maybeApplied !== true) return;
-      this.#addStep(digest, { result, error: new SessionEnded(true) }, this.#ahead);
+      this.#addStep(step.purpose.step!, { result, error: new SessionEnded(true) }, this.#ahead);
     };
-    this.#complete = withdraw(
-      commitRecorder(this.#log, { step: digest }, { inherited: record, replayed: ended }),
-    );
+    this.#complete = withdraw(step.recorder(ended));
   }
 
   /** Undefined: no earlier worker has begun this reintegration. */
@@ -91,7 +86,9 @@ export class Transcript {
 
   end(): void {
     this.#ahead.length = 0;
-    this.#log.free(this.#records.splice(0));
+    this.#log.atomically(() => {
+      for (const record of this.#records.splice(0)) record.free();
+    });
   }
 
   /** The methods of the result also throw Diverged. */
@@ -106,7 +103,7 @@ export class Transcript {
         const replayed = (ending: CommitEnding): void => this.#addStep(digest, ending);
         return await port.submit({
           ...body,
-          recorder: commitRecorder(this.#log, { step: digest }, { replayed }),
+          recorder: commitRecorder(this.#log, { step: digest }, replayed),
         });
       },
       now: () => {
@@ -157,7 +154,7 @@ export class Transcript {
     this.#add(request, undefined);
   }
 
-  /** RingFS 0.3.0 has recorded no digests. */
+  /** A worker of 0.4.0 may still have records of 0.3.0, which have no digests. */
   #next({ request, digest }: Request): ReplayIntent | undefined {
     const earlier = this.#ahead.shift();
     if (earlier === undefined) return undefined;
@@ -166,9 +163,9 @@ export class Transcript {
   }
 
   #add(request: Request, input: Input): ReplayIntent {
-    const intent = { ...request, input };
-    this.#records.push(this.#table.add(intent));
-    return intent;
+    const saved = durable(this.#log, 'REPLAY').update({ ...request, input });
+    this.#records.push(saved);
+    return saved;
   }
 }
 

@@ -1,9 +1,9 @@
 /** The commits of a call that must not take effect again when a successor repeats the call. */
 
-import type { Ino } from '../../../base/ids.ts';
-import type { CommitOk, Op } from '../../../gen/ringfs/v1/namespace.ts';
-import type { Call, CommitPurpose } from '../../../ports/intents.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
+import type { Ino } from '../../base/ids.ts';
+import type { CommitOk, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { Call, CommitPurpose } from '../../ports/intents.ts';
+import type { MetaService } from '../../ports/meta-service.ts';
 
 /** The operations with which at most one commit of a call ends, or that need no result. */
 type OncePerCall =
@@ -31,6 +31,15 @@ function stepOf({ body }: Op): string {
 export function purposeOf(call: Call | undefined, ops: readonly Op[]): CommitPurpose | undefined {
   const last = ops.at(-1);
   return call && last && { call, step: stepOf(last), omitsAttr: WITHOUT_ATTR.has(last.body?.$case) };
+}
+
+/** Of the changed inodes, a reply has only that of the last operation. */
+export function recordResult({ call, step = '', omitsAttr }: CommitPurpose, ok: CommitOk | undefined): void {
+  const ino = omitsAttr === true ? 0 : ok?.results.at(-1)?.ino;
+  call?.record(
+    step,
+    ok && { results: ok.results, touched: ok.touched.filter(({ attr }) => attr?.ino === ino) },
+  );
 }
 
 /** The result that `ops` had for an earlier worker. Undefined: they had no effect. Throws EIO. */

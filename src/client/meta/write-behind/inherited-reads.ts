@@ -21,9 +21,9 @@ import type { ValuesOf } from '../../../ports/rpc.ts';
 import type { Deadline } from '../../deadline.ts';
 import type { MetaQuestion, MetaRequests } from '../connection/meta-requests.ts';
 import { entryEditsOf } from '../replay/steps.ts';
-import type { ChangeLog } from '../write-behind/log/change-log.ts';
-import type { PendingBatch } from '../write-behind/log/pending-batch.ts';
-import { isTreeChange, netEffectOf, type TreeChange } from '../write-behind/log/pending-change.ts';
+import type { ChangeLog } from './log/change-log.ts';
+import type { PendingBatch } from './log/pending-batch.ts';
+import { isTreeChange, netEffectOf, type TreeChange } from './log/pending-change.ts';
 
 type Ask = <Q extends MetaQuestion>(
   question: Q,

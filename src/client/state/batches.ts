@@ -1,13 +1,13 @@
-import { getOrInsert } from '../../../base/get-or-insert.ts';
-import { extentsSentBy } from '../../../core/namespace/operations.ts';
-import type { Delegation, Op } from '../../../gen/ringfs/v1/namespace.ts';
-import type { UnsentBase, UnsentChange } from '../../../gen/ringfs/v1/unsent.ts';
-import type { CommitPurpose, IntentRecord, SliceRecords } from '../../../ports/intents.ts';
-import type { IntentLog } from '../../state/intent-log.ts';
-import type { BatchIntent, ChangeIntent } from '../../state/kinds.ts';
-import type { Inherited, IntentTable } from '../../state/table.ts';
-import { recordResult, writesOf } from './commit-records.ts';
-import type { InheritedWrites } from './inherited-writes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
+import { extentsSentBy } from '../../core/namespace/operations.ts';
+import type { Delegation, Op } from '../../gen/ringfs/v1/namespace.ts';
+import type { UnsentBase, UnsentChange } from '../../gen/ringfs/v1/unsent.ts';
+import type { CommitPurpose, IntentRecord, SliceRecords } from '../../ports/intents.ts';
+import type { IntentLog } from './intent-log.ts';
+import type { BatchIntent, ChangeIntent } from './kinds.ts';
+import { recordResult } from './steps.ts';
+import { type Inherited, type IntentTable, TABLES } from './table.ts';
+import { type InheritedWrites, writesOf } from './writes.ts';
 
 /**
  * A larger base is recorded only for a reintegration. A database would otherwise encode thousands
@@ -30,7 +30,7 @@ export class BatchRecords {
   constructor(log: IntentLog, batch: number) {
     this.#log = log;
     this.batch = batch;
-    this.#changeTable = log.table('CHANGE');
+    this.#changeTable = log[TABLES].of('CHANGE');
   }
 
   /** In their order. */
@@ -38,12 +38,12 @@ export class BatchRecords {
     const batches = new Map<number, BatchRecords>();
     const recordsOf = (batch: number): BatchRecords =>
       getOrInsert(batches, batch, () => new BatchRecords(log, batch));
-    for (const { record, value } of log.table('CHANGE').inherited()) {
+    for (const { record, value } of log[TABLES].of('CHANGE').inherited()) {
       const records = recordsOf(value.batch);
       records.changes[value.index] = { record, value };
       for (const slice of value.slices) records.#keep(writes.recordsOf(slice));
     }
-    for (const { record, value } of log.table('BATCH').inherited()) {
+    for (const { record, value } of log[TABLES].of('BATCH').inherited()) {
       recordsOf(value.batch).#progress = record;
       recordsOf(value.batch).inherited = value.state;
     }
@@ -65,7 +65,7 @@ export class BatchRecords {
       this.changes.push({ record: this.#changeTable.add(value), value });
       recordResult(purpose, change.ok);
       for (const slice of inBlocks) this.#keep(slice);
-      for (const { records } of slices) this.#log.free(records.splice(0));
+      for (const { records } of slices) this.#changeTable.freeAll(records.splice(0));
     });
   }
 
@@ -82,13 +82,13 @@ export class BatchRecords {
   }
 
   setProgress(state: BatchIntent['state']): void {
-    this.#progress = this.#log.table('BATCH').replace(this.#progress, { batch: this.batch, state });
+    this.#progress = this.#log[TABLES].of('BATCH').replace(this.#progress, { batch: this.batch, state });
   }
 
   /** The cluster has the changes, or their loss is recorded. */
   free(): void {
     const records = this.changes.splice(0).map(({ record }) => record);
-    this.#log.free(records.concat(this.writes.splice(0), this.#progress ?? []));
+    this.#changeTable.freeAll(records.concat(this.writes.splice(0), this.#progress ?? []));
   }
 }
 
