@@ -8,7 +8,7 @@ import type { Chunk, Extent } from '../gen/ringfs/v1/namespace.ts';
 import { BlockLost, type BlockReader } from '../ports/block-service.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
 import type { BlockSender } from './block-sender.ts';
-import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
+import { BLOCKS_IN_FLIGHT_MAX, GAP_BYTES_MAX } from './limits.ts';
 import type { Repository } from './repository.ts';
 
 export interface OwnContentComponents {
@@ -22,6 +22,14 @@ export interface OwnContentComponents {
 interface Copy {
   readonly block: HashedBlock;
   readonly places: ReadonlyMap<Extent, number>;
+}
+
+/** Neighbours in a pack. One request brings them into the cache of blocks. */
+interface Run {
+  readonly id: BlockId;
+  readonly offset: number;
+  length: number;
+  cached?: Promise<void>;
 }
 
 /** Undefined if the cluster has lost a block. */
@@ -39,6 +47,7 @@ export class OwnContent {
   /** For the chunk of a small file: that of the next small file of its directory. */
   readonly #next = new WeakMap<Chunk, Chunk>();
   readonly #ahead = new WeakMap<Chunk, Copying[]>();
+  readonly #runs = new WeakMap<Extent, Run>();
   /** The search for a lost pack takes long, so it is not repeated for each file. */
   readonly #lost = new Set<BlockId>();
 
@@ -51,6 +60,15 @@ export class OwnContent {
     const small = entries.filter(({ attr }) => attr !== undefined && attr.size <= PACKED_FILE_BYTES_MAX);
     const chunks = small.flatMap(({ firstChunk }) => firstChunk ?? []);
     for (let at = 1; at < chunks.length; at++) this.#next.set(chunks[at - 1]!, chunks[at]!);
+    for (const [id, extents] of extentsByBlock(chunks.flatMap(({ extents }) => extents))) {
+      let run: Run | undefined;
+      for (const extent of extents.sort((a, b) => a.blockOffset - b.blockOffset)) {
+        const { blockOffset: offset, length } = extent;
+        if (run === undefined || offset > run.offset + run.length + GAP_BYTES_MAX) run = { id, offset, length };
+        run.length = Math.max(run.length, offset + length - run.offset);
+        this.#runs.set(extent, run);
+      }
+    }
     if (chunks.length > 0) void this.#begin(chunks[0]!);
   }
 
@@ -114,8 +132,15 @@ export class OwnContent {
 
   async #read(extents: readonly Extent[]): Promise<Uint8Array[] | undefined> {
     if (this.#lost.size > 0 && extents.some((extent) => this.#lost.has(blockOf(extent)!))) return undefined;
+    const { blocks, signal } = this.#c;
     try {
-      return (await fetchExtents(this.#c, extents, this.#c.signal)).map(({ data }) => data);
+      for (const extent of extents) {
+        const run = this.#runs.get(extent);
+        if (run === undefined) continue;
+        run.cached ??= blocks.read(run.id, run, signal).then(() => undefined);
+        await run.cached;
+      }
+      return (await fetchExtents(this.#c, extents, signal)).map(({ data }) => data);
     } catch (error) {
       if (!(error instanceof BlockLost)) throw error;
       this.#lost.add(error.id);
