@@ -44,8 +44,13 @@ await build({
   legalComments: 'linked',
   plugins: [awsSdkApart],
 });
+const program = readFileSync(`${stage}/program.cjs`);
+// The object `z` or `z.core` brings all of zod with its translations, which each command would load.
+if (program.includes('zod/v4/locales/de.js')) {
+  throw new Error("program.cjs has all of zod; write `import * as z from 'zod'`, and do not use z.core");
+}
 // One wide character makes V8 keep the whole text with two bytes for each, in every process.
-if (!isAscii(readFileSync(`${stage}/program.cjs`))) {
+if (!isAscii(program)) {
   throw new Error('program.cjs is not ASCII; write the characters of regular expressions as \\uXXXX');
 }
 await build({

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { assert } from '../base/assert.ts';
 import { toHex } from '../base/bytes.ts';
 import { msOfInstant } from '../base/instant.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { type Standing, standingOf } from '../core/namespace/cluster-copies.ts';
 import type { ObjectStore } from '../ports/object-store.ts';
 import { BackupError } from './backup-error.ts';

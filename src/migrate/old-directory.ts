@@ -2,7 +2,7 @@ import { existsSync, readFileSync } from 'node:fs';
 import { access, constants, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { clusterDirectoryOf, IDENTITY_FILE, OLD_IDENTITY_FORMAT } from '../admin/old-release.ts';
 import { checksumOf, holdsMetadata, newInstanceId, type StoredIdentity } from '../daemon/server/identity.ts';
 import { StoreUnusableError } from '../io/rocksdb/rocks-error.ts';

@@ -1,5 +1,5 @@
 import { existsSync, readFileSync } from 'node:fs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { CliError } from '../text/cli-error.ts';
 import { refuseVersion } from '../text/versions.ts';
 import { recordFile } from './layout.ts';

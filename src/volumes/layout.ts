@@ -1,6 +1,6 @@
 /** Names and records of volumes. FORMAT.md, "Volumes", describes them. */
 import { createHash } from 'node:crypto';
-import { z } from 'zod';
+import * as z from 'zod';
 import { versionRefusal } from '../base/format-version.ts';
 import { ifReadable } from '../io/os/if-readable.ts';
 import { VolumeError } from './volume-error.ts';

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, rmSync } from 'node:fs';
 import path from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ReadableVersions } from '../../base/format-version.ts';
 import { LockHeld, lockFile } from '../../io/folder/lock-file.ts';
 import { isDiskFull } from '../../io/os/disk-usage.ts';

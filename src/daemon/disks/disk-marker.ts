@@ -1,6 +1,6 @@
 import { open, readdir, readFile, stat, statfs } from 'node:fs/promises';
 import path from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { toHex } from '../../base/bytes.ts';
 import { GIB, VIRTUAL_NODES_MAX } from '../../base/limits.ts';
 import { draftOf, writeStateFile } from '../../io/os/state-file.ts';

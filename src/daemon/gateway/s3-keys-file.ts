@@ -1,5 +1,6 @@
 import { readFile, stat } from 'node:fs/promises';
-import { z } from 'zod';
+import * as z from 'zod';
+import { toDotPath } from 'zod/v4/core';
 import type { Logger } from '../../ports/logger.ts';
 import type { S3Access, S3Keys } from '../../protocols/s3/access.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -40,7 +41,7 @@ const schema = fields({
 type Entry = z.infer<typeof schema>['keys'][number];
 
 const problemsOf = ({ issues }: z.ZodError): string =>
-  issues.map(({ path, message }) => `${z.core.toDotPath(path) || 'the file'}: ${message}`).join('; ');
+  issues.map(({ path, message }) => `${toDotPath(path) || 'the file'}: ${message}`).join('; ');
 
 function accessOf({ accessKey, secretKey, buckets, readOnly = false }: Entry): S3Access {
   const mayRead = (bucket: string): boolean => buckets === undefined || buckets.includes(bucket);

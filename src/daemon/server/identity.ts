@@ -1,6 +1,6 @@
 import { chmodSync, existsSync, mkdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { IDENTITY_FILE, migrationRefusal } from '../../admin/old-release.ts';
 import { toHex } from '../../base/bytes.ts';
 import type { ReadableVersions } from '../../base/format-version.ts';

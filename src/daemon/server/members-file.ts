@@ -1,6 +1,6 @@
 import { readFile } from 'node:fs/promises';
 import path from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { isAddress } from '../../base/address.ts';
 import { writeStateFile } from '../../io/os/state-file.ts';
 import type { Logger } from '../../ports/logger.ts';

@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs';
-import { z } from 'zod';
+import * as z from 'zod';
 import { followed, isMadeAtBase, relationOf } from '../../core/namespace/identity.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import { writeStateFileSync } from '../../io/os/state-file.ts';

@@ -1,6 +1,6 @@
 import { buffer } from 'node:stream/consumers';
 import type { McpServer } from '@modelcontextprotocol/server';
-import { z } from 'zod';
+import * as z from 'zod';
 import { FsError } from '../../base/errno.ts';
 import { infoOf } from '../../client/files/file-info.ts';
 import type { Files, NamedFile } from '../../client/files/files.ts';

@@ -1,5 +1,5 @@
 import type { McpServer } from '@modelcontextprotocol/server';
-import { z } from 'zod';
+import * as z from 'zod';
 import { answering } from './answers.ts';
 
 /** Servers of this machine that may be broken. Methods throw FsError. */

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http';
-import { z } from 'zod';
+import * as z from 'zod';
 import { ifReadable } from '../../io/os/if-readable.ts';
 import { listenPrivately } from '../../io/os/unix-socket.ts';
 import type { Logger } from '../../ports/logger.ts';

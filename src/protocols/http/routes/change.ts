@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { concatBytes } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';

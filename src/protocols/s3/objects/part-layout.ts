@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Checksums } from '../request/checksums.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Ino } from '../../../base/ids.ts';
 import { unchecked } from '../../../client/files/person/as-person.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';

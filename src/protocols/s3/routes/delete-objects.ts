@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { forEachLimited } from '../../../base/async.ts';
 import { asFsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';

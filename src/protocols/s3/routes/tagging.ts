@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import type { S3Call } from '../call.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { assert } from '../../../base/assert.ts';
 import { type Claimant, type Standing, standingOf } from '../../../core/namespace/cluster-copies.ts';
 import { hasMilestones } from '../../../core/namespace/level.ts';

@@ -1,4 +1,4 @@
-import { z } from 'zod';
+import * as z from 'zod';
 import { FsError, unless } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { XATTR_VALUE_BYTES_MAX } from '../../../../base/limits.ts';
