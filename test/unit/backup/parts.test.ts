@@ -3,7 +3,7 @@ import { describe } from 'node:test';
 import { FsError } from '../../../src/base/errno.ts';
 import type { BlockId } from '../../../src/base/ids.ts';
 import type { Snapshot } from '../../../src/gen/ringfs/v1/namespace.ts';
-import { BlockLost } from '../../../src/ports/block-service.ts';
+import { BlockLost, type BlockRange } from '../../../src/ports/block-service.ts';
 import type { BackupSite } from '../../support/meta/backup-site.ts';
 import { named, test } from '../../support/meta/backup-test.ts';
 import * as op from '../../support/namespace/namespace-ops.ts';
@@ -27,6 +27,19 @@ describe('the backup of a part of the tree', () => {
     await backups.create();
     await site.move('/src/b', '/src/a/b');
     assert.equal((await backups.create()).sent.blocks, 3);
+  });
+
+  test('fetches the neighbours in a pack together, and nothing else of it', async (backups, site) => {
+    await addPackedFiles(backups, 50);
+    const [first] = (await site.user.getChunks(await site.ino('/src/b/0'), 0, 1)).chunks[0]!.extents;
+    const pack = backups.bytesOf({ ...first!, length: first!.blockLength });
+    const ends: number[] = [];
+    const read = async (_id: BlockId, { offset, length }: BlockRange) => {
+      ends.push(offset + length);
+      return pack.subarray(offset, offset + length);
+    };
+    await backups.create({ blocks: { read } });
+    assert.deepEqual([ends[0], Math.max(...ends)], [50 * FILE_BYTES, 50 * FILE_BYTES]);
   });
 
   test('is restored into one pack, with few requests', async (backups, site, t) => {
