@@ -247,7 +247,7 @@ export interface MetaService {
    * decided up to that index.
    */
   seenIndex(): number;
-  /** The cluster as this client has last seen it. Undefined with servers of RingFS 0.1.0. */
+  /** The cluster as this client has last seen it. Undefined before its first hello. */
   readonly stamp?: { readonly level: number; readonly firstGuardedIno?: number | undefined } | undefined;
   /**
    * Estimate of the cluster's time. It stamps operations, so that times from different machines

@@ -1,7 +1,6 @@
 import { assert } from '../../base/assert.ts';
 import { errnoName, FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
-import { hasAccounts, knownLevel } from '../../core/namespace/level.ts';
 import type { ChangesPage, ReadChanges } from '../../gen/ringfs/v1/journal.ts';
 import type { BlockNodeState, ClientCounts, Topology } from '../../gen/ringfs/v1/meta.ts';
 import type {
@@ -147,7 +146,7 @@ export class MetaClient extends MetaReads implements MetaService {
     return this.#state.leader.refusal;
   }
 
-  /** The cluster as this client has last seen it. Undefined with servers of RingFS 0.1.0. */
+  /** The cluster as this client has last seen it. Undefined before its first hello. */
   get stamp(): KnownCluster | undefined {
     return this.#state.session.known;
   }
@@ -191,8 +190,7 @@ export class MetaClient extends MetaReads implements MetaService {
     this.committing(ops);
     const { writeBehind, commits, closing, recoveries } = this.#state;
     if (closing) throw new FsError('EIO', 'the client is closed');
-    const { preconditions = [], sameSession = false, uploadedAt, guard, signal, login } = options;
-    const uid = hasAccounts(knownLevel(this.stamp)) ? options.uid : undefined;
+    const { preconditions = [], sameSession = false, uploadedAt, guard, signal, uid, login } = options;
     const deadline = (): Deadline => this.#state.deadline('commit', signal);
     const submit = (): Promise<CommitResult> => {
       // The commit may have waited for rows or blocks. The queue knows only those that it holds.

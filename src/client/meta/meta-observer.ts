@@ -18,6 +18,7 @@ import type { Logger } from '../../ports/logger.ts';
 import type { BodyOf, RpcConnection, RpcConnector, ValuesOf } from '../../ports/rpc.ts';
 import { KnownServers } from './connection/known-servers.ts';
 import type { MetaQuestion } from './connection/meta-requests.ts';
+import { mayBeOutdated, serverRefusal } from './connection/server-release.ts';
 import { RegistryCopy } from './registry-copy.ts';
 
 const CALL_TIMEOUT_MS = 2_000;
@@ -30,7 +31,7 @@ const ATTEMPTS_MAX = 8;
 type Reply = NonNullable<BodyOf<MetaReply>>;
 type Request = NonNullable<BodyOf<MetaRequest>>;
 
-/** The leader has metadata that does not describe the blocks of this node. */
+/** The leader has metadata that does not describe the blocks of this node, or is too old. */
 export class ReportRefused extends Error {
   override readonly name = 'ReportRefused';
 }
@@ -209,6 +210,9 @@ export class MetaObserver {
       { silenceMs: CALL_TIMEOUT_MS, signal: this.#closing.signal },
     );
     if (hello.$case === 'error') throw new Error(hello.value.message);
+    const inDoubt = hello.$case === 'hello' && mayBeOutdated(hello.value);
+    const refusal = inDoubt ? await serverRefusal(connection, address) : undefined;
+    if (refusal !== undefined) throw new ReportRefused(refusal);
     return connection;
   }
 }

@@ -13,10 +13,7 @@ export class RegistryCopy {
     this.version = version;
   }
 
-  /**
-   * The copy after the answer to a request with `version`. An older leader sends all nodes, and no
-   * update.
-   */
+  /** The copy after the answer to a request with `version`. */
   after(nodes: BlockNodeState[], update: RegistryUpdate | undefined): RegistryCopy {
     const version = update?.version ?? RegistryCopy.NONE.version;
     if (update?.isWhole !== false) return new RegistryCopy(nodes, version);

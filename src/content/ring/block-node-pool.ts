@@ -79,8 +79,6 @@ class Node {
   /** Id of the node that answered the last hello on the control lane. */
   nodeId: string | undefined;
   files: StoreFiles | undefined;
-  /** The node knows LocateBlocks. Older ones do not. */
-  locates = false;
   outstanding = 0;
   /** It has had a call since the last search for idle connections. */
   wasCalled = true;
@@ -109,7 +107,6 @@ class Node {
     this.connections.set(key, opened.connection);
     this.failedConnects = 0;
     this.files = opened.files;
-    this.locates = opened.locates === true;
   }
 }
 
@@ -168,9 +165,9 @@ export class BlockNodePool {
     return this.#nodes.get(address)?.files;
   }
 
-  /** The living nodes that have said in their hello that they know LocateBlocks, in one order. */
+  /** The living nodes that have named their files in their hello, in one order. */
   locators(): string[] {
-    const nodes = [...this.#nodes.values()].filter(({ locates, address }) => locates && !this.down(address));
+    const nodes = [...this.#nodes.values()].filter(({ files, address }) => files && !this.down(address));
     return nodes.map(({ address }) => address).sort();
   }
 

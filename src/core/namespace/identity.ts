@@ -3,7 +3,7 @@ import { type Instant, msOfInstant } from '../../base/instant.ts';
 import type { Random } from '../../base/random.ts';
 import type { BeginEpoch, ClusterStamp, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import type { ClusterRow } from '../../gen/ringfs/v1/rows.ts';
-import { LEVEL, levelOf } from './level.ts';
+import { levelOf } from './level.ts';
 
 /**
  * Two clusters can have one name, and one cluster can have two histories. The identity tells
@@ -71,13 +71,9 @@ export function stampOf(cluster: ClusterRow, index: number): ClusterStamp {
 export type Relation = 'same' | 'recovered' | Mismatch;
 export type Mismatch = 'superseded' | 'setBack' | 'foreign';
 
-/**
- * `seen` must come from a leader, and have an index that was read after `known` was. It is
- * undefined if the leader knows only level 1.
- */
+/** `seen` must come from a leader, and have an index that was read after `known` was. */
 export function relationOf(known: KnownCluster, seen: ClusterStamp | undefined): Relation {
-  if (seen === undefined) return known.level > LEVEL.base ? 'foreign' : 'same';
-  if (seen.identity !== known.identity) return 'foreign';
+  if (seen?.identity !== known.identity) return 'foreign';
   if (seen.epoch === known.epoch) return seen.index < known.index ? 'setBack' : 'same';
   return seen.epoch === '' || known.formerEpochs.includes(seen.epoch) ? 'superseded' : 'recovered';
 }

@@ -71,7 +71,7 @@ export const rowsVersionOf = (level: number): number => level + 1;
 export const levelOf = (cluster: Pick<ClusterRow, 'formatVersion'> | undefined): number =>
   cluster === undefined ? LEVEL.base : cluster.formatVersion - 1;
 
-/** The level that a client has last seen. Servers of RingFS 0.1.0 tell none. */
+/** The level that a client has last seen. */
 export const knownLevel = (stamp: { readonly level: number } | undefined): number =>
   stamp?.level ?? LEVEL.base;
 
@@ -88,11 +88,8 @@ export const extentsPerChunkMax = (level: number): number =>
 
 /** All block nodes must place a block alike. */
 export const balancesDomains = (level: number = LEVEL.base): boolean => level >= LEVEL.tiers;
-export const hasMilestones = (level: number): boolean => level >= LEVEL.safetyNets;
-/** A mount may ask for a whole tree, and may move files between its delegations. */
+/** Files have homes. So a mount may ask for a whole tree, and move files between delegations. */
 export const delegatesTrees = (level: number): boolean => level >= LEVEL.epochs;
-/** The state machine counts usage, and the journal notes who has sent a commit. */
-export const hasAccounts = (level: number): boolean => level >= LEVEL.history;
 
 type CommandCase = NonNullable<Command['body']>['$case'];
 

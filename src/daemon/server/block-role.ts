@@ -337,7 +337,7 @@ export class BlockRole {
         health: this.#components.ownHealth.report(),
       },
     );
-    if (!(await this.#pin.accepted(reply.cluster, blocks > 0))) return;
+    if (reply.cluster !== undefined) await this.#pin.accepted(reply.cluster);
     if (reply.clients !== undefined) this.#clients = new ClientTable(reply.clients);
     const mismatch = replicasMismatch(replicas, reply.replicas);
     if (mismatch !== undefined) return this.#components.fail(mismatch);

@@ -1,5 +1,5 @@
 import { settlesWithin } from '../../base/async.ts';
-import { followed, relationOf } from '../../core/namespace/identity.ts';
+import { followed } from '../../core/namespace/identity.ts';
 import type { BlockNodeReport } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterStamp, KnownCluster } from '../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../ports/clock.ts';
@@ -80,28 +80,16 @@ export class ClusterPin {
     this.#problem = problem;
   }
 
-  /**
-   * The leader has accepted the report, with `stamp` in its reply. Resolves with whether the node
-   * may follow that reply. A leader of RingFS 0.1.0 checks nothing, and sends no stamp.
-   */
-  async accepted(stamp: ClusterStamp | undefined, holdsBlocks: boolean): Promise<boolean> {
-    const known = this.#known;
-    if (stamp === undefined && holdsBlocks && known !== undefined && relationOf(known, stamp) === 'foreign') {
-      this.refused(
-        `the metadata server runs an older RingFS, so it is not of this cluster, which has level ${known.level}`,
-      );
-      return false;
-    }
+  /** The leader has accepted the report, with `stamp` in its reply. */
+  async accepted(stamp: ClusterStamp): Promise<void> {
     this.#problem = undefined;
-    if (stamp === undefined) return true;
-    this.#known = followed(known, stamp);
+    this.#known = followed(this.#known, stamp);
     const saved = this.#saved;
     const onlyIndex =
       saved?.identity === stamp.identity && saved.epoch === stamp.epoch && saved.level === stamp.level;
     const isDue = !onlyIndex || this.#c.timers.nowMs() - this.#savedMs >= INDEX_SAVE_INTERVAL_MS;
     // The next report must not wait for a hung disk.
     if (isDue && this.#saving === undefined) await settlesWithin(this.save(), SAVE_WAIT_MS, this.#c.timers);
-    return true;
   }
 
   /** Never rejects: a node with a full disk must go on, so that it can delete. */

@@ -121,7 +121,8 @@ export class BlockMachine {
       };
       try {
         const reply = await observer.report(node, { ...pin.claim(disk.store.blocks.size), levelMax });
-        if (await pin.accepted(reply.cluster, holdsBlocks)) this.acceptedMs = sentMs;
+        if (reply.cluster !== undefined) await pin.accepted(reply.cluster);
+        this.acceptedMs = sentMs;
       } catch (error) {
         // After other errors there was no leader.
         if (error instanceof ReportRefused) pin.refused(error.message);

@@ -98,17 +98,16 @@ class QuotaRun {
     await this.#fill(admin, tops[0]!);
     await this.#fillDefault(admin, tops[2]!);
     await this.#checkSums(admin);
-    for (const { mount, isOld } of this.#users) {
+    for (const { mount } of this.#users) {
       const { changes, files } = mount.vfs.lossCounts;
-      if (changes + (isOld ? 0 : files) > 0) throw new Violation('answered', 'an answered change was lost');
+      if (changes + files > 0) throw new Violation('answered', 'an answered change was lost');
     }
   }
 
   async #mount(at: number, shared: Shared): Promise<void> {
     const name = `m${this.#mounts++}`;
-    const isOld = at === 3;
-    const mount = await this.scene.mount(name, { worksAhead: at !== 2, isOld });
-    this.#users[at] = new User(name, mount, shared, this.#world.random(name), isOld);
+    const mount = await this.scene.mount(name, { worksAhead: at !== 2 });
+    this.#users[at] = new User(name, mount, shared, this.#world.random(name));
   }
 
   async #upgrade(): Promise<void> {
@@ -212,7 +211,7 @@ class QuotaRun {
 
   async #fill({ meta }: SceneMount, directory: Ino): Promise<void> {
     if (this.#world.violation !== undefined) return;
-    await Promise.all(this.#users.filter(({ isOld }) => !isOld).map((user) => user.fill(directory)));
+    await Promise.all(this.#users.map((user) => user.fill(directory)));
     const [{ quota, usedBytes } = { usedBytes: 0 }] = await meta.quotas.applyingTo({
       kind: QuotaKind.DIRECTORY,
       id: directory,
@@ -228,7 +227,7 @@ class QuotaRun {
     await this.#untilReaped();
     for (const id of UIDS) {
       if (this.#world.violation !== undefined) return;
-      await Promise.all(this.#users.filter(({ isOld }) => !isOld).map((user) => user.fill(directory, id)));
+      await Promise.all(this.#users.map((user) => user.fill(directory, id)));
       await meta.usage([meta.root], true);
       const own = this.#quotas.find((quota) => quota.kind === QuotaKind.USER && quota.id === id);
       const limit = (own ?? this.#default).bytes!;

@@ -32,8 +32,6 @@ export interface Shared {
 /** A program on one mount. It changes its own files, and moves the directories of all. */
 export class User {
   readonly mount: SceneMount;
-  /** A mount of the last release hears of a quota only when it commits. */
-  readonly isOld: boolean;
   readonly #name: string;
   readonly #shared: Shared;
   readonly #random: Random;
@@ -41,12 +39,11 @@ export class User {
   #ctx: OpContext = { caller: { uid: 0, gid: 0, pid: 1 } };
   #names = 0;
 
-  constructor(name: string, mount: SceneMount, shared: Shared, random: Random, isOld: boolean) {
+  constructor(name: string, mount: SceneMount, shared: Shared, random: Random) {
     this.#name = name;
     this.mount = mount;
     this.#shared = shared;
     this.#random = random;
-    this.isOld = isOld;
   }
 
   async step(): Promise<void> {
@@ -107,7 +104,7 @@ export class User {
     try {
       await vfs.flush(this.#ctx, ino, handle);
     } catch (error) {
-      if (isQuota(error) && !this.isOld) throw new Violation('answered', `close of ${ino} got EDQUOT`);
+      if (isQuota(error)) throw new Violation('answered', `close of ${ino} got EDQUOT`);
       throw error;
     } finally {
       await vfs.release(ino, handle);

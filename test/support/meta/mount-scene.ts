@@ -86,8 +86,6 @@ export interface MountOptions {
   readonly components?: Partial<VfsComponents>;
   readonly worksAhead?: boolean;
   readonly client?: ClientChoices;
-  /** It knows no credit, as a mount of the last release. */
-  readonly isOld?: boolean;
   readonly timeoutMs?: number;
   readonly blocks?: MemoryBlockService;
   readonly lineageOf?: (thread: number) => readonly number[];
@@ -126,28 +124,16 @@ export class MountScene {
 
   async mount(
     name: string,
-    { worksAhead = true, isOld = false, timeoutMs, client, ...rest }: MountOptions = {},
+    { worksAhead = true, timeoutMs, client, ...rest }: MountOptions = {},
   ): Promise<SceneMount> {
     const meta = this.cluster.client(name, {
       ...client,
       worksAhead,
-      followers: !isOld,
+      followers: true,
       ...(timeoutMs && { operationTimeoutMs: timeoutMs }),
     });
-    if (isOld) this.#withoutCredit(name, meta);
     while (!meta.stats().leaseHeld) await this.cluster.timers.sleep(5);
     return new SceneMount(this, name, meta, rest);
-  }
-
-  #withoutCredit(name: string, meta: MetaClient): void {
-    const { network } = this.cluster;
-    const { onDeliver } = network;
-    Object.defineProperty(meta.credit, 'isNeeded', { get: () => false, set: () => undefined });
-    network.onDeliver = (message) => {
-      const { from, body } = message;
-      if (from === name) Object.assign(body.value as object, { takesCredit: undefined, credited: undefined });
-      return onDeliver?.(message);
-    };
   }
 
   usageState(): Promise<UsageStateRow | undefined> {

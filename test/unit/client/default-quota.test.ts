@@ -50,13 +50,11 @@ describe('the default quota', () => {
   );
 
   it(
-    'judges a chown, and a client that knows no credit',
-    site(async ({ scene, quotas, a, d }) => {
+    'judges a chown',
+    site(async ({ quotas, a, d }) => {
       const ino = await a.put(d, 'f', 2000);
       await quotas.setDefault({ bytes: 1000 });
       await assert.rejects(a.vfs.setattr(as(0), ino, { uid: 1 }), EDQUOT);
-      const old = await scene.mount('old', { isOld: true });
-      await assert.rejects(old.put(ROOT_INO, 'g', 1001, as(2)), EDQUOT);
     }),
   );
 

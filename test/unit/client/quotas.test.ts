@@ -208,19 +208,6 @@ describe('a quota of a directory', () => {
     }),
   );
 
-  it('holds for a mount of the last release, which loses its delegations', () =>
-    MountScene.run(async (scene) => {
-      const old = await scene.mount('old', { isOld: true });
-      await old.files.mkdir('/q');
-      const q = await old.busyIn('/q');
-      await old.put(q, 'before', 600);
-      await new Quotas((await scene.mount('admin')).meta).set({ path: '/q' }, { bytes: 1000, files: 3 });
-      await old.put(q, 'fits', 400);
-      await assert.rejects(old.put(q, 'more', 1), EDQUOT);
-      await assert.rejects(old.put(q, 'fourth', 0), EDQUOT);
-      assert.deepEqual([old.meta.stats().delegations, (await old.files.usage('/q')).bytes], [0, 1000]);
-    }));
-
   it(
     'gets the credit of a dead mount back, and refuses nothing meanwhile',
     limited({ bytes: 1000 }, async ({ scene, a, q }) => {

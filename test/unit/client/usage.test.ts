@@ -3,6 +3,7 @@ import { describe, it } from 'node:test';
 import { Files } from '../../../src/client/files/files.ts';
 import type { UsageOptions } from '../../../src/client/files/usage.ts';
 import { LEVEL } from '../../../src/core/namespace/level.ts';
+import { UsageCounter } from '../../../src/server/meta/leader/usage/usage-counter.ts';
 import { MountScene } from '../../support/meta/mount-scene.ts';
 import { Cluster } from '../../support/mount/vfs-fixture.ts';
 import { namespaceFindings } from '../../support/namespace/namespace-findings.ts';
@@ -105,8 +106,10 @@ describe('the usage of a directory', () => {
       assert.equal((await files.usage('/')).apparentBytes, 3);
     }));
 
-  it('has no rows before level 3, and is counted after the upgrade', () =>
-    MountScene.run(
+  it('has no rows before level 3, and is counted after the upgrade', (t) => {
+    // A real leader raises the level before it begins to count.
+    t.mock.method(UsageCounter.prototype, 'start', () => {});
+    return MountScene.run(
       async (scene) => {
         const { files, meta } = await scene.mount('m');
         await plant(files);
@@ -118,5 +121,6 @@ describe('the usage of a directory', () => {
         assert.deepEqual((await namespaceFindings(scene.cluster.machine.store)).findings, []);
       },
       { level: LEVEL.epochs },
-    ));
+    );
+  });
 });

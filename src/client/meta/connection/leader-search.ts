@@ -14,6 +14,7 @@ import {
   LEADER_PROBE_STAGGER_MS,
   META_ADDRESSES_MAX,
 } from '../../limits.ts';
+import { mayBeOutdated, serverRefusal } from './server-release.ts';
 import type { Session } from './session.ts';
 
 export type MetaConnection = RpcConnection<MetaRequest, MetaReply>;
@@ -76,6 +77,8 @@ export class LeaderSearch {
   readonly #unreachable = new Map<string, string>();
   /** The last refusal of a hello. */
   #refused: string | undefined;
+  /** The server that has passed `#proveRelease`. */
+  #provenAddress: string | undefined;
 
   /** `relays`: followers may be asked to carry the stream to the leader. */
   constructor(components: SearchComponents, hooks: SearchHooks, options: { readonly relays: boolean }) {
@@ -200,13 +203,8 @@ export class LeaderSearch {
     if (this.#done) return 'failed';
     switch (reply.$case) {
       case 'hello':
-        if (!session.accepts(reply.value)) {
-          this.#noteRefusal(address, {
-            errno: ERRNO.EXDEV,
-            message: 'the server runs an older RingFS, so it is not of this cluster',
-          });
-          connection.close();
-          return 'failed';
+        if (mayBeOutdated(reply.value) && address !== this.#provenAddress) {
+          return await this.#proveRelease(address, connection);
         }
         this.#finish(connection);
         this.#hooks.onFound({
@@ -237,6 +235,19 @@ export class LeaderSearch {
         connection.close();
         return 'failed';
     }
+  }
+
+  /** The stream has missed pushes meanwhile, so the session needs another hello on a new one. */
+  async #proveRelease(address: string, connection: MetaConnection): Promise<Outcome> {
+    try {
+      const message = await serverRefusal(connection, address);
+      if (message === undefined) this.#provenAddress = address;
+      else this.#noteRefusal(address, { errno: ERRNO.EPROTO, message });
+    } catch (error) {
+      this.#c.logger.debug({ err: error, address }, 'a metadata server does not answer');
+    }
+    connection.close();
+    return address === this.#provenAddress ? 'again' : 'failed';
   }
 
   #noteRefusal(address: string, { errno, message, keyRefused }: RequestError): void {

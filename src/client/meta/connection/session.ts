@@ -1,5 +1,5 @@
 import type { Random } from '../../../base/random.ts';
-import { followed, relationOf } from '../../../core/namespace/identity.ts';
+import { followed } from '../../../core/namespace/identity.ts';
 import { LEVEL_MAX } from '../../../core/namespace/level.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { KnownCluster } from '../../../gen/ringfs/v1/namespace.ts';
@@ -107,11 +107,6 @@ export class Session {
     return this.#known && { ...this.#known, index: this.#seenIndex };
   }
 
-  /** A leader compares the stamps itself, unless it is of RingFS 0.1.0. */
-  accepts({ cluster }: HelloReply): boolean {
-    return cluster !== undefined || this.#known === undefined || relationOf(this.#known, cluster) === 'same';
-  }
-
   /**
    * The nonce stays the same until the session is open. So if a reply is lost, the retry finds the
    * session that was opened. `relay`: a follower is asked to carry the stream to the leader.
@@ -130,6 +125,7 @@ export class Session {
       lends: uses('downgrades'),
       lendsFiles: uses('downgrades') && uses('shared_files'),
       takesFiles: uses('file_delegations'),
+      // A leader of RingFS 0.4.0 needs these two.
       takesCredit: true,
       finishesReleases: true,
       levelMax: LEVEL_MAX,

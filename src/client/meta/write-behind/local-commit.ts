@@ -7,7 +7,7 @@ import { executeOps } from '../../../core/namespace/commit.ts';
 import { type Ancestry, CommitContext, fail } from '../../../core/namespace/context.ts';
 import { chunkOf, splitAtChunks } from '../../../core/namespace/extents.ts';
 import { chunkKey, inodeKey, sessionGrantsKey } from '../../../core/namespace/keys.ts';
-import { delegatesTrees, hasAccounts } from '../../../core/namespace/level.ts';
+import { delegatesTrees } from '../../../core/namespace/level.ts';
 import { entriesNamedBy, inodeUsedBy, nodeMadeBy, operationOf } from '../../../core/namespace/operations.ts';
 import { CHUNK, SESSION_GRANTS } from '../../../core/namespace/rows.ts';
 import { type ChangeSet, RowNotLoaded, type Rows } from '../../../core/namespace/types.ts';
@@ -110,7 +110,7 @@ export function commitLocally(
       time,
       ops,
       uploadedAt,
-      uid: hasAccounts(level()) ? uid : undefined,
+      uid,
       blocks: NO_CHANGE.blocks,
       kept: blocks,
       ok,

@@ -13,7 +13,6 @@ import type { ClientRights, Moment } from '../../../gen/ringfs/v1/namespace.ts';
 import { NEVER } from '../history/horizons.ts';
 import { momentAfter, momentBefore, readMoment } from '../history/moments.ts';
 import { readHistory } from '../history/read.ts';
-import { LEVEL, levelOf } from '../level.ts';
 import { readCluster } from '../read.ts';
 import type { RowSource } from '../types.ts';
 import { badCursor, Cursors, type Position } from './cursor.ts';
@@ -105,10 +104,9 @@ export class Feed {
   async #cursors(): Promise<Cursors> {
     const cluster = defined(await readCluster(this.#source), 'the cluster of a session');
     if ((await readHistory(this.#source)).keepSeconds > 0) return new Cursors(cluster);
-    const upgrade = levelOf(cluster) < LEVEL.history ? 'ringfs cluster upgrade, and then ' : '';
     throw new FsError(
       'EOPNOTSUPP',
-      `the cluster keeps no history, so it has no list of changes; run: ${upgrade}ringfs retention set / 1d`,
+      'the cluster keeps no history, so it has no list of changes; run: ringfs retention set / 1d',
     );
   }
 

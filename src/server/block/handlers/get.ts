@@ -1,10 +1,10 @@
 import type { Wait } from '../../../base/async.ts';
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
-import { bytesAskedFor, decompressed } from '../../../content/compressed-block.ts';
+import { bytesAskedFor } from '../../../content/compressed-block.ts';
 import { BlockErrorCode, type GetBlock, type GetReply } from '../../../gen/ringfs/v1/block.ts';
 import type { ReplyBody } from '../../../ports/block-messages.ts';
-import { BlockStoreError, type StoredContent } from '../../../ports/block-store.ts';
+import { BlockStoreError } from '../../../ports/block-store.ts';
 import type { ReplyMemory } from '../../../ports/rpc.ts';
 import type { BlockContext } from '../context.ts';
 import { BlockRequestError, blockIdFromWire } from '../wire.ts';
@@ -79,7 +79,7 @@ const noCopy = (): Error =>
 async function read(
   { local, gets, repair }: BlockContext,
   id: BlockId,
-  { withUploadedAt, leaves, compressed }: GetBlock,
+  { withUploadedAt, leaves }: GetBlock,
   wait: Wait | undefined,
 ): Promise<GetReply> {
   if (!gets.tryAcquire()) await gets.acquire(1, wait);
@@ -92,19 +92,11 @@ async function read(
     const [entry] = withUploadedAt === true ? await local.store.stat([id]) : [];
     const stored = await local.store.get(id);
     if (stored === undefined) throw noCopy();
-    const { bytes, length } = compressed === true ? stored : plain(id, stored);
-    return { data: bytes, length, uploadedAt: entry?.uploadedAt };
+    return { data: stored.bytes, length: stored.length, uploadedAt: entry?.uploadedAt };
   } catch (error) {
     if (error instanceof BlockStoreError && error.code === 'corrupt') void repair.heal(id);
     throw error;
   } finally {
     gets.release();
   }
-}
-
-/** For readers of an older version. Throws BlockStoreError. */
-function plain(id: BlockId, stored: StoredContent): StoredContent {
-  const bytes = decompressed(stored);
-  if (bytes === undefined) throw new BlockStoreError('corrupt', `block ${id} cannot be decompressed`);
-  return { bytes, length: stored.length };
 }

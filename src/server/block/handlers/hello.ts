@@ -11,6 +11,7 @@ export async function hello(context: BlockContext, request: BlockHello): Promise
   // Nodes learn of a recovery or a move one by one. Until then the caller takes this node for down.
   const refusal = request.origin && registry.refusalOf(request.from, request.origin);
   if (refusal !== undefined) throw new BlockRequestError(BlockErrorCode.UNAVAILABLE, refusal);
+  // A client of RingFS 0.4.0 needs `compressed` and `locates`.
   return {
     $case: 'hello',
     value: { clusterId, nodeId, compressed: true, locates: true, files: local.store.files },

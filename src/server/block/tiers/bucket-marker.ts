@@ -1,7 +1,6 @@
 import * as z from 'zod';
 import { assert } from '../../../base/assert.ts';
 import { type Claimant, type Standing, standingOf } from '../../../core/namespace/cluster-copies.ts';
-import { hasMilestones } from '../../../core/namespace/level.ts';
 import { bucketUrl } from '../../../core/tiers/names.ts';
 import type { DescentRequest, Milestone } from '../../../gen/ringfs/v1/descent.ts';
 import type { Bucket } from '../../../gen/ringfs/v1/tiers.ts';
@@ -151,8 +150,7 @@ export class BucketMarker {
   }
 
   async #descent(request: DescentRequest): Promise<readonly Milestone[]> {
-    const { view, rows } = this.#c;
-    this.#milestones = hasMilestones(view.level) ? await rows.descent(request) : [];
+    this.#milestones = await this.#c.rows.descent(request);
     return this.#milestones;
   }
 

@@ -180,9 +180,9 @@ const replyOf = ({ data, length, leafHashes }: Leaves, { leaves }: GetBlock): Ge
     : { data, length, leafHashes: leaves.withHashes ? leafHashes : EMPTY_BYTES };
 
 function partOf(block: HashedBlock, request: GetBlock): GetReply {
-  const { leaves, compressed } = request;
+  const { leaves } = request;
   const { length } = block.data;
-  if (leaves === undefined) return { data: (compressed === true && block.compressed) || block.data, length };
+  if (leaves === undefined) return { data: block.compressed ?? block.data, length };
   const from = leaves.first * BLOCK_LEAF_BYTES;
   return replyOf(
     { ...block, length, data: block.data.subarray(from, from + leaves.count * BLOCK_LEAF_BYTES) },

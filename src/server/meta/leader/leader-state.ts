@@ -211,7 +211,6 @@ export class LeaderState {
     const conditions = {
       parents,
       hasRoom: () => this.space.allowsDelegations && !this.mirror.isReadOnly,
-      hasQuotas: () => this.quotas.isEnforcing,
       untilReadable: () => this.#untilReadable(),
     };
     return new Coherence({ ...this.#c, ...conditions, sessions, leases, gracePeriod }, options);

@@ -33,11 +33,6 @@ describe('a cluster as a client or a block node knows it', () => {
     assert.deepEqual(followed(known, { ...first, epoch: 'z' }).formerEpochs, ['x', 'y']);
     assert.equal(relationOf(followed(undefined, { ...first, epoch: 'x' }), first), 'superseded');
   });
-
-  it('may have a leader of RingFS 0.1.0 only at level 1', () => {
-    assert.equal(relationOf(followed(undefined, { ...first, level: 1 }), undefined), 'same');
-    assert.equal(relationOf(followed(undefined, first), undefined), 'foreign');
-  });
 });
 
 describe('the inode numbers of an epoch', () => {

@@ -55,7 +55,6 @@ async function leader(abilities: Partial<Session> = {}, conditions: Partial<Cohe
     timers,
     logger: new RecordingLogger(),
     hasRoom: () => true,
-    hasQuotas: () => false,
     untilReadable: () => Promise.resolve(),
     parents: new DirectoryParents(async (ino) => (await findAttrs(state, [ino]))[0]),
     gracePeriod: { wait: () => undefined },
@@ -111,7 +110,6 @@ for (const [name, expected, abilities, conditions] of [
   ['a client without write-behind nothing', [], { worksAhead: false }, {}],
   ['a read-only client nothing', [], { isReadOnly: true }, {}],
   ['nothing on full disks', [], {}, { hasRoom: () => false }],
-  ['nothing under quotas that the client does not know', [], {}, { hasQuotas: () => true }],
   ['no file to a client that takes none', [OLD, YOUNG], { takesFiles: false }, {}],
   ['nothing outside the subtree of a client', [OLD, OLD_FILE], { root: OLD }, {}],
 ] as const) {

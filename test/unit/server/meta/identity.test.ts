@@ -175,14 +175,14 @@ for (const [what, ask] of Object.entries<(observer: MetaObserver) => Promise<unk
       const { pin, asked } = await node(undefined);
       pin.refused('other blocks');
       await assert.rejects(asked(), /other blocks/);
-      await pin.accepted(known(), true);
+      await pin.accepted(known());
       await assert.doesNotReject(asked());
     });
 
     it('leaves its leader after it has followed a recovery elsewhere', async () => {
       const { pin, recover, asked } = await node(known());
       await asked();
-      await pin.accepted(known({ epoch: 'later' }), true);
+      await pin.accepted(known({ epoch: 'later' }));
       await assert.rejects(asked(), /recovery/);
       recover('later');
       await assert.doesNotReject(asked());
@@ -248,25 +248,18 @@ describe('the pin of a block node', () => {
 
   it('stores a new epoch at once, and an index now and then, also after a full disk', async () => {
     const { timers, disk, pin: p } = pin();
-    await p.accepted(known(), false);
-    await p.accepted(known({ index: 2 }), true);
+    await p.accepted(known());
+    await p.accepted(known({ index: 2 }));
     await timers.advance(10_000);
-    await p.accepted(known({ index: 3 }), true);
+    await p.accepted(known({ index: 3 }));
     disk.full = true;
-    assert.ok(await p.accepted(known({ epoch: 'x', index: 4 }), true));
+    await p.accepted(known({ epoch: 'x', index: 4 }));
     disk.full = false;
-    await p.accepted(known({ epoch: 'x', index: 5 }), true);
+    await p.accepted(known({ epoch: 'x', index: 5 }));
     assert.deepEqual(
       disk.saved.map(({ epoch, index }) => `${epoch}${index}`),
       ['1', '3', 'x5'],
     );
-  });
-
-  it('follows a leader of 0.1.0 only at level 1', async () => {
-    assert.ok(await pin(known({ level: 1 })).pin.accepted(undefined, true));
-    const { pin: raised } = pin(known());
-    assert.ok(!(await raised.accepted(undefined, true)));
-    assert.match(raised.problem ?? '', /older RingFS/);
   });
 });
 

@@ -18,6 +18,7 @@ import { LEVEL } from '../../../../src/core/namespace/level.ts';
 import { ChangesUpTo, ChangeType } from '../../../../src/gen/ringfs/v1/journal.ts';
 import type { Op } from '../../../../src/gen/ringfs/v1/namespace.ts';
 import { UnknownRequest } from '../../../../src/ports/rpc.ts';
+import { UsageCounter } from '../../../../src/server/meta/leader/usage/usage-counter.ts';
 import { proposeCommand } from '../../../../src/server/meta/replica/propose.ts';
 import { VirtualTimers } from '../../../support/clock/virtual-timers.ts';
 import { leaderFixture } from '../../../support/meta/meta-server-fixture.ts';
@@ -177,19 +178,22 @@ describe('the journal', () => {
       await assert.rejects(since(admin.files, '/', cursor), { code: 'ESTALE', message: /expired/ });
     }));
 
-  it('is not written below level 3, and a watch says what to do', () =>
-    MountScene.run(
+  it('is not written below level 3, and a watch says what to do', (t) => {
+    // A real leader raises the level before it begins to count.
+    t.mock.method(UsageCounter.prototype, 'start', () => {});
+    return MountScene.run(
       async (scene) => {
         const { files } = await scene.mount('m');
         await files.write('/a', 'a');
         assert.deepEqual(journalOf(scene), []);
         await assert.rejects(files.changes.cursor(), {
           code: 'EOPNOTSUPP',
-          message: /ringfs cluster upgrade/,
+          message: /ringfs retention set/,
         });
       },
       { level: LEVEL.epochs },
-    ));
+    );
+  });
 });
 
 describe('a watch', () => {

@@ -42,7 +42,7 @@ export class Moves {
     this.#hooks = hooks;
   }
 
-  /** A leader of an earlier release would not follow an implicit delegation to its new place. */
+  /** At level 1, an implicit delegation does not follow a file to its new place. */
   get #mayJoin(): boolean {
     return delegatesTrees(this.#tree.level());
   }

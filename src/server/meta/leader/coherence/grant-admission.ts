@@ -16,7 +16,6 @@ export interface GrantConditions {
   readonly parents: Pick<DirectoryParents, 'isInside'>;
   /** Whether the cluster takes writes, and its disks have room for all that mounts write behind. */
   readonly hasRoom: () => boolean;
-  readonly hasQuotas: () => boolean;
   /** Resolves when reads of the rows see all entries that the leader has noticed. */
   readonly untilReadable: () => Promise<void>;
 }
@@ -68,11 +67,9 @@ export class GrantAdmission {
 
   /** Whether the session may get a further delegation now. */
   accepts(id: number): boolean {
-    const { sessions, delegations, hasQuotas, hasRoom } = this.#c;
+    const { sessions, delegations, hasRoom } = this.#c;
     const session = sessions.get(id);
     if (!delegations.isServing || session?.worksAhead !== true || session.isReadOnly === true) return false;
-    // A client that knows no quota grants would write behind past a quota.
-    if (session.takesCredit !== true && hasQuotas()) return false;
     return delegations.countOf(id) < DELEGATIONS_PER_SESSION_MAX && hasRoom();
   }
 

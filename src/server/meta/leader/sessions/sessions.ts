@@ -87,8 +87,8 @@ export interface Session extends NamedSession {
   lends?: boolean;
   /** It can hold a directory whose files stay lent. */
   lendsFiles?: boolean;
-  /** It answers no growth ahead without credit. */
-  takesCredit?: boolean;
+  /** It has said hello to this leader. */
+  wasAttached?: true;
   /** The subdirectories that its mount points show. */
   mounted?: readonly number[];
   handOvers?: DeferredHandOvers;
@@ -273,11 +273,7 @@ export class SessionTable {
       takesTurns = false,
       lends = false,
       lendsFiles = false,
-      takesCredit = false,
-    }: Pick<
-      Hello,
-      'client' | 'lends' | 'lendsFiles' | 'worksAhead' | 'takesFiles' | 'takesTurns' | 'takesCredit'
-    >,
+    }: Pick<Hello, 'client' | 'lends' | 'lendsFiles' | 'worksAhead' | 'takesFiles' | 'takesTurns'>,
   ): Session {
     const session = this.#ensure(id);
     this.#setAbsence(session, undefined);
@@ -289,7 +285,7 @@ export class SessionTable {
     session.restingPings = 0;
     session.lends = lends;
     session.lendsFiles = lends && lendsFiles;
-    session.takesCredit = takesCredit;
+    session.wasAttached = true;
     session.takesFiles = takesFiles;
     session.takesTurns = takesTurns;
     session.client = clientOf(link.principal);

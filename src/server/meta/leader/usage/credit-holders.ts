@@ -74,8 +74,8 @@ export class CreditHolders {
       const links = left.map((session) => this.#sessions.get(session)?.link);
       await this.recall(left);
       left = left.filter((session, at) => {
-        const { link, takesCredit } = this.#sessions.get(session) ?? {};
-        return takesCredit === true && (link === undefined || link !== links[at]);
+        const { link, wasAttached } = this.#sessions.get(session) ?? {};
+        return wasAttached === true && (link === undefined || link !== links[at]);
       });
       if (left.length === 0 || this.#timers.nowMs() >= endMs) return;
       await this.#timers.sleep(RECONNECT_POLL_MS, signal);
@@ -83,8 +83,8 @@ export class CreditHolders {
   }
 
   async #recall(session: number, round: number): Promise<void> {
-    const { link, takesCredit } = this.#sessions.get(session) ?? {};
-    if (link === undefined || takesCredit !== true) return;
+    const link = this.#sessions.get(session)?.link;
+    if (link === undefined) return;
     const holder = this.#holder(session);
     if (holder.recall !== undefined && holder.recall.round > holder.toldIn) {
       return await holder.recall.done.promise;

@@ -1,6 +1,4 @@
 import { defined } from '../../../../base/assert.ts';
-import { hasAccounts, levelOf } from '../../../../core/namespace/level.ts';
-import { readCluster } from '../../../../core/namespace/read.ts';
 import type { ApplyOutcome } from '../../../../core/namespace/types.ts';
 import { groupId, userId } from '../../../../core/namespace/usage/charge.ts';
 import { nextCount, readOwnerSums, readSums, readUsageState } from '../../../../core/namespace/usage/read.ts';
@@ -87,7 +85,6 @@ export class UsageCounter {
     while (!signal.aborted) {
       const state = await readUsageState(replica.state);
       if (state === undefined) {
-        if (!hasAccounts(levelOf(await readCluster(replica.state)))) break;
         logger.info({}, 'counting the usage of all inodes');
         await proposeCommand(replica, { $case: 'countInodes', value: { from: 0, end: 0, inos: [] } });
       } else if (queueLength(state) >= QUEUED_MAX) {
