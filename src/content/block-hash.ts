@@ -12,7 +12,7 @@ import type { HashedBlock } from '../ports/block-store.ts';
 const TAG = Buffer.from('ringfs.block');
 const HEAD_BYTES = TAG.length + 4;
 const HASH_BYTES = 32;
-/** Leaves that are hashed in one step. A `LeafHasher` takes so many side by side. */
+/** Leaves that are hashed in one step. */
 const STEP_LEAVES = 8;
 
 /** Bytes of the list of leaf hashes. A block with a single leaf needs none. */
@@ -29,16 +29,6 @@ function sha256(data: Uint8Array): Uint8Array {
   return hash('sha256', data, 'buffer');
 }
 
-/** Writes the SHA-256 of the first leaves of `data` to `hashes`, and returns their number. */
-export type LeafHasher = (data: Uint8Array, hashes: Uint8Array) => number;
-
-let leafHasher: LeafHasher | undefined;
-
-/** `hasher` changes the speed of this thread, and no result. */
-export function useLeafHasher(hasher: LeafHasher | undefined): void {
-  leafHasher = hasher;
-}
-
 /** The SHA-256 of each leaf of `data`, one after another. */
 export const hashLeaves = (data: Uint8Array): Uint8Array => finish(hashing(data));
 
@@ -46,14 +36,9 @@ export const hashLeaves = (data: Uint8Array): Uint8Array => finish(hashing(data)
 export function* hashing(data: Uint8Array): Steps<Uint8Array> {
   const leaves = Math.ceil(data.length / BLOCK_LEAF_BYTES);
   const hashes = new Uint8Array(leaves * HASH_BYTES);
-  for (let leaf = 0; leaf < leaves; ) {
-    if (leaf > 0) yield;
-    const end = Math.min(leaves, leaf + STEP_LEAVES);
-    if (leafHasher !== undefined && end - leaf > 1) {
-      const part = data.subarray(leaf * BLOCK_LEAF_BYTES, end * BLOCK_LEAF_BYTES);
-      leaf += leafHasher(part, hashes.subarray(leaf * HASH_BYTES));
-    }
-    for (; leaf < end; leaf++) hashes.set(sha256(leafOf(data, leaf)), leaf * HASH_BYTES);
+  for (let leaf = 0; leaf < leaves; leaf++) {
+    if (leaf > 0 && leaf % STEP_LEAVES === 0) yield;
+    hashes.set(sha256(leafOf(data, leaf)), leaf * HASH_BYTES);
   }
   return hashes;
 }

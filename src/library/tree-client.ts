@@ -27,7 +27,6 @@ import { openStoreFiles } from '../io/segments/open-store-files.ts';
 import { ThreadWorkers } from '../io/threads/thread-workers.ts';
 import { KeyError } from '../io/tls/key-error.ts';
 import { processKeys } from '../io/tls/process-keys.ts';
-import { hashInLanes } from '../io/unstable/sha256-lanes.ts';
 import { isEnabled } from '../io/unstable/switches.ts';
 import type { LeafCache } from '../ports/leaf-cache.ts';
 import type { MetaService } from '../ports/meta-service.ts';
@@ -247,7 +246,6 @@ export class TreeClient {
     const steps = cluster.steps as PathStep[];
     const tree = snapshot ? meta.snapshots.open(snapshot) : meta;
     const leafCache = options.diskCache && new DiskCache({ timers, logger }, options.diskCache);
-    hashInLanes();
     const blocks = new BlockClient(
       {
         connector: blockConnector(keys),

@@ -40,8 +40,8 @@ import {
 useDefaultRing();
 useCommandThread();
 
-/** The changelog names the successors of these. */
-const WITHDRAWN = /^metric ringfs_surplus_|\.ring\.repair\.surplusBlocks:/;
+/** The changelog says what to do about these. */
+const WITHDRAWN = /^metric ringfs_(surplus_|meta_contention_groups_)|\.ring\.repair\.surplusBlocks:/;
 
 function dataOf(release: Release, t: TestContext): ReleaseData {
   const old = new ReleaseData(release);

@@ -11,7 +11,6 @@ const METRICS: Readonly<Record<keyof CoherenceCounters, readonly [name: string, 
   upgrades: ['ringfs_meta_upgrades_total', 'Directories and files upgraded for their holders'],
   sharedFiles: ['ringfs_meta_shared_files_total', 'Directories whose files stayed shared'],
   timeSlices: ['ringfs_meta_time_slices_total', 'Time slices given to busy writers'],
-  contentionGroups: ['ringfs_meta_contention_groups_total', 'Contention groups formed'],
 };
 
 export const coherenceMetrics = (counters: Readonly<CoherenceCounters>): MetricFamily[] =>

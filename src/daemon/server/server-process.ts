@@ -27,7 +27,6 @@ import { accountsOf } from '../../io/os/owner-names.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { limitHeapGrowth } from '../../io/unstable/heap-growth.ts';
-import { hashInLanes } from '../../io/unstable/sha256-lanes.ts';
 import { isEnabled, logSwitches } from '../../io/unstable/switches.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { Health, MetricFamily, MetricsSource } from '../../ports/metrics.ts';
@@ -114,7 +113,6 @@ export class ServerProcess implements MetricsSource {
     );
     logSwitches(logger);
     limitHeapGrowth('server');
-    hashInLanes();
     this.#startedMs = this.#timers.nowMs();
   }
 

@@ -7,12 +7,10 @@ import { MIB } from '../../base/limits.ts';
 import { finish } from '../../base/steps.ts';
 import { VERSION } from '../../base/version.ts';
 import { decoding, encoding } from '../../content/block-coding.ts';
-import { useLeafHasher } from '../../content/block-hash.ts';
 import { ContentCipher } from '../../content/content-cipher.ts';
 import type { BlockReply, BlockRequest } from '../../gen/ringfs/v1/block.ts';
 import { type RpcConnection, RpcError } from '../../ports/rpc.ts';
 import { BLOCK_BUFFERS, viewAt } from '../os/block-buffers.ts';
-import { fasterLanes } from '../unstable/sha256-lanes.ts';
 import {
   type Cargo,
   type FromThread,
@@ -121,7 +119,6 @@ async function run(task: Task): Promise<void> {
 }
 
 assert(workerData === VERSION, 'the installed program is the one that this process has started with');
-useLeafHasher(fasterLanes());
 BLOCK_BUFFERS.idleBytesMax = IDLE_BYTES_MAX;
 port.on('message', (parcel: Parcel<ToThread>) => {
   const message = unpack(parcel);

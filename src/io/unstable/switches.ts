@@ -1,7 +1,7 @@
 import type { Logger } from '../../ports/logger.ts';
 
 /**
- * This folder has all code that uses a private interface of Node.js, V8, OpenSSL or grpc-js. A new
+ * This folder has all code that uses a private interface of Node.js, V8 or grpc-js. A new
  * version of these may break it. So each use has a name and a fallback, and an operator can turn it
  * off with RINGFS_DISABLE. docs/internals/performance.md says what each is worth.
  */
@@ -11,7 +11,6 @@ export const SWITCHES = [
   'grpc-sockets',
   'http2-buffer',
   'fuse-polling',
-  'sha256-lanes',
   'heap-tuning',
   'v8-flags', // the `ringfs` script reads this name
   'caller-syscall',

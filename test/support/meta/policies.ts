@@ -38,14 +38,11 @@ export const recordingSlices = (units: Set<number>): PolicyFactory =>
 /** A leader without delegations or leases, whose sessions take all kinds of delegations. */
 export const idleLeader = (changes: Partial<LeaderView> = {}): LeaderView => ({
   timers: new VirtualTimers(),
-  counters: { contentionGroups: 0 },
   takesDelegations: () => true,
   takesSlices: () => true,
-  rootOf: () => undefined,
   holderOf: () => undefined,
   isFree: () => true,
   isAwaited: () => false,
   sharedFiles: () => 0,
-  subdirectories: () => Promise.resolve([]),
   ...changes,
 });

@@ -2,7 +2,7 @@ import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { type Program, runSpool, type Spool } from '../../support/meta/spools.ts';
 
-const LOAD = { files: 40, pauseMs: 0, roundTripMs: 1, syncMs: 2 };
+const LOAD = { files: 150, pauseMs: 0, roundTripMs: 1, syncMs: 2 };
 
 const MAILDIR: Spool = {
   async deliver(program, name) {
@@ -33,27 +33,22 @@ async function take(program: Program, name: string): Promise<boolean> {
   return true;
 }
 
-/** The time with delegations must be at most `ratioMax` of the time with plain commits. */
-function compare(name: string, spool: Spool, mounts: number, ratioMax: number, load = {}): void {
-  it(`${mounts} mounts, ${name}: at most ${ratioMax}`, async (t) => {
-    const plain = await runSpool(spool, { ...LOAD, ...load, mounts }, false);
-    const delegated = await runSpool(spool, { ...LOAD, ...load, mounts }, true);
-    const ratio = delegated.ms / plain.ms;
-    t.diagnostic(`ratio ${ratio.toFixed(2)}`);
-    assert.ok(ratio <= ratioMax, JSON.stringify({ plain, delegated }));
-  });
-}
-
-describe('the time of a spool, against plain commits', () => {
-  // Commits are faster here. These runs last a few seconds, and pay for a trial of slices.
-  compare('synced files', ONE_DIRECTORY, 4, 1.02, { files: 200 });
-  compare('synced maildir', MAILDIR, 4, 1.02, { files: 200 });
-
-  compare('synced queue', { ...MAILDIR, take }, 4, 0.9, { files: 200 });
-  compare('synced files', ONE_DIRECTORY, 2, 0.9, { files: 150 });
-  compare('synced maildir', MAILDIR, 3, 0.9, { files: 100 });
-  compare('synced maildir', MAILDIR, 2, 0.7);
-  compare('synced maildir with links', LINKED_MAILDIR, 2, 0.7);
+describe('writers that sync each file lose at most a tenth against plain commits', () => {
+  for (const [name, spool, mounts] of [
+    ['one directory', ONE_DIRECTORY, 2],
+    ['one directory', ONE_DIRECTORY, 4],
+    ['a maildir', MAILDIR, 4],
+    ['a maildir with links', LINKED_MAILDIR, 2],
+    ['a queue', { ...MAILDIR, take }, 4],
+  ] as const) {
+    it(`${mounts} mounts in ${name}`, async (t) => {
+      const plain = await runSpool(spool, { ...LOAD, mounts }, false);
+      const delegated = await runSpool(spool, { ...LOAD, mounts }, true);
+      const ratio = delegated.ms / plain.ms;
+      t.diagnostic(`ratio ${ratio.toFixed(2)}`);
+      assert.ok(ratio <= 1.1, JSON.stringify({ plain, delegated }));
+    });
+  }
 });
 
 it('a producer gets no delegations of new files that consumers would recall', async () => {

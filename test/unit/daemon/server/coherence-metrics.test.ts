@@ -71,18 +71,9 @@ describe('the coherence metrics count', () => {
     assert.deepEqual(await growth(other.commit([mkdir(done, 'new')])), { refused_grants: 1 });
   });
 
-  for (const [directories, groups] of [
-    [1, undefined],
-    [16, 1],
-  ] as const) {
-    it(`the time slices and groups of two writers in ${directories} directories`, async () => {
-      const { cluster, timers, plain, clients, todo, repeat, all } = await scene(2);
-      const made = plain.commit(Array.from({ length: directories }, (_, i) => mkdir(todo, `${i}`)));
-      const { results } = await timers.resolve(made);
-      const file = (m: number, i: number) => mkfile(results[(i + 5 * m) % directories]!.ino, `${m}-${i}`);
-      await all(clients.map((client, m) => repeat(40, (i) => client.commit([file(m, i)]))));
-      assert.ok(counted(cluster)['time_slices']);
-      assert.equal(counted(cluster)['contention_groups'], groups);
-    });
-  }
+  it('the time slices of two writers in one directory', async () => {
+    const { cluster, clients, repeat, create, all } = await scene(2);
+    await all(clients.map((client, m) => repeat(40, (i) => create(client, `${m}-${i}`))));
+    assert.ok(counted(cluster)['time_slices']);
+  });
 });

@@ -17,7 +17,7 @@ const DELIVERY = {
 } as unknown as ChangeSet;
 
 for (const [writers, takesLocks, goOn] of [
-  [2, false, true],
+  [2, false, false],
   [4, false, false],
   [4, true, true],
   [8, false, false],

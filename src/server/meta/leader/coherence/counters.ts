@@ -11,7 +11,6 @@ export class CoherenceCounters {
   upgrades = 0;
   sharedFiles = 0;
   timeSlices = 0;
-  contentionGroups = 0;
 }
 
 export function countTransition(counters: CoherenceCounters, { from, to, isFile }: Transition): void {

@@ -1,11 +1,5 @@
-import { EMPTY_BYTES } from '../../../../base/bytes.ts';
-import { S_IFDIR } from '../../../../base/posix.ts';
-import { readdir } from '../../../../core/namespace/read.ts';
 import type { Timers } from '../../../../ports/clock.ts';
-import type { Logger } from '../../../../ports/logger.ts';
-import type { Replica } from '../../replica/replica.ts';
 import type { SessionTable } from '../sessions/sessions.ts';
-import type { CoherenceCounters } from './counters.ts';
 import type { DelegationTable } from './delegation-table.ts';
 import type { GrantAdmission } from './grant-admission.ts';
 import type { DirectoryRecalls } from './leases/directory-recalls.ts';
@@ -14,12 +8,9 @@ import type { TimeSlices } from './time-slices.ts';
 
 interface Components {
   readonly timers: Timers;
-  readonly logger: Logger;
-  readonly replica: Replica;
   readonly sessions: SessionTable;
   /** Some of these parts need the policy, so they are made after it. */
   readonly coherence: {
-    readonly counters: CoherenceCounters;
     readonly recalls: DirectoryRecalls;
     readonly admission: GrantAdmission;
     readonly delegations: DelegationTable;
@@ -27,23 +18,12 @@ interface Components {
   };
 }
 
-export const policyView = ({ timers, logger, replica, sessions, coherence }: Components): LeaderView => ({
+export const policyView = ({ timers, sessions, coherence }: Components): LeaderView => ({
   timers,
-  counters: coherence.counters,
   takesDelegations: (session) => coherence.admission.accepts(session),
   takesSlices: (session) => sessions.get(session)?.takesTurns === true,
-  rootOf: (session) => sessions.get(session)?.root,
   holderOf: (ino) => coherence.delegations.holderOf(ino),
   isFree: (ino) => coherence.delegations.isFree(ino),
   isAwaited: (unit) => coherence.slices.isAwaited(unit),
   sharedFiles: (directory, session, most) => coherence.recalls.sharedFiles(directory, session, most).length,
-  subdirectories: async (directory, entriesMax) => {
-    try {
-      const { entries, end } = await readdir(replica.state, directory, EMPTY_BYTES, entriesMax, false);
-      return end ? entries.filter(({ type }) => type === S_IFDIR).map(({ ino }) => ino) : [];
-    } catch (error) {
-      logger.debug({ err: error, ino: directory }, 'a directory could not be listed for the policy');
-      return [];
-    }
-  },
 });

@@ -2,10 +2,9 @@ import { getOrInsert } from '../../../../../base/get-or-insert.ts';
 import { LruMap } from '../../../../../base/lru-map.ts';
 import type { ChangeSet } from '../../../../../core/namespace/types.ts';
 import { DELEGATION_MEMORY_MAX } from '../../../limits.ts';
-import { ContentionGroups } from './contention-groups.ts';
 import type { LeaderView, PolicyEvent } from './policy.ts';
 import { ThrashingGuard } from './thrashing.ts';
-import { BUSY_MS, directoriesUsedBy, MEMBERS_MAX, usesIn, WRITER_MS, writesFile } from './units.ts';
+import { BUSY_MS, directoriesUsedBy, MEMBERS_MAX, usesIn, WRITER_MS, writesOneFile } from './units.ts';
 
 /** Number of consecutive changes that make a writer busy. An atomic save has fewer. */
 export const BUSY_CHANGES_MIN = 6;
@@ -20,7 +19,7 @@ const COMMIT_MS_DECAY = 0.75;
  * These commits cost about as much as the recall before its next change.
  */
 export const WRITER_COMMITS = 8;
-/** Number of units that one slice brings, beside those of a group. */
+/** Number of units that one slice brings. */
 const UNITS_PER_SLICE_MAX = 8;
 
 interface Writer {
@@ -76,14 +75,11 @@ function hasLeft({ writers, commits }: Unit, session: number): boolean {
  *
  * Only busy writers are members. A session that makes a change now and then recalls the unit. The
  * slices stop for a few commits, unless it has raced with a member.
- *
- * While a directory is in a group with slices, ContentionGroups decides about it.
  */
 export class Contention {
   readonly #view: LeaderView;
   /** For how long GrantChoice does not delegate a directory. */
   readonly #pauseLeftMs: (directory: number) => number;
-  readonly #groups: ContentionGroups;
   readonly #units = new LruMap<number, Unit>(DELEGATION_MEMORY_MAX);
   /** The last units in which each session was busy. */
   readonly #recent = new LruMap<number, LruMap<number, true>>(DELEGATION_MEMORY_MAX);
@@ -91,13 +87,10 @@ export class Contention {
   readonly #lastCommits = new LruMap<number, { directories: readonly number[]; atMs: number }>(
     DELEGATION_MEMORY_MAX,
   );
-  /** When each session's last batch has written a file, unless a commit or slice has followed. */
-  readonly #batchMs = new LruMap<number, number>(DELEGATION_MEMORY_MAX);
 
   constructor(view: LeaderView, pauseLeftMs: (directory: number) => number) {
     this.#view = view;
     this.#pauseLeftMs = pauseLeftMs;
-    this.#groups = new ContentionGroups(view);
   }
 
   observe(event: PolicyEvent): void {
@@ -119,7 +112,7 @@ export class Contention {
   /** A writer that is busy in one end of a rename is busy in both. Its slices need both. */
   #commitRequested(session: number, inos: readonly number[]): void {
     for (const ino of inos) this.#requested(session, ino);
-    const used = inos.filter((ino) => this.#ungrouped(ino)?.hasEntries === true);
+    const used = inos.filter((ino) => this.#units.peek(ino)?.hasEntries === true);
     if (used.length < 2) return;
     const units = used.map((ino) => this.#units.peek(ino)!);
     const writers = units.map((unit) => this.#writer(unit, session));
@@ -130,8 +123,6 @@ export class Contention {
   }
 
   #requested(session: number, ino: number): void {
-    this.#groups.requested(session, ino);
-    if (this.#groups.has(ino)) return;
     const unit = this.#units.get(ino) ?? this.#add(ino);
     const writer = this.#writer(unit, session);
     const firstGapMs = Math.min(
@@ -158,7 +149,7 @@ export class Contention {
 
   /** The wait for the answer to a commit was no pause of the program. */
   #answered(session: number, ino: number): void {
-    const writer = this.#ungrouped(ino)?.writers.get(session);
+    const writer = this.#units.peek(ino)?.writers.get(session);
     if (writer === undefined) return;
     writer.lastMs = this.#view.timers.nowMs();
     writer.commitMs = Math.max(writer.lastMs - writer.askedMs, COMMIT_MS_DECAY * writer.commitMs);
@@ -187,7 +178,7 @@ export class Contention {
 
   /** Whether another writer has requested a commit since. False above MEMBERS_MAX writers. */
   #isFollowed(session: number, ino: number): boolean {
-    const writers = this.#ungrouped(ino)?.writers;
+    const writers = this.#units.peek(ino)?.writers;
     const own = writers?.get(session);
     if (writers === undefined || own === undefined || writers.size > MEMBERS_MAX) return false;
     return [...writers.values()].some((writer) => writer !== own && writer.askedMs >= own.askedMs);
@@ -198,7 +189,7 @@ export class Contention {
    * long for enough consecutive changes. The loser of a race for names would hardly get them.
    */
   #raced(session: number, ino: number): void {
-    const writers = this.#ungrouped(ino)?.writers;
+    const writers = this.#units.peek(ino)?.writers;
     const loser = writers?.get(session);
     if (writers === undefined || loser === undefined) return;
     const rivals = [...writers].filter(([, { lastMs }]) => loser.askedMs - lastMs <= CHANGE_GAP_MS_MAX);
@@ -210,9 +201,6 @@ export class Contention {
   }
 
   #applied(session: number, changes: ChangeSet, isBatch: boolean): void {
-    const stallMs = this.#noteEntry(session, changes, isBatch);
-    const isStall = stallMs !== undefined;
-    this.#groups.applied(session, changes, isBatch, isStall);
     const isVisit = (file: number, directory: number): boolean => {
       if (this.#units.peek(directory)?.lastSlice !== session || this.isWriter(session, file)) return false;
       // The session becomes a writer of the file, so its next change there is no visit.
@@ -224,37 +212,24 @@ export class Contention {
     if (isBatch) {
       joinGuards(
         [...uses.keys()]
-          .flatMap((ino) => this.#ungrouped(ino) ?? [])
+          .flatMap((ino) => this.#units.peek(ino) ?? [])
           .filter(({ lastSlice }) => lastSlice === session),
       );
     }
-    const charges = new Map<ThrashingGuard, { uses: number; writers: number }>();
+    const charges = new Map<ThrashingGuard, number>();
+    const blocked = new Set<ThrashingGuard>();
     for (const [ino, made] of uses) {
-      const unit = this.#ungrouped(ino);
+      const unit = this.#units.peek(ino);
       if (unit === undefined) continue;
       const writer = this.#used(unit, session);
       if (isBatch) writer.changes += made;
       if (changes.edits.entries.some(({ parent }) => parent === ino)) unit.hasEntries = true;
-      if (isStall && this.#view.isAwaited(ino)) guardOf(unit).beginWithHolder();
-      const charge = getOrInsert(charges, guardOf(unit), () => ({ uses: 0, writers: 1 }));
-      charge.uses += made;
+      charges.set(guardOf(unit), (charges.get(guardOf(unit)) ?? 0) + made);
       // Writers that take locks wait for each other without slices too.
-      if (!writer.hasLocked) charge.writers = Math.max(charge.writers, this.#writersOf(unit).length);
+      if (!writer.hasLocked && this.#writersOf(unit).length > 1) blocked.add(guardOf(unit));
     }
-    for (const [guard, { uses, writers }] of charges) {
-      guard.measure(changes.edits.entries.length, stallMs);
-      if (isStall) guard.addStall(writers, uses);
-      else guard.add(1, uses);
-    }
-  }
-
-  /** Returns the duration of a stall. A commit forces a batch too, so it ends the sequence. */
-  #noteEntry(session: number, changes: ChangeSet, isBatch: boolean): number | undefined {
-    if (!isBatch) this.#batchMs.delete(session);
-    if (!isBatch || !writesFile(changes)) return undefined;
-    const [lastMs, nowMs] = [this.#batchMs.peek(session), this.#view.timers.nowMs()];
-    this.#batchMs.set(session, nowMs);
-    return lastMs === undefined ? undefined : nowMs - lastMs;
+    for (const [guard, made] of charges) guard.add(1, made);
+    if (isBatch && writesOneFile(changes)) for (const guard of blocked) guard.synced();
   }
 
   #locked(session: number, requests: number): void {
@@ -282,22 +257,19 @@ export class Contention {
 
   /** A recall outside of the slices. They stop, so that its cause can use the unit. */
   #recalled(ino: number): void {
-    this.#groups.recalled(ino);
     for (const writer of this.#units.peek(ino)?.writers.values() ?? []) {
       writer.changes = Math.min(writer.changes, 1);
     }
   }
 
   #sliceBegan(session: number, inos: readonly number[]): void {
-    this.#batchMs.delete(session);
-    const units = inos.flatMap((ino) => this.#ungrouped(ino) ?? []);
+    const units = inos.flatMap((ino) => this.#units.peek(ino) ?? []);
     for (const unit of units) {
       this.#writer(unit, session).resumedMs = this.#view.timers.nowMs();
       unit.lastSlice = session;
     }
     joinGuards(units);
     for (const each of new Set(units.map(guardOf))) each.sliceBegan();
-    this.#groups.sliceBegan(session, inos);
   }
 
   /** Whether the session has used the unit within WRITER_MS. */
@@ -308,27 +280,15 @@ export class Contention {
 
   /** Whether the session is a member, and has used the unit a moment ago. */
   wantsSlice(session: number, ino: number): boolean {
-    const lastMs = this.#groups.usedMs(session, ino) ?? this.#units.peek(ino)?.writers.get(session)?.lastMs;
+    const lastMs = this.#units.peek(ino)?.writers.get(session)?.lastMs;
     const isRecent = lastMs !== undefined && this.#view.timers.nowMs() - lastMs <= BUSY_MS;
     return isRecent && this.members(ino).includes(session);
   }
 
-  /** Whether stalls have paused the slices of the unit, and several writers still use it. */
-  hasStalled(ino: number): boolean {
+  /** Whether the slices of the unit pause, and several writers still use it. */
+  isPaused(ino: number): boolean {
     const unit = this.#units.peek(ino);
-    return unit !== undefined && guardOf(unit).isPausedByStalls && this.#writersOf(unit).length > 1;
-  }
-
-  /** See `ThrashingGuard.hasResumed`. */
-  hasResumed(ino: number): boolean {
-    const unit = this.#units.peek(ino);
-    return unit !== undefined && guardOf(unit).hasResumed;
-  }
-
-  /** Whether stalls have paused the slices of the session. It probably syncs each file then. */
-  syncsEachFile(session: number): boolean {
-    const recent = [...(this.#recent.peek(session)?.keys() ?? [])];
-    return recent.some((ino) => this.hasStalled(ino) && this.isWriter(session, ino));
+    return unit !== undefined && guardOf(unit).isPaused && this.#writersOf(unit).length > 1;
   }
 
   /** Whether several sessions take slices there. */
@@ -338,8 +298,6 @@ export class Contention {
 
   /** One busy writer is a member only while GrantChoice would not delegate the directory to it. */
   members(ino: number): number[] {
-    const grouped = this.#groups.members(ino);
-    if (grouped !== undefined) return grouped;
     const unit = this.#units.peek(ino);
     if (unit === undefined) return [];
     const sessions = this.#writersOf(unit).filter((session) => !hasLeft(unit, session));
@@ -351,24 +309,19 @@ export class Contention {
   }
 
   /**
-   * The last units in which the session wants a time slice, and their groups. A queue of jobs has
-   * several units, and two members that hold one each would both stand still.
+   * The last units in which the session wants a time slice. A queue of jobs has several units, and
+   * two members that hold one each would both stand still.
    */
-  furtherUnits(session: number, needed?: readonly number[]): number[] {
+  furtherUnits(session: number, needed: readonly number[] = []): number[] {
     const recent = this.#recentOf(session);
-    for (const ino of needed ?? []) recent.set(ino, true);
-    const wanted = [...recent.keys()].filter((ino) => this.wantsSlice(session, ino));
-    return needed === undefined ? wanted : [...wanted, ...this.#groups.around([...needed, ...wanted])];
+    for (const ino of needed) recent.set(ino, true);
+    return [...recent.keys()].filter((ino) => this.wantsSlice(session, ino));
   }
 
   contendedMs(ino: number): number {
     const unit = this.#units.peek(ino);
-    const isShared = this.#groups.has(ino) || (unit !== undefined && this.#writersOf(unit).length > 1);
+    const isShared = unit !== undefined && this.#writersOf(unit).length > 1;
     return Math.ceil(Math.max(isShared ? WRITER_MS : 0, this.#pauseLeftMs(ino)));
-  }
-
-  #ungrouped(ino: number): Unit | undefined {
-    return this.#groups.has(ino) ? undefined : this.#units.peek(ino);
   }
 
   #recentOf(session: number): LruMap<number, true> {

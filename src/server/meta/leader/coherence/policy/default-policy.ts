@@ -4,7 +4,7 @@ import { GrantChoice } from './grant-choice.ts';
 import { LockRivals } from './lock-rivals.ts';
 import type { CoherencePolicy, LeaderView } from './policy.ts';
 import { SharedFilesChoice } from './shared-files-choice.ts';
-import { longestSliceMs, sliceMs } from './slice-length.ts';
+import { sliceMs } from './slice-length.ts';
 import { directoriesUsedBy, unitsOfFile } from './units.ts';
 
 /** The heuristics of docs/internals/coherence-policy.md. */
@@ -12,7 +12,7 @@ export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): Coher
   const grants: GrantChoice = new GrantChoice(
     view,
     (file) => contention.hasSlices(file),
-    (directory) => contention.hasStalled(directory),
+    (directory) => contention.isPaused(directory),
   );
   const contention = new Contention(view, (directory) => grants.pauseLeftMs(directory));
   const sharedFiles = new SharedFilesChoice(view, filesPerUpgrade);
@@ -24,8 +24,7 @@ export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): Coher
       if (event.kind === 'applied') sharedFiles.applied(event.session, event.changes);
     },
     grants: (session, occasion) => grants.choose(session, occasion),
-    // The batch of an fsync costs as much as a commit.
-    delegatesNewFiles: (session) => grants.delegatesNewFiles(session) && !contention.syncsEachFile(session),
+    delegatesNewFiles: (session) => grants.delegatesNewFiles(session),
     isContended: (directory) => grants.isContended(directory),
     contendedMs: (ino) => contention.contendedMs(ino),
     lockRivalMs: (session, file) => lockRivals.asked(session, file),
@@ -34,13 +33,8 @@ export function defaultPolicy(view: LeaderView, filesPerUpgrade?: number): Coher
     members: (unit) => contention.members(unit),
     wantsSlice: (session, unit) => contention.wantsSlice(session, unit),
     furtherUnits: (session, needed) => contention.furtherUnits(session, needed),
-    sliceMs: (units, handOverMs) => {
-      // Requests can outlast the slices. Their sessions would then wait for nothing.
-      if (units.every((unit) => contention.hasStalled(unit))) return 0;
-      const members = Math.max(0, ...units.map((unit) => contention.members(unit).length));
-      const hasResumed = units.some((unit) => contention.hasResumed(unit));
-      return hasResumed ? longestSliceMs(members) : sliceMs(members, handOverMs);
-    },
+    sliceMs: (units, handOverMs) =>
+      sliceMs(Math.max(0, ...units.map((unit) => contention.members(unit).length)), handOverMs),
     downgradesOf: (holder) => new DowngradePace(view, holder),
     keepsFilesShared: (holder, directory, cause) => sharedFiles.keeps(holder, directory, cause),
   };

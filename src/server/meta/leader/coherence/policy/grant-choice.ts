@@ -66,7 +66,7 @@ const furtherChanges = ({ inodes }: ChangeSet): number =>
 export class GrantChoice {
   readonly #view: LeaderView;
   readonly #hasSlices: (file: number) => boolean;
-  readonly #hasStalled: (directory: number) => boolean;
+  readonly #slicesPause: (directory: number) => boolean;
   readonly #pauses = new LruMap<number, Pause>(DELEGATION_MEMORY_MAX);
   readonly #recalledFiles = new LruMap<number, true>(DELEGATION_MEMORY_MAX);
   readonly #sequences = new LruMap<number, Sequence>(2 * DELEGATION_MEMORY_MAX);
@@ -76,11 +76,11 @@ export class GrantChoice {
   constructor(
     view: LeaderView,
     hasSlices: (file: number) => boolean,
-    hasStalled: (directory: number) => boolean = () => false,
+    slicesPause: (directory: number) => boolean = () => false,
   ) {
     this.#view = view;
     this.#hasSlices = hasSlices;
-    this.#hasStalled = hasStalled;
+    this.#slicesPause = slicesPause;
   }
 
   observe(event: PolicyEvent): void {
@@ -116,7 +116,7 @@ export class GrantChoice {
   }
 
   isContended(directory: number): boolean {
-    return this.pauseLeftMs(directory) > 0 || this.#view.isAwaited(directory) || this.#hasStalled(directory);
+    return this.pauseLeftMs(directory) > 0 || this.#view.isAwaited(directory) || this.#slicesPause(directory);
   }
 
   pauseLeftMs(directory: number): number {

@@ -91,11 +91,8 @@ export interface DowngradePolicy {
 /** All that a policy can see of the leader. No member changes the state of the protocol. */
 export interface LeaderView {
   readonly timers: Pick<Timers, 'nowMs' | 'sleep'>;
-  readonly counters: { contentionGroups: number };
   readonly takesDelegations: (session: number) => boolean;
   readonly takesSlices: (session: number) => boolean;
-  /** The root of a subtree-restricted session. */
-  readonly rootOf: (session: number) => number | undefined;
   readonly holderOf: (ino: number) => number | undefined;
   /** Whether the inode is not delegated, and no grant of it is under way. */
   readonly isFree: (ino: number) => boolean;
@@ -103,8 +100,6 @@ export interface LeaderView {
   readonly isAwaited: (unit: number) => boolean;
   /** Counts the files of a directory that other sessions have leased or hold, up to `most`. */
   readonly sharedFiles: (directory: number, session: number, most: number) => number;
-  /** Empty if the directory has more than `entriesMax` entries, or cannot be read. */
-  readonly subdirectories: (directory: number, entriesMax: number) => Promise<Inos>;
 }
 
 export type PolicyFactory = (view: LeaderView) => CoherencePolicy;

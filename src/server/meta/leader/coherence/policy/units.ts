@@ -26,9 +26,11 @@ export function directoriesUsedBy(ops: readonly Op[]): number[] {
   return [...new Set(ops.flatMap(entriesNamedBy).map(({ parent }) => parent))];
 }
 
-/** Whether the changes make a file, or change its content. */
-export function writesFile({ inodes }: ChangeSet): boolean {
-  return inodes.some((inode) => isRegular(inode.attr) && (isCreated(inode) || hasNewData(inode)));
+/** Whether the changes make or write exactly one file. */
+export function writesOneFile({ inodes }: ChangeSet): boolean {
+  return (
+    inodes.filter((inode) => isRegular(inode.attr) && (isCreated(inode) || hasNewData(inode))).length === 1
+  );
 }
 
 /** The units of operations that change or lock only `attr`. `isNew`: they are a visit. */
