@@ -67,7 +67,12 @@ module.exports = {
       { path: '^src/', pathNot: anyOf(ROOMS) },
       {},
     ),
-    forbid('base-imports-nothing', 'base is vocabulary.', { path: '^src/base' }, { pathNot: '^src/base' }),
+    forbid(
+      'base-imports-nothing',
+      'base is vocabulary. Its one library is pure.',
+      { path: '^src/base' },
+      { pathNot: '^(src/base|node_modules/iconv-lite/)' },
+    ),
     forbid(
       'core-is-pure',
       'core sees base and gen only, and the wire format that gen is written with.',

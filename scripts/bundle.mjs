@@ -11,6 +11,15 @@ mkdirSync('dist/cli', { recursive: true });
 const stage = mkdtempSync('dist/cli-');
 process.once('exit', () => rmSync(stage, { recursive: true }));
 
+// esbuild cannot tell that `codec` has no effects, and would keep 290 KB of unused encodings.
+const usedCodecsOnly = {
+  name: 'used-codecs-only',
+  setup: ({ onLoad }) =>
+    onLoad({ filter: /\/iconv-lite\/.*\/index-codecs\.js$/ }, ({ path }) => ({
+      contents: readFileSync(path, 'utf8').replaceAll('= codec(', '= /* @__PURE__ */ codec('),
+    })),
+};
+
 const common = {
   bundle: true,
   sourcemap: true,
@@ -18,6 +27,7 @@ const common = {
   target: 'node20.19',
   external: NATIVE_PACKAGES,
   logLevel: 'warning',
+  plugins: [usedCodecsOnly],
 };
 
 // Few commands need the AWS SDK, and each start reads the whole program.
@@ -42,7 +52,7 @@ await build({
   minifyWhitespace: true,
   lineLimit: 120,
   legalComments: 'linked',
-  plugins: [awsSdkApart],
+  plugins: [...common.plugins, awsSdkApart],
 });
 const program = readFileSync(`${stage}/program.cjs`);
 // The object `z` or `z.core` brings all of zod with its translations, which each command would load.

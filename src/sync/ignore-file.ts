@@ -128,7 +128,10 @@ async function versionOf(
 ): Promise<Version | undefined> {
   try {
     const bytes = await read();
-    return bytes && { text: decodeTextFile(bytes) };
+    const text = bytes && decodeTextFile(bytes);
+    // Its lines are valid patterns that match nothing, so the ignored files would be sent.
+    if (text?.startsWith('{\\rtf')) throw new TextFileError('it is rich text; save it as plain text');
+    return text === undefined ? undefined : { text };
   } catch (thrown) {
     const reason = thrown instanceof TextFileError ? thrown.message : reasonOfOne(thrown);
     return { failure: new BadIgnoreFile(`cannot read ${name}: ${reason}`) };

@@ -18,7 +18,7 @@ import type { Owner } from '../../protocols/redis/store/databases.ts';
 import { Sweep } from '../../protocols/redis/sweep.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { listenReason } from '../listen-reasons.ts';
-import { passwordsIn } from './password-file.ts';
+import { passwordIn } from './password-file.ts';
 import { sameSecret } from './same-secret.ts';
 
 export interface RedisListenerOptions {
@@ -128,8 +128,8 @@ export class RedisListener {
 
 /** The first line of the file is the password of the user `default`. Throws CliError. */
 function passwordFrom(file: string): Authenticator {
-  const passwords = passwordsIn(file);
+  const password = passwordIn(file);
   const check = (user: string, given: Uint8Array): boolean =>
-    passwords.some((password) => sameSecret(given, password)) && user === 'default';
+    sameSecret(given, password) && user === 'default';
   return { required: true, check };
 }

@@ -1,3 +1,4 @@
+import { concatBytes } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { HttpRequest } from '../../ports/http.ts';
 import type { DigestCheck } from './digest.ts';
@@ -23,4 +24,20 @@ export async function* checkedBody(
     throw new GatewayError('INCOMPLETE', `the body ended early: ${(error as Error).message}`);
   }
   digest.check();
+}
+
+/** A whole body in memory. Throws `tooLarge()` as soon as it has more than `bytesMax`. */
+export async function bytesUpTo(
+  body: AsyncIterable<Uint8Array>,
+  bytesMax: number,
+  tooLarge: () => Error,
+): Promise<Uint8Array> {
+  const parts: Uint8Array[] = [];
+  let length = 0;
+  for await (const part of body) {
+    length += part.length;
+    if (length > bytesMax) throw tooLarge();
+    parts.push(part);
+  }
+  return concatBytes(parts);
 }

@@ -6,6 +6,8 @@ export const S3_XML_BYTES_MAX = 4 * MIB;
 export const S3_XML_REQUESTS_MAX = 8;
 /** Elements inside each other. No request of the S3 API has more than four levels. */
 export const S3_XML_DEPTH_MAX = 16;
+/** Elements and attributes. 10,000 parts with every checksum have fewer. */
+export const S3_XML_NODES_MAX = 200_000;
 /** Signed requests may be this much older or newer than the clock of this machine, as at AWS. */
 export const S3_CLOCK_SKEW_MS_MAX = 15 * 60 * 1000;
 /** Lifetime of a presigned link, as at AWS: seven days. */

@@ -1,15 +1,23 @@
-import { XMLBuilder } from 'fast-xml-parser';
 import { fourDigitDateOf } from '../../base/instant.ts';
 import type { HttpReply } from '../../ports/http.ts';
-import { UNSPEAKABLE } from '../http/xml-text.ts';
+import { escaped } from '../http/xml.ts';
 
 const NAMESPACE = 'http://s3.amazonaws.com/doc/2006-03-01/';
 
-const builder = new XMLBuilder({ ignoreAttributes: false, attributeNamePrefix: '@' });
+/** An array repeats the element, and undefined leaves it out. */
+function elementText(name: string, content: unknown, attributes = ''): string {
+  if (content === undefined) return '';
+  if (Array.isArray(content)) return content.map((item) => elementText(name, item)).join('');
+  const children =
+    typeof content === 'object'
+      ? Object.entries(content ?? {}).map(([child, value]) => elementText(child, value))
+      : [escaped(String(content))];
+  return `<${name}${attributes}>${children.join('')}</${name}>`;
+}
 
 /**
- * An element with its content. An array repeats an element. Like at AWS, errors have no namespace:
- * botocore would not find their code.
+ * An element with its content. Like at AWS, errors have no namespace: botocore would not find their
+ * code.
  */
 export function xml(
   status: number,
@@ -17,15 +25,10 @@ export function xml(
   content: object,
   headers: Readonly<Record<string, string>> = {},
 ): HttpReply {
-  const text = builder.build({
-    [root]: root === 'Error' ? content : { '@xmlns': NAMESPACE, ...content },
-  });
-  // A parser would turn a carriage return into a line feed, and so one key into another.
-  const escaped = text.replace(UNSPEAKABLE, '\ufffd').replaceAll('\r', '&#13;');
   return {
     status,
     headers: { 'content-type': 'application/xml', ...headers },
-    body: `<?xml version="1.0" encoding="UTF-8"?>\n${escaped}`,
+    body: `<?xml version="1.0" encoding="UTF-8"?>\n${elementText(root, content, root === 'Error' ? '' : ` xmlns="${NAMESPACE}"`)}`,
   };
 }
 

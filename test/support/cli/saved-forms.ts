@@ -17,8 +17,6 @@ export const savedForms = (text: string): readonly (readonly [name: string, byte
   ['DOS', Buffer.from(`${crlf(text)}\x1a`)],
   ['PowerShell', utf16(BOM + crlf(text))],
   ['UTF-16BE', utf16(BOM + text).swap16()],
-  ['UTF-16LE without a mark', utf16(text)],
-  ['UTF-16BE without a mark', utf16(text).swap16()],
   ['UTF-32LE', utf32(BOM + text)],
   ['UTF-32BE', utf32(BOM + text).swap32()],
 ];

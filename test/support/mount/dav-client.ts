@@ -1,12 +1,7 @@
 import assert from 'node:assert/strict';
 import { request } from 'node:http';
-import {
-  childOf,
-  elementsOf,
-  parseXml,
-  textIn,
-  type XmlElement,
-} from '../../../src/protocols/http/dav/xml.ts';
+import { childOf } from '../../../src/protocols/http/dav/xml.ts';
+import { elementsOf, parseXml, textIn, type XmlElement } from '../../../src/protocols/http/xml.ts';
 import { type Answer, answerOf } from './gateway-fixture.ts';
 
 type Headers = Readonly<Record<string, string>>;
@@ -29,15 +24,17 @@ export const setBody = (properties: string): string =>
 /** The resources of a multi-status answer, by their `href`. */
 export function multistatus({ status, body }: Answer): Map<string, Described> {
   assert.equal(status, 207, String(body));
-  const responses = elementsOf(parseXml(body)).map((response): [string, Described] => {
-    const properties = elementsOf(response).flatMap((propstat) =>
-      elementsOf(childOf(propstat, 'prop')).map((element) => {
-        const line = textIn(childOf(propstat, 'status')!);
-        return [element.name, { status: Number(line.split(' ')[1]), element }] as const;
-      }),
-    );
-    return [textIn(childOf(response, 'href')!), new Map(properties)];
-  });
+  const responses = elementsOf(parseXml(body, { depthMax: 64, nodesMax: Infinity })).map(
+    (response): [string, Described] => {
+      const properties = elementsOf(response).flatMap((propstat) =>
+        elementsOf(childOf(propstat, 'prop')).map((element) => {
+          const line = textIn(childOf(propstat, 'status')!);
+          return [element.name, { status: Number(line.split(' ')[1]), element }] as const;
+        }),
+      );
+      return [textIn(childOf(response, 'href')!), new Map(properties)];
+    },
+  );
   return new Map(responses);
 }
 

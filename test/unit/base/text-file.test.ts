@@ -8,7 +8,7 @@ const utf16 = (text: string): Buffer => Buffer.from(text, 'utf16le');
 
 describe('decodeTextFile', () => {
   it('gives the same text for each way to save it', () => {
-    for (const text of ['', 'a', '# größe\n\nsecret.env\n写真/😀\n', `no end ${UNDECODED}`]) {
+    for (const text of ['', 'a', '# größe\n\nsecret.env\n写真/😀\n', 'no end']) {
       for (const [name, bytes] of savedForms(text)) assert.equal(decodeTextFile(bytes), text, name);
     }
   });
@@ -29,13 +29,14 @@ describe('decodeTextFile', () => {
 
   it('names the cause if the file is not text', () => {
     const cases: readonly (readonly [Buffer, RegExp])[] = [
-      [latin1('{\\rtf1\\ansi a}'), /rich text/],
-      [latin1('PK\x03\x04abc'), /office document/],
+      [latin1('PK\x03\x04\x14\0abc'), /line 1 has a NUL byte, so it is binary/],
+      [utf16('secret.env\n'), /without a byte order mark/],
+      [utf16('secret.env\n').swap16(), /without a byte order mark/],
       [Buffer.alloc(64), /line 1 has a NUL byte/],
       [Buffer.concat([latin1('a\n'), utf16('secret.env\r\n')]), /line 2 has a NUL byte/],
       [Buffer.concat([utf16('\ufeffa\r\n'), latin1('abc\n')]), /begins as UTF-16/],
       [Buffer.concat([utf16('\ufeffa\r\n'), latin1('ab\n')]), /begins as UTF-16/],
-      [utf16('\ufeffa\ud83d'), /begins as UTF-16/],
+      [utf16('\ufeffa\ud83d'), /line 1 is neither/],
     ];
     for (const [bytes, message] of cases) {
       assert.throws(() => decodeTextFile(bytes), { name: 'TextFileError', message });

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { passwordsIn } from '../../../src/daemon/gateway/password-file.ts';
+import { passwordIn } from '../../../src/daemon/gateway/password-file.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { formatClientKey, issueClientKey } from '../../../src/io/tls/client-key.ts';
 import { ClusterKey, formatClusterKey } from '../../../src/io/tls/cluster-key.ts';
@@ -53,7 +53,7 @@ describe('a key file', () => {
       [cluster.tokenOf({ role: 'client', name: 'a', keyId: '0'.repeat(32) }), /a token for gateways/],
       [client.slice(0, 200), /cut off/],
       [client.slice(client.indexOf('-----BEGIN CERT')), /no private key/],
-      [`{\\rtf1 ${key}}`, /rich text/],
+      [`{\\rtf1 ${key}}`, /text before 'rfs1/],
       [key.slice(5), /begins with 'rfs1\.'/],
     ];
     for (const [text, cause] of cases) {
@@ -69,22 +69,21 @@ describe('a key file', () => {
 describe('a password file', () => {
   it('gives the same password in each way to save it', () => {
     for (const [name, bytes] of savedForms('# süß 1\nnotes\n')) {
-      assert.equal(passwordsIn(saved(bytes))[0], '# süß 1', name);
+      assert.equal(passwordIn(saved(bytes)), '# süß 1', name);
     }
   });
 
-  it('still gives the password that earlier releases read, and warns if that is odd', (t) => {
+  it('keeps blanks with a warning, and refuses bytes that are no text', (t) => {
     const write = t.mock.method(process.stderr, 'write', () => true);
-    assert.deepEqual(passwordsIn(saved('\ufeffsecret\r\n')), ['secret', '\ufeffsecret']);
-    assert.deepEqual(passwordsIn(saved('secret \n')), ['secret ']);
-    assert.deepEqual(passwordsIn(saved(Buffer.from('süß\n', 'latin1'))), ['s\ufffd\ufffd']);
-    assert.deepEqual(passwordsIn(saved('sec\0ret\n')), ['sec\0ret']);
-    assert.match(write.mock.calls.map((call) => call.arguments[0]).join(''), /blank.*\n.*not UTF-8.*\n.*NUL/);
+    assert.equal(passwordIn(saved('secret \n')), 'secret ');
+    assert.match(String(write.mock.calls[0]?.arguments[0]), /blank/);
+    assert.throws(() => passwordIn(saved(Buffer.from('süß\n', 'latin1'))), /not UTF-8/);
+    assert.throws(() => passwordIn(saved('sec\0ret\n')), /NUL/);
   });
 
   it('gives no password that others can guess', () => {
-    assert.deepEqual(passwordsIn(saved(Buffer.from('\ufeff上secret\n', 'utf16le'))), ['上secret']);
-    assert.throws(() => passwordsIn(saved('{\\rtf1\\ansi\nsecret}')), /rich text/);
-    assert.throws(() => passwordsIn(saved('\ufeff\nsecret')), /no password in its first line/);
+    assert.deepEqual(passwordIn(saved(Buffer.from('\ufeff上secret\n', 'utf16le'))), '上secret');
+    assert.throws(() => passwordIn(saved('{\\rtf1\\ansi\nsecret}')), /rich text/);
+    assert.throws(() => passwordIn(saved('\ufeff\nsecret')), /no password in its first line/);
   });
 });

@@ -28,6 +28,8 @@ describe('ignore patterns', () => {
       name: BadIgnoreFile.name,
       message: /\.ringfsignore: line 1 /,
     });
+    laptop.write('.ringfsignore', '{\\rtf1\\ansi\nsecret.env}');
+    await assert.rejects(laptop.sync().run(), { name: BadIgnoreFile.name, message: /rich text/ });
   });
 
   it('of both sides hold on a first run, and after the conflict of their files', async () => {

@@ -2,7 +2,8 @@ import { STATUS_CODES } from 'node:http';
 import type { HttpReply } from '../../../ports/http.ts';
 import { type GatewayCode, GatewayError } from '../errors.ts';
 import { CONTENT_HEADERS } from '../replies.ts';
-import { dav, type XmlElement, xmlText } from './xml.ts';
+import type { XmlElement } from '../xml.ts';
+import { dav, xmlText } from './xml.ts';
 
 export const XML_HEADERS: Readonly<Record<string, string>> = {
   ...CONTENT_HEADERS,

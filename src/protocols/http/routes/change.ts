@@ -1,8 +1,8 @@
 import * as z from 'zod';
-import { concatBytes } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, RENAME_NOREPLACE } from '../../../base/posix.ts';
+import { decodeText } from '../../../base/text-file.ts';
 import { makeDirectoryAt } from '../../../client/files/make-directory.ts';
 import { removeChecked } from '../../../client/files/remove-file.ts';
 import { removeTree } from '../../../client/files/remove-tree.ts';
@@ -18,6 +18,7 @@ import { GATEWAY_DELETE_ENTRIES_MAX, GATEWAY_JSON_BYTES_MAX } from '../limits.ts
 import { newOwner } from '../new-owner.ts';
 import { encodePath, parsePath, parseRooted } from '../path.ts';
 import { empty, flagOf, json } from '../replies.ts';
+import { bytesUpTo } from '../upload.ts';
 import { checkFile } from './put-file.ts';
 
 /** POST /v1/mkdir/PATH. */
@@ -114,15 +115,10 @@ function entryOf({ entry }: Pick<Place, 'entry'>): Entry {
 
 /** Throws TOO_LARGE, BAD_REQUEST. */
 async function jsonBody({ body }: HttpRequest): Promise<unknown> {
-  const parts: Uint8Array[] = [];
-  let length = 0;
-  for await (const part of body) {
-    length += part.length;
-    if (length > GATEWAY_JSON_BYTES_MAX) throw new GatewayError('TOO_LARGE', 'the body is too long');
-    parts.push(part);
-  }
+  const tooLarge = (): Error => new GatewayError('TOO_LARGE', 'the body is too long');
+  const bytes = await bytesUpTo(body, GATEWAY_JSON_BYTES_MAX, tooLarge);
   try {
-    return JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(concatBytes(parts)));
+    return JSON.parse(decodeText(bytes, { fatal: true }));
   } catch {
     throw new GatewayError('BAD_REQUEST', 'the body is not JSON');
   }

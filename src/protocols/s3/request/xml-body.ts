@@ -1,25 +1,13 @@
-import { XMLParser } from 'fast-xml-parser';
 import type { z } from 'zod';
-import { concatBytes } from '../../../base/bytes.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
-import { STRICT_ENTITIES } from '../../http/xml-text.ts';
+import { bytesUpTo } from '../../http/upload.ts';
+import { elementsOf, parseXml, textIn, type XmlElement } from '../../http/xml.ts';
 import { S3Error } from '../errors.ts';
-import { S3_XML_BYTES_MAX, S3_XML_DEPTH_MAX } from '../limits.ts';
+import { S3_XML_BYTES_MAX, S3_XML_DEPTH_MAX, S3_XML_NODES_MAX } from '../limits.ts';
 import { ObjectBody } from './object-body.ts';
 import type { ChunkSigner } from './signature.ts';
 
 const LISTS: ReadonlySet<string> = new Set(['Object', 'Part', 'Tag']);
-
-const parser = new XMLParser({
-  ignoreDeclaration: true,
-  removeNSPrefix: true,
-  parseTagValue: false,
-  // A key may begin or end with spaces.
-  trimValues: false,
-  maxNestedTags: S3_XML_DEPTH_MAX,
-  isArray: (name) => LISTS.has(name),
-  entityDecoder: STRICT_ENTITIES,
-});
 
 /**
  * Reads and checks the body of a request. Throws MalformedXML, EntityTooLarge, and what ObjectBody
@@ -31,27 +19,31 @@ export async function readXml<T>(
   root: string,
   schema: z.ZodType<T>,
 ): Promise<T> {
-  const parts: Uint8Array[] = [];
-  let length = 0;
-  for await (const part of new ObjectBody(request, signer)) {
-    length += part.length;
-    if (length > S3_XML_BYTES_MAX) {
-      throw new S3Error('EntityTooLarge', `a request in XML has at most ${S3_XML_BYTES_MAX} bytes`);
-    }
-    parts.push(part);
+  const bytes = await bytesUpTo(
+    new ObjectBody(request, signer),
+    S3_XML_BYTES_MAX,
+    () => new S3Error('EntityTooLarge', `a request in XML has at most ${S3_XML_BYTES_MAX} bytes`),
+  );
+  let element: XmlElement;
+  try {
+    element = parseXml(bytes, { depthMax: S3_XML_DEPTH_MAX, nodesMax: S3_XML_NODES_MAX });
+  } catch (error) {
+    throw new S3Error('MalformedXML', `the body is not XML: ${(error as Error).message.slice(0, 200)}`);
   }
-  const parsed = schema.safeParse(documentOf(concatBytes(parts))[root]);
+  const parsed = schema.safeParse(element.name === root ? contentOf(element) : undefined);
   if (parsed.success) return parsed.data;
   throw new S3Error('MalformedXML', `the body must be an element ${root} as the S3 API defines it`);
 }
 
-function documentOf(bytes: Uint8Array): Record<string, unknown> {
-  try {
-    const text = new TextDecoder('utf-8', { fatal: true }).decode(bytes);
-    // A document type could define entities that grow without limit.
-    if (text.includes('<!DOCTYPE')) throw new Error('it has a document type');
-    return parser.parse(text, true) as Record<string, unknown>;
-  } catch (error) {
-    throw new S3Error('MalformedXML', `the body is not XML: ${(error as Error).message}`);
+/** The text of an element, or its children by name. A name that is repeated gives an array. */
+function contentOf(element: XmlElement): unknown {
+  const groups = new Map<string, unknown[]>();
+  for (const child of elementsOf(element)) {
+    if (!groups.has(child.name)) groups.set(child.name, []);
+    groups.get(child.name)!.push(contentOf(child));
   }
+  if (groups.size === 0) return textIn(element);
+  return Object.fromEntries(
+    [...groups].map(([name, all]) => [name, LISTS.has(name) || all.length > 1 ? all : all[0]]),
+  );
 }

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { textIn } from '../../../../src/protocols/http/dav/xml.ts';
+import { textIn } from '../../../../src/protocols/http/xml.ts';
 import { DavClient, multistatus, submit } from '../../../support/mount/dav-client.ts';
 import { DavFixture } from '../../../support/mount/dav-fixture.ts';
 import type { Answer } from '../../../support/mount/gateway-fixture.ts';

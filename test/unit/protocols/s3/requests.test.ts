@@ -195,6 +195,9 @@ test('malformed XML is refused', async () => {
     '',
     '<Delete>',
     '<Delete><Object/></Delete>',
+    '<Delete><__proto__><Object><Key>k</Key></Object></__proto__></Delete>',
+    '<Delete><Object><Key>k</Key><Key>l</Key></Object></Delete>',
+    `<Delete><Object><Key>k</Key></Object>${'<a/>'.repeat(200_000)}</Delete>`,
     `${'<a>'.repeat(1000)}${'</a>'.repeat(1000)}`,
     '<!DOCTYPE x [<!ENTITY y "z">]><Delete><Object><Key>&y;</Key></Object></Delete>',
     `<Delete>${'<Object><Key>k</Key></Object>'.repeat(1001)}</Delete>`,
@@ -229,6 +232,8 @@ test('each way to write a key in XML deletes that key and no other', async () =>
     assert.equal(codeOf(await remove([wrong])), '400 MalformedXML', wrong);
   }
   assert.equal((await remove(Object.values(written))).status, 200);
+  // XML 1.1 would read both as `Icon\n`.
+  assert.equal((await remove(['Icon\u0085', 'Icon\u2028'])).status, 200);
   const left = (await s3.listObjectsV2({ Bucket })).Contents?.map(({ Key }) => Key);
   assert.deepEqual(left, kept);
   assert.match((await signed({ path: `/${Bucket}` })).body.toString(), /<Key>cr&#13;</);

@@ -1,8 +1,9 @@
 import type { Names } from '../../../../client/files/history/past.ts';
 import { isAdministrator } from '../../login.ts';
+import type { XmlElement } from '../../xml.ts';
 import type { Call } from '../call.ts';
 import { hrefOf } from '../resource.ts';
-import { dav, type XmlElement } from '../xml.ts';
+import { dav } from '../xml.ts';
 import type { Covering, DavLock } from './lock-table.ts';
 
 /** A lock can be ended by the person who took it, and by an administrator. */

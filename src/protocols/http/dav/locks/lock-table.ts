@@ -8,6 +8,7 @@ import type { Identity } from '../../../../core/access/person.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
 import { GatewayError } from '../../errors.ts';
+import type { XmlElement } from '../../xml.ts';
 import { directoriesFrom } from '../ancestors.ts';
 import {
   DAV_LOCK_LOGIN_CHECK_MS,
@@ -15,7 +16,6 @@ import {
   DAV_LOCKS_PER_INODE_MAX,
   DAV_LOCKS_PER_LOGIN_MAX,
 } from '../limits.ts';
-import type { XmlElement } from '../xml.ts';
 import { ClusterLock } from './cluster-lock.ts';
 import { controls } from './controls.ts';
 

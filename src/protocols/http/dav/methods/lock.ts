@@ -7,6 +7,7 @@ import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
 import { empty } from '../../replies.ts';
 import { repeatingStale } from '../../send-file.ts';
+import type { XmlElement } from '../../xml.ts';
 import type { Call } from '../call.ts';
 import { DAV_LOCK_OWNER_LENGTH_MAX, DAV_LOCK_SECONDS_MAX } from '../limits.ts';
 import { controls } from '../locks/controls.ts';
@@ -17,7 +18,7 @@ import { permit } from '../locks/permit.ts';
 import { ConditionError, xmlReply } from '../replies.ts';
 import { depthOf, type Existing, hrefOf, locateTarget, type Resource } from '../resource.ts';
 import { save } from '../save.ts';
-import { childOf, dav, readXml, type XmlElement, xmlText } from '../xml.ts';
+import { childOf, dav, readXml, xmlText } from '../xml.ts';
 
 /** LOCK: takes a lock, or without a body refreshes one. */
 export async function lock(call: Call): Promise<HttpReply> {

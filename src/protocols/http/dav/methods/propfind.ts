@@ -9,6 +9,7 @@ import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
 import { streamed } from '../../routes/tree.ts';
+import { elementsOf, type XmlElement } from '../../xml.ts';
 import type { Call } from '../call.ts';
 import { DAV_LIST_ENTRIES, DAV_PROPERTIES_MAX } from '../limits.ts';
 import { activeLocks } from '../locks/discovery.ts';
@@ -17,7 +18,7 @@ import { readAllProperties } from '../properties/dead.ts';
 import { bare, type Facts, LIVE_PROPERTIES, liveElement, QUOTA_PROPERTIES } from '../properties/live.ts';
 import { ConditionError, documentEnd, documentStart, response, XML_HEADERS, xmlReply } from '../replies.ts';
 import { depthOf, type Existing, existing, hrefOf, locate, locateTarget } from '../resource.ts';
-import { childOf, dav, elementsOf, keyOf, readXml, type XmlElement, xmlText } from '../xml.ts';
+import { childOf, dav, keyOf, readXml, xmlText } from '../xml.ts';
 
 interface Query {
   readonly kind: 'allprop' | 'propname' | 'prop';

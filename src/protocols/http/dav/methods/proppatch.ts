@@ -8,6 +8,7 @@ import { W_OK } from '../../../../core/access/permission.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { GatewayError } from '../../errors.ts';
 import { repeatingStale } from '../../send-file.ts';
+import { elementsOf, textIn, type XmlElement } from '../../xml.ts';
 import type { Call } from '../call.ts';
 import { DAV_PROPERTIES_MAX } from '../limits.ts';
 import { permit } from '../locks/permit.ts';
@@ -15,7 +16,7 @@ import { updateProperties } from '../properties/dead.ts';
 import { bare, LIVE_PROPERTIES } from '../properties/live.ts';
 import { response, xmlReply } from '../replies.ts';
 import { existing, hrefOf, locateTarget } from '../resource.ts';
-import { childOf, DAV, elementsOf, keyOf, readXml, textIn, XML_NAMESPACE, type XmlElement } from '../xml.ts';
+import { childOf, DAV, keyOf, readXml, XML_NAMESPACE } from '../xml.ts';
 
 interface Update {
   readonly property: XmlElement;

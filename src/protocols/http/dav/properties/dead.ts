@@ -8,8 +8,9 @@ import { unchecked } from '../../../../client/files/person/as-person.ts';
 import type { Work } from '../../../../client/files/tree.ts';
 import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import { FileChanged } from '../../../../ports/whole-files.ts';
+import { XMLNS_NAMESPACE, type XmlElement } from '../../xml.ts';
 import { DAV_XML_DEPTH_MAX } from '../limits.ts';
-import { keyOf, LOCAL_NAME, XMLNS_NAMESPACE, type XmlElement } from '../xml.ts';
+import { keyOf, LOCAL_NAME } from '../xml.ts';
 
 /**
  * Dead properties are those that the server only stores. One extended attribute has all those of

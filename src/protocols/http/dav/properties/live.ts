@@ -7,7 +7,8 @@ import type { Attr } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { StatFs } from '../../../../ports/file-system.ts';
 import { etagOf, lastModified } from '../../conditions.ts';
 import { typeOf } from '../../routes/read.ts';
-import { DAV, dav, keyOf, type XmlElement, type XmlName } from '../xml.ts';
+import type { XmlElement, XmlName } from '../../xml.ts';
+import { DAV, dav, keyOf } from '../xml.ts';
 
 const WINDOWS = 'urn:schemas-microsoft-com:';
 
