@@ -60,7 +60,13 @@ module.exports = {
   forbidden: [
     ...downwards(ROOMS),
     ...downwards(META_ROOMS),
-    forbid('no-circular', 'A cycle has no layer.', { pathNot: '^src/gen' }, { circular: true }),
+    forbid('no-circular', 'A cycle has no layer.', { pathNot: '^src/(gen|cli)/' }, { circular: true }),
+    forbid(
+      'no-circular-commands',
+      'A definition loads its work when it runs, and the work has the type of its flags from there.',
+      { path: '^src/cli/' },
+      { circular: true, viaOnly: { dependencyTypesNot: ['dynamic-import'] } },
+    ),
     forbid(
       'every-file-has-a-room',
       'Add the new folder to ROOMS and to ARCHITECTURE.md.',

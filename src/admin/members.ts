@@ -60,7 +60,8 @@ export function upgradeCluster(cluster: ClusterClient, request: UpgradeRequest):
   });
 }
 
-export interface RemoveFlags extends Pick<ClusterFlags, 'force' | 'json' | 'dryRun'> {
+export interface RemoveFlags extends Pick<ClusterFlags, 'json' | 'dryRun'> {
+  readonly force?: boolean;
   readonly keepBlocks?: boolean;
 }
 

@@ -13,11 +13,6 @@ const LOOK_TIMEOUT_MS = 3_000;
 /** Long, because the leader asks all other nodes about all blocks of a node that is removed. */
 const CHANGE_TIMEOUT_MS = 600_000;
 
-export interface NodeFlags extends ClusterFlags {
-  /** False with --no-wait. */
-  readonly wait?: boolean;
-}
-
 export interface NodeReport {
   readonly id: string;
   readonly address: string;
@@ -144,7 +139,7 @@ export function checkOwnersAnswer(id: string, nodes: BlockNodes): void {
 export function drainWithProgress(
   client: NodeClient,
   id: string,
-  flags: Pick<NodeFlags, 'json'>,
+  flags: Pick<ClusterFlags, 'json'>,
 ): Promise<BlockNodes> {
   const bar = new ProgressBar({ quiet: flags.json === true, lines: true });
   let total = 0;

@@ -91,7 +91,7 @@ export function program(): Command {
   addClient(root);
   addLink(root);
   addInvite(root);
-  addMcp(root, version);
+  addMcp(root);
   addVolume(root);
   addCsi(root);
   addVersion(root, version);

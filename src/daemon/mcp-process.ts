@@ -16,10 +16,12 @@ import { SystemTimers } from '../io/os/system-timers.ts';
 import { connect, NoServersError, type RingFs } from '../library/index.ts';
 import { mcpServer } from '../protocols/mcp/mcp-server.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
+import { stopSignal } from '../text/until-signal.ts';
 import { certificateFilesOf, checkClearText } from './gateway/http-certificate.ts';
 import type { LocalUsers } from './gateway/local-users.ts';
 import { listenForMcp, type McpListenerOptions } from './gateway/mcp-listener.ts';
 import { StartedCluster } from './local-cluster/local-cluster.ts';
+import { readManifest } from './package-manifest.ts';
 
 /** The token of HTTP clients. It is no flag, because every user can see the flags of a process. */
 const TOKEN_VARIABLE = 'RINGFS_MCP_TOKEN';
@@ -37,14 +39,10 @@ export interface McpFlags extends ClusterChoice {
 }
 
 /**
- * Serves a folder of a cluster to MCP clients until `stopSignal` or the end of standard input.
+ * Serves a folder of a cluster to MCP clients until a signal or the end of standard input.
  * Throws CliError.
  */
-export async function runMcp(
-  addresses: readonly string[] | undefined,
-  flags: McpFlags,
-  { version, stopSignal }: { readonly version: string; readonly stopSignal: () => Promise<string> },
-): Promise<void> {
+export async function runMcp(addresses: readonly string[] | undefined, flags: McpFlags): Promise<void> {
   const targets = findServers(withAddresses(addresses, flags));
   const http = listenerOptionsOf(flags);
   const local =
@@ -53,6 +51,7 @@ export async function runMcp(
       : undefined;
   await using tree = await connected(targets.map(({ address }) => address));
   const files = await below(tree, flags.root);
+  const { version } = readManifest();
   const cluster = (): Promise<unknown> => clusterReport(targets);
   const newServer = (): McpServer =>
     mcpServer({ files, cluster, local }, { version, readOnly: flags.readOnly === true });

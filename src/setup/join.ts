@@ -171,7 +171,7 @@ function checkSameCluster(record: MachineRecord, invitation: Invitation): void {
 export async function runJoin(
   first: string | undefined,
   second: string | undefined,
-  given: JoinFlags,
+  given: Omit<JoinFlags, 'isArgument'>,
 ): Promise<void> {
   // The title replaces the arguments that ps(1) shows.
   process.title = 'ringfs join';

@@ -1,4 +1,4 @@
-import { type Command, InvalidArgumentError, Option } from 'commander';
+import { type Command, type CommandUnknownOpts, InvalidArgumentError, Option } from 'commander';
 import { assert, defined } from '../base/assert.ts';
 import { flagText, readConfig } from './config-file.ts';
 import { parseNamed } from './values.ts';
@@ -59,14 +59,14 @@ export function addSettings(command: Command, settings: Settings): Command {
  * The key of a config file wins over its variable. A shell exports that one for all commands, often
  * with the key of an administrator.
  */
-export function settingsOf<S extends Settings>(settings: S, command: Command): ReadValues<S> {
-  const { config } = command.opts<{ readonly config?: string }>();
+export function settingsOf<S extends Settings>(settings: S, command: CommandUnknownOpts): ReadValues<S> {
+  const { config } = command.opts() as { readonly config?: string };
   const asNumbers = config === undefined ? {} : mergeConfig(settings, command, config);
-  return { ...command.opts<Values<S>>(), asNumbers: asNumbers as Partial<Values<S>> };
+  return { ...(command.opts() as Values<S>), asNumbers: asNumbers as Partial<Values<S>> };
 }
 
 /** Returns the `asNumbers` of ReadValues. */
-function mergeConfig(settings: Settings, command: Command, file: string): Record<string, unknown> {
+function mergeConfig(settings: Settings, command: CommandUnknownOpts, file: string): Record<string, unknown> {
   const byName = new Map(Object.values(settings).map((each) => [each.option.name(), each]));
   const asNumbers: Record<string, unknown> = {};
   for (const [name, { written, typed }] of readConfig(file, [...byName.keys()])) {

@@ -20,3 +20,10 @@ export async function untilSignal<T>(reason: Error, work: (signal: AbortSignal) 
     for (const name of SIGNALS) process.off(name, onSignal);
   }
 }
+
+/** Resolves with the name of the first SIGINT, SIGTERM or SIGHUP. */
+export function stopSignal(): Promise<string> {
+  return new Promise((resolve) => {
+    for (const name of SIGNALS) process.on(name, () => resolve(name));
+  });
+}

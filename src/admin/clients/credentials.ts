@@ -156,9 +156,6 @@ async function usersOf(
 export interface ClientFlags extends GrantFlags, CredentialFlags {
   /** The path of a person's home. */
   readonly home?: string;
-  readonly all?: boolean;
-  /** The label of the one credential to revoke. */
-  readonly only?: string;
 }
 
 /**

@@ -134,8 +134,6 @@ export interface ClusterFlags {
   /** Seconds. */
   readonly timeout: number;
   readonly json?: boolean;
-  readonly learner?: boolean;
-  readonly force?: boolean;
   readonly dryRun?: boolean;
 }
 

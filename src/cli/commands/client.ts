@@ -2,8 +2,6 @@ import {
   addClientKey,
   addCredential,
   type Client,
-  type ClientFlags,
-  type CredentialFlags,
   change,
   changeCredential,
   existingClient,
@@ -14,7 +12,7 @@ import { grantFor, hasPermissions } from '../../admin/clients/grant.ts';
 import { type HomeFlags, provideHome } from '../../admin/clients/home.ts';
 import { actorJson, actorText, describeRights, rightsNotice } from '../../admin/clients/rights.ts';
 import { changeRights } from '../../admin/cluster-client.ts';
-import { clientOf } from '../../admin/discovery/find-servers.ts';
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { credentialsOf } from '../../core/namespace/credentials.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
@@ -23,16 +21,17 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { dryRunJson } from '../../text/dry-run.ts';
 import { printJson, printSecret, table } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
+import type { AddFlags, KeyFlags, ResumeFlags, RevokeFlags, SetFlags } from '../definitions/client.ts';
 
 /** Enough to find the key in the audit log. */
 const ID_DIGITS_SHOWN = 8;
 
-export async function runClientAdd(name: string, flags: ClientFlags): Promise<void> {
+export async function runClientAdd(name: string, flags: AddFlags): Promise<void> {
   printSecret(await addClientKey(name, flags));
 }
 
 /** Changes the rights of a client, and keeps its keys and tokens. */
-export async function runClientSet(name: string, flags: ClientFlags): Promise<void> {
+export async function runClientSet(name: string, flags: SetFlags): Promise<void> {
   const { rights: before } = await existingClient(name, flags);
   // A leader of release 0.4 would only list the clients.
   if (!(await hasPermissions(flags))) {
@@ -51,7 +50,7 @@ export async function runClientSet(name: string, flags: ClientFlags): Promise<vo
   }
 }
 
-export async function runClientRevoke(name: string, flags: ClientFlags): Promise<void> {
+export async function runClientRevoke(name: string, flags: RevokeFlags): Promise<void> {
   if (flags.only !== undefined) return await revokeOne(name, flags.only, flags);
   if (flags.dryRun === true) {
     const own = (await change(flags, undefined)).filter(({ rights }) => rights?.name === name);
@@ -62,7 +61,7 @@ export async function runClientRevoke(name: string, flags: ClientFlags): Promise
   print(flags, clients, `${name} is revoked`);
 }
 
-async function revokeOne(name: string, label: string, flags: ClientFlags): Promise<void> {
+async function revokeOne(name: string, label: string, flags: ClusterFlags): Promise<void> {
   const client = await existingClient(name, flags);
   const keyId = credentialsOf(client.rights).find((each) => each.label === label)?.keyId;
   if (keyId === undefined) {
@@ -76,7 +75,7 @@ async function revokeOne(name: string, label: string, flags: ClientFlags): Promi
   printOne(flags, left, `${label} of ${name} is revoked`);
 }
 
-export async function runClientResume(names: readonly string[], flags: ClientFlags): Promise<void> {
+export async function runClientResume(names: readonly string[], flags: ResumeFlags): Promise<void> {
   const all = flags.all === true;
   if (all === names.length > 0) {
     throw usageError('name the clients, or give --all', 'see: ringfs client list');
@@ -92,7 +91,7 @@ export async function runClientResume(names: readonly string[], flags: ClientFla
 const suspendedAmong = (clients: readonly ClientState[]): string[] =>
   clients.flatMap(({ rights }) => (rights?.suspended === true ? [rights.name] : []));
 
-export async function runClientList(name: string | undefined, flags: ClientFlags): Promise<void> {
+export async function runClientList(name: string | undefined, flags: ClusterFlags): Promise<void> {
   if (name !== undefined) {
     const client = await existingClient(name, flags);
     const suspended = client.rights.suspended === true ? ', but is suspended' : '';
@@ -131,7 +130,7 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
 }
 
 /** The keys and tokens of one client. */
-function printOne(flags: ClientFlags, client: Client, line: string): void {
+function printOne(flags: ClusterFlags, client: Client, line: string): void {
   if (flags.json === true) {
     print(flags, [client], line);
     return;
@@ -148,7 +147,7 @@ function printOne(flags: ClientFlags, client: Client, line: string): void {
   process.stdout.write(`${listed}\n${line}\n`);
 }
 
-function print(flags: ClientFlags, clients: readonly ClientState[], line: string): void {
+function print(flags: ClusterFlags, clients: readonly ClientState[], line: string): void {
   const all = clients.filter((client): client is Client => client.rights !== undefined);
   const rows = all.map(rowOf);
   if (flags.json === true) {
@@ -167,12 +166,13 @@ function print(flags: ClientFlags, clients: readonly ClientState[], line: string
   process.stdout.write(`${table(head, cells)}\n${line}\n`);
 }
 
-export async function runClientKey(name: string, flags: CredentialFlags): Promise<void> {
+export async function runClientKey(name: string, flags: KeyFlags): Promise<void> {
   printSecret(await addCredential(await existingClient(name, flags), flags));
 }
 
-export const runClientToken = (name: string, flags: CredentialFlags): Promise<void> =>
-  runClientKey(name, { ...flags, token: true });
+export async function runClientToken(name: string, flags: KeyFlags): Promise<void> {
+  printSecret(await addCredential(await existingClient(name, flags), { ...flags, token: true }));
+}
 
 export async function runClientHome(name: string, flags: HomeFlags): Promise<void> {
   const home = await provideHome(name, flags);

@@ -1,19 +1,13 @@
 import { type Change, find, type Member } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import { hasRightVoters, setVotersGoal } from '../../admin/enrol.ts';
-import {
-  addVoter,
-  checkAddition,
-  nodeIn,
-  type RemoveFlags,
-  removeServer,
-  upgradeCluster,
-} from '../../admin/members.ts';
+import { addVoter, checkAddition, nodeIn, removeServer, upgradeCluster } from '../../admin/members.ts';
 import { NodeClient } from '../../admin/node-client.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { dryRunJson } from '../../text/dry-run.ts';
 import { printJson, table } from '../../text/output.ts';
 import type { Peer } from '../../text/values.ts';
+import type { ClusterAddFlags, ClusterRemoveFlags, UpgradeFlags } from '../definitions/administration.ts';
 
 export function print(
   flags: ClusterFlags,
@@ -73,7 +67,7 @@ export async function runClusterTransfer(id: string, flags: ClusterFlags): Promi
   print(flags, members, `${id} is the leader`);
 }
 
-export async function runClusterAdd({ id, address }: Peer, flags: ClusterFlags): Promise<void> {
+export async function runClusterAdd({ id, address }: Peer, flags: ClusterAddFlags): Promise<void> {
   const client = clientOf(flags);
   const isAutomatic = (await client.leaderStatus()).votersGoal !== undefined;
   const learner = flags.learner === true || isAutomatic;
@@ -106,14 +100,10 @@ function progress(flags: ClusterFlags, id: string, member: Member | undefined): 
   process.stderr.write(`${id}: ${state}; it becomes a voter once it has caught up\n`);
 }
 
-export async function runClusterRemove(id: string, flags: ClusterFlags & RemoveFlags): Promise<void> {
+export async function runClusterRemove(id: string, flags: ClusterRemoveFlags): Promise<void> {
   const client = clientOf(flags);
   const { members, line } = await removeServer(client, new NodeClient(client), id, flags);
   print(flags, members, line, dryRunJson(flags));
-}
-
-export interface UpgradeFlags extends ClusterFlags {
-  readonly dryRun?: boolean;
 }
 
 export async function runClusterUpgrade(flags: UpgradeFlags): Promise<void> {

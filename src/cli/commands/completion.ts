@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import type { CommandUnknownOpts } from 'commander';
 import { chosenCluster } from '../../admin/discovery/chosen-cluster.ts';
 import { useAdministratorKeys } from '../../admin/discovery/keys.ts';
 import { withFiles } from '../../admin/file-session.ts';
@@ -74,7 +74,11 @@ export type ListTree = (
 ) => AsyncIterable<Pick<FileInfo, 'type'> & { readonly name: string }>;
 
 /** Words that can stand at the end of a command line. `words` begins after `ringfs`. */
-export async function candidates(root: Command, line: readonly string[], list: ListTree): Promise<string[]> {
+export async function candidates(
+  root: CommandUnknownOpts,
+  line: readonly string[],
+  list: ListTree,
+): Promise<string[]> {
   const words = line.slice(leadingOptions(line));
   // The last word is the value of an option.
   if (words.length === 0 && line.length > 0) return [];
@@ -112,7 +116,7 @@ async function treePaths(begin: string, list: ListTree): Promise<string[]> {
 }
 
 /** Prints candidates, one a line. Prints nothing if the cluster does not answer. */
-export async function runComplete(words: readonly string[], root: Command): Promise<void> {
+export async function runComplete(words: readonly string[], root: CommandUnknownOpts): Promise<void> {
   const flagValue = (flag: string): string | undefined => words[words.indexOf(flag) + 1 || words.length];
   const pathOf = (flag: string): string | undefined => {
     const text = flagValue(flag);

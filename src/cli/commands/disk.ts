@@ -1,12 +1,10 @@
-import { markDisk, type NewDisk } from '../../daemon/disks/disk-marker.ts';
+import { markDisk } from '../../daemon/disks/disk-marker.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
+import type { DiskFlags } from '../definitions/server.ts';
 
-export async function runDiskAdd(
-  directories: readonly string[],
-  flags: NewDisk & { readonly json?: boolean },
-): Promise<void> {
+export async function runDiskAdd(directories: readonly string[], flags: DiskFlags): Promise<void> {
   const disks = [];
   for (const directory of directories) {
     const { name, virtualNodes } = await markDisk(directory, flags).catch((error: NodeJS.ErrnoException) => {

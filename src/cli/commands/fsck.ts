@@ -1,6 +1,6 @@
 import { tmpdir } from 'node:os';
 import type { Member } from '../../admin/cluster-client.ts';
-import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
+import { clientOf } from '../../admin/discovery/find-servers.ts';
 import { Fsck, type FsckResult } from '../../admin/fsck/fsck.ts';
 import { compareReplicas, isWrong, type ReplicaCalls } from '../../admin/fsck/replicas.ts';
 import { type OpenCensus, openCensus } from '../../admin/open-census.ts';
@@ -15,13 +15,8 @@ import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
 import { copyRows, readDumpHeader } from '../../server/meta/maintenance/load-dump.ts';
 import { CliError } from '../../text/cli-error.ts';
+import type { FsckFlags } from '../definitions/administration.ts';
 import { FSCK_STATUS, FsckOutput, outcomeOf } from './fsck-output.ts';
-
-export interface FsckFlags extends ClusterFlags {
-  readonly repair?: boolean;
-  readonly fast?: boolean;
-  readonly scratch?: string;
-}
 
 /** Checks files and blocks of a running cluster. Throws CliError, also if it finds damage. */
 export async function runFsck(flags: FsckFlags): Promise<void> {

@@ -1,4 +1,4 @@
-import { type ClusterChoice, withAddresses } from '../../admin/discovery/cluster-choice.ts';
+import { withAddresses } from '../../admin/discovery/cluster-choice.ts';
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { type Erasure, erase } from '../../admin/erase.ts';
 import { clusterReport } from '../../admin/health/cluster-report.ts';
@@ -11,6 +11,7 @@ import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
+import type { GcFlags } from '../definitions/administration.ts';
 
 /** Long, because a pass reads and writes whole segments. */
 const PASS_TIMEOUT_MS = 600_000;
@@ -20,17 +21,6 @@ const PAST = 'To delete the history, run: ringfs gc --history 0';
 const HELD = `Implausibly many blocks belong to no file, so they are not collected. If the metadata is old or
 wrong, restore the right one. To delete these blocks, run: ringfs gc --release
 `;
-
-export interface GcFlags extends ClusterChoice {
-  readonly dryRun?: boolean;
-  readonly release?: boolean;
-  readonly now?: boolean;
-  readonly erase?: boolean;
-  /** Seconds. */
-  readonly olderThan?: number;
-  readonly history?: number;
-  readonly json?: boolean;
-}
 
 /** Runs a pass of garbage collection, or shows what one would delete. Throws CliError. */
 export async function runGc(addresses: readonly string[] | undefined, flags: GcFlags): Promise<void> {

@@ -1,5 +1,5 @@
 import { named } from '../../admin/clients/credentials.ts';
-import { type GrantFlags, grantFor } from '../../admin/clients/grant.ts';
+import { grantFor } from '../../admin/clients/grant.ts';
 import { actorJson, describeRights, machineAdvice } from '../../admin/clients/rights.ts';
 import { askForClients } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
@@ -16,19 +16,14 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { dryRunJson } from '../../text/dry-run.ts';
 import { numbered, printJson, printSecret, table } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-
-interface InviteFlags extends GrantFlags {
-  readonly uses: number;
-  /** Seconds. */
-  readonly expires: number;
-}
+import type { InviteClientFlags, InviteFlags } from '../definitions/invite.ts';
 
 /** The list names so many newcomers of one invitation. Its JSON has all. */
 const NAMES_SHOWN_MAX = 2;
 
 export const runInviteServer = (flags: InviteFlags): Promise<void> => create({ kind: 'server' }, flags);
 
-export async function runInviteClient(name: string | undefined, flags: InviteFlags): Promise<void> {
+export async function runInviteClient(name: string | undefined, flags: InviteClientFlags): Promise<void> {
   if (name !== undefined && flags.uses > 1) {
     throw usageError(
       'each client needs a name of its own',

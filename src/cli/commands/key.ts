@@ -5,9 +5,10 @@ import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { printSecret } from '../../text/output.ts';
+import type { NewKeyFlags } from '../definitions/key.ts';
 
 /** Throws CliError. */
-export async function runKeyNew(flags: { readonly encrypt?: boolean; readonly out?: string }): Promise<void> {
+export async function runKeyNew(flags: NewKeyFlags): Promise<void> {
   const { encrypt = false, out } = flags;
   if (out === undefined) return printSecret(newKeyFile(encrypt));
   try {

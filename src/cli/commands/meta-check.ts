@@ -6,13 +6,7 @@ import { withScratch } from '../../daemon/maintenance/scratch.ts';
 import { withAdvice } from '../../daemon/maintenance/stopped-server.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered, printJson } from '../../text/output.ts';
-
-export interface CheckFlags {
-  readonly data?: string;
-  readonly dump?: string;
-  readonly scratch?: string;
-  readonly json?: boolean;
-}
+import type { CheckFlags } from '../definitions/meta.ts';
 
 /**
  * Checks the metadata of a stopped server, or of a dump. Throws CliError, also if it finds

@@ -1,5 +1,5 @@
 import path from 'node:path';
-import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
+import { clientOf } from '../../admin/discovery/find-servers.ts';
 import { deniedError } from '../../admin/no-servers.ts';
 import { defined } from '../../base/assert.ts';
 import { toHex } from '../../base/bytes.ts';
@@ -11,12 +11,7 @@ import { CallDenied, fetchDump } from '../../io/grpc/admin-client.ts';
 import { encodeDump } from '../../server/meta/maintenance/dump-format.ts';
 import { offlineDump } from '../../server/meta/maintenance/offline-dump.ts';
 import { CliError } from '../../text/cli-error.ts';
-
-export interface DumpFlags extends ClusterFlags {
-  readonly out: string;
-  /** Id of the server that sends its copy. Default: the leader. */
-  readonly from?: string;
-}
+import type { DumpFlags } from '../definitions/meta.ts';
 
 /** Writes the metadata of a running cluster, or of a stopped server, to a file. Throws CliError. */
 export async function runMetaDump(flags: DumpFlags): Promise<void> {

@@ -17,19 +17,9 @@ import {
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
-import { formatPeers, type Peer } from '../../text/values.ts';
+import { formatPeers } from '../../text/values.ts';
+import type { LoadFlags } from '../definitions/meta.ts';
 import { recoveredClientsLines } from './recovered-clients.ts';
-
-export interface LoadFlags {
-  readonly data: string;
-  readonly id: string;
-  readonly peers: readonly Peer[];
-  readonly clusterId?: string;
-  readonly besideBlocks?: boolean;
-  readonly keepClients?: boolean;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
-}
 
 /** Folder of a load in progress. The next load deletes what an interrupted one has left there. */
 const UNFINISHED = 'meta.loading';

@@ -10,15 +10,8 @@ import {
 } from '../../server/meta/maintenance/force-single.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { numbered, printJson } from '../../text/output.ts';
+import type { RecoverFlags } from '../definitions/meta.ts';
 import { recoveredClientsLines } from './recovered-clients.ts';
-
-export interface RecoverFlags {
-  readonly data: string;
-  readonly forceNewCluster?: boolean;
-  readonly keepClients?: boolean;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
-}
 
 /**
  * Makes a surviving server the only member of its cluster, or only prints the consequences. Throws

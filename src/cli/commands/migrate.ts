@@ -10,18 +10,7 @@ import type { VerifiedRows } from '../../migrate/verify-rows.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../text/progress-bar.ts';
-
-export interface MigrateFlags {
-  readonly data?: string;
-  readonly to?: string;
-  readonly survey?: string;
-  readonly with?: readonly string[];
-  readonly without?: readonly string[];
-  readonly dump?: string;
-  readonly out?: string;
-  readonly acceptLoss?: boolean;
-  readonly json?: boolean;
-}
+import type { MigrateFlags } from '../definitions/migrate.ts';
 
 interface Report {
   readonly json: object;

@@ -1,11 +1,10 @@
-import { clientOf } from '../../admin/discovery/find-servers.ts';
+import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import {
   checkOwnersAnswer,
   drainWithProgress,
   expectedCost,
   leftOf,
   NodeClient,
-  type NodeFlags,
   reportsOf,
   warnOfCost,
 } from '../../admin/node-client.ts';
@@ -13,8 +12,9 @@ import type { BlockNodes } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { dryRunJson } from '../../text/dry-run.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
+import type { DrainFlags, NodeRemoveFlags } from '../definitions/administration.ts';
 
-function print(flags: NodeFlags, nodes: BlockNodes, line: string): void {
+function print(flags: ClusterFlags, nodes: BlockNodes, line: string): void {
   const reports = reportsOf(nodes);
   const { cost } = nodes;
   if (flags.json === true) {
@@ -35,7 +35,7 @@ function print(flags: NodeFlags, nodes: BlockNodes, line: string): void {
   process.stdout.write(`${table(head, rows)}\n${line}\n`);
 }
 
-export async function runNodeList(flags: NodeFlags): Promise<void> {
+export async function runNodeList(flags: ClusterFlags): Promise<void> {
   const nodes = await new NodeClient(clientOf(flags)).list();
   const taking = reportsOf(nodes).filter((node) => node.mode === 'active' && node.alive);
   print(
@@ -45,7 +45,7 @@ export async function runNodeList(flags: NodeFlags): Promise<void> {
   );
 }
 
-export async function runNodeDrain(id: string, flags: NodeFlags): Promise<void> {
+export async function runNodeDrain(id: string, flags: DrainFlags): Promise<void> {
   const client = new NodeClient(clientOf(flags));
   const force = flags.force === true;
   const nodes = await client.change({ id, mode: BlockNodeMode.DRAINING, force });
@@ -58,7 +58,7 @@ export async function runNodeDrain(id: string, flags: NodeFlags): Promise<void> 
   print(flags, drained, `${id} has handed over all blocks: stop it, then: ringfs node remove ${id}`);
 }
 
-export async function runNodeAdd(id: string, flags: NodeFlags): Promise<void> {
+export async function runNodeAdd(id: string, flags: ClusterFlags): Promise<void> {
   const nodes = await new NodeClient(clientOf(flags)).change({
     id,
     mode: BlockNodeMode.UNSPECIFIED,
@@ -68,7 +68,7 @@ export async function runNodeAdd(id: string, flags: NodeFlags): Promise<void> {
   print(flags, nodes, alive ? `${id} takes new blocks` : `${id} takes new blocks once it is started`);
 }
 
-export async function runNodeRemove(id: string, flags: NodeFlags): Promise<void> {
+export async function runNodeRemove(id: string, flags: NodeRemoveFlags): Promise<void> {
   const force = flags.force === true;
   const nodes = await new NodeClient(clientOf(flags)).change(
     { id, mode: BlockNodeMode.REMOVED, force },

@@ -1,7 +1,7 @@
 import { createInterface } from 'node:readline';
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { erase } from '../../admin/erase.ts';
-import { type FileFlags, type Hints, messageOf, withHints } from '../../admin/file-session.ts';
+import { type Hints, messageOf, withHints } from '../../admin/file-session.ts';
 import { defined } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
 import { type AskPurge, askingAs, purgeOwn } from '../../library/own-purge.ts';
@@ -9,16 +9,10 @@ import { type PurgeInfo, purge } from '../../library/purge.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
+import type { PurgeFlags } from '../definitions/purge.ts';
 import { keylessMount, treePathThrough } from '../keyless.ts';
 import { NEEDS_KEY } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
-
-interface PurgeFlags extends FileFlags {
-  readonly wait?: boolean;
-  readonly yes?: boolean;
-  readonly lenient?: boolean;
-  readonly dryRun?: boolean;
-}
 
 type Confirm = (plan: PurgeInfo) => Promise<boolean>;
 

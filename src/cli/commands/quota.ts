@@ -3,23 +3,12 @@ import { ownerId } from '../../admin/owners.ts';
 import { type DefaultQuota, hasOwnLimit, Quotas, type QuotaTarget } from '../../library/quotas.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { printJson } from '../../text/output.ts';
+import type { RemoveFlags, SetFlags, TargetFlags } from '../definitions/quota.ts';
 import { keylessMount } from '../keyless.ts';
 import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
 import { callersQuotas, type GetQuotas, type TypedTarget, withOwnQuotas } from './own-quota.ts';
 import { nameOf, printQuotas } from './quota-table.ts';
-
-interface TargetFlags extends FileFlags {
-  readonly user?: string;
-  readonly group?: string;
-  readonly default?: boolean;
-}
-
-interface SetFlags extends TargetFlags {
-  readonly bytes?: number | 'none';
-  readonly files?: number | 'none';
-  readonly force?: boolean;
-}
 
 const HINTS: Hints = {
   ENOENT: PATHS,
@@ -126,7 +115,7 @@ export async function runList(flags: FileFlags): Promise<void> {
   });
 }
 
-export async function runRemove(path: string | undefined, flags: TargetFlags): Promise<void> {
+export async function runRemove(path: string | undefined, flags: RemoveFlags): Promise<void> {
   if (flags.default === true) return await withDefault(path, flags, (quotas) => removeDefault(flags, quotas));
   await withTarget(flags, targetOf(path, flags), async (quotas, target) => {
     if (flags.dryRun !== true) {

@@ -7,10 +7,9 @@ import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
 import { printJson, table } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
+import type { ChangeFlags } from '../definitions/retention.ts';
 import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
-
-type ChangeFlags = FileFlags & { readonly force?: boolean };
 
 const HINTS: Hints = { EBUSY: 'if you mean that, add --force', EACCES: NEEDS_KEY };
 

@@ -13,11 +13,8 @@ import { fittedTable, TABLE_COLUMNS } from '../../text/fitted-table.ts';
 import { timeText } from '../../text/local-time.ts';
 import { formatBytes, numbered, plainTable, printJson, write } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
+import type { SessionsFlags } from '../definitions/inspection.ts';
 import { loadTable, whatOf } from './load-table.ts';
-
-export interface SessionsFlags extends ClusterFlags {
-  readonly long?: boolean;
-}
 
 /** Lists the sessions of the cluster, or one with all that it holds. Throws CliError. */
 export async function runSessions(id: number | undefined, flags: SessionsFlags): Promise<void> {

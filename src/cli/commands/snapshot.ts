@@ -13,6 +13,7 @@ import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
 import { refuseAmbiguous } from '../ambiguous-paths.ts';
+import type { CreateFlags, RestoreFlags, ScheduleFlags } from '../definitions/snapshot.ts';
 import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
 import { copying, reportCopy, sumsText } from './history/restore.ts';
@@ -36,7 +37,7 @@ function checkName(name: string, lengthMax?: number): void {
 export async function runCreate(
   directory: string,
   given: string | undefined,
-  flags: FileFlags & { readonly strict?: boolean },
+  flags: CreateFlags,
 ): Promise<void> {
   const name = given ?? utcText(instantOfMs(Date.now())).replaceAll(':', '.');
   checkName(name);
@@ -99,11 +100,7 @@ const cellsOf = ({ name, path, taken, silentClients, purged }: SnapshotInfo): st
   ].join('; '),
 ];
 
-export async function runRestore(
-  name: string,
-  path: string | undefined,
-  flags: FileFlags & { readonly to?: string; readonly skipMissing?: boolean },
-): Promise<void> {
+export async function runRestore(name: string, path: string | undefined, flags: RestoreFlags): Promise<void> {
   const hints = {
     EEXIST: 'move it aside, or name another place with --to',
     ENOENT: `the source is below the directory of the snapshot, and the directory of the copy must exist; ${SEE_LIST}`,
@@ -142,11 +139,7 @@ export async function runDelete(names: readonly string[], flags: FileFlags): Pro
   });
 }
 
-export async function runSchedule(
-  directory: string,
-  name: string,
-  flags: FileFlags & { readonly every: number; readonly keep: number },
-): Promise<void> {
+export async function runSchedule(directory: string, name: string, flags: ScheduleFlags): Promise<void> {
   checkName(name, SCHEDULE_NAME_LENGTH_MAX);
   const hints = {
     ENOENT: PATHS,

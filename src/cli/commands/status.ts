@@ -1,4 +1,4 @@
-import { type ClusterChoice, withAddresses } from '../../admin/discovery/cluster-choice.ts';
+import { withAddresses } from '../../admin/discovery/cluster-choice.ts';
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { type ReportWithSpace, withFreeSpace } from '../../admin/free-space.ts';
 import { drainFinding, silentClientFindings } from '../../admin/health/cluster-findings.ts';
@@ -16,12 +16,8 @@ import { CliError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { wrap } from '../../text/wrap.ts';
+import type { StatusFlags } from '../definitions/administration.ts';
 import { STATUS_COLUMNS, serverLines } from './status-table.ts';
-
-export interface StatusFlags extends ClusterChoice {
-  readonly json?: boolean;
-  readonly check?: boolean;
-}
 
 export async function runStatus(addresses: readonly string[] | undefined, flags: StatusFlags): Promise<void> {
   const report = await withFreeSpace(await clusterReport(findServers(withAddresses(addresses, flags))));

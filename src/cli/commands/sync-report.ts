@@ -4,18 +4,13 @@ import { STATE_DIRECTORY } from '../../ports/local-folder.ts';
 import type { Step } from '../../sync/plan.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { printable, shown } from '../../text/terminal-text.ts';
-
-export interface ReportFlags {
-  readonly trashDays: number;
-  readonly verbose?: boolean;
-  readonly json?: boolean;
-}
+import type { SyncFlags } from '../definitions/sync.ts';
 
 /** Problems that are printed. More would hide the first ones. */
 const PROBLEMS_SHOWN_MAX = 20;
 
 /** The output of --dry-run. */
-export function reportPlan(plan: Pick<FolderResult, 'steps' | 'problems'>, { json }: ReportFlags): void {
+export function reportPlan(plan: Pick<FolderResult, 'steps' | 'problems'>, { json }: SyncFlags): void {
   const steps = plan.steps.filter(isVisible);
   if (json === true) {
     printJson({ steps: steps.map(describe), problems: plan.problems });
@@ -25,7 +20,7 @@ export function reportPlan(plan: Pick<FolderResult, 'steps' | 'problems'>, { jso
   if (plan.problems.length > 0) process.stderr.write(`ringfs: ${problemsOf(plan, 'can')}\n`);
 }
 
-export function reportResult(result: FolderResult, flags: ReportFlags): void {
+export function reportResult(result: FolderResult, flags: SyncFlags): void {
   const { conflicts, problems, sentBytes, trashed } = result;
   const changes = result.steps.filter(isVisible);
   if (flags.json === true) {

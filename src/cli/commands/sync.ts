@@ -1,7 +1,6 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseMountInfo } from '../../../mount/mount-point.ts';
-import type { ClusterChoice } from '../../admin/discovery/cluster-choice.ts';
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { contactAdvice, noServersError } from '../../admin/no-servers.ts';
@@ -27,28 +26,15 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { printJson } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { printable, printableLines, shown } from '../../text/terminal-text.ts';
+import { stopSignal } from '../../text/until-signal.ts';
+import type { SyncFlags } from '../definitions/sync.ts';
 import { isVisible, problemsOf, reportPlan, reportResult } from './sync-report.ts';
-
-export interface SyncFlags extends ClusterChoice {
-  readonly watch?: boolean;
-  readonly dryRun?: boolean;
-  readonly deleteMany?: boolean;
-  readonly forgetDisks?: boolean;
-  readonly trashDays: number;
-  readonly verbose?: boolean;
-  readonly json?: boolean;
-}
 
 const RECOVERED =
   'ringfs: the cluster was restored since the last sync; this sync deletes nothing, and keeps both sides\n';
 
-/** With --watch, ends when `stopped` resolves. Throws CliError. */
-export async function runSync(
-  local: string,
-  remote: string,
-  flags: SyncFlags,
-  stopped: () => Promise<unknown>,
-): Promise<void> {
+/** With --watch, ends at a signal. Throws CliError. */
+export async function runSync(local: string, remote: string, flags: SyncFlags): Promise<void> {
   if (flags.watch === true && flags.dryRun === true) {
     throw usageError('--watch and --dry-run exclude each other');
   }
@@ -75,7 +61,7 @@ export async function runSync(
     const directoryMode = top && (await modeWithoutListAt(files, `/${remote}`, top));
     const open = (): SyncedFolder => new SyncedFolder(files, local, remote, { ...options, directoryMode });
     if (flags.dryRun === true) reportPlan(await open().compare(), flags);
-    else await syncFolder(open(), { flags, bar, stopped });
+    else await syncFolder(open(), { flags, bar });
   } catch (thrown) {
     throw withAdvice(thrown, local);
   } finally {
@@ -91,7 +77,6 @@ function mountPoints(): string[] {
 interface Running {
   readonly flags: SyncFlags;
   readonly bar: ProgressBar;
-  readonly stopped: () => Promise<unknown>;
 }
 
 async function syncFolder(folder: SyncedFolder, running: Running): Promise<void> {
@@ -107,9 +92,9 @@ async function syncFolder(folder: SyncedFolder, running: Running): Promise<void>
 }
 
 /** Prints each result that has changes or other problems than the one before. */
-async function follow(folder: SyncedFolder, { flags, bar, stopped }: Running): Promise<void> {
+async function follow(folder: SyncedFolder, { flags, bar }: Running): Promise<void> {
   const stop = new AbortController();
-  void stopped().then(() => stop.abort());
+  void stopSignal().then(() => stop.abort());
   const say = (message: string): void => {
     bar.end();
     process.stderr.write(`ringfs: ${printableLines(message)}\n`);
@@ -163,7 +148,7 @@ function withAdvice(thrown: unknown, local: string): unknown {
 }
 
 /** Lists the conflict copies in a folder, of this machine and of others. */
-export async function runConflicts(local: string, { json }: { readonly json?: boolean }): Promise<void> {
+export async function runConflicts(local: string, { json }: Pick<SyncFlags, 'json'>): Promise<void> {
   const names = await namesBelow(local).catch((thrown: unknown) => {
     throw new CliError((thrown as Error).message);
   });

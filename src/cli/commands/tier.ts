@@ -6,26 +6,17 @@ import { type NodeAnswers, TierClient } from '../../admin/tier-client.ts';
 import { availableBytes, takesBlocks } from '../../core/namespace/block-nodes.ts';
 import { bucketUrl } from '../../core/tiers/names.ts';
 import { activeTier, isActive } from '../../core/tiers/tier.ts';
-import { type Bucket, type Code, type Tier, TierMode } from '../../gen/ringfs/v1/tiers.ts';
-import { type BucketFlags, bucketOf } from '../../text/bucket-url.ts';
+import { type Bucket, type Tier, TierMode } from '../../gen/ringfs/v1/tiers.ts';
+import { bucketOf } from '../../text/bucket-url.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
-
-interface TierFlags extends ClusterFlags, BucketFlags {
-  readonly code?: Code;
-  readonly after?: number;
-  readonly writeThrough?: boolean;
-  /** False with --no-wait. */
-  readonly wait?: boolean;
-  readonly loseData?: boolean;
-  readonly dryRun?: boolean;
-}
+import type { AddFlags, DrainFlags, RemoveFlags, SetFlags } from '../definitions/tier.ts';
 
 /** Runs `work`, and prints the tiers with the line that it returns. */
 async function withTiers(
-  flags: TierFlags,
+  flags: ClusterFlags,
   work: (client: TierClient) => Promise<string | undefined>,
 ): Promise<void> {
   const client = await TierClient.open(clientOf(flags));
@@ -57,9 +48,9 @@ const tableOf = (tiers: readonly TierReport[]): string =>
     ]),
   );
 
-export const runList = (flags: TierFlags): Promise<void> => withTiers(flags, async () => undefined);
+export const runList = (flags: ClusterFlags): Promise<void> => withTiers(flags, async () => undefined);
 
-export async function runAdd(name: string, url: string | undefined, flags: TierFlags): Promise<void> {
+export async function runAdd(name: string, url: string | undefined, flags: AddFlags): Promise<void> {
   const { code, after, writeThrough = false } = flags;
   if ((url === undefined) === (code === undefined)) {
     throw usageError('name a bucket, or --code, and only one of them');
@@ -83,7 +74,7 @@ function warnOfProbe({ warnings, absent }: NodeAnswers): void {
   if (absent.length > 0) warn(`${absent.join(', ')} did not try the bucket; each block node needs its key`);
 }
 
-export async function runSet(name: string, flags: TierFlags): Promise<void> {
+export async function runSet(name: string, flags: SetFlags): Promise<void> {
   const moves = (flags.endpoint ?? flags.region ?? flags.profile) !== undefined;
   if (!moves && flags.after === undefined) {
     throw usageError('name --after, --endpoint, --region or --profile');
@@ -106,7 +97,7 @@ function bucketOfTier({ name, bucket }: Tier): Bucket {
 }
 
 /** The bucket of the tier at the address of the flags, once each node has found it there. */
-async function triedAddress(client: TierClient, tier: Tier, flags: TierFlags): Promise<Bucket> {
+async function triedAddress(client: TierClient, tier: Tier, flags: SetFlags): Promise<Bucket> {
   const old = bucketOfTier(tier);
   const { endpoint = old.endpoint, region = old.region, profile = old.profile } = flags;
   const bucket = { ...old, endpoint, region, profile };
@@ -121,7 +112,7 @@ async function triedAddress(client: TierClient, tier: Tier, flags: TierFlags): P
   return bucket;
 }
 
-export function runTakeOver(name: string, flags: TierFlags): Promise<void> {
+export function runTakeOver(name: string, flags: ClusterFlags): Promise<void> {
   const dryRun = flags.dryRun === true;
   return withTiers(flags, async (client) => {
     const tier = await client.named(name);
@@ -142,7 +133,7 @@ function amountOf({ use }: Tier): string {
   return `${numbered(use?.forms ?? 0, 'block')} (${formatBytes(use?.contentBytes ?? 0)})`;
 }
 
-export function runResume(name: string, flags: TierFlags): Promise<void> {
+export function runResume(name: string, flags: ClusterFlags): Promise<void> {
   return withTiers(flags, async (client) => {
     await client.change({
       $case: 'set',
@@ -152,7 +143,7 @@ export function runResume(name: string, flags: TierFlags): Promise<void> {
   });
 }
 
-export function runDrain(name: string, flags: TierFlags): Promise<void> {
+export function runDrain(name: string, flags: DrainFlags): Promise<void> {
   return withTiers(flags, async (client) => {
     const tier = await client.named(name);
     if (isActive(tier) && flags.force !== true) await checkRoom(client, tier);
@@ -180,7 +171,7 @@ async function checkRoom(client: TierClient, { name, code, use }: Tier): Promise
   );
 }
 
-async function untilEmpty(client: TierClient, name: string, { json }: TierFlags): Promise<void> {
+async function untilEmpty(client: TierClient, name: string, { json }: ClusterFlags): Promise<void> {
   const bar = new ProgressBar({ quiet: json === true, lines: true });
   try {
     for (let [total, before] = [0, '']; ; ) {
@@ -202,7 +193,7 @@ async function untilEmpty(client: TierClient, name: string, { json }: TierFlags)
   }
 }
 
-export function runRemove(name: string, flags: TierFlags): Promise<void> {
+export function runRemove(name: string, flags: RemoveFlags): Promise<void> {
   return withTiers(flags, async (client) => {
     const tier = await client.named(name);
     const { forms = 0, deadForms = 0 } = tier.use ?? {};

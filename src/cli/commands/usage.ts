@@ -1,5 +1,5 @@
 import { ClusterClient } from '../../admin/cluster-client.ts';
-import { type FileFlags, type Hints, type Session, withHints } from '../../admin/file-session.ts';
+import { type Hints, type Session, withHints } from '../../admin/file-session.ts';
 import { userNames } from '../../admin/user-names.ts';
 import { ownerNames } from '../../io/os/owner-names.ts';
 import { type QuotaInfo, Quotas, type UsageList } from '../../library/quotas.ts';
@@ -7,18 +7,12 @@ import { usageError } from '../../text/cli-error.ts';
 import { fittedTable } from '../../text/fitted-table.ts';
 import { numbered, printJson, write } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
+import type { UsageFlags } from '../definitions/quota.ts';
 import { NEEDS_KEY, PATHS } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
 import { DEFAULT_NOTE, QUOTA_COLUMNS, quotaCells } from './quota-table.ts';
 
 type Kind = QuotaInfo['type'];
-
-interface UsageFlags extends FileFlags {
-  readonly by?: Kind;
-  readonly sort: 'bytes' | 'files';
-  readonly top?: number;
-  readonly all?: boolean;
-}
 
 interface Section extends UsageList {
   readonly kind: Kind;

@@ -1,10 +1,9 @@
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
-import type { FileFlags } from '../../admin/file-session.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { NoServersError } from '../../library/index.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { type DryRunFlags, didOrWould, dryRunJson } from '../../text/dry-run.ts';
+import { didOrWould, dryRunJson } from '../../text/dry-run.ts';
 import { formatBytes, printJson, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
 import { lostLimits } from '../../volumes/fullness.ts';
@@ -12,11 +11,7 @@ import type { OnUnreadable } from '../../volumes/records.ts';
 import { VolumeClient } from '../../volumes/volume-client.ts';
 import { asVolumeError } from '../../volumes/volume-error.ts';
 import type { Volume, Volumes } from '../../volumes/volumes.ts';
-
-interface VolumeFlags extends FileFlags, DryRunFlags {
-  readonly root: string;
-  readonly deleted?: boolean;
-}
+import type { ListFlags, VolumeFlags } from '../definitions/volume.ts';
 
 type Listed = Volume & { readonly deleted?: string };
 
@@ -46,7 +41,7 @@ async function deletedOf(volumes: Volumes, onUnreadable: OnUnreadable): Promise<
   return listed;
 }
 
-export async function runList(flags: VolumeFlags): Promise<void> {
+export async function runList(flags: ListFlags): Promise<void> {
   const problems: string[] = [];
   const note: OnUnreadable = ({ message }) => problems.push(message);
   const listed = await withVolumes<Listed[]>(flags, (volumes) =>

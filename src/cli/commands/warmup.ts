@@ -14,10 +14,7 @@ import { NoServersError, TreeClient } from '../../library/tree-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { formatBytes, numbered } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
-
-export interface WarmupFlags {
-  readonly quiet?: boolean;
-}
+import type { WarmupFlags } from '../definitions/mount.ts';
 
 /**
  * Blocks that are fetched at the same time. They have at most 32 MiB, which the cache can queue.

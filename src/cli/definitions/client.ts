@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { parseOwner, parseServerId, parseTreeFolder, space } from '../../text/values.ts';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 import { dryRun } from './guards.ts';
 import { pathOption, takingTreePaths } from './mount-path.ts';
 
@@ -27,13 +27,13 @@ another user.
 const LINK_HELP = `
 People make links on the web page. A link lets everybody who has it read one file or folder, until it expires.`;
 
-const label = (): Option =>
+const label = () =>
   new Option('--label <label>', 'tells it from the others of this name, such as laptop').argParser(
     parseServerId,
   );
 
 /** The flags that choose the rights of a name. */
-export const withRights = (command: Command): Command =>
+export const withRights = sharedOptions((command) =>
   takingTreePaths(command, pathOption)
     .option('--user <account>', 'a person with the uid of this account, whose groups follow the account')
     .option(
@@ -54,29 +54,29 @@ export const withRights = (command: Command): Command =>
     )
     .option('--root', 'let it use the files of all users as root, like no_root_squash of NFS')
     .option('--read-only', 'let it change nothing')
-    .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder);
+    .option('--path <dir>', 'let it use only this directory, which is its root directory', parseTreeFolder),
+);
 
-export function addClient(root: Command): void {
+export function addClient(root: Command) {
   const client = root
     .command('client')
     .description('people and machines with keys of their own: add, home, set, key, token, list, revoke')
     .addHelpText('after', CLIENT_HELP);
-  const add = (name: string): Command => askingLeader(client.command(name), 'give up after this time');
-  const changing = (name: string): Command =>
+  const add = (name: string) => askingLeader(client.command(name), 'give up after this time');
+  const changing = (name: string) =>
     withRights(add(name))
       .argument('<name>', 'client', parseServerId)
       .addOption(
         new Option('--read-write', 'let a client that could only read change files').conflicts('readOnly'),
       )
       .option('--no-squash', 'end --squash: a person becomes a machine, whose root is squashed');
-  changing('add')
+  const adding = changing('add')
     .description('print a key for a new client, or for an old one, whose earlier keys and tokens then end')
     .option('--token', 'print a token for gateways instead of a key for mounts')
-    .addOption(label())
-    .action(lazily(commands.client, (module) => module.runClientAdd));
-  changing('set')
-    .description('change the rights of a client; its keys and tokens stay')
-    .action(lazily(commands.client, (module) => module.runClientSet));
+    .addOption(label());
+  adding.action(lazily(() => import('../commands/client.ts'), 'runClientAdd'));
+  const set = changing('set').description('change the rights of a client; its keys and tokens stay');
+  set.action(lazily(() => import('../commands/client.ts'), 'runClientSet'));
   takingTreePaths(add('home'), pathOption)
     .description('give a person a home directory, a quota and a token')
     .argument('<name>', 'client', parseServerId)
@@ -87,50 +87,57 @@ export function addClient(root: Command): void {
     .option('--quota <size>', 'limit of the home, such as 50G', space('--quota'))
     .option('--path <dir>', 'the home (default: as before, or /home/NAME)', parseTreeFolder)
     .addHelpText('after', HOME_HELP)
-    .action(lazily(commands.client, (module) => module.runClientHome));
-  add('key')
+    .action(lazily(() => import('../commands/client.ts'), 'runClientHome'));
+  const key = add('key')
     .description('print a further key of a client, for a mount; nothing ends')
     .argument('<name>', 'client', parseServerId)
-    .addOption(label())
-    .action(lazily(commands.client, (module) => module.runClientKey));
+    .addOption(label());
+  key.action(lazily(() => import('../commands/client.ts'), 'runClientKey'));
   add('token')
     .description('print a further token of a client, for the web page and other gateways; nothing ends')
     .argument('<name>', 'client', parseServerId)
     .addOption(label())
-    .action(lazily(commands.client, (module) => module.runClientToken));
+    .action(lazily(() => import('../commands/client.ts'), 'runClientToken'));
   add('list')
     .description('show the clients, their rights, and where they are connected from')
     .argument('[name]', 'show the keys and tokens of this client', parseServerId)
-    .action(lazily(commands.client, (module) => module.runClientList));
-  add('resume')
+    .action(lazily(() => import('../commands/client.ts'), 'runClientList'));
+  const resume = add('resume')
     .description('accept the keys of clients again that a restore or a forced recovery has suspended')
     .argument('[names...]', 'clients', (name: string, names: readonly string[] = []) => [
       ...names,
       parseServerId(name),
     ])
-    .option('--all', 'all suspended clients; first revoke those that must stay out')
-    .action(lazily(commands.client, (module) => module.runClientResume));
-  add('revoke')
+    .option('--all', 'all suspended clients; first revoke those that must stay out');
+  resume.action(lazily(() => import('../commands/client.ts'), 'runClientResume'));
+  const revoke = add('revoke')
     .description('disconnect a client, and refuse all its keys, tokens and links')
     .argument('<name>', 'client', parseServerId)
     .option('--only <label>', 'end only this key or token, with its links', parseServerId)
-    .addOption(dryRun())
-    .action(lazily(commands.client, (module) => module.runClientRevoke));
+    .addOption(dryRun());
+  revoke.action(lazily(() => import('../commands/client.ts'), 'runClientRevoke'));
+  return { adding, set, key, resume, revoke };
 }
+
+export type AddFlags = Flags<typeof addClient, 'adding'>;
+export type SetFlags = Flags<typeof addClient, 'set'>;
+export type KeyFlags = Flags<typeof addClient, 'key'>;
+export type ResumeFlags = Flags<typeof addClient, 'resume'>;
+export type RevokeFlags = Flags<typeof addClient, 'revoke'>;
 
 export function addLink(root: Command): void {
   const link = root
     .command('link')
     .description('links to files and folders that people have shared: list, revoke')
     .addHelpText('after', LINK_HELP);
-  const add = (name: string): Command => askingLeader(link.command(name), 'give up after this time');
+  const add = (name: string) => askingLeader(link.command(name), 'give up after this time');
   add('list')
     .description('show the open links')
     .argument('[name]', 'only those of this client', parseServerId)
-    .action(lazily(commands.link, (module) => module.runLinkList));
+    .action(lazily(() => import('../commands/link.ts'), 'runLinkList'));
   add('revoke')
     .description('end a link')
     .argument('<id>', 'as in ringfs link list, or the address of the link')
     .addOption(dryRun())
-    .action(lazily(commands.link, (module) => module.runLinkRevoke));
+    .action(lazily(() => import('../commands/link.ts'), 'runLinkRevoke'));
 }

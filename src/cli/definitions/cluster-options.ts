@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import type { CommandUnknownOpts } from 'commander';
 import type { ChosenCluster } from '../../admin/discovery/chosen-cluster.ts';
 import { DEFAULT_DATA, SERVERS_VARIABLE } from '../../admin/discovery/cluster-choice.ts';
 import { CLUSTER_FLAGS, leadingOptions } from '../../base/leading-options.ts';
@@ -18,13 +18,14 @@ Elsewhere, a machine that is set up has both in /etc/ringfs.`;
 /** It runs if its group is named alone. */
 export const DEFAULT_SUBCOMMAND = 'run';
 
-const has = (command: Command, flag: string): boolean => command.options.some(({ long }) => long === flag);
+const has = (command: CommandUnknownOpts, flag: string): boolean =>
+  command.options.some(({ long }) => long === flag);
 
 /**
  * `args` with the options of a cluster behind the name of the command, which parses them. A command
  * that has none of them needs no cluster, and does not get them.
  */
-export function withCommandFirst(root: Command, args: readonly string[]): string[] {
+export function withCommandFirst(root: CommandUnknownOpts, args: readonly string[]): string[] {
   const [names, options, rest]: [string[], string[], string[]] = [[], [], [...args]];
   let command = root;
   while (command.commands.length > 0) {
@@ -42,13 +43,13 @@ export function withCommandFirst(root: Command, args: readonly string[]): string
 /** These have further sources of a key, or go on without one. They choose by themselves. */
 const CHOOSING_ITSELF: readonly string[] = ['server', 'mount', 'keeper', 'debug'];
 
-export const getsChosenCluster = (command: Command): boolean =>
+export const getsChosenCluster = (command: CommandUnknownOpts): boolean =>
   has(command, '--key') && (!CHOOSING_ITSELF.includes(command.name()) || command.parent?.name() === 'invite');
 
 /** Gives a command its servers and its key, before it runs. Throws CliError. */
-export async function chooseCluster(_root: Command, command: Command): Promise<void> {
+export async function chooseCluster(_root: CommandUnknownOpts, command: CommandUnknownOpts): Promise<void> {
   if (!getsChosenCluster(command)) return;
-  const flags = command.opts<ChosenCluster>();
+  const flags = command.opts() as ChosenCluster;
   const servers = flags.servers ?? serversInArgument(command);
   const [{ chosenCluster, warnOfRealCluster }, { useAdministratorKeys }] = await Promise.all([
     import('../../admin/discovery/chosen-cluster.ts'),
@@ -73,5 +74,8 @@ export async function chooseCluster(_root: Command, command: Command): Promise<v
 }
 
 /** `ringfs status HOST:PORT`. Other arguments that make a list are paths. */
-const serversInArgument = ({ registeredArguments, processedArgs }: Command): readonly string[] | undefined =>
-  registeredArguments[0]?.name() === 'addresses' ? processedArgs[0] : undefined;
+const serversInArgument = ({
+  registeredArguments,
+  processedArgs,
+}: CommandUnknownOpts): readonly string[] | undefined =>
+  registeredArguments[0]?.name() === 'addresses' ? (processedArgs[0] as string[] | undefined) : undefined;

@@ -1,7 +1,7 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
 import { integer, parseOctalMode } from '../../text/values.ts';
 import { parseAge, parseSizeTest, parseType } from '../commands/files/find-tests.ts';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 import { dryRun } from './guards.ts';
 import { type TreePathsOf, takingTreePaths } from './mount-path.ts';
 
@@ -37,14 +37,13 @@ const TAKING_MODE = /^-[rwxXst][-+=,ugoarwxXst]*$/;
 /** Words of find(1), which begin with one dash. */
 const FIND_WORDS = /^-(name|iname|type|size|newer|mtime|mmin|empty|maxdepth|print0)$/;
 
-/** The commands that change nothing in the cluster. */
-const READERS = ['ls', 'cat', 'stat', 'info', 'get', 'du', 'find'];
-
 /** Without a path, these commands show the root, and their namesakes the current directory. */
 const orHere = (operands: string[]): string[] => (operands.length === 0 ? ['.'] : operands);
 
 /** The commands whose operands are not just their paths of the tree. */
-const TREE_PATHS: Readonly<Record<string, TreePathsOf>> = {
+const TREE_PATHS: Readonly<
+  Record<string, TreePathsOf<{ readonly newer?: string; readonly timeout: number }>>
+> = {
   ls: orHere,
   du: orHere,
   find: (operands, { newer }) => [...orHere(operands), newer],
@@ -54,126 +53,151 @@ const TREE_PATHS: Readonly<Record<string, TreePathsOf>> = {
   chmod: (operands) => operands.slice(1),
 };
 
-export function addFiles(root: Command): void {
-  const add = (usage: string, description: string, help = PATHS_HELP): Command => {
-    const command = askingLeader(root.command(usage), 'give up when no server answers for this time');
-    return takingTreePaths(command, TREE_PATHS[command.name()] ?? ((operands) => operands))
-      .description(description)
-      .addHelpText('after', help);
-  };
-  addReading(add);
-  addCopying(add);
-  addChanging(add);
-  addAttributes(add);
-  addSearching(add);
-  for (const command of root.commands.filter((each) => READERS.includes(each.name()))) {
-    command.option(
-      '--at <when>',
-      'read the past: a time such as -2h or 2026-01-31T17:00 (UTC), or a snapshot, at whose directory paths then begin',
-    );
-  }
+function add<Usage extends string>(root: Command, usage: Usage, description: string, help = PATHS_HELP) {
+  const command = askingLeader(root.command(usage), 'give up when no server answers for this time');
+  return takingTreePaths(command, TREE_PATHS[command.name()] ?? ((operands) => operands))
+    .description(description)
+    .addHelpText('after', help);
 }
 
-/** Commander separates the first source from the other paths, because there must be one. */
-const withSource =
-  <F>(run: (paths: readonly string[], flags: F) => Promise<void>) =>
-  (source: string, paths: readonly string[], flags: F): Promise<void> =>
-    run([source, ...paths], flags);
+export function addFiles(root: Command): void {
+  addReading(root);
+  addCopying(root);
+  addChanging(root);
+  addAttributes(root);
+  addSearching(root);
+}
 
-type Add = (usage: string, description: string, help?: string) => Command;
+/** For the commands that change nothing in the cluster. */
+const at = () =>
+  new Option(
+    '--at <when>',
+    'read the past: a time such as -2h or 2026-01-31T17:00 (UTC), or a snapshot, at whose directory paths then begin',
+  );
 
 /** -h means human-readable sizes, as in ls(1) and du(1). */
-const withSizes = (command: Command): Command =>
-  command.helpOption('--help', 'display help for command').option('-h, --human', 'sizes such as 1.5M');
+const withSizes = sharedOptions((command) =>
+  command.helpOption('--help', 'display help for command').option('-h, --human', 'sizes such as 1.5M'),
+);
 
-function addReading(add: Add): void {
-  withSizes(add('ls [paths...]', 'list files and directories of the cluster'))
+function addReading(root: Command) {
+  const ls = withSizes(add(root, 'ls [paths...]', 'list files and directories of the cluster'))
     .option('-l, --long', 'with mode, owner, size and time')
     .option('-a, --all', 'also names that begin with a dot')
     .option('-R, --recursive', 'everything below, with its path')
     .option('-d, --directory', 'a directory itself, not its entries')
-    .action(lazily(commands.ls, (module) => module.runLs));
-  add('cat <paths...>', 'write files to standard output').action(
-    lazily(commands.cat, (module) => module.runCat),
-  );
-  add('stat <paths...>', 'show the attributes of files')
+    .addOption(at());
+  ls.action(lazily(() => import('../commands/files/ls.ts'), 'runLs'));
+  add(root, 'cat <paths...>', 'write files to standard output')
+    .addOption(at())
+    .action(lazily(() => import('../commands/files/cat.ts'), 'runCat'));
+  const stat = add(root, 'stat <paths...>', 'show the attributes of files')
     .option('-L, --dereference', 'follow symbolic links')
-    .action(lazily(commands.stat, (module) => module.runStat));
-  add('info <paths...>', 'show what the cluster knows of a file: extents, blocks, and who has the copies')
+    .addOption(at());
+  stat.action(lazily(() => import('../commands/files/stat.ts'), 'runStat'));
+  const info = add(
+    root,
+    'info <paths...>',
+    'show what the cluster knows of a file: extents, blocks, and who has the copies',
+  )
     .option('-a, --all', 'all extents of a long file')
-    .action(lazily(commands.info, (module) => module.runInfo));
+    .addOption(at());
+  info.action(lazily(() => import('../commands/files/info.ts'), 'runInfo'));
+  return { ls, stat, info };
 }
 
-function addCopying(add: Add): void {
-  const copying = (usage: string, description: string): Command =>
-    add(usage, description, COPY_HELP).option(
+export type LsFlags = Flags<typeof addReading, 'ls'>;
+export type StatFlags = Flags<typeof addReading, 'stat'>;
+export type InfoFlags = Flags<typeof addReading, 'info'>;
+
+function addCopying(root: Command) {
+  const copying = <Usage extends string>(usage: Usage, description: string) =>
+    add(root, usage, description, COPY_HELP).option(
       '-j, --jobs <n>',
       'files to copy at the same time',
       integer(1, JOBS_MAX),
       JOBS_DEFAULT,
     );
-  copying('put <source> <paths...>', 'copy local files and directories into the cluster; - is standard input')
-    .usage('[options] <local...> <target>')
-    .action(withSource(lazily(commands.put, (module) => module.runPut)));
+  const put = copying(
+    'put <source> <paths...>',
+    'copy local files and directories into the cluster; - is standard input',
+  ).usage('[options] <local...> <target>');
+  put.action(lazily(() => import('../commands/files/put.ts'), 'runPut'));
   copying('get <source> [paths...]', 'copy files and directories of the cluster to this machine')
     .usage('[options] <source...> [local]')
-    .action(withSource(lazily(commands.get, (module) => module.runGet)));
-  copying('cp <source> <paths...>', 'copy within the cluster; the copies share the stored blocks')
+    .addOption(at())
+    .action(lazily(() => import('../commands/files/get.ts'), 'runGet'));
+  const cp = copying('cp <source> <paths...>', 'copy within the cluster; the copies share the stored blocks')
     .usage('[options] <source...> <target>')
-    .option('-r, --recursive', 'copy directories with their content')
-    .action(withSource(lazily(commands.cp, (module) => module.runCp)));
+    .option('-r, --recursive', 'copy directories with their content');
+  cp.action(lazily(() => import('../commands/files/cp.ts'), 'runCp'));
+  return { put, cp };
 }
 
-function addChanging(add: Add): void {
-  add('mv <source> <paths...>', 'rename or move; each rename is atomic')
+export type TransferFlags = Flags<typeof addCopying, 'put'>;
+export type CpFlags = Flags<typeof addCopying, 'cp'>;
+
+function addChanging(root: Command) {
+  const mv = add(root, 'mv <source> <paths...>', 'rename or move; each rename is atomic')
     .usage('[options] <source...> <target>')
-    .option('-n, --no-clobber', 'fail if the target exists')
-    .action(withSource(lazily(commands.mv, (module) => module.runMv)));
-  add('rm <paths...>', 'remove files')
+    .option('-n, --no-clobber', 'fail if the target exists');
+  mv.action(lazily(() => import('../commands/files/mv.ts'), 'runMv'));
+  const rm = add(root, 'rm <paths...>', 'remove files')
     .option('-r, --recursive', 'remove directories with their content')
     .option('-f, --force', 'ignore missing files')
     .option('-v, --verbose', 'show what was removed')
-    .addOption(dryRun())
-    .action(lazily(commands.rm, (module) => module.runRm));
-  add('mkdir <paths...>', 'make directories')
+    .addOption(dryRun());
+  rm.action(lazily(() => import('../commands/files/rm.ts'), 'runRm'));
+  const mkdir = add(root, 'mkdir <paths...>', 'make directories')
     .option('-p, --parents', 'also missing parents; accept an existing directory')
-    .option('-m, --mode <mode>', 'permissions, such as 750', parseOctalMode)
-    .action(lazily(commands.mkdir, (module) => module.runMkdir));
+    .option('-m, --mode <mode>', 'permissions, such as 750', parseOctalMode);
+  mkdir.action(lazily(() => import('../commands/files/mkdir.ts'), 'runMkdir'));
+  return { mv, rm, mkdir };
 }
 
-function addAttributes(add: Add): void {
-  const changing = (usage: string, description: string, help: string): Command =>
-    add(usage, description, `${PATHS_HELP}\n${help}`)
+export type MvFlags = Flags<typeof addChanging, 'mv'>;
+export type RmFlags = Flags<typeof addChanging, 'rm'>;
+export type MkdirFlags = Flags<typeof addChanging, 'mkdir'>;
+
+function addAttributes(root: Command) {
+  const changing = <Usage extends string>(usage: Usage, description: string, help: string) =>
+    add(root, usage, description, `${PATHS_HELP}\n${help}`)
       .option('-R, --recursive', 'also everything below; no symbolic link is followed')
       .option('--no-preserve-root', 'let -R change the whole tree')
       .option('-v, --verbose', 'show what was changed')
       .addOption(dryRun());
-  changing('chown <owner> <paths...>', 'change the owner and the group of files', CHOWN_HELP)
+  const chown = changing('chown <owner> <paths...>', 'change the owner and the group of files', CHOWN_HELP)
     .helpOption('--help', 'display help for command')
-    .option('-h, --no-dereference', 'change a symbolic link, and not its target')
-    .action(lazily(commands.changeAttributes, (module) => module.runChown));
-  const chmod = changing('chmod <mode> <paths...>', 'change the permissions of files', CHMOD_HELP).action(
-    lazily(commands.changeAttributes, (module) => module.runChmod),
-  );
+    .option('-h, --no-dereference', 'change a symbolic link, and not its target');
+  chown.action(lazily(() => import('../commands/files/change-attributes.ts'), 'runChown'));
+  const chmod = changing('chmod <mode> <paths...>', 'change the permissions of files', CHMOD_HELP);
+  chmod.action(lazily(() => import('../commands/files/change-attributes.ts'), 'runChmod'));
   const parse = chmod.parseOptions.bind(chmod);
   chmod.parseOptions = (args) => {
     // Only the first operand is the mode. The clause + changes nothing.
-    const at = args.findIndex(
+    const mode = args.findIndex(
       (arg) => TAKING_MODE.test(arg) || arg === '--' || /^[0-7]+$|^[ugoa]*[+=]|^[ugoa]+-/.test(arg),
     );
-    return parse(args.map((arg, i) => (i === at && TAKING_MODE.test(arg) ? `+,${arg}` : arg)));
+    return parse(args.map((arg, i) => (i === mode && TAKING_MODE.test(arg) ? `+,${arg}` : arg)));
   };
+  return { chown, chmod };
 }
 
-function addSearching(add: Add): void {
-  withSizes(add('du [paths...]', 'add up the space of directories, in KiB and before copies are counted'))
+export type ChownFlags = Flags<typeof addAttributes, 'chown'>;
+export type ChmodFlags = Flags<typeof addAttributes, 'chmod'>;
+
+function addSearching(root: Command) {
+  const du = withSizes(
+    add(root, 'du [paths...]', 'add up the space of directories, in KiB and before copies are counted'),
+  )
     .option('-s, --summarize', 'only the sum of each path')
     .option('-d, --max-depth <n>', 'only directories up to this depth', integer(0, DEPTH_MAX))
     .option('-a, --all', 'also files')
     .option('--apparent-size', 'sizes of files, with holes')
     .option('-b, --bytes', 'sizes of files, in bytes')
-    .action(lazily(commands.du, (module) => module.runDu));
-  const find = add('find [paths...]', 'search for files', `${PATHS_HELP}\n${FIND_HELP}`)
+    .addOption(at());
+  du.action(lazily(() => import('../commands/files/du.ts'), 'runDu'));
+  const find = add(root, 'find [paths...]', 'search for files', `${PATHS_HELP}\n${FIND_HELP}`)
     .option('--name <pattern>', 'name, with *, ? and [...]')
     .option('--iname <pattern>', 'the same, without regard to case')
     .option('--type <letter>', 'f file, d directory, l symbolic link', parseType)
@@ -184,7 +208,12 @@ function addSearching(add: Add): void {
     .option('--empty', 'empty files and directories')
     .option('--maxdepth <n>', 'levels below the path', integer(0, DEPTH_MAX))
     .option('--print0', 'end each path with a zero byte, for xargs -0')
-    .action(lazily(commands.find, (module) => module.runFind));
+    .addOption(at());
+  find.action(lazily(() => import('../commands/files/find.ts'), 'runFind'));
   const parse = find.parseOptions.bind(find);
   find.parseOptions = (args) => parse(args.map((arg) => arg.replace(FIND_WORDS, '--$1')));
+  return { du, find };
 }
+
+export type DuFlags = Flags<typeof addSearching, 'du'>;
+export type FindFlags = Flags<typeof addSearching, 'find'>;

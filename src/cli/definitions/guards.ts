@@ -1,11 +1,12 @@
 import { posix } from 'node:path';
-import { type Command, Option } from 'commander';
+import { Option } from 'commander';
 import { usageError } from '../../text/cli-error.ts';
 import { printable } from '../../text/terminal-text.ts';
+import { sharedOptions } from './common.ts';
 
 /** Guards of the commands that restore or destroy, against arguments that are likely slips. */
 
-export const dryRun = (): Option => new Option('--dry-run', 'only show what would be done');
+export const dryRun = () => new Option('--dry-run', 'only show what would be done');
 
 /** Arguments by their names, and options by their long flags. */
 interface Guarded {
@@ -20,33 +21,33 @@ interface Guarded {
 }
 
 /** Refuses a path that names the root by accident, and a duration without a unit. */
-export function guarded(
-  command: Command,
-  { paths = [], treePaths = [], durations = [], waives }: Guarded,
-): Command {
-  const flags = new Map<string, string>();
-  for (const flag of [...paths, ...treePaths, ...durations].filter((name) => name.startsWith('--'))) {
-    command.on(`option:${flag.slice(2)}`, (text: string) => flags.set(flag, text));
-  }
-  const typed = (name: string): string[] => {
-    const text =
-      flags.get(name) ?? command.args[command.registeredArguments.findIndex((each) => each.name() === name)];
-    return text === undefined ? [] : [text];
-  };
-  const taken = [
-    ...(paths.length + treePaths.length > 0 ? ["'' and . for the root of the tree"] : []),
-    ...(durations.length > 0 ? ['a number without a unit for seconds'] : []),
-  ];
-  const help = `take ${taken.join(', and ')}${waives === undefined ? '' : `; ${waives}`}`;
-  return command.option('--lenient', help).hook('preAction', () => {
-    if (command.getOptionValue('lenient') === true) return undefined;
-    for (const text of durations.flatMap(typed)) checkUnit(text.trim());
-    const ofTree = treePaths.flatMap(typed).find(impliesRoot);
-    if (ofTree !== undefined) throw rootError(ofTree);
-    const doubtful = paths.flatMap(typed).filter(impliesRoot);
-    return doubtful.length === 0 ? undefined : requireMounts(doubtful);
-  });
-}
+export const guarded = sharedOptions(
+  (command, { paths = [], treePaths = [], durations = [], waives }: Guarded) => {
+    const flags = new Map<string, string>();
+    for (const flag of [...paths, ...treePaths, ...durations].filter((name) => name.startsWith('--'))) {
+      command.on(`option:${flag.slice(2)}`, (text: string) => flags.set(flag, text));
+    }
+    const typed = (name: string): string[] => {
+      const text =
+        flags.get(name) ??
+        command.args[command.registeredArguments.findIndex((each) => each.name() === name)];
+      return text === undefined ? [] : [text];
+    };
+    const taken = [
+      ...(paths.length + treePaths.length > 0 ? ["'' and . for the root of the tree"] : []),
+      ...(durations.length > 0 ? ['a number without a unit for seconds'] : []),
+    ];
+    const help = `take ${taken.join(', and ')}${waives === undefined ? '' : `; ${waives}`}`;
+    return command.option('--lenient', help).hook('preAction', () => {
+      if (command.getOptionValue('lenient') === true) return undefined;
+      for (const text of durations.flatMap(typed)) checkUnit(text.trim());
+      const ofTree = treePaths.flatMap(typed).find(impliesRoot);
+      if (ofTree !== undefined) throw rootError(ofTree);
+      const doubtful = paths.flatMap(typed).filter(impliesRoot);
+      return doubtful.length === 0 ? undefined : requireMounts(doubtful);
+    });
+  },
+);
 
 function checkUnit(text: string): void {
   if (!/^\d+$/.test(text) || Number(text) === 0) return;

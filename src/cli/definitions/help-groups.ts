@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import type { CommandUnknownOpts } from 'commander';
 
 /** The headings of `ringfs --help`, and the commands below each. */
 const GROUPS: Readonly<Record<string, readonly string[]>> = {
@@ -32,7 +32,7 @@ const GROUPS: Readonly<Record<string, readonly string[]>> = {
 };
 
 /** Puts each command of `root` into its group. Commander lists them in the order of `commands`. */
-export function groupCommands(root: Command): void {
+export function groupCommands(root: CommandUnknownOpts): void {
   const order = Object.values(GROUPS).flat();
   for (const [heading, names] of Object.entries(GROUPS)) {
     for (const command of root.commands) if (names.includes(command.name())) command.helpGroup(heading);
@@ -40,6 +40,6 @@ export function groupCommands(root: Command): void {
       root.commandsGroup(heading).helpCommand('help [command]', 'explain a command');
     }
   }
-  (root.commands as Command[]).sort((a, b) => order.indexOf(a.name()) - order.indexOf(b.name()));
+  (root.commands as CommandUnknownOpts[]).sort((a, b) => order.indexOf(a.name()) - order.indexOf(b.name()));
   root.configureHelp({ subcommandTerm: (command) => command.name() });
 }

@@ -1,6 +1,6 @@
 import type { Command } from 'commander';
 import { integer } from '../../text/values.ts';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, type Flags, lazily } from './common.ts';
 import { dryRun, guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';
 
@@ -27,26 +27,29 @@ const REPLACE = 'if the target exists, rename it to NAME.replaced-TIME in the sa
 const SKIP_MISSING =
   'leave out files whose version history has not kept, or that you may not read; by default they are an error';
 
-export function addHistory(root: Command): void {
-  const add = (usage: string, description: string, ...help: string[]): Command =>
+export function addHistory(root: Command) {
+  const add = <Usage extends string>(usage: Usage, description: string, ...help: string[]) =>
     takingMountPath(
       askingLeader(root.command(usage), 'give up when no server answers for this time')
         .description(description)
         .addHelpText('after', help.join('\n')),
     );
-  add('history <path>', 'list the versions of a file, and what a directory has lost', KEYLESS_HELP)
-    .option('-n, --limit <n>', 'lines of each list (default: 50)', integer(1, LIMIT_MAX))
-    .action(lazily(commands.history, (module) => module.runHistory));
-  add(
+  const history = add(
+    'history <path>',
+    'list the versions of a file, and what a directory has lost',
+    KEYLESS_HELP,
+  ).option('-n, --limit <n>', 'lines of each list (default: 50)', integer(1, LIMIT_MAX));
+  history.action(lazily(() => import('../commands/history/history.ts'), 'runHistory'));
+  const diff = add(
     'diff <path>',
     'show what was added, removed, changed and renamed between two times',
     WHEN_HELP,
     KEYLESS_HELP,
   )
     .requiredOption('--from <when>', 'the first time')
-    .option('--to <when>', 'the second time (default: the present)')
-    .action(lazily(commands.diff, (module) => module.runDiff));
-  guarded(
+    .option('--to <when>', 'the second time (default: the present)');
+  diff.action(lazily(() => import('../commands/history/diff.ts'), 'runDiff'));
+  const restore = guarded(
     add('restore <path>', 'bring back a file or a directory as it was', COPY_HELP, WHEN_HELP, KEYLESS_HELP),
     {
       paths: ['path', '--to'],
@@ -57,9 +60,9 @@ export function addHistory(root: Command): void {
     .option('--to <path>', 'where the copy shall be (default: where the source was)')
     .option('--replace', REPLACE)
     .option('--skip-missing', SKIP_MISSING)
-    .addOption(dryRun())
-    .action(lazily(commands.restore, (module) => module.runRestore));
-  guarded(
+    .addOption(dryRun());
+  restore.action(lazily(() => import('../commands/history/restore.ts'), 'runRestore'));
+  const undelete = guarded(
     add(
       'undelete <path>',
       'bring back a deleted file, or what rm -r has removed',
@@ -72,13 +75,23 @@ export function addHistory(root: Command): void {
     .option('--at <when>', 'bring back what was there at this time')
     .option('--all', 'also copy files that were only moved, and outdated logs of databases')
     .option('--skip-missing', SKIP_MISSING)
-    .addOption(dryRun())
-    .action(lazily(commands.restore, (module) => module.runUndelete));
-  guarded(add('clone <source> <target>', 'copy a file or a directory as it is at one moment', COPY_HELP), {
-    paths: ['source', 'target'],
-    waives: OVER_QUOTA,
-  })
+    .addOption(dryRun());
+  undelete.action(lazily(() => import('../commands/history/restore.ts'), 'runUndelete'));
+  const clone = guarded(
+    add('clone <source> <target>', 'copy a file or a directory as it is at one moment', COPY_HELP),
+    {
+      paths: ['source', 'target'],
+      waives: OVER_QUOTA,
+    },
+  )
     .option('--replace', REPLACE)
-    .addOption(dryRun())
-    .action(lazily(commands.restore, (module) => module.runClone));
+    .addOption(dryRun());
+  clone.action(lazily(() => import('../commands/history/restore.ts'), 'runClone'));
+  return { history, diff, restore, undelete, clone };
 }
+
+export type HistoryFlags = Flags<typeof addHistory, 'history'>;
+export type DiffFlags = Flags<typeof addHistory, 'diff'>;
+export type RestoreFlags = Flags<typeof addHistory, 'restore'>;
+export type UndeleteFlags = Flags<typeof addHistory, 'undelete'>;
+export type CloneFlags = Flags<typeof addHistory, 'clone'>;

@@ -2,8 +2,7 @@ import type { Command } from 'commander';
 import { parseUser } from '../../daemon/gateway/local-users.ts';
 import { duration } from '../../text/duration.ts';
 import { integer } from '../../text/values.ts';
-import type { ProfileFlags } from '../commands/profile/profile.ts';
-import { askingLeader, commands, json, lazily, ofCluster, servers, stopSignal } from './common.ts';
+import { askingLeader, type Flags, json, lazily, ofCluster, servers } from './common.ts';
 
 const INTERVAL_SECONDS_MAX = 3_600;
 const DURATION_SECONDS_MAX = 86_400;
@@ -41,19 +40,19 @@ passwords or tokens, and no content of files. It does have names of machines, us
 What cannot be collected, as when the cluster is down, is noted in it.`;
 
 /** Commands that show what clients do, and the one for bug reports. */
-export function addInspection(root: Command): void {
-  askingLeader(root.command('sessions'), 'give up looking for the leader after this time')
+export function addInspection(root: Command) {
+  const sessions = askingLeader(root.command('sessions'), 'give up looking for the leader after this time')
     .description('show the mounts and other clients of the cluster, their load, and what they hold')
     .argument('[id]', 'only this session, with each lock and delegation', integer(1, Number.MAX_SAFE_INTEGER))
     .option('-l, --long', 'each lock and delegation of all sessions')
-    .addHelpText('after', SESSIONS_HELP)
-    .action(lazily(commands.sessions, (module) => module.runSessions));
+    .addHelpText('after', SESSIONS_HELP);
+  sessions.action(lazily(() => import('../commands/sessions.ts'), 'runSessions'));
   askingLeader(root.command('evict'), 'give up looking for the leader after this time')
     .description('stop waiting for a silent mount, and free its locks and directories')
     .argument('<session>', 'the number of its session', integer(1, Number.MAX_SAFE_INTEGER))
     .addHelpText('after', EVICT_HELP)
-    .action(lazily(commands.sessions, (module) => module.runEvict));
-  root
+    .action(lazily(() => import('../commands/sessions.ts'), 'runEvict'));
+  const profile = root
     .command('profile')
     .description('show which operations of a mount are slow, and whose they are')
     .argument('[dir]', 'mount point, or a directory below it (default: the current directory)')
@@ -66,14 +65,17 @@ export function addInspection(root: Command): void {
     .option('-p, --pid <pid>', 'only this process', integer(1, PID_MAX))
     .option('-u, --user <user>', 'only this user', parseUser)
     .addOption(json())
-    .addHelpText('after', PROFILE_HELP)
-    .action(async (directory: string | undefined, flags: ProfileFlags) =>
-      (await commands.profile()).runProfile(directory ?? '.', flags, stopSignal),
-    );
-  ofCluster(root.command('debug').addOption(servers()))
+    .addHelpText('after', PROFILE_HELP);
+  profile.action(lazily(() => import('../commands/profile/profile.ts'), 'runProfile'));
+  const debug = ofCluster(root.command('debug').addOption(servers()))
     .description('collect what a bug report needs in one ZIP file, without secrets')
     .option('--out <file>', 'the file; - is standard output (default: ringfs-debug-TIME.zip)')
     .addOption(json())
-    .addHelpText('after', DEBUG_HELP)
-    .action(lazily(commands.debug, (module) => module.runDebug));
+    .addHelpText('after', DEBUG_HELP);
+  debug.action(lazily(() => import('../commands/debug/debug.ts'), 'runDebug'));
+  return { sessions, profile, debug };
 }
+
+export type SessionsFlags = Flags<typeof addInspection, 'sessions'>;
+export type ProfileFlags = Flags<typeof addInspection, 'profile'>;
+export type DebugFlags = Flags<typeof addInspection, 'debug'>;

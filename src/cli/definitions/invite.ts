@@ -3,7 +3,7 @@ import { DAY } from '../../base/duration.ts';
 import { duration } from '../../text/duration.ts';
 import { integer, parseServerId } from '../../text/values.ts';
 import { withRights } from './client.ts';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, type Flags, lazily } from './common.ts';
 import { dryRun } from './guards.ts';
 
 const USES_MAX = 1_000;
@@ -16,13 +16,13 @@ An invitation is one secret word that lets a machine join. It is printed only on
 A server gets the cluster key. A client gets a key of its own: see ringfs client --help.
 If the client exists, the machine gets a further key with its rights, and nothing ends.`;
 
-export function addInvite(root: Command): void {
+export function addInvite(root: Command) {
   const invite = root
     .command('invite')
     .description('invitations for ringfs join: server, client, list, revoke')
     .addHelpText('after', INVITE_HELP);
-  const add = (name: string): Command => askingLeader(invite.command(name), 'give up after this time');
-  const creating = (name: string): Command =>
+  const add = (name: string) => askingLeader(invite.command(name), 'give up after this time');
+  const creating = (name: string) =>
     add(name)
       .option('--uses <n>', 'machines that may join with it', integer(1, USES_MAX), 1)
       .addOption(
@@ -30,19 +30,22 @@ export function addInvite(root: Command): void {
           .argParser(duration(1, 365 * DAY))
           .default(DAY, '24h'),
       );
-  creating('server')
-    .description('print an invitation for a further server')
-    .action(lazily(commands.invite, (module) => module.runInviteServer));
-  withRights(creating('client'))
+  const server = creating('server').description('print an invitation for a further server');
+  server.action(lazily(() => import('../commands/invite.ts'), 'runInviteServer'));
+  const client = withRights(creating('client'))
     .description('print an invitation for a machine that only mounts')
-    .argument('[name]', 'of the client (default: the machine names itself)', parseServerId)
-    .action(lazily(commands.invite, (module) => module.runInviteClient));
+    .argument('[name]', 'of the client (default: the machine names itself)', parseServerId);
+  client.action(lazily(() => import('../commands/invite.ts'), 'runInviteClient'));
   add('list')
     .description('show the invitations, and the machines that have used them')
-    .action(lazily(commands.invite, (module) => module.runInviteList));
+    .action(lazily(() => import('../commands/invite.ts'), 'runInviteList'));
   add('revoke')
     .description('end an invitation; machines that have joined with it stay')
     .argument('<id>', 'as in ringfs invite list, or the invitation itself')
     .addOption(dryRun())
-    .action(lazily(commands.invite, (module) => module.runInviteRevoke));
+    .action(lazily(() => import('../commands/invite.ts'), 'runInviteRevoke'));
+  return { server, client };
 }
+
+export type InviteFlags = Flags<typeof addInvite, 'server'>;
+export type InviteClientFlags = Flags<typeof addInvite, 'client'>;

@@ -1,10 +1,10 @@
-import type { Command } from 'commander';
+import type { CommandUnknownOpts } from 'commander';
 import { parseLocalPath } from '../../text/local-path.ts';
 import { KEY_VARIABLE } from '../../text/settings.ts';
 
 /** What all commands accept beyond their declarations. */
 
-const withSubcommands = (command: Command): readonly Command[] => [
+const withSubcommands = (command: CommandUnknownOpts): readonly CommandUnknownOpts[] => [
   command,
   ...command.commands.flatMap(withSubcommands),
 ];
@@ -13,7 +13,7 @@ const withSubcommands = (command: Command): readonly Command[] => [
 const LOCAL_PATHS = ['file', 'dir', 'local'];
 
 /** Lets each option and argument that names a local path expand `~`. */
-export function expandHomeIn(root: Command): void {
+export function expandHomeIn(root: CommandUnknownOpts): void {
   for (const command of withSubcommands(root)) {
     for (const option of command.options) {
       const isPath = LOCAL_PATHS.some((name) => option.flags.endsWith(`<${name}>`));
@@ -33,7 +33,7 @@ export function expandHomeInKeyVariable(): void {
 }
 
 /** `args` with `--log-level` for `--log_level`. Values stay, and so does all after `--`. */
-export function withDashes(root: Command, args: readonly string[]): string[] {
+export function withDashes(root: CommandUnknownOpts, args: readonly string[]): string[] {
   const result: string[] = [];
   let command = root;
   let isValue = false;
@@ -41,7 +41,7 @@ export function withDashes(root: Command, args: readonly string[]): string[] {
     if (arg === '--' && !isValue) return [...result, ...args.slice(at)];
     const [name = ''] = arg.split('=', 1);
     const dashed = name.replaceAll('_', '-');
-    const option: Command['options'][number] | undefined =
+    const option: CommandUnknownOpts['options'][number] | undefined =
       isValue || !name.startsWith('-')
         ? undefined
         : command.options.find(({ long, short }) => long === dashed || short === name);

@@ -1,10 +1,9 @@
 import type { Command } from 'commander';
 import { DEFAULT_DATA } from '../../admin/discovery/cluster-choice.ts';
 import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../../daemon/gateway/local-users.ts';
-import type { McpFlags } from '../../daemon/mcp-process.ts';
 import { KEY_VARIABLE } from '../../text/settings.ts';
 import { parseAddress, parseAddresses } from '../../text/values.ts';
-import { commands, key, SERVERS_HELP, servers, stopSignal } from './common.ts';
+import { key, lazily, SERVERS_HELP, servers } from './common.ts';
 import { takingTreePaths } from './mount-path.ts';
 
 const MCP_HELP = `
@@ -15,11 +14,12 @@ For other machines, the server also needs a certificate.
 Example for the configuration of a client:
   "ringfs": { "command": "ringfs", "args": ["mcp", "10.0.0.1:7400", "--root", "/projects"] }`;
 
-export function addMcp(root: Command, version: string): void {
+export function addMcp(root: Command): void {
   // Configurations of MCP clients name a limited key in the variable. It must not lose against the
   // key of the administrator in a data directory.
   const keyOption = key().env(KEY_VARIABLE);
-  takingTreePaths(root.command('mcp'), (_, flags) => [flags['root']], { connects: false })
+  const mcp = root
+    .command('mcp')
     .option(
       '--data <dir>',
       `data directory of ringfs up (default: ${DEFAULT_DATA}, else the mount of this directory)`,
@@ -37,8 +37,8 @@ export function addMcp(root: Command, version: string): void {
     .option('--http-key <file>', 'private key of that certificate, as PEM')
     .option('--insecure', 'serve other machines without TLS, as behind a proxy; the token stays needed')
     .option('--scenarios', 'offer tools that break servers, to learn from it; only for ringfs up')
-    .addHelpText('after', MCP_HELP)
-    .action(async (addresses: readonly string[] | undefined, flags: McpFlags) =>
-      (await commands.mcp()).runMcp(addresses, flags, { version, stopSignal }),
-    );
+    .addHelpText('after', MCP_HELP);
+  takingTreePaths(mcp, (_, flags) => [flags.root], { connects: false }).action(
+    lazily(() => import('../../daemon/mcp-process.ts'), 'runMcp'),
+  );
 }

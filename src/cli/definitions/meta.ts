@@ -1,13 +1,13 @@
 import type { Command } from 'commander';
 import { parsePeers, parseServerId } from '../../text/values.ts';
-import { commands, json, lazily, ofCluster, scratch, servers, timeout } from './common.ts';
+import { type Flags, json, lazily, ofCluster, scratch, servers, timeout } from './common.ts';
 import { dryRun } from './guards.ts';
 
 const KEEP_CLIENTS_HELP = 'do not suspend the keys of clients, although revoked ones may work again';
 
-export function addMeta(root: Command): void {
+export function addMeta(root: Command) {
   const meta = root.command('meta').description('the metadata as a whole: dump, load, check, recover');
-  ofCluster(
+  const dump = ofCluster(
     meta.command('dump'),
     'data directory of a stopped server, or of ringfs up, whose servers are then asked',
   )
@@ -16,9 +16,9 @@ export function addMeta(root: Command): void {
     .addOption(servers('servers of a running cluster, as host:port[,host:port...]'))
     .option('--from <id>', 'server that sends its copy; a follower spares the leader (default: the leader)')
     .addOption(timeout('give up looking for the leader after this time'))
-    .addOption(json())
-    .action(lazily(commands.metaDump, (module) => module.runMetaDump));
-  meta
+    .addOption(json());
+  dump.action(lazily(() => import('../commands/meta-dump.ts'), 'runMetaDump'));
+  const load = meta
     .command('load')
     .description('make the data directory of a server of a new cluster from a dump')
     .argument('<file>', 'the dump; - is standard input')
@@ -36,23 +36,29 @@ export function addMeta(root: Command): void {
     .option('--dry-run', 'only read the dump, and check the directory')
     .option('--beside-blocks', 'the directory has the blocks of this server and no metadata')
     .option('--keep-clients', `${KEEP_CLIENTS_HELP}; the same for each server`)
-    .addOption(json())
-    .action(lazily(commands.metaLoad, (module) => module.runMetaLoad));
-  meta
+    .addOption(json());
+  load.action(lazily(() => import('../commands/meta-load.ts'), 'runMetaLoad'));
+  const check = meta
     .command('check')
     .description('look for contradictions in the metadata; exit status 1 when there are any')
     .option('--data <dir>', 'data directory of a stopped server')
     .option('--dump <file>', 'a dump; - is standard input')
     .addOption(scratch())
-    .addOption(json())
-    .action(lazily(commands.metaCheck, (module) => module.runMetaCheck));
-  meta
+    .addOption(json());
+  check.action(lazily(() => import('../commands/meta-check.ts'), 'runMetaCheck'));
+  const recover = meta
     .command('recover')
     .description('continue with one server of a cluster that has lost its majority for good')
     .requiredOption('--data <dir>', 'data directory of the surviving server, which must be stopped')
     .option('--force-new-cluster', 'do it; without this flag, only print the consequences')
     .option('--keep-clients', KEEP_CLIENTS_HELP)
     .addOption(json())
-    .addOption(dryRun())
-    .action(lazily(commands.metaRecover, (module) => module.runMetaRecover));
+    .addOption(dryRun());
+  recover.action(lazily(() => import('../commands/meta-recover.ts'), 'runMetaRecover'));
+  return { dump, load, check, recover };
 }
+
+export type DumpFlags = Flags<typeof addMeta, 'dump'>;
+export type LoadFlags = Flags<typeof addMeta, 'load'>;
+export type CheckFlags = Flags<typeof addMeta, 'check'>;
+export type RecoverFlags = Flags<typeof addMeta, 'recover'>;

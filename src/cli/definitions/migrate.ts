@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { DEFAULT_DATA } from '../../admin/discovery/cluster-choice.ts';
-import { json, lazily } from './common.ts';
+import { type Flags, json, lazily } from './common.ts';
 
 const HELP = `
 Stop all servers and mounts first. The old data is kept in before-migration.
@@ -12,8 +12,8 @@ Stop all servers and mounts first. The old data is kept in before-migration.
 
 Data of later versions needs no migration.`;
 
-export function addMigrate(root: Command): void {
-  root
+export function addMigrate(root: Command) {
+  const migrate = root
     .command('migrate')
     .description('convert data directories and dumps of RingFS 0.1.0 (commit bfeb8cb)')
     .option('--data <dir>', `data directory of a server, or of ringfs up (default: ${DEFAULT_DATA})`)
@@ -35,11 +35,9 @@ export function addMigrate(root: Command): void {
     .option('--out <file>', 'the converted dump')
     .option('--accept-loss', 'go on although blocks or a majority of the metadata servers are missing')
     .addOption(json())
-    .addHelpText('after', HELP)
-    .action(
-      lazily(
-        () => import('../commands/migrate.ts'),
-        (module) => module.runMigrate,
-      ),
-    );
+    .addHelpText('after', HELP);
+  migrate.action(lazily(() => import('../commands/migrate.ts'), 'runMigrate'));
+  return { migrate };
 }
+
+export type MigrateFlags = Flags<typeof addMigrate, 'migrate'>;

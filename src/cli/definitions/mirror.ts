@@ -3,7 +3,7 @@ import { DAY } from '../../base/duration.ts';
 import { duration } from '../../text/duration.ts';
 import { parseSize } from '../../text/values.ts';
 import { DEFAULT_SUBCOMMAND } from './cluster-options.ts';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, type Flags, lazily } from './common.ts';
 
 const MIRROR_HELP = `
 A standby is a cluster at another site that follows a source. Its mounts are read-only, and show one
@@ -25,56 +25,63 @@ function parseBandwidth(text: string): number {
 const DRY_RUN_HELP = 'only say what would change';
 const FORCE_HELP = 'give up the changes of mounts that do not answer';
 
-export function addMirror(root: Command): void {
+export function addMirror(root: Command) {
   const mirror = root
     .command('mirror')
     .description('a standby cluster at another site: run, status, verify, switch, promote, rejoin')
     .addHelpText('after', MIRROR_HELP);
-  const ofOne = (name: string): Command =>
+  const ofOne = (name: string) =>
     askingLeader(
       mirror.command(name, { isDefault: name === DEFAULT_SUBCOMMAND }),
       'give up when a cluster does not answer for this time',
     );
-  const ofBoth = (name: string): Command =>
+  const ofBoth = (name: string) =>
     ofOne(name)
       .requiredOption('--to <cluster>', 'the standby: host:port[,host:port...], or its data directory')
       .option('--to-key <file>', 'its key (default: the one in its data directory, else that of the source)');
-  ofBoth(DEFAULT_SUBCOMMAND)
+  const run = ofBoth(DEFAULT_SUBCOMMAND)
     .description('keep a standby in step; an empty cluster becomes one (the default command)')
     .option('--every <time>', 'from one delta to the next', duration(1, DAY), 10)
     .option('--bandwidth <bytes>', 'limit of the content that is sent in a second', parseBandwidth)
     .option('--once', 'send one delta, and end')
     .option('--full', 'compare all files in the first delta, and send lost blocks again')
-    .option('--dry-run', 'only compare all files, and list what would change on the standby')
-    .action(lazily(commands.mirrorRun, (module) => module.runMirror));
+    .option('--dry-run', 'only compare all files, and list what would change on the standby');
+  run.action(lazily(() => import('../commands/mirror/run.ts'), 'runMirror'));
   ofOne('status')
     .description('show the role of a cluster and the lag; status 1 if there is a warning')
-    .action(lazily(commands.mirrorStatus, (module) => module.runStatus));
-  ofBoth('verify')
+    .action(lazily(() => import('../commands/mirror/status.ts'), 'runStatus'));
+  const verify = ofBoth('verify')
     .description('compare both trees, and read the standby; status 1 if it differs, is damaged or is late')
-    .option('--trees-only', 'read no blocks, and accept any lag')
-    .action(lazily(commands.mirrorStatus, (module) => module.runVerify));
-  ofBoth('switch')
+    .option('--trees-only', 'read no blocks, and accept any lag');
+  verify.action(lazily(() => import('../commands/mirror/status.ts'), 'runVerify'));
+  const exchange = ofBoth('switch')
     .description('exchange the roles of source and standby; it loses nothing')
     .option('--force', FORCE_HELP)
-    .option('--dry-run', DRY_RUN_HELP)
-    .action(lazily(commands.mirrorRoles, (module) => module.runSwitch));
-  ofOne('promote')
+    .option('--dry-run', DRY_RUN_HELP);
+  exchange.action(lazily(() => import('../commands/mirror/roles.ts'), 'runSwitch'));
+  const promote = ofOne('promote')
     .description('let a standby or a frozen cluster take writes')
     .option('--force', 'even if the other cluster seems to be alive')
-    .option('--dry-run', DRY_RUN_HELP)
-    .action(lazily(commands.mirrorRoles, (module) => module.runPromote));
-  ofOne('freeze')
+    .option('--dry-run', DRY_RUN_HELP);
+  promote.action(lazily(() => import('../commands/mirror/roles.ts'), 'runPromote'));
+  const freeze = ofOne('freeze')
     .description('let a cluster take no more writes')
-    .option('--force', FORCE_HELP)
-    .action(lazily(commands.mirrorRoles, (module) => module.runFreeze));
+    .option('--force', FORCE_HELP);
+  freeze.action(lazily(() => import('../commands/mirror/roles.ts'), 'runFreeze'));
   ofBoth('rejoin')
     .description('make a former source a standby; a snapshot keeps what it had not sent')
     .option('--force', FORCE_HELP)
     .option('--dry-run', DRY_RUN_HELP)
-    .action(lazily(commands.mirrorRoles, (module) => module.runRejoin));
+    .action(lazily(() => import('../commands/mirror/roles.ts'), 'runRejoin'));
   ofOne('forget')
     .description('let a source stop warning of a standby that is gone')
     .argument('<standby>', 'its name in ringfs mirror status')
-    .action(lazily(commands.mirrorRoles, (module) => module.runForget));
+    .action(lazily(() => import('../commands/mirror/roles.ts'), 'runForget'));
+  return { run, verify, exchange, promote, freeze };
 }
+
+export type MirrorFlags = Flags<typeof addMirror, 'run'>;
+export type VerifyFlags = Flags<typeof addMirror, 'verify'>;
+export type ExchangeFlags = Flags<typeof addMirror, 'exchange'>;
+export type PromoteFlags = Flags<typeof addMirror, 'promote'>;
+export type FreezeFlags = Flags<typeof addMirror, 'freeze'>;

@@ -1,9 +1,9 @@
 import { type Command, Help, Option } from 'commander';
 import { METRICS_VARIABLE } from '../../daemon/local-cluster/ringfs-child.ts';
 import { MOUNT_OPTIONS } from '../../daemon/mount/options/table.ts';
-import type { MountFlags } from '../../daemon/mount/start/settings.ts';
+import { stopSignal } from '../../text/until-signal.ts';
 import { parseAddress } from '../../text/values.ts';
-import { commands, json, lazily, mountOptions, ofCluster, servers, stopSignal } from './common.ts';
+import { type Flags, json, lazily, mountOptions, ofCluster, servers } from './common.ts';
 
 function optionHelp({ forms, help, shown }: (typeof MOUNT_OPTIONS)[number]): string {
   const [term, nextLine] = [`  ${forms.join(', ')} `, '\n'.padEnd(25)];
@@ -21,7 +21,7 @@ Examples:
   ringfs mount 10.0.0.1:7400:/home /home -o root_squash
   ringfs mount --replace /mnt/ring`;
 
-export function addMount(root: Command): void {
+export function addMount(root: Command) {
   ofCluster(root.command('mount').addOption(servers()))
     .usage('[options] [addresses] <dir>')
     .description('mount a RingFS on a directory, in the background; unmount it with: ringfs umount DIR')
@@ -57,18 +57,20 @@ export function addMount(root: Command): void {
     )
     .option('--json', 'print the ready line as: ready {json}')
     .addHelpText('after', moreHelp)
-    .action(
-      async (first: string | undefined, second: string | undefined, flags: MountFlags, mount: Command) => {
-        if (flags.all === true) {
-          if (flags.replace !== true || first !== undefined) {
-            return mount.error('--all needs --replace, and no directory');
-          }
-          return await (await commands.mountReplace()).replaceAll(flags);
+    .action(async (first, second, flags, mount) => {
+      if (flags.all === true) {
+        if (flags.replace !== true || first !== undefined) {
+          return mount.error('--all needs --replace, and no directory');
         }
-        if (first === undefined) return mount.error("missing required argument 'dir'");
-        await (await commands.mount()).runMount([first, second], flags, stopSignal);
-      },
-    );
+        return await (await import('../../daemon/mount/start/replace.ts')).replaceAll(flags);
+      }
+      if (first === undefined) return mount.error("missing required argument 'dir'");
+      await (await import('../../daemon/mount/start/run-mount.ts')).runMount(
+        [first, second],
+        flags,
+        stopSignal,
+      );
+    });
   root
     .command('umount')
     .description(
@@ -78,11 +80,14 @@ export function addMount(root: Command): void {
     .option('-l, --lazy', 'detach now, even if programs still use it; then wait for the data')
     .option('-f, --force', 'unmount in any case: open files fail after 5 s; closed files are kept locally')
     .addOption(json())
-    .action(lazily(commands.umount, (module) => module.runUmount));
-  root
+    .action(lazily(() => import('../commands/mounts.ts'), 'runUmount'));
+  const warmup = root
     .command('warmup')
     .description('read files into the cache on disk of their mount (-o cache-dir)')
     .argument('<path...>', 'files and directories of a mounted RingFS')
-    .option('-q, --quiet', 'show no progress')
-    .action(lazily(commands.warmup, (module) => module.runWarmup));
+    .option('-q, --quiet', 'show no progress');
+  warmup.action(lazily(() => import('../commands/warmup.ts'), 'runWarmup'));
+  return { warmup };
 }
+
+export type WarmupFlags = Flags<typeof addMount, 'warmup'>;

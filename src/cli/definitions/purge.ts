@@ -1,5 +1,5 @@
 import { type Command, Option } from 'commander';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, type Flags, lazily } from './common.ts';
 import { guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';
 
@@ -24,8 +24,8 @@ Example:
 
 const LENIENT = 'ignore small copies and earlier paths, and also purge changes after the plan';
 
-export function addPurge(root: Command): void {
-  askingLeader(
+export function addPurge(root: Command) {
+  const purge = askingLeader(
     takingMountPath(guarded(root.command('purge'), { paths: ['path'], waives: LENIENT })),
     'give up when no server answers for this time',
   )
@@ -34,6 +34,9 @@ export function addPurge(root: Command): void {
     .option('--wait', 'also erase its bytes from the files of all servers')
     .option('-y, --yes', 'do not ask')
     .addOption(new Option('--dry-run', 'only show the plan').conflicts('yes'))
-    .addHelpText('after', PURGE_HELP)
-    .action(lazily(commands.purge, (module) => module.runPurge));
+    .addHelpText('after', PURGE_HELP);
+  purge.action(lazily(() => import('../commands/purge.ts'), 'runPurge'));
+  return { purge };
 }
+
+export type PurgeFlags = Flags<typeof addPurge, 'purge'>;

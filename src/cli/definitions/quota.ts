@@ -1,6 +1,6 @@
 import { type Command, Option } from 'commander';
 import { integer, space } from '../../text/values.ts';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, type Flags, lazily } from './common.ts';
 import { dryRun, guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';
 
@@ -32,8 +32,10 @@ const orNone =
   (text: string): number | 'none' =>
     text === 'none' ? text : parse(text);
 
-function addUsage(root: Command): void {
-  takingMountPath(askingLeader(root.command('usage'), 'give up when no server answers for this time'))
+function addUsage(root: Command) {
+  const usage = takingMountPath(
+    askingLeader(root.command('usage'), 'give up when no server answers for this time'),
+  )
     .description('show who fills the cluster: the largest users, groups and directories')
     .argument('[path]', 'show only the subdirectories of this directory')
     .addOption(new Option('--by <what>', 'show only one table').choices(['user', 'group', 'directory']))
@@ -44,25 +46,28 @@ function addUsage(root: Command): void {
       integer(1, Number.MAX_SAFE_INTEGER),
     )
     .addOption(new Option('-a, --all', 'all rows').conflicts('top'))
-    .addHelpText('after', USAGE_HELP)
-    .action(lazily(commands.usage, (module) => module.runUsage));
+    .addHelpText('after', USAGE_HELP);
+  usage.action(lazily(() => import('../commands/usage.ts'), 'runUsage'));
+  return { usage };
 }
 
-export function addQuota(root: Command): void {
+export type UsageFlags = Flags<typeof addUsage, 'usage'>;
+
+export function addQuota(root: Command) {
   addUsage(root);
   const quota = root
     .command('quota')
     .description('limits of bytes and files for directories, users and groups: set, get, list, remove')
     .addHelpText('after', QUOTA_HELP);
-  const add = (name: string): Command =>
+  const add = (name: string) =>
     askingLeader(quota.command(name), 'give up when no server answers for this time');
-  const withTarget = (name: string): Command =>
+  const withTarget = (name: string) =>
     takingMountPath(add(name))
       .argument('[path]', 'directory')
       .option('--user <user>', 'in place of a directory: a uid, or a name that this machine knows')
       .option('--group <group>', 'the same for a group')
       .option('--default', 'in place of a directory: the default quota of all users');
-  guarded(withTarget('set'), { paths: ['path'] })
+  const set = guarded(withTarget('set'), { paths: ['path'] })
     .description('set or change limits; a limit that is not named stays')
     .option('--bytes <size>', 'such as 500G, or none', orNone(space('--bytes')))
     .option(
@@ -70,18 +75,22 @@ export function addQuota(root: Command): void {
       'files, directories and links, or none',
       orNone(integer(0, Number.MAX_SAFE_INTEGER)),
     )
-    .option('--force', 'accept a limit below the usage; nothing can be added until enough is removed')
-    .action(lazily(commands.quota, (module) => module.runSet));
-  withTarget('get')
-    .description(
-      'show usage and limits, by default those that apply to you here; for a directory also the quotas above it',
-    )
-    .action(lazily(commands.quota, (module) => module.runGet));
+    .option('--force', 'accept a limit below the usage; nothing can be added until enough is removed');
+  set.action(lazily(() => import('../commands/quota.ts'), 'runSet'));
+  const get = withTarget('get').description(
+    'show usage and limits, by default those that apply to you here; for a directory also the quotas above it',
+  );
+  get.action(lazily(() => import('../commands/quota.ts'), 'runGet'));
   add('list')
     .description('show all quotas with their usage')
-    .action(lazily(commands.quota, (module) => module.runList));
-  guarded(withTarget('remove'), { paths: ['path'] })
+    .action(lazily(() => import('../commands/quota.ts'), 'runList'));
+  const remove = guarded(withTarget('remove'), { paths: ['path'] })
     .description('remove a quota; the files stay')
-    .addOption(dryRun())
-    .action(lazily(commands.quota, (module) => module.runRemove));
+    .addOption(dryRun());
+  remove.action(lazily(() => import('../commands/quota.ts'), 'runRemove'));
+  return { set, get, remove };
 }
+
+export type SetFlags = Flags<typeof addQuota, 'set'>;
+export type TargetFlags = Flags<typeof addQuota, 'get'>;
+export type RemoveFlags = Flags<typeof addQuota, 'remove'>;

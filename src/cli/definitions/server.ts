@@ -2,8 +2,9 @@ import type { Command } from 'commander';
 import { VIRTUAL_NODES_MAX } from '../../base/limits.ts';
 import { SERVER_SETTINGS } from '../../daemon/server/server-settings.ts';
 import { addSettings, settingsOf } from '../../text/settings.ts';
+import { stopSignal } from '../../text/until-signal.ts';
 import { integer } from '../../text/values.ts';
-import { commands, json, lazily, stopSignal } from './common.ts';
+import { type Flags, json, lazily } from './common.ts';
 
 const SERVER_HELP = `
 Every setting is also a key of the config file, such as cluster-id. Flags win over
@@ -25,10 +26,10 @@ export function addServer(root: Command, version: string): void {
   addSettings(root.command('server'), SERVER_SETTINGS)
     .description('run one server until it is interrupted')
     .addHelpText('after', SERVER_HELP)
-    .action(async (_flags: unknown, command: Command) => {
+    .action(async (_flags, command) => {
       const settings = settingsOf(SERVER_SETTINGS, command);
       const stopped = stopSignal();
-      await (await commands.server()).runServer(settings, version, stopped);
+      await (await import('../../daemon/server/run-server.ts')).runServer(settings, version, stopped);
     });
 }
 
@@ -38,8 +39,8 @@ Example:
   ringfs disk add /mnt/d1 /mnt/d2
   ringfs server --id s1 ... --disk /mnt/d1 --disk /mnt/d2`;
 
-export function addDisk(root: Command): void {
-  root
+export function addDisk(root: Command) {
+  const add = root
     .command('disk')
     .description('disks of a server with several: add')
     .command('add')
@@ -52,6 +53,9 @@ export function addDisk(root: Command): void {
     )
     .option('--force', 'even on the root file system')
     .addOption(json())
-    .addHelpText('after', DISK_HELP)
-    .action(lazily(commands.disk, (module) => module.runDiskAdd));
+    .addHelpText('after', DISK_HELP);
+  add.action(lazily(() => import('../commands/disk.ts'), 'runDiskAdd'));
+  return { add };
 }
+
+export type DiskFlags = Flags<typeof addDisk, 'add'>;

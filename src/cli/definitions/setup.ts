@@ -5,7 +5,7 @@ import { DEFAULT_PORT, DEFAULT_SERVER_DATA } from '../../setup/layout.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
 import { printable } from '../../text/terminal-text.ts';
 import { parseServerId } from '../../text/values.ts';
-import { commands, lazily } from './common.ts';
+import { lazily, sharedOptions } from './common.ts';
 import { dryRun } from './guards.ts';
 
 /** `host`, `host:port`, or an IPv6 address with or without brackets. */
@@ -66,7 +66,7 @@ Example, an upgrade:
   tar -xzf ringfs-VERSION-linux-x64.tar.gz
   ringfs-VERSION-linux-x64/ringfs install`;
 
-const withServerOptions = (command: Command, addressDefault: string): Command =>
+const withServerOptions = sharedOptions((command, addressDefault: string) =>
   command
     .option('--name <name>', 'name of this machine in the cluster (default: its host name)', parseServerId)
     .option(
@@ -75,14 +75,15 @@ const withServerOptions = (command: Command, addressDefault: string): Command =>
       parseAdvertised,
     )
     .option('--data <dir>', `where this server stores (default: ${DEFAULT_SERVER_DATA})`, parseDirectory)
-    .option('--mount <dir>', 'also mount the files on this server', parseDirectory);
+    .option('--mount <dir>', 'also mount the files on this server', parseDirectory),
+);
 
 export function addSetup(root: Command): void {
   withServerOptions(root.command('init'), 'that of its main network')
     .description('make a new cluster, with this machine as its first server')
     .addOption(dryRun())
     .addHelpText('after', INIT_HELP)
-    .action(lazily(commands.init, (module) => module.runInit));
+    .action(lazily(() => import('../../setup/init.ts'), 'runInit'));
   withServerOptions(root.command('join'), 'that on the route to the cluster')
     .description('make this machine a server of a cluster, or with a directory a client')
     .argument('[invitation]', 'leave it out, or write -, and the command asks for it', (text) =>
@@ -92,18 +93,18 @@ export function addSetup(root: Command): void {
     .option('--replace', 'take the name of a dead server that had another address')
     .addOption(dryRun())
     .addHelpText('after', JOIN_HELP)
-    .action(lazily(commands.join, (module) => module.runJoin));
+    .action(lazily(() => import('../../setup/join.ts'), 'runJoin'));
   root
     .command('leave')
     .description('take this machine out of its cluster')
     .option('--force', 'leave without asking the cluster, as its last server or when it is gone')
     .addOption(dryRun())
     .addHelpText('after', LEAVE_HELP)
-    .action(lazily(commands.leave, (module) => module.runLeave));
+    .action(lazily(() => import('../../setup/leave.ts'), 'runLeave'));
   root
     .command('install')
     .description('let the services and the command of this machine use this program, as for an upgrade')
     .addOption(dryRun())
     .addHelpText('after', INSTALL_HELP)
-    .action(lazily(commands.install, (module) => module.runInstall));
+    .action(lazily(() => import('../../setup/install.ts'), 'runInstall'));
 }

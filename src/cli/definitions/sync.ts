@@ -1,8 +1,7 @@
 import type { Command } from 'commander';
 import { TRASH_DAYS } from '../../sync/limits.ts';
 import { integer } from '../../text/values.ts';
-import type { SyncFlags } from '../commands/sync.ts';
-import { commands, json, lazily, ofCluster, servers, stopSignal } from './common.ts';
+import { type Flags, json, lazily, ofCluster, servers } from './common.ts';
 import { guarded } from './guards.ts';
 import { takingTreePaths } from './mount-path.ts';
 
@@ -18,9 +17,9 @@ What the sync deletes or replaces in LOCAL is kept in LOCAL/.ringfs-sync/trash.
 Patterns in .ringfsignore files say what is not synced, as in .gitignore.
 Exit status: 0 both sides are equal, 1 something could not be synced, 2 wrong usage.`;
 
-export function addSync(root: Command): void {
+export function addSync(root: Command) {
   const sync = guarded(root.command('sync'), { treePaths: ['remote'] });
-  ofCluster(takingTreePaths(sync, ([, remote]) => [remote]).addOption(servers()))
+  const syncing = ofCluster(takingTreePaths(sync, ([, remote]) => [remote]).addOption(servers()))
     .description('keep a local folder and a directory of the cluster in step, without a mount')
     .argument('<local>', 'local folder')
     .argument('<remote>', 'directory of the cluster, such as /projects')
@@ -36,18 +35,15 @@ export function addSync(root: Command): void {
     )
     .option('--verbose', 'show each change')
     .addOption(json())
-    .addHelpText('after', SYNC_HELP)
-    .action(
-      lazily(
-        commands.sync,
-        (module) => (local: string, remote: string, flags: SyncFlags) =>
-          module.runSync(local, remote, flags, stopSignal),
-      ),
-    );
+    .addHelpText('after', SYNC_HELP);
+  syncing.action(lazily(() => import('../commands/sync.ts'), 'runSync'));
   root
     .command('conflicts')
     .description('list the files of a synced folder that were changed on both sides')
     .argument('<local>', 'local folder')
     .addOption(json())
-    .action(lazily(commands.sync, (module) => module.runConflicts));
+    .action(lazily(() => import('../commands/sync.ts'), 'runConflicts'));
+  return { syncing };
 }
+
+export type SyncFlags = Flags<typeof addSync, 'syncing'>;

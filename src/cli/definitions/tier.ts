@@ -4,7 +4,7 @@ import type { Code } from '../../gen/ringfs/v1/tiers.ts';
 import { parseEndpoint } from '../../text/bucket-url.ts';
 import { duration } from '../../text/duration.ts';
 import { parseServerId } from '../../text/values.ts';
-import { askingLeader, commands, lazily } from './common.ts';
+import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 
 const TIER_HELP = `
 A tier replaces the copies of old blocks: by one object in a bucket, or by fragments of an erasure
@@ -25,7 +25,7 @@ function parseCode(text: string): Code {
 }
 
 /** The options that say where a bucket is. */
-export const ofBucket = (command: Command): Command =>
+export const ofBucket = sharedOptions((command) =>
   command
     .option(
       '--endpoint <url>',
@@ -33,19 +33,21 @@ export const ofBucket = (command: Command): Command =>
       parseEndpoint,
     )
     .option('--region <name>', 'of the bucket (default: AWS_REGION, the profile, or us-east-1)')
-    .option('--profile <name>', 'take the key and the settings from this profile of ~/.aws');
+    .option('--profile <name>', 'take the key and the settings from this profile of ~/.aws'),
+);
 
-export function addTier(root: Command): void {
+export function addTier(root: Command) {
   const tier = root
     .command('tier')
     .description(
       'a bucket or an erasure code for old blocks: add, list, set, drain, resume, remove, take-over',
     )
     .addHelpText('after', TIER_HELP);
-  const add = (name: string, timeoutHelp = 'give up when no server answers for this time'): Command =>
+  const add = (name: string, timeoutHelp = 'give up when no server answers for this time') =>
     askingLeader(tier.command(name), timeoutHelp);
-  const named = (command: Command): Command => command.argument('<name>', 'tier', parseServerId);
-  ofBucket(named(add('add')).argument('[bucket]', 's3://BUCKET/PREFIX; the prefix must be empty'))
+  const named = (name: string, timeoutHelp?: string) =>
+    add(name, timeoutHelp).argument('<name>', 'tier', parseServerId);
+  const adding = ofBucket(named('add').argument('[bucket]', 's3://BUCKET/PREFIX; the prefix must be empty'))
     .description('add a tier; each block node tries a bucket first')
     .addOption(
       new Option(
@@ -61,12 +63,12 @@ export function addTier(root: Command): void {
         '--write-through',
         'write each block to the bucket at once; the ring is only a cache',
       ).conflicts('after'),
-    )
-    .action(lazily(commands.tier, (module) => module.runAdd));
+    );
+  adding.action(lazily(() => import('../commands/tier.ts'), 'runAdd'));
   add('list')
     .description('show the tiers, and what they hold')
-    .action(lazily(commands.tier, (module) => module.runList));
-  named(add('set'))
+    .action(lazily(() => import('../commands/tier.ts'), 'runList'));
+  const set = named('set')
     .description('change the age at which blocks go to a tier, or the address of its store')
     .option('--after <time>', 'such as 7d; or 0', parseAge)
     .option(
@@ -76,24 +78,30 @@ export function addTier(root: Command): void {
     )
     .option('--region <name>', 'the new region')
     .option('--profile <name>', 'the new profile of ~/.aws/credentials; empty for none')
-    .option('--force', 'without letting the block nodes try the new address')
-    .action(lazily(commands.tier, (module) => module.runSet));
-  named(add('drain', 'give up when no block has moved for this time; the nodes go on'))
+    .option('--force', 'without letting the block nodes try the new address');
+  set.action(lazily(() => import('../commands/tier.ts'), 'runSet'));
+  const drain = named('drain', 'give up when no block has moved for this time; the nodes go on')
     .description('take all blocks out of a tier: into a tier that is added meanwhile, or else the ring')
     .option('--no-wait', 'return at once')
     .option('--force', 'even if the ring has no room for them')
-    .option('--dry-run', 'only say what would move')
-    .action(lazily(commands.tier, (module) => module.runDrain));
-  named(add('resume'))
+    .option('--dry-run', 'only say what would move');
+  drain.action(lazily(() => import('../commands/tier.ts'), 'runDrain'));
+  named('resume')
     .description('end a drain; the tier takes blocks again')
-    .action(lazily(commands.tier, (module) => module.runResume));
-  named(add('remove'))
+    .action(lazily(() => import('../commands/tier.ts'), 'runResume'));
+  const remove = named('remove')
     .description('remove a drained tier')
     .option('--lose-data', 'give up what a draining tier still has, because it is gone for good')
-    .option('--dry-run', 'only say what would be removed or given up')
-    .action(lazily(commands.tier, (module) => module.runRemove));
-  named(add('take-over'))
+    .option('--dry-run', 'only say what would be removed or given up');
+  remove.action(lazily(() => import('../commands/tier.ts'), 'runRemove'));
+  named('take-over')
     .description('let a restored or moved cluster write and delete in its bucket; the former owner loses it')
     .option('--dry-run', 'only name the present owner')
-    .action(lazily(commands.tier, (module) => module.runTakeOver));
+    .action(lazily(() => import('../commands/tier.ts'), 'runTakeOver'));
+  return { adding, set, drain, remove };
 }
+
+export type AddFlags = Flags<typeof addTier, 'adding'>;
+export type SetFlags = Flags<typeof addTier, 'set'>;
+export type DrainFlags = Flags<typeof addTier, 'drain'>;
+export type RemoveFlags = Flags<typeof addTier, 'remove'>;

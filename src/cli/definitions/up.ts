@@ -6,8 +6,9 @@ import { parseMode } from '../../daemon/local-cluster/up-mode.ts';
 import type { UpFlags } from '../../daemon/local-cluster/up-options.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
 import { warn } from '../../text/terminal-text.ts';
+import { stopSignal } from '../../text/until-signal.ts';
 import { integer, parseDriver, parseLogLevel, parsePort, REPLICAS_MAX } from '../../text/values.ts';
-import { commands, data, json, mountOptions, stopSignal } from './common.ts';
+import { data, json, mountOptions } from './common.ts';
 
 /** Servers of a local cluster: more only compete for the same machine. */
 const NODES_MAX = 99;
@@ -82,20 +83,18 @@ export function addUp(root: Command): void {
     .addOption(data())
     .option('-f, --force', 'stop even if written data cannot be stored; only closed files are then kept')
     .addOption(json())
-    .action(runDown);
-}
-
-async function runDown(flags: { readonly data: string }, command: Command): Promise<void> {
-  const [module, { dataOfMountHere }] = await Promise.all([
-    commands.down(),
-    import('../../admin/discovery/chosen-cluster.ts'),
-  ]);
-  const ofMount = command.getOptionValueSource('data') === 'default' ? dataOfMountHere() : undefined;
-  if (ofMount !== undefined) {
-    warn('a shell in the mount keeps it busy, which can delay this by half a minute');
-    process.chdir('/');
-  }
-  await module.runDown({ ...flags, data: ofMount ?? flags.data });
+    .action(async (flags, command) => {
+      const [module, { dataOfMountHere }] = await Promise.all([
+        import('../../daemon/local-cluster/down.ts'),
+        import('../../admin/discovery/chosen-cluster.ts'),
+      ]);
+      const ofMount = command.getOptionValueSource('data') === 'default' ? dataOfMountHere() : undefined;
+      if (ofMount !== undefined) {
+        warn('a shell in the mount keeps it busy, which can delay this by half a minute');
+        process.chdir('/');
+      }
+      await module.runDown({ ...flags, data: ofMount ?? flags.data });
+    });
 }
 
 async function runUp(flags: UpFlags): Promise<void> {
@@ -106,6 +105,9 @@ async function runUp(flags: UpFlags): Promise<void> {
     return;
   }
   const stopped = stopSignal();
-  const [module, { createLogger }] = await Promise.all([commands.up(), commands.logger()]);
+  const [module, { createLogger }] = await Promise.all([
+    import('../../daemon/local-cluster/up.ts'),
+    import('../../io/log/pino-logger.ts'),
+  ]);
   await module.runUp(flags, createLogger({ level: flags.logLevel, format: 'auto' }), stopped);
 }

@@ -8,7 +8,7 @@ export function addVersion(root: Command, version: string): void {
     .command('version')
     .description('print the version of this program')
     .addOption(json())
-    .action(async (flags: { readonly json?: boolean }) => {
+    .action(async (flags) => {
       const { versions, platform, arch } = process;
       if (flags.json === true) {
         printJson({ version, levelMax: LEVEL_MAX, node: versions.node, platform, arch });

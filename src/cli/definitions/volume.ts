@@ -1,8 +1,9 @@
 import { hostname } from 'node:os';
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { parseDuration } from '../../text/duration.ts';
+import { stopSignal } from '../../text/until-signal.ts';
 import { parseAddresses, parseTreeFolder } from '../../text/values.ts';
-import { askingLeader, commands, lazily, mountOptions, ofCluster, servers, stopSignal } from './common.ts';
+import { askingLeader, type Flags, lazily, mountOptions, ofCluster, servers } from './common.ts';
 import { dryRun } from './guards.ts';
 
 const VOLUME_HELP = `
@@ -13,13 +14,13 @@ Examples:
   ringfs volume undelete default/shared
   ringfs volume plugin /mnt/ringfs`;
 
-const rootOption = (description = 'directory of the tree that has the volumes'): Option =>
+const rootOption = (description = 'directory of the tree that has the volumes') =>
   new Option('--root <folder>', description)
     .env('RINGFS_VOLUME_ROOT')
     .argParser(parseTreeFolder)
     .default('/volumes');
 
-const reachOption = (): Option =>
+const reachOption = () =>
   new Option('--reach <folder>', 'directory of the tree that the mounts of nodes show')
     .argParser(parseTreeFolder)
     .default('/');
@@ -29,34 +30,34 @@ function parseDriverName(text: string): string {
   throw new InvalidArgumentError('Write a domain name of up to 63 characters, such as csi.ringfs.');
 }
 
-export function addVolume(root: Command): void {
+export function addVolume(root: Command) {
   const volume = root
     .command('volume')
     .description('volumes of containers: list, delete, undelete, discard, and the plugin for Docker')
     .addHelpText('after', VOLUME_HELP);
-  const add = (name: string): Command =>
+  const add = (name: string) =>
     askingLeader(volume.command(name), 'give up when no server answers for this time').addOption(
       rootOption(),
     );
-  const ofDeleted = (name: string): Command =>
+  const ofDeleted = (name: string) =>
     add(name)
       .argument('<volume>', 'its name, its handle, or NAMESPACE/NAME of its claim')
       .addOption(dryRun());
-  add('list')
+  const list = add('list')
     .description('show the volumes with their usage')
-    .option('--deleted', 'show those that can be brought back')
-    .action(lazily(commands.volume, (module) => module.runList));
-  add('delete')
+    .option('--deleted', 'show those that can be brought back');
+  list.action(lazily(() => import('../commands/volume.ts'), 'runList'));
+  const remove = add('delete')
     .description('delete a volume that Kubernetes or Docker keeps; it can be brought back for a day')
     .argument('<handle>', 'as ringfs volume list shows it')
-    .addOption(dryRun())
-    .action(lazily(commands.volume, (module) => module.runDelete));
+    .addOption(dryRun());
+  remove.action(lazily(() => import('../commands/volume.ts'), 'runDelete'));
   ofDeleted('undelete')
     .description('bring a deleted volume back')
-    .action(lazily(commands.volume, (module) => module.runUndelete));
+    .action(lazily(() => import('../commands/volume.ts'), 'runUndelete'));
   ofDeleted('discard')
     .description('remove the files of a deleted volume now')
-    .action(lazily(commands.volume, (module) => module.runDiscard));
+    .action(lazily(() => import('../commands/volume.ts'), 'runDiscard'));
   volume
     .command('plugin')
     .description('serve volumes to the Docker engine of this machine')
@@ -64,15 +65,19 @@ export function addVolume(root: Command): void {
     .addOption(rootOption('directory that has the volumes, from the top of the mount'))
     .option('--socket <file>', 'its name is the name of the driver', '/run/docker/plugins/ringfs.sock')
     .action(async (directory, flags) =>
-      (await commands.volumePlugin()).runPlugin(directory, flags, stopSignal()),
+      (await import('../../volumes/processes/plugin.ts')).runPlugin(directory, flags, stopSignal()),
     );
+  return { list, remove };
 }
+
+export type ListFlags = Flags<typeof addVolume, 'list'>;
+export type VolumeFlags = Flags<typeof addVolume, 'remove'>;
 
 export function addCsi(root: Command): void {
   const csi = root
     .command('csi')
     .description('the processes of the driver for Kubernetes, which the Helm chart runs');
-  const serving = (name: string): Command =>
+  const serving = (name: string) =>
     csi
       .command(name)
       .requiredOption('--socket <file>', 'Unix socket to serve')
@@ -87,7 +92,9 @@ export function addCsi(root: Command): void {
         'restart, add and remove the servers of this StatefulSet; only in a pod',
       ).env('RINGFS_SERVER_SET'),
     )
-    .action(async (flags) => (await commands.csi()).runController(flags, stopSignal()));
+    .action(async (flags) =>
+      (await import('../../volumes/processes/csi.ts')).runController(flags, stopSignal()),
+    );
   serving('node')
     .description('give pods their volumes, from the mount of this node')
     .argument('<directory>', 'that mount')
@@ -96,7 +103,11 @@ export function addCsi(root: Command): void {
     .option('--hold <duration>', 'time for which pods wait for a mount without a process', parseDuration, 120)
     .option('--events', 'tell pods why they cannot end; only in a pod')
     .action(async (directory, flags) =>
-      (await commands.csi()).runNode(directory, { nodeId: hostname(), ...flags }, stopSignal()),
+      (await import('../../volumes/processes/csi.ts')).runNode(
+        directory,
+        { nodeId: hostname(), ...flags },
+        stopSignal(),
+      ),
     );
   ofCluster(csi.command('keeper').addOption(servers()))
     .description('run the mount of this node, take it over from an earlier pod, and leave it to the next')
@@ -104,14 +115,16 @@ export function addCsi(root: Command): void {
     .addOption(mountOptions('as for ringfs mount'))
     .requiredOption('--state-file <file>', 'gets the word ready, or the reason against it')
     .option('--linger <duration>', 'time for which it serves pods after a signal', parseDuration, 0)
-    .action(async (directory, flags) => (await commands.csi()).runKeeper(directory, flags, stopSignal()));
+    .action(async (directory, flags) =>
+      (await import('../../volumes/processes/csi.ts')).runKeeper(directory, flags, stopSignal()),
+    );
   csi
     .command('linger')
     .description('if this node is drained or shut down, wait until no pod there has a volume; only in a pod')
     .argument('<url>', "the metrics of the node's mount")
     .requiredOption('--node-id <name>', 'name of this node')
     .option('--at-most <duration>', 'give up after this time', parseDuration, 60)
-    .action(lazily(commands.csiLinger, (module) => module.runLinger));
+    .action(lazily(() => import('../../volumes/processes/linger.ts'), 'runLinger'));
   csi
     .command('keys')
     .description('make the Secrets with the keys, unless they exist; only in a pod')
@@ -120,5 +133,5 @@ export function addCsi(root: Command): void {
     .requiredOption('--node-secret <name>', 'Secret with the client key of the nodes')
     .option('--new-cluster', 'make the key of the cluster too')
     .addOption(reachOption())
-    .action(lazily(commands.csiKeys, (module) => module.runKeys));
+    .action(lazily(() => import('../../volumes/processes/keys.ts'), 'runKeys'));
 }

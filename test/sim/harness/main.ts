@@ -91,7 +91,7 @@ function parse(): { readonly flags: Flags; readonly changes: Options } {
       `\nProfiles, and the options of the first of each kind:\n${SIMULATORS.map(helpOf).join('\n')}`,
     )
     .exitOverride();
-  const flags = command.parse().opts<Flags>();
+  const flags = command.parse().opts() as Flags;
   let changes: Options = {};
   for (const text of flags.set) {
     try {

@@ -1,4 +1,4 @@
-import type { Command } from 'commander';
+import type { CommandUnknownOpts as Command } from 'commander';
 
 /** Every command below `parent` that does something, by the words that call it. */
 export const allCommands = (parent: Command, words: readonly string[] = []): [string, Command][] =>

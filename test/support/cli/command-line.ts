@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { type Command, CommanderError } from 'commander';
+import { type CommandUnknownOpts as Command, CommanderError } from 'commander';
 import { defined } from '../../../src/base/assert.ts';
 import { program } from '../../../src/cli/program.ts';
 import type { UpFlags } from '../../../src/daemon/local-cluster/up-options.ts';

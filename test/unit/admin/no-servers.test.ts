@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import type { Command } from 'commander';
+import type { CommandUnknownOpts as Command } from 'commander';
 import { namesServers } from '../../../src/admin/discovery/find-servers.ts';
 import { noServersError } from '../../../src/admin/no-servers.ts';
 import { program } from '../../../src/cli/program.ts';

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { Command } from 'commander';
+import { Command, type CommandUnknownOpts } from 'commander';
 import { parseKeep } from '../../../src/cli/definitions/retention.ts';
 import { program } from '../../../src/cli/program.ts';
 import { parseSize } from '../../../src/text/values.ts';
@@ -8,7 +8,7 @@ import { parseSize } from '../../../src/text/values.ts';
 /** Runs the guards of a command line, without its cluster and its work. `X` stands for `value`. */
 async function parse(line: string, value: string): Promise<void> {
   const words = line.split(' ').map((word) => (word === 'X' ? value : word));
-  let command = program();
+  let command: CommandUnknownOpts = program();
   while (command.commands.length > 0) {
     const name = words.shift();
     command = command.commands.find((each) => each.name() === name)!;

@@ -4,7 +4,7 @@ import { mkdtemp } from 'node:fs/promises';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { it } from 'node:test';
-import type { Command } from 'commander';
+import type { CommandUnknownOpts as Command } from 'commander';
 import { makeOwnKey } from '../../../src/admin/new-keys.ts';
 import { defined } from '../../../src/base/assert.ts';
 import { getsChosenCluster } from '../../../src/cli/definitions/cluster-options.ts';

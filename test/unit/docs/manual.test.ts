@@ -2,7 +2,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { describe, it } from 'node:test';
-import type { Command } from 'commander';
+import type { CommandUnknownOpts as Command } from 'commander';
 import { CLUSTER_FLAGS } from '../../../src/base/leading-options.ts';
 import { VERSION } from '../../../src/base/version.ts';
 import { program } from '../../../src/cli/program.ts';

@@ -16,34 +16,22 @@ import type { TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
+import type { CreateFlags } from '../../definitions/backup.ts';
 import { atPath } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
 import { refuseMachine } from './machine-key.ts';
 import { jsonOf, OMITTED, pathsText, prunedLines, report, textOf } from './report.ts';
 import { checkBarePeriod, onSchedule } from './schedule.ts';
-import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
+import { markerOf, type Place, withPlace } from './session.ts';
 import { checkDisk, rememberDisk } from './unmounted-disk.ts';
 
-interface CreateFlags extends BackupFlags {
-  readonly path: string;
-  readonly adopt?: boolean;
-  /** Seconds. */
-  readonly every?: number;
-  readonly everyLacksUnit?: boolean;
-  readonly dryRun?: boolean;
-  readonly keep?: number;
-  readonly existing?: boolean;
-  readonly allowStale?: boolean;
-  readonly force?: boolean;
-}
-
-export async function runCreate(typed: string, flags: CreateFlags): Promise<void> {
+export async function runCreate(typed: string, flags: CreateFlags, everyLacksUnit: boolean): Promise<void> {
   const path = textOfNames(await atPath(flags.path, namesOf(flags.path)));
   const once = (hasBackups = false, onMade?: () => void): Promise<void> =>
     withFiles(flags, ({ client }) =>
       withPlace(typed, flags, async (place) => {
         refuseMachine(client);
-        await checkPlace(place, typed, { ...flags, existing: hasBackups || flags.existing === true });
+        await checkPlace(place, typed, hasBackups ? { ...flags, existing: true } : flags);
         await (flags.dryRun === true ? showPlan : createAndPrune)(place, client, { ...flags, path }, onMade);
       }),
     );
@@ -51,7 +39,7 @@ export async function runCreate(typed: string, flags: CreateFlags): Promise<void
   // A restart makes no backup before its time, so it cannot push out the old ones.
   const { backups } = await withPlace(typed, flags, ({ store }) => readManifests(store));
   const timesMs = backups.filter((each) => each.path === path).map(timeOf);
-  if (flags.everyLacksUnit === true && flags.keep !== undefined) checkBarePeriod(flags.every, timesMs);
+  if (everyLacksUnit && flags.keep !== undefined) checkBarePeriod(flags.every, timesMs);
   await onSchedule(new SystemTimers(), flags.every * 1000, timesMs.at(-1), once);
 }
 

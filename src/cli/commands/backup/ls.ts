@@ -7,12 +7,13 @@ import { infoOf } from '../../../client/files/file-info.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { JsonList, write } from '../../../text/output.ts';
 import { warn } from '../../../text/terminal-text.ts';
+import type { BackupLsFlags } from '../../definitions/backup.ts';
 import { fileJson } from '../files/file-format.ts';
-import { type LsFlags, lineOf } from '../files/ls.ts';
+import { lineOf } from '../files/ls.ts';
 import { treePathText } from '../files/paths.ts';
 import { chosenEntry, manifestsOf } from './chosen-entry.ts';
 import { OMITTED, pathsText } from './report.ts';
-import { type BackupFlags, markerOf, withPlace } from './session.ts';
+import { markerOf, withPlace } from './session.ts';
 
 /** The saved directories that lie in no other one. */
 function topsOf({ backups }: Manifests): string[] {
@@ -23,11 +24,7 @@ function topsOf({ backups }: Manifests): string[] {
 }
 
 /** It prints whole paths, as `restore --path` takes them. */
-export const runLs = (
-  typed: string,
-  typedPath: string | undefined,
-  flags: BackupFlags & LsFlags & { readonly backup?: string },
-): Promise<void> =>
+export const runLs = (typed: string, typedPath: string | undefined, flags: BackupLsFlags): Promise<void> =>
   withPlace(typed, flags, async (place) => {
     const [marker, manifests] = [await markerOf(place.store), await manifestsOf(place)];
     const { backup } = flags;

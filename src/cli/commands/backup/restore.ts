@@ -7,21 +7,14 @@ import { identityOfClient } from '../../../core/access/person.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { warn } from '../../../text/terminal-text.ts';
+import type { RestoreFlags } from '../../definitions/backup.ts';
 import { atPath, treePathText } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
 import { chosenEntry, manifestsOf } from './chosen-entry.ts';
 import { refuseMachine } from './machine-key.ts';
 import { jsonOf, OMITTED, pathsText, report, textOf } from './report.ts';
 import { RestoredVolumes } from './restored-volumes.ts';
-import { type BackupFlags, markerOf, type Place, withPlace } from './session.ts';
-
-interface RestoreFlags extends BackupFlags {
-  readonly backup?: string;
-  readonly path?: string;
-  readonly to?: string;
-  readonly dryRun?: boolean;
-  readonly stopAtDamage?: boolean;
-}
+import { markerOf, type Place, withPlace } from './session.ts';
 
 export const runRestore = (typed: string, flags: RestoreFlags): Promise<void> =>
   withFiles(flags, (session) => withPlace(typed, flags, (place) => restoreFrom(place, session, flags)));

@@ -1,6 +1,5 @@
 import { readFileSync, readlinkSync } from 'node:fs';
 import { hostname } from 'node:os';
-import type { FileFlags } from '../../../admin/file-session.ts';
 import { BackupError } from '../../../backup/backup-error.ts';
 import type { LockComponents } from '../../../backup/lock.ts';
 import { type Marker, readMarker } from '../../../backup/marker.ts';
@@ -12,19 +11,13 @@ import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { processKeys } from '../../../io/tls/process-keys.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
 import type { ContentKey } from '../../../ports/transport-keys.ts';
-import { type BucketFlags, bucketOf } from '../../../text/bucket-url.ts';
+import { bucketOf } from '../../../text/bucket-url.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import { Stopped, untilSignal } from '../../../text/until-signal.ts';
-
-export type BackupFlags = FileFlags &
-  BucketFlags &
-  S3WriteOptions & {
-    /** Seconds. */
-    readonly retryFor: number;
-  };
+import type { PlaceFlags } from '../../definitions/backup.ts';
 
 export interface Place extends LockComponents {
   readonly key: ContentKey | undefined;
@@ -34,7 +27,7 @@ export interface Place extends LockComponents {
   readonly folder: string | undefined;
 }
 
-function storeAt(place: string, flags: BackupFlags): Pick<Place, 'store' | 'folder'> {
+function storeAt(place: string, flags: PlaceFlags & S3WriteOptions): Pick<Place, 'store' | 'folder'> {
   if (/^[a-z0-9]+:\/\//i.test(place)) {
     const options = { ...flags, patienceMs: flags.retryFor * 1000 };
     return { store: new S3Store(bucketOf(place, flags), options), folder: undefined };
@@ -67,7 +60,7 @@ function self(): Place['self'] {
 /** Runs `work` with a directory or a bucket. A signal aborts it. Throws CliError. */
 export async function withPlace<T>(
   place: string,
-  flags: BackupFlags,
+  flags: PlaceFlags,
   work: (place: Place) => Promise<T>,
 ): Promise<T> {
   const { store, folder } = storeAt(place, flags);

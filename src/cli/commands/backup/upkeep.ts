@@ -8,9 +8,10 @@ import { CliError, usageError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
 import { formatBytes, numbered, printJson, table } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { PlaceFlags, PruneFlags, RepairFlags, VerifyFlags } from '../../definitions/backup.ts';
 import { manifestsOf } from './chosen-entry.ts';
 import { jsonOf, missingText, pathLines, prunedLines, report, textOf } from './report.ts';
-import { type BackupFlags, markerOf, withPlace } from './session.ts';
+import { markerOf, withPlace } from './session.ts';
 
 /** The commands that need no cluster: list, verify, repair and prune. */
 
@@ -20,7 +21,7 @@ function refuseDamaged(ids: readonly string[]): void {
   }
 }
 
-export const runList = (typed: string, flags: BackupFlags): Promise<void> =>
+export const runList = (typed: string, flags: PlaceFlags): Promise<void> =>
   withPlace(typed, flags, async (place) => {
     await markerOf(place.store);
     const { backups, unreadable } = await manifestsOf(place);
@@ -41,10 +42,7 @@ export const runList = (typed: string, flags: BackupFlags): Promise<void> =>
     refuseDamaged(unreadable);
   });
 
-export const runVerify = (
-  typed: string,
-  flags: BackupFlags & { readonly backup?: string; readonly fast?: boolean },
-): Promise<void> =>
+export const runVerify = (typed: string, flags: VerifyFlags): Promise<void> =>
   withPlace(typed, flags, async ({ store, key, signal, bar }) => {
     const marker = await markerOf(store);
     const manifests = await readManifests(store);
@@ -97,7 +95,7 @@ const damageLines = ({ damagedObjects, affected }: Verified): string[] => [
   ...affected.flatMap((each) => pathLines(`the backup ${textOf(each.backup)} lacks parts of`, each)),
 ];
 
-export const runRepair = (typed: string, flags: BackupFlags & { readonly dryRun?: boolean }): Promise<void> =>
+export const runRepair = (typed: string, flags: RepairFlags): Promise<void> =>
   withPlace(typed, flags, async (place) => {
     const { dryRun = false } = flags;
     const repaired = await repair({ ...place, marker: await markerOf(place.store) }, dryRun);
@@ -116,15 +114,7 @@ export const runRepair = (typed: string, flags: BackupFlags & { readonly dryRun?
     );
   });
 
-export async function runPrune(
-  typed: string,
-  flags: BackupFlags & {
-    readonly keep?: number;
-    readonly keepWithin?: number;
-    readonly dryRun?: boolean;
-    readonly force?: boolean;
-  },
-): Promise<void> {
+export async function runPrune(typed: string, flags: PruneFlags): Promise<void> {
   const { keep, keepWithin, force, dryRun = false } = flags;
   if ((keep ?? keepWithin) === undefined) throw usageError('say what stays, with --keep or --keep-within');
   const keeping = { newest: keep ?? 1, withinMs: keepWithin && keepWithin * 1000, force };

@@ -1,5 +1,5 @@
 import { stat } from 'node:fs/promises';
-import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
+import { withFiles } from '../../../admin/file-session.ts';
 import { forEachLimited } from '../../../base/async.ts';
 import { toHex } from '../../../base/bytes.ts';
 import { MIB } from '../../../base/limits.ts';
@@ -7,22 +7,13 @@ import { systemRandom } from '../../../io/os/system-random.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printJson, table } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
+import { stopSignal } from '../../../text/until-signal.ts';
+import type { BenchFlags } from '../../definitions/diagnosis.ts';
 import { type Item, type Result, resultOf } from './results.ts';
 import { type BenchTarget, ClusterTarget, DirectoryTarget } from './targets.ts';
 
-export interface BenchFlags extends FileFlags {
-  readonly bigSize: number;
-  readonly smallSize: number;
-  readonly smallCount: number;
-  readonly jobs: number;
-}
-
 /** Measures a mount or any other directory, or the cluster without a mount. Removes its files. */
-export async function runBench(
-  directory: string | undefined,
-  flags: BenchFlags,
-  stopSignal: () => Promise<string>,
-): Promise<void> {
+export async function runBench(directory: string | undefined, flags: BenchFlags): Promise<void> {
   const name = `ringfs-bench-${toHex(systemRandom.bytes(4))}`;
   const stop = new AbortController();
   void stopSignal().then((signal) => stop.abort(new CliError(`stopped by ${signal}; its files are removed`)));

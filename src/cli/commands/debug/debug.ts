@@ -22,16 +22,12 @@ import { CliError } from '../../../text/cli-error.ts';
 import { timeText } from '../../../text/local-time.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { jsonText, printable } from '../../../text/terminal-text.ts';
+import type { DebugFlags } from '../../definitions/inspection.ts';
 import { ownKernelFindings } from '../doctor/kernel-checks.ts';
 import { fuseFinding, nodeFinding } from '../doctor/machine-checks.ts';
 import { Bundle } from './bundle.ts';
 import { aboutMachine, addDataDirectory, addJournal, addMounts } from './machine.ts';
 import { addProcesses, hideSecretFiles, variablesFor } from './processes.ts';
-
-export interface DebugFlags extends ChosenCluster {
-  readonly out?: string;
-  readonly json?: boolean;
-}
 
 const SESSIONS_TIMEOUT_MS = 3_000;
 /** The commands that run for long. Others would only tell what users do with their files. */

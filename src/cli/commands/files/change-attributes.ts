@@ -1,4 +1,4 @@
-import { type FileFlags, type Session, withFiles } from '../../../admin/file-session.ts';
+import { type Session, withFiles } from '../../../admin/file-session.ts';
 import { ownerOfText } from '../../../admin/owners.ts';
 import { forEachLimited } from '../../../base/async.ts';
 import { FsError, unless } from '../../../base/errno.ts';
@@ -12,6 +12,7 @@ import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { ChmodFlags, ChownFlags } from '../../definitions/files.ts';
 import { parseModeChange } from './mode-change.ts';
 import { forEachPath, pathError, treePathText } from './paths.ts';
 
@@ -20,14 +21,7 @@ import { forEachPath, pathError, treePathText } from './paths.ts';
 /** Changes that wait for their commits together. */
 const CHANGES_AT_ONCE = 64;
 
-export interface AttributeFlags extends FileFlags {
-  readonly recursive?: boolean;
-  readonly verbose?: boolean;
-  /** False: --no-dereference. */
-  readonly dereference?: boolean;
-  /** False: --no-preserve-root. */
-  readonly preserveRoot?: boolean;
-}
+type ChangeFlags = ChmodFlags & Partial<ChownFlags>;
 
 interface Change {
   readonly request: SetAttrRequest;
@@ -40,7 +34,7 @@ type Entry = FileInfo & { readonly pathText: string };
 /** `isNamed`: the user has named this entry, and no recursion has found it. Undefined: it stays. */
 type Plan = (entry: FileInfo, isNamed: boolean) => Change | undefined;
 
-export function runChown(owner: string, paths: readonly string[], flags: AttributeFlags): Promise<void> {
+export function runChown(owner: string, paths: readonly string[], flags: ChownFlags): Promise<void> {
   const request = ownerOfText(owner);
   return changeAll(paths, flags, ({ uid, gid }) => ({
     request,
@@ -49,7 +43,7 @@ export function runChown(owner: string, paths: readonly string[], flags: Attribu
   }));
 }
 
-export function runChmod(text: string, paths: readonly string[], flags: AttributeFlags): Promise<void> {
+export function runChmod(text: string, paths: readonly string[], flags: ChmodFlags): Promise<void> {
   const change = parseModeChange(text, process.umask());
   const octal = (mode: number): string => mode.toString(8).padStart(4, '0');
   return changeAll(paths, flags, ({ type, mode: old }, isNamed) => {
@@ -62,7 +56,7 @@ export function runChmod(text: string, paths: readonly string[], flags: Attribut
   });
 }
 
-async function changeAll(paths: readonly string[], flags: AttributeFlags, plan: Plan): Promise<void> {
+async function changeAll(paths: readonly string[], flags: ChangeFlags, plan: Plan): Promise<void> {
   await withFiles(flags, async (session) => {
     await checkRoot(session, paths, flags);
     const tells = flags.dryRun === true || flags.verbose === true;
@@ -93,13 +87,13 @@ async function changeAll(paths: readonly string[], flags: AttributeFlags, plan: 
   });
 }
 
-const statOf = ({ files }: Session, path: string, flags: AttributeFlags): Promise<FileInfo> =>
+const statOf = ({ files }: Session, path: string, flags: ChangeFlags): Promise<FileInfo> =>
   path === ''
     ? Promise.reject(new FsError('ENOENT', 'the path is empty'))
     : files.stat(path, { followLinks: flags.recursive !== true && flags.dereference !== false });
 
 /** A blank too many, as in `/ home/alice`, must not change every file. Throws CliError. */
-async function checkRoot(session: Session, paths: readonly string[], flags: AttributeFlags): Promise<void> {
+async function checkRoot(session: Session, paths: readonly string[], flags: ChangeFlags): Promise<void> {
   if (flags.recursive !== true || flags.preserveRoot === false || flags.dryRun === true) return;
   for (const path of paths) {
     // The change reports a path that fails.

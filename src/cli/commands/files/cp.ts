@@ -7,6 +7,7 @@ import type { CopyEnds } from '../../../client/files/copy-tree.ts';
 import type { Files } from '../../../client/files/files.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { CpFlags } from '../../definitions/files.ts';
 import {
   infoOrNothing,
   isDirectory,
@@ -18,18 +19,18 @@ import {
   treeFiles,
 } from './cluster-files.ts';
 import { atPath, type Errand, errandsOf, joinPath } from './paths.ts';
-import { Transfer, type TransferFlags } from './transfer.ts';
-
-export interface CpFlags extends TransferFlags {
-  readonly recursive?: boolean;
-}
+import { Transfer } from './transfer.ts';
 
 /** Copies within the cluster. The copies share the stored blocks, so no content is sent. */
-export async function runCp(paths: readonly string[], flags: CpFlags): Promise<void> {
+export async function runCp(first: string, paths: readonly string[], flags: CpFlags): Promise<void> {
   const target = paths.at(-1)!;
   await withFiles(flags, async (session) => {
     const { files } = session;
-    const errands = errandsOf(paths.slice(0, -1), target, await atPath(target, isDirectory(files, target)));
+    const errands = errandsOf(
+      [first, ...paths.slice(0, -1)],
+      target,
+      await atPath(target, isDirectory(files, target)),
+    );
     const transfer = new Transfer(flags);
     try {
       for (const { from, to } of errands) {

@@ -1,20 +1,11 @@
-import type { FileFlags } from '../../../admin/file-session.ts';
 import { KIB } from '../../../base/limits.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { warn } from '../../../text/terminal-text.ts';
+import type { DuFlags } from '../../definitions/files.ts';
 import { nameBytes, shortBytes } from './file-format.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
 import { forEachPath, treePathText } from './paths.ts';
-
-export interface DuFlags extends FileFlags {
-  readonly all?: boolean;
-  readonly human?: boolean;
-  readonly summarize?: boolean;
-  readonly maxDepth?: number;
-  readonly apparentSize?: boolean;
-  readonly bytes?: boolean;
-}
 
 export async function runDu(paths: readonly string[], flags: DuFlags): Promise<void> {
   const bar = new ProgressBar({ quiet: flags.json === true, lines: false, delayMs: PROGRESS_DELAY_MS });

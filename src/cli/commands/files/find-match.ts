@@ -1,16 +1,6 @@
 import picomatch from 'picomatch';
-import type { FileInfo, FileType } from '../../../client/files/file-info.ts';
-import type { Compare } from './find-tests.ts';
-
-export interface FindTests {
-  readonly name?: string;
-  readonly iname?: string;
-  readonly type?: readonly FileType[];
-  readonly size?: Compare;
-  readonly mtime?: Compare;
-  readonly mmin?: Compare;
-  readonly empty?: boolean;
-}
+import type { FileInfo } from '../../../client/files/file-info.ts';
+import type { FindFlags } from '../../definitions/files.ts';
 
 const MINUTE_MS = 60_000;
 const DAY_MS = 24 * 60 * MINUTE_MS;
@@ -33,7 +23,7 @@ const pattern = (glob: string, nocase: boolean): ((name: string) => boolean) =>
 
 /** Whether a file passes all tests. `newerThan`: it was modified after this time. */
 export function matcher(
-  tests: FindTests,
+  tests: FindFlags,
   now: Date,
   newerThan: Date | undefined,
 ): (file: FileInfo & { readonly name: string }) => boolean {

@@ -1,20 +1,13 @@
-import type { FileFlags } from '../../../admin/file-session.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
 import type { WalkedFile } from '../../../client/files/walk-tree.ts';
 import { JsonList, write } from '../../../text/output.ts';
+import type { FindFlags } from '../../definitions/files.ts';
 import { fileJson, nameBytes } from './file-format.ts';
-import { type FindTests, matcher } from './find-match.ts';
+import { matcher } from './find-match.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
 import { atPath, baseName, forEachPath, treePathText } from './paths.ts';
-
-export interface FindFlags extends FileFlags, FindTests {
-  /** A file of the tree. Others match if they were modified later. */
-  readonly newer?: string;
-  readonly maxdepth?: number;
-  readonly print0?: boolean;
-}
 
 type FoundFile = FileInfo & Pick<WalkedFile, 'name' | 'path'>;
 

@@ -7,20 +7,21 @@ import { crc32 } from '../../../content/checksum.ts';
 import { localList, passOnRights, setLocalRights } from '../../../io/os/local-rights.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { TransferFlags } from '../../definitions/files.ts';
 import { type TreeFile, treeFiles } from './cluster-files.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
 import { errandsOf, joinPath, linkInTheWay } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
-import { counted, followsChmod, sameTime, Transfer, type TransferFlags } from './transfer.ts';
+import { counted, followsChmod, sameTime, Transfer } from './transfer.ts';
 
 /** Only its owner reads a file or a directory that is not complete. */
 const PRIVATE_FILE_MODE = 0o600;
 const PRIVATE_DIRECTORY_MODE = 0o700;
 
 /** Copies files and directories of the cluster to the local disk. */
-export async function runGet(paths: readonly string[], flags: TransferFlags): Promise<void> {
-  const target = paths.length === 1 ? '.' : paths.at(-1)!;
-  const sources = paths.length === 1 ? paths : paths.slice(0, -1);
+export async function runGet(first: string, paths: readonly string[], flags: TransferFlags): Promise<void> {
+  const target = paths.at(-1) ?? '.';
+  const sources = [first, ...paths.slice(0, -1)];
   await withGaps(flags, async (session) => {
     const transfer = new Transfer(flags);
     const isDirectory = await stat(target).then(

@@ -1,4 +1,4 @@
-import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
+import { withFiles } from '../../../admin/file-session.ts';
 import type { Census, FormFinding, FoundCopy, ReferencedBlock } from '../../../admin/fsck/census.ts';
 import { type OpenCensus, openCensus } from '../../../admin/open-census.ts';
 import { toHex } from '../../../base/bytes.ts';
@@ -7,14 +7,11 @@ import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { formatBytes, JsonList, numbered, table, write } from '../../../text/output.ts';
+import type { InfoFlags } from '../../definitions/files.ts';
 import { extentsOf } from './cluster-files.ts';
 import { fileJson } from './file-format.ts';
 import { forEachPath, treePathText } from './paths.ts';
 import { statLines } from './stat.ts';
-
-export interface InfoFlags extends FileFlags {
-  readonly all?: boolean;
-}
 
 /** Extents that are shown without --all. */
 const EXTENTS_SHOWN = 20;

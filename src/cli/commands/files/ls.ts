@@ -1,19 +1,11 @@
-import type { FileFlags } from '../../../admin/file-session.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import { zonedText } from '../../../text/local-time.ts';
 import { JsonList, write } from '../../../text/output.ts';
 import { shown } from '../../../text/terminal-text.ts';
+import type { LsFlags } from '../../definitions/files.ts';
 import { fileJson, modeText, nameBytes, shortBytes } from './file-format.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
 import { forEachPath, treePathText } from './paths.ts';
-
-export interface LsFlags extends FileFlags {
-  readonly all?: boolean;
-  readonly long?: boolean;
-  readonly human?: boolean;
-  readonly recursive?: boolean;
-  readonly directory?: boolean;
-}
 
 const DOT = 0x2e;
 const encoder = new TextEncoder();

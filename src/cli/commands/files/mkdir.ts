@@ -1,10 +1,6 @@
-import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
+import { withFiles } from '../../../admin/file-session.ts';
+import type { MkdirFlags } from '../../definitions/files.ts';
 import { forEachPath } from './paths.ts';
-
-export interface MkdirFlags extends FileFlags {
-  readonly parents?: boolean;
-  readonly mode?: number;
-}
 
 export async function runMkdir(paths: readonly string[], flags: MkdirFlags): Promise<void> {
   const { parents = false, mode } = flags;

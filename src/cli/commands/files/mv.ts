@@ -1,19 +1,19 @@
-import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
+import { withFiles } from '../../../admin/file-session.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { MvFlags } from '../../definitions/files.ts';
 import { isDirectory } from './cluster-files.ts';
 import { atPath, errandsOf, forEachPath, nameTaken } from './paths.ts';
 
-export interface MvFlags extends FileFlags {
-  /** Commander's form of --no-clobber. */
-  readonly clobber: boolean;
-}
-
 /** Renames. Each rename is atomic, whatever the size of the tree. */
-export async function runMv(paths: readonly string[], flags: MvFlags): Promise<void> {
+export async function runMv(first: string, paths: readonly string[], flags: MvFlags): Promise<void> {
   const target = paths.at(-1)!;
   await withFiles(flags, async ({ files }) => {
-    const errands = errandsOf(paths.slice(0, -1), target, await atPath(target, isDirectory(files, target)));
+    const errands = errandsOf(
+      [first, ...paths.slice(0, -1)],
+      target,
+      await atPath(target, isDirectory(files, target)),
+    );
     const targets = new Map(errands.map(({ from, to }) => [from, to]));
     const movedTo = new Map<string, string>();
     await forEachPath([...targets.keys()], async (from) => {

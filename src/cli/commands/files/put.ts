@@ -13,6 +13,7 @@ import { localList } from '../../../io/os/local-rights.ts';
 import type { Instant } from '../../../ports/clock.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { TransferFlags } from '../../definitions/files.ts';
 import {
   instantOf,
   isDirectory,
@@ -23,7 +24,7 @@ import {
 } from './cluster-files.ts';
 import { atPath, errandsOf, joinPath } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
-import { counted, followsChmod, sameTime, Transfer, type TransferFlags } from './transfer.ts';
+import { counted, followsChmod, sameTime, Transfer } from './transfer.ts';
 
 /** Size of one piece of a file that is read. It is large enough that a block takes few steps. */
 const READ_BYTES = 1024 * 1024;
@@ -36,9 +37,9 @@ interface LocalEntry extends SourceEntry {
 }
 
 /** Copies local files and directories into the tree of the cluster. */
-export async function runPut(paths: readonly string[], flags: TransferFlags): Promise<void> {
+export async function runPut(first: string, paths: readonly string[], flags: TransferFlags): Promise<void> {
   const target = paths.at(-1)!;
-  const sources = paths.slice(0, -1);
+  const sources = [first, ...paths.slice(0, -1)];
   await withFiles(flags, async (session) => {
     const { files } = session;
     const errands = errandsOf(sources, target, await atPath(target, isDirectory(files, target)), (source) =>

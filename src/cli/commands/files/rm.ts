@@ -1,4 +1,4 @@
-import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
+import { withFiles } from '../../../admin/file-session.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import type { Files } from '../../../client/files/files.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
@@ -6,13 +6,8 @@ import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { RmFlags } from '../../definitions/files.ts';
 import { forEachPath, treePathText } from './paths.ts';
-
-export interface RmFlags extends FileFlags {
-  readonly recursive?: boolean;
-  readonly force?: boolean;
-  readonly verbose?: boolean;
-}
 
 export async function runRm(paths: readonly string[], flags: RmFlags): Promise<void> {
   const recursive = flags.recursive === true;

@@ -1,14 +1,11 @@
-import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
+import { withFiles } from '../../../admin/file-session.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import { zonedText } from '../../../text/local-time.ts';
 import { formatBytes, JsonList, numbered, write } from '../../../text/output.ts';
 import { shown } from '../../../text/terminal-text.ts';
+import type { StatFlags } from '../../definitions/files.ts';
 import { fileJson, modeText, octalMode } from './file-format.ts';
 import { forEachPath, treePathText } from './paths.ts';
-
-export interface StatFlags extends FileFlags {
-  readonly dereference?: boolean;
-}
 
 /** The lines that `ringfs stat` and `ringfs info` have in common. */
 export function statLines(path: string, file: FileInfo): string[] {

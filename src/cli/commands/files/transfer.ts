@@ -1,16 +1,12 @@
-import { type FileFlags, reasonOf } from '../../../admin/file-session.ts';
+import { reasonOf } from '../../../admin/file-session.ts';
 import { type CopyEnds, type CopySums, copyTree, type SourceEntry } from '../../../client/files/copy-tree.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { TransferFlags } from '../../definitions/files.ts';
 import { atPath, type Errand, nameTaken } from './paths.ts';
-
-export interface TransferFlags extends FileFlags {
-  /** Files that are copied at the same time. */
-  readonly jobs: number;
-}
 
 export const NO_SUMS: Readonly<CopySums> = {
   files: 0,

@@ -1,4 +1,4 @@
-import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
+import { withFiles } from '../../../admin/file-session.ts';
 import { FsError } from '../../../base/errno.ts';
 import type { FileChange } from '../../../client/files/changes.ts';
 import type { Files } from '../../../client/files/files.ts';
@@ -6,28 +6,21 @@ import { CliError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
 import { write } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
+import { stopSignal } from '../../../text/until-signal.ts';
+import type { WatchFlags } from '../../definitions/watch.ts';
 import { authorText } from './file-format.ts';
 import { treePathOf } from './path-argument.ts';
 import { pathError } from './paths.ts';
 
-export interface WatchFlags extends FileFlags {
-  readonly since?: string;
-  readonly once?: boolean;
-}
-
 /** With --json, a quiet path gets a line with a newer cursor this often. */
 const CURSOR_INTERVAL_MS = 60_000;
 
-/** Without --once, ends when `stopped` resolves. Throws CliError. */
-export async function runWatch(
-  typed: string,
-  flags: WatchFlags,
-  stopped: () => Promise<unknown>,
-): Promise<void> {
+/** Without --once, ends at a signal. Throws CliError. */
+export async function runWatch(typed: string, flags: WatchFlags): Promise<void> {
   await withFiles(flags, async (session) => {
     const path = await treePathOf(session, typed);
     const stop = new AbortController();
-    void stopped().then(() => stop.abort());
+    void stopSignal().then(() => stop.abort());
     const output = new ChangeOutput(flags.json === true);
     try {
       await follow(session.files, path, flags, output, stop.signal);
@@ -42,7 +35,7 @@ export async function runWatch(
 async function follow(
   files: Files,
   path: string,
-  { since, once = false }: WatchFlags,
+  { since, once }: WatchFlags,
   output: ChangeOutput,
   signal: AbortSignal,
 ): Promise<void> {

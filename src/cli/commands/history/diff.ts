@@ -1,16 +1,13 @@
-import type { FileFlags } from '../../../admin/file-session.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { Difference } from '../../../client/files/history/compare-trees.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { JsonList, numbered, write } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
+import type { DiffFlags } from '../../definitions/history.ts';
 import { fileJson } from '../files/file-format.ts';
 import { gapLines, seeHistory, withHistory } from './session.ts';
 
-export async function runDiff(
-  typed: string,
-  flags: FileFlags & { readonly from: string; readonly to?: string },
-): Promise<void> {
+export async function runDiff(typed: string, flags: DiffFlags): Promise<void> {
   await withHistory(
     typed,
     flags,

@@ -1,10 +1,10 @@
-import type { FileFlags } from '../../../admin/file-session.ts';
 import type { DeletedFile, FileVersion } from '../../../client/files/history/versions.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
 import { formatBytes, numbered, plainTable, printJson, write } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
+import type { HistoryFlags } from '../../definitions/history.ts';
 import { authorText, fileJson } from '../files/file-format.ts';
 import { treePathText } from '../files/paths.ts';
 import { quoted, withHistory } from './session.ts';
@@ -15,10 +15,7 @@ const LIMIT_DEFAULT = 50;
 /** Deleted names come in their order. So many are read to find the newest ones. */
 const DELETED_READ_MIN = 2_000;
 
-export async function runHistory(
-  typed: string,
-  flags: FileFlags & { readonly limit?: number },
-): Promise<void> {
+export async function runHistory(typed: string, flags: HistoryFlags): Promise<void> {
   await withHistory(typed, flags, {}, async ({ history, treePath, isKeyless }) => {
     const path = treePathText(await treePath(typed));
     const limit = flags.limit ?? LIMIT_DEFAULT;

@@ -10,16 +10,11 @@ import { formatBytes, numbered, printJson } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { untilSignal } from '../../../text/until-signal.ts';
+import type { CloneFlags, RestoreFlags, UndeleteFlags } from '../../definitions/history.ts';
 import { gapLines, quoted, seeHistory, withHistory, withKeyedHistory } from './session.ts';
 import { reportSettings } from './settings-report.ts';
 
 /** The commands that copy: restore, undelete and clone. */
-
-interface CopyFlags extends FileFlags {
-  readonly replace?: boolean;
-  readonly lenient?: boolean;
-  readonly skipMissing?: boolean;
-}
 
 /** A dry run and --json show up to 1,000. */
 const PATHS_SHOWN_MAX = 100;
@@ -33,10 +28,7 @@ const NO_ROOM = {
   EDQUOT: 'a copy counts in full; raise the limit with ringfs quota set, or remove files first',
 };
 
-export async function runRestore(
-  typed: string,
-  flags: CopyFlags & { readonly at: string; readonly to?: string },
-): Promise<void> {
+export async function runRestore(typed: string, flags: RestoreFlags): Promise<void> {
   const { at, replace, lenient, skipMissing, dryRun } = flags;
   const hints = {
     ...NO_ROOM,
@@ -58,10 +50,7 @@ export async function runRestore(
   });
 }
 
-export async function runUndelete(
-  typed: string,
-  flags: CopyFlags & { readonly all?: boolean },
-): Promise<void> {
+export async function runUndelete(typed: string, flags: UndeleteFlags): Promise<void> {
   const { at, skipMissing, all, dryRun } = flags;
   const see = seeHistory(typed);
   const hints = {
@@ -89,7 +78,7 @@ export async function runUndelete(
   });
 }
 
-export async function runClone(source: string, target: string, flags: CopyFlags): Promise<void> {
+export async function runClone(source: string, target: string, flags: CloneFlags): Promise<void> {
   const hints = {
     ...NO_ROOM,
     EEXIST: 'name a path that is free, or add --replace, which keeps the present one beside it',

@@ -3,7 +3,6 @@ import { takesWrites } from '../../../core/namespace/mirror/row.ts';
 import {
   contactsOf,
   ownContact,
-  type PairFlags,
   partsOf,
   untilStopped,
   withMirror,
@@ -13,12 +12,8 @@ import { freeze } from '../../../mirror/pairing.ts';
 import { MirrorError } from '../../../mirror/site.ts';
 import { promote } from '../../../mirror/standby.ts';
 import { whenText } from '../../../text/local-time.ts';
+import type { ExchangeFlags, FreezeFlags, PromoteFlags } from '../../definitions/mirror.ts';
 import { report } from '../backup/report.ts';
-
-interface Force {
-  readonly force?: boolean;
-  readonly dryRun?: boolean;
-}
 
 function reportPlan(flags: FileFlags, changes: boolean, plan: string): void {
   report(flags, { dryRun: true, changes }, [changes ? plan : 'nothing would change']);
@@ -26,7 +21,7 @@ function reportPlan(flags: FileFlags, changes: boolean, plan: string): void {
 
 const mirrorCommand = (from: string, to: string): string => `ringfs mirror --servers ${from} --to ${to}`;
 
-export const runSwitch = (flags: PairFlags & Force): Promise<void> =>
+export const runSwitch = (flags: ExchangeFlags): Promise<void> =>
   untilStopped((signal) =>
     withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
       if (flags.dryRun === true) {
@@ -43,7 +38,7 @@ export const runSwitch = (flags: PairFlags & Force): Promise<void> =>
     }),
   );
 
-export const runRejoin = (flags: PairFlags & Force): Promise<void> =>
+export const runRejoin = (flags: ExchangeFlags): Promise<void> =>
   untilStopped((signal) =>
     withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
       if (flags.dryRun === true) {
@@ -61,7 +56,7 @@ export const runRejoin = (flags: PairFlags & Force): Promise<void> =>
     }),
   );
 
-export const runPromote = (flags: FileFlags & Force): Promise<void> =>
+export const runPromote = (flags: PromoteFlags): Promise<void> =>
   untilStopped((signal) =>
     withSite(ownContact(flags), signal, async (site) => {
       const parts = partsOf({}, signal);
@@ -86,7 +81,7 @@ export const runPromote = (flags: FileFlags & Force): Promise<void> =>
     }),
   );
 
-export const runFreeze = (flags: FileFlags & Force): Promise<void> =>
+export const runFreeze = (flags: FreezeFlags): Promise<void> =>
   withSite(ownContact(flags), undefined, async (site) => {
     await freeze(site, { ifEmpty: false, force: flags.force === true });
     report(flags, { frozen: true }, [`${site.name} takes no writes until: ringfs mirror promote`]);

@@ -1,4 +1,4 @@
-import { keepInStep, type RunFlags } from '../../../daemon/mirror/mirror-loop.ts';
+import { keepInStep } from '../../../daemon/mirror/mirror-loop.ts';
 import {
   contactsOf,
   type PairFlags,
@@ -9,6 +9,7 @@ import {
 import { preview } from '../../../mirror/preview.ts';
 import type { Finding } from '../../../mirror/verify.ts';
 import { numbered } from '../../../text/output.ts';
+import type { MirrorFlags } from '../../definitions/mirror.ts';
 import { report } from '../backup/report.ts';
 
 const ACTIONS: Record<Finding['problem'], string> = {
@@ -21,7 +22,7 @@ const ACTIONS: Record<Finding['problem'], string> = {
   unreadable: 'resend',
 };
 
-export const runMirror = (flags: RunFlags & { readonly dryRun?: boolean }): Promise<void> =>
+export const runMirror = (flags: MirrorFlags): Promise<void> =>
   flags.dryRun === true ? runPreview(flags, flags.full === true) : keepInStep(flags);
 
 const runPreview = (flags: PairFlags, isFull: boolean): Promise<void> =>

@@ -4,7 +4,6 @@ import { mirrorLines, mirrorReport, mirrorRisks } from '../../../admin/health/mi
 import {
   contactsOf,
   ownContact,
-  type PairFlags,
   partsOf,
   untilStopped,
   withMirror,
@@ -13,6 +12,7 @@ import {
 import { verify } from '../../../mirror/verify.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { numbered } from '../../../text/output.ts';
+import type { VerifyFlags } from '../../definitions/mirror.ts';
 import { report } from '../backup/report.ts';
 
 export const runStatus = (flags: FileFlags): Promise<void> =>
@@ -25,7 +25,7 @@ export const runStatus = (flags: FileFlags): Promise<void> =>
     if (warnings.length > 0) throw new CliError(warnings.join('\n  '));
   });
 
-export const runVerify = (flags: PairFlags & { readonly treesOnly?: boolean }): Promise<void> =>
+export const runVerify = (flags: VerifyFlags): Promise<void> =>
   untilStopped((signal) =>
     withMirror(contactsOf(flags), partsOf(flags, signal), async (_, source, target) => {
       const isWhole = flags.treesOnly !== true;

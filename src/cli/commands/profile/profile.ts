@@ -8,18 +8,10 @@ import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { printJson, write } from '../../../text/output.ts';
 import { jsonText, warn } from '../../../text/terminal-text.ts';
+import { stopSignal } from '../../../text/until-signal.ts';
+import type { ProfileFlags } from '../../definitions/inspection.ts';
 import { hasTerminal, showLive } from '../../live-screen.ts';
 import { type ProfileReport, profileLines, profileReport } from './report.ts';
-
-export interface ProfileFlags {
-  /** Seconds. */
-  readonly interval: number;
-  /** Seconds. */
-  readonly duration?: number;
-  readonly pid?: number;
-  readonly user?: number;
-  readonly json?: boolean;
-}
 
 /** A long profile fetches its parts this often, so an unmount loses little of it. */
 const FETCH_INTERVAL_MS = 1_000;
@@ -27,12 +19,8 @@ const FETCH_INTERVAL_MS = 1_000;
 const timers = new SystemTimers();
 
 /** Shows the operations of the mount that contains `directory`. Throws CliError. */
-export async function runProfile(
-  directory: string,
-  flags: ProfileFlags,
-  stopSignal: () => Promise<string>,
-): Promise<void> {
-  const mount = await mountAt(directory);
+export async function runProfile(directory: string | undefined, flags: ProfileFlags): Promise<void> {
+  const mount = await mountAt(directory ?? '.');
   // This process must not keep the mount busy.
   process.chdir('/');
   const inspector = await inspectorOf(mount);

@@ -1,5 +1,4 @@
 import { ClusterClient } from '../../../admin/cluster-client.ts';
-import type { ClusterChoice } from '../../../admin/discovery/cluster-choice.ts';
 import { findServers } from '../../../admin/discovery/find-servers.ts';
 import { withFreeSpace } from '../../../admin/free-space.ts';
 import { type ClusterReport, clusterReport, type Target } from '../../../admin/health/cluster-report.ts';
@@ -13,16 +12,10 @@ import { CliError } from '../../../text/cli-error.ts';
 import { timeText } from '../../../text/local-time.ts';
 import { printJson, write } from '../../../text/output.ts';
 import { printable, withControls } from '../../../text/terminal-text.ts';
+import type { TopFlags } from '../../definitions/diagnosis.ts';
 import { hasTerminal, showLive } from '../../live-screen.ts';
 import { refusesAll } from '../status.ts';
 import { frame, type TopSample } from './frame.ts';
-
-export interface TopFlags extends ClusterChoice {
-  /** Seconds between two frames. */
-  readonly interval: number;
-  readonly once?: boolean;
-  readonly json?: boolean;
-}
 
 /** Events that are kept. A terminal shows fewer. */
 const EVENTS_MAX = 100;
