@@ -2,10 +2,10 @@ import { chmodSync, chownSync, fstatSync, ftruncateSync, readSync } from 'node:f
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FsError } from '../../src/base/errno.ts';
 import { MIB } from '../../src/base/limits.ts';
+import { isSymlink } from '../../src/base/posix.ts';
 import type { NamedValue } from '../../src/client/tree/inode-rows.ts';
-import { needsRoot } from '../../src/client/tree/restore/own-copy.ts';
+import { copyOwnedBy, needsRoot } from '../../src/client/tree/restore/own-copy.ts';
 import { isContentRecord } from '../../src/core/namespace/paths/content-record.ts';
-import { aclKindOf } from '../../src/core/namespace/posix-acl.ts';
 import type { Attr, Owner } from '../../src/gen/ringfs/v1/namespace.ts';
 import { copyRange, pathOfFd, seek, setTimes, setXattr, withErrno } from '../../src/io/os/file-calls.ts';
 import { tolerating } from './descriptors.ts';
@@ -59,15 +59,15 @@ export function takeOwner(fd: number, old: Owner): Owner {
   return ownerNow();
 }
 
-/** An access list may take the owner's right to write, which the other attributes need. */
-export function copyXattrs(fd: number, xattrs: readonly NamedValue[], withLists: boolean): void {
-  const isList = ({ name }: NamedValue): boolean => aclKindOf(name) !== undefined;
-  const plain = xattrs.filter((each) => !isList(each) && !isContentRecord(each.name));
-  for (const { name, value } of [...plain, ...(withLists ? xattrs.filter(isList) : [])]) {
-    tolerating(needsRoot(name) ? ['EPERM', 'EACCES', 'EOPNOTSUPP'] : [], () =>
-      setXattr(pathOfFd(fd), name, value),
-    );
+/** Gives a copy with this owner its extended attributes, its mode, and last its times. */
+export function finishCopy(fd: number, owner: Owner, old: Attr, oldXattrs: readonly NamedValue[]): void {
+  const { attr, xattrs } = copyOwnedBy(owner, old, oldXattrs);
+  for (const { name, value } of xattrs.filter((each) => !isContentRecord(each.name))) {
+    const tolerated = needsRoot(name) ? (['EPERM', 'EACCES', 'EOPNOTSUPP'] as const) : [];
+    tolerating(tolerated, () => setXattr(pathOfFd(fd), name, value));
   }
+  if (!isSymlink(attr)) setMode(fd, attr.mode & 0o7777);
+  copyTimes(pathOfFd(fd), attr);
 }
 
 export const setMode = (fd: number, mode: number): void => withErrno(() => chmodSync(pathOfFd(fd), mode));

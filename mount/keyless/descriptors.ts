@@ -11,6 +11,10 @@ import { O_PATH, pathOfFd, withErrno } from '../../src/io/os/file-calls.ts';
 export const openEntry = (directory: number, name: Uint8Array, flags = O_PATH, mode?: number): number =>
   withErrno(() => openSync(pathOfFd(directory, name), flags | constants.O_NOFOLLOW, mode));
 
+/** Opens the end of a path below `top`, and closes `top`. */
+export const descend = (top: number, names: readonly Uint8Array[], flags = O_PATH): number =>
+  names.reduce((above, name) => closing(above, () => openEntry(above, name, flags)), top);
+
 /** Opens the file of a descriptor again. The kernel checks the rights for `flags`. */
 export const reopen = (fd: number, flags: number): number => withErrno(() => openSync(pathOfFd(fd), flags));
 

@@ -7,7 +7,7 @@ import type { AboutMount } from '../../src/gen/ringfs/v1/mount_questions.ts';
 import { O_PATH, pathOfFd, withErrno } from '../../src/io/os/file-calls.ts';
 import type { MountEntry } from '../mount-point.ts';
 import { type AnswerTo, askBelow, askInode, type Question, whenFree } from './ask.ts';
-import { closing, openEntry, reopen, tolerating } from './descriptors.ts';
+import { closing, descend, reopen, tolerating } from './descriptors.ts';
 import { MountedTree, outside } from './mounted-tree.ts';
 
 const { O_DIRECTORY } = constants;
@@ -49,10 +49,8 @@ export class KeylessMount {
 
   /** Returns a new descriptor with O_PATH. */
   openDirectory(names: Names): number {
-    return this.#below(names).reduce(
-      (above, name) => closing(above, () => openEntry(above, name, O_PATH | O_DIRECTORY)),
-      reopen(this.#fd, O_PATH),
-    );
+    const below = this.#below(names);
+    return descend(reopen(this.#fd, O_PATH), below, O_PATH | O_DIRECTORY);
   }
 
   /** A question about no path. */

@@ -1,42 +1,42 @@
-import { constants, fstatSync, fsyncSync, mkdirSync, symlinkSync } from 'node:fs';
+import {
+  constants,
+  fstatSync,
+  fsyncSync,
+  mkdirSync,
+  readdirSync,
+  rmdirSync,
+  symlinkSync,
+  unlinkSync,
+} from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { FsError } from '../../src/base/errno.ts';
 import { fileType, isDirectory, isRegular, isSymlink } from '../../src/base/posix.ts';
 import { entriesOf, type TreeEntry } from '../../src/client/tree/entries.ts';
 import { xattrsOf } from '../../src/client/tree/inode-rows.ts';
-import { modeOfOwnCopy } from '../../src/client/tree/restore/own-copy.ts';
-import type {
-  CopierComponents,
-  Overwritten,
-  OwnCopier,
-  Placing,
-} from '../../src/client/tree/restore/own-rights.ts';
-import type { Ancestor } from '../../src/client/tree/restore/past-copy.ts';
+import { mayRead } from '../../src/client/tree/restore/own-rights.ts';
+import { type CopyComponents, type Original, PastCopy } from '../../src/client/tree/restore/past-copy.ts';
+import type { OwnCopier, RestoreTarget } from '../../src/client/tree/restore/restore.ts';
+import type { Survey } from '../../src/client/tree/restore/survey.ts';
+import type { Overwritten } from '../../src/client/tree/restore/write-over.ts';
 import type { StagingName } from '../../src/client/tree/staging.ts';
+import { ACL_DEFAULT_NAME } from '../../src/core/namespace/posix-acl.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import {
   linkOpenFile,
   makeNode,
   O_PATH,
   pathOfFd,
+  removeXattr,
   renameToFree,
   withErrno,
 } from '../../src/io/os/file-calls.ts';
-import { copyContent, copyTimes, copyXattrs, setMode, takeOwner } from './copy-inode.ts';
-import { closing, closingLater, openEntry, reopen, tolerating } from './descriptors.ts';
-import type { MountedTree } from './mounted-tree.ts';
-import { PRIVATE, withStaging } from './staging-directory.ts';
+import { askInode } from './ask.ts';
+import { copyContent, copyTimes, finishCopy, setMode, takeOwner } from './copy-inode.ts';
+import { closing, closingLater, descend, openEntry, reopen, tolerating } from './descriptors.ts';
+import { mounted } from './mounted-tree.ts';
 
 const { O_CREAT, O_DIRECTORY, O_EXCL, O_TRUNC, O_WRONLY, S_IWUSR } = constants;
-
-export interface MountedCopierComponents extends Omit<CopierComponents, 'past'> {
-  readonly past: MountedTree;
-  readonly present: MountedTree;
-  /** False for the inodes that the survey has refused. */
-  readonly isAllowed: (attr: Attr) => boolean;
-  /** A copy has not got the old owner or group. */
-  readonly onOtherOwner: () => void;
-}
+const PRIVATE = 0o700;
 
 /** The parent of a copied tree: first the staging directory, and then the target. */
 interface Home {
@@ -56,29 +56,35 @@ interface Linked extends Omit<Parent, 'fd'> {
   readonly ino: bigint;
 }
 
-/** Copies files and trees of the past with system calls, so the kernel checks each step. */
-export class MountedCopier implements OwnCopier {
-  readonly sums = { files: 0, directories: 0, bytes: 0 };
-  readonly #c: MountedCopierComponents;
+/** Makes the copies with system calls, so the kernel checks each step. */
+export class MountedCopier extends PastCopy<Parent> implements OwnCopier {
+  readonly #past = mounted(this.c.past);
+  readonly #present = mounted(this.c.present);
   readonly #staging: StagingName;
+  readonly #onOtherOwner: (() => void) | undefined;
   /** By their old numbers. */
   readonly #linked = new Map<number, Linked>();
 
-  constructor(components: MountedCopierComponents, staging: StagingName) {
-    this.#c = components;
+  /** `onOtherOwner` hears of each copy that has not got the old owner or group. */
+  constructor(components: CopyComponents, survey: Survey, staging: StagingName, onOtherOwner?: () => void) {
+    super(components, survey);
     this.#staging = staging;
+    this.#onOtherOwner = onOtherOwner;
   }
 
-  async place(entries: readonly TreeEntry[], directory: number, placing: Placing = {}): Promise<void> {
-    const wanted = entries.filter((entry) => this.#isWanted(entry));
+  async place(
+    entries: readonly TreeEntry[],
+    { parent, aside, ancestors }: Omit<RestoreTarget, 'name'>,
+  ): Promise<void> {
+    const wanted = entries.filter((entry) => this.survey.takes(entry));
     if (wanted.length === 0) return;
-    await closingLater(this.#c.present.open(directory), (target) =>
+    await closingLater(this.#present.open(parent), (target) =>
       withStaging(target, this.#staging, async (staging) => {
         for (const entry of wanted) {
           const home = { open: () => reopen(staging, O_PATH) };
-          await this.#copy(entry, { fd: staging, home, names: [] }, placing.ancestors);
-          moveOut(staging, target, entry.name, placing.aside);
-          home.open = () => this.#c.present.open(directory);
+          await this.copy(entry, { fd: staging, home, names: [] }, ancestors);
+          moveOut(staging, target, entry.name, aside);
+          home.open = () => this.#present.open(parent);
         }
       }),
     );
@@ -86,93 +92,66 @@ export class MountedCopier implements OwnCopier {
 
   /** The copy of the present content is durable first, so an interruption loses nothing. */
   async writeOver(source: Attr, { parent, aside, attr }: Overwritten): Promise<void> {
-    const { past, present, signal } = this.#c;
-    const ignore = (): void => undefined;
+    const { present, signal, ownRights } = this.c;
     const keeper = new MountedCopier(
-      { past: present, present, signal, isAllowed: () => true, onCopied: ignore, onOtherOwner: ignore },
+      { past: present, present, signal, ownRights },
+      this.survey,
       this.#staging,
     );
-    await closingLater(past.openToRead(source.ino), async (from) => {
-      await keeper.place([{ name: aside, ino: attr.ino, type: fileType(attr), attr }], parent);
-      const opened = closing(present.open(attr.ino), (fd) => reopen(fd, O_WRONLY | O_TRUNC));
+    await closingLater(this.#past.openToRead(source.ino), async (from) => {
+      await keeper.place([{ name: aside, ino: attr.ino, type: fileType(attr), attr }], { parent });
+      const opened = closing(this.#present.open(attr.ino), (fd) => reopen(fd, O_WRONLY | O_TRUNC));
       await closingLater(opened, async (to) => {
         // No signal ends this copy, because the file would stay incomplete.
         await copyContent(from, to, source);
         withErrno(() => fsyncSync(to));
       });
     });
-    this.sums.files++;
-    this.sums.bytes += source.size;
-    this.#c.onCopied(this.sums);
+    this.count(source, source.size);
   }
 
   setTimes(directory: number, old: Attr): void {
-    tolerating(['EPERM', 'EACCES'], () => this.#c.present.with(directory, (path) => copyTimes(path, old)));
+    tolerating(['EPERM', 'EACCES'], () => this.#present.with(directory, (path) => copyTimes(path, old)));
   }
 
-  #isWanted({ ino, attr }: TreeEntry): boolean {
-    if (this.#c.omissions?.reasonFor(ino) !== undefined) return false;
-    if (attr !== undefined) return this.#c.isAllowed(attr);
-    if (this.#c.skipMissing === true) return false;
-    throw new FsError('ENODATA', 'history has given up a file of that moment meanwhile');
+  protected entries({ ino }: TreeEntry): AsyncIterable<TreeEntry> {
+    return entriesOf({ tree: this.#past, ino }, this.c.signal);
   }
 
-  async #copy(entry: TreeEntry, parent: Parent, ancestors: readonly Ancestor[] = []): Promise<void> {
-    await nextTurn();
-    this.#c.signal?.throwIfAborted();
-    const attr = ancestors[0]?.attr ?? entry.attr!;
-    if (!this.#link(attr, parent.fd, entry.name)) {
-      await closingLater(make(attr, parent.fd, entry.name), (fd) =>
-        this.#build(attr, entry, { ...parent, fd, names: [...parent.names, entry.name] }, ancestors),
-      );
-    }
-    this.sums[isDirectory(attr) ? 'directories' : 'files']++;
-    this.#c.onCopied(this.sums);
-  }
-
-  async #build(
-    attr: Attr,
-    entry: TreeEntry,
-    made: Parent,
-    [outer, ...inner]: readonly Ancestor[],
+  protected async build(
+    { attr, name, isAncestor }: Original,
+    parent: Parent,
+    fill: (made: Parent) => Promise<void>,
   ): Promise<void> {
-    const { past, signal, onOtherOwner } = this.#c;
-    const { fd } = made;
-    // First, so that the content counts for the quota of the right group.
-    const owner = takeOwner(fd, attr);
-    if (owner.uid !== attr.uid || owner.gid !== attr.gid) onOtherOwner();
-    if (outer !== undefined) await this.#copy({ ...entry, name: outer.child }, made, inner);
-    else if (isDirectory(attr)) {
-      for await (const child of entriesOf({ tree: past, ino: attr.ino }, signal)) {
-        if (this.#isWanted(child)) await this.#copy(child, made);
+    const { past, signal } = this.c;
+    await nextTurn();
+    signal?.throwIfAborted();
+    await closingLater(make(attr, parent.fd, name), async (fd) => {
+      const made = { ...parent, fd, names: [...parent.names, name] };
+      // First, so that the content counts for the quota of the right group.
+      const owner = takeOwner(fd, attr);
+      if (owner.uid !== attr.uid || owner.gid !== attr.gid) this.#onOtherOwner?.();
+      if (isDirectory(attr)) await fill(made);
+      else if (attr.nlink > 1) this.#linked.set(attr.ino, { ...made, ino: inodeOf(fd) });
+      if (isRegular(attr)) {
+        await closingLater(this.#past.openToRead(attr.ino), (from) => copyContent(from, fd, attr, signal));
       }
-    } else if (attr.nlink > 1) this.#linked.set(attr.ino, { ...made, ino: inodeOf(fd) });
-    if (isRegular(attr)) {
-      await closingLater(past.openToRead(attr.ino), (from) => copyContent(from, fd, attr, signal));
-      this.sums.bytes += attr.size;
-    }
-    // The user may have passed an ancestor without the right to read it.
-    const xattrs = outer === undefined || past.mayRead(attr) ? await xattrsOf(past, attr, signal) : [];
-    const hasLists = owner.gid === attr.gid && xattrs.length > 0;
-    copyXattrs(fd, xattrs, hasLists);
-    // The group bits of a file with an access list are its mask.
-    const lostList = attr.hasAccessAcl && !hasLists ? 0o077 : 0;
-    if (!isSymlink(attr)) setMode(fd, modeOfOwnCopy(attr, owner) & ~lostList);
-    copyTimes(pathOfFd(fd), attr);
+      const isReadable = !isAncestor || (await mayRead(this.c, { tree: past, attr }));
+      finishCopy(fd, owner, attr, isReadable ? await xattrsOf(past, attr, signal) : []);
+    });
   }
 
-  /** False: the file has no copy yet, or that is out of reach by now. */
-  #link({ ino }: Attr, directory: number, name: Uint8Array): boolean {
-    const first = this.#linked.get(ino);
+  /** Also false if the first copy is out of reach by now. */
+  protected async link({ attr, name }: Original, parent: Parent): Promise<boolean> {
+    const first = this.#linked.get(attr.ino);
     if (first === undefined) return false;
     const link = (fd: number): boolean => {
       if (inodeOf(fd) !== first.ino) return false;
-      linkOpenFile(fd, directory, name);
+      linkOpenFile(fd, parent.fd, name);
       return true;
     };
-    const openFirst = (): number =>
-      first.names.reduce((above, each) => closing(above, () => openEntry(above, each)), first.home.open());
-    return tolerating(['EACCES', 'ENOENT', 'ENOTDIR', 'ESTALE'], () => closing(openFirst(), link)) === true;
+    const linkFirst = (): boolean => closing(descend(first.home.open(), first.names), link);
+    return tolerating(['EACCES', 'ENOENT', 'ENOTDIR', 'ESTALE'], linkFirst) === true;
   }
 }
 
@@ -204,4 +183,50 @@ function moveOut(staging: number, target: number, name: Uint8Array, aside: Uint8
     }
     if (isLocked) setMode(copy, stats.mode & 0o7777);
   });
+}
+
+/**
+ * Runs `work` with a new private directory in `parent`, and removes that with all that is left in
+ * it. The changes of `work` are durable afterwards. Throws FsError.
+ */
+async function withStaging(
+  parent: number,
+  { name, uid }: StagingName,
+  work: (staging: number) => Promise<void>,
+): Promise<void> {
+  const path = pathOfFd(parent, name);
+  withErrno(() => mkdirSync(path, PRIVATE));
+  await closingLater(openEntry(parent, name, O_DIRECTORY), async (fd) => {
+    // Another user who may write in `parent` could have exchanged it.
+    const made = askInode(pathOfFd(fd), { $case: 'attr', value: {} });
+    if (made.uid !== uid || (made.mode & 0o077) !== 0 || made.size > 0) {
+      throw new FsError('ESTALE', 'another program has replaced the directory for the copy');
+    }
+    try {
+      if (made.hasDefaultAcl) removeXattr(pathOfFd(fd), ACL_DEFAULT_NAME);
+      await work(fd);
+      withErrno(() => fsyncSync(fd));
+    } catch (error) {
+      try {
+        empty(fd);
+        rmdirSync(path);
+      } catch {
+        // The first error says more.
+      }
+      throw error;
+    }
+    tolerating(['ENOENT'], () => rmdirSync(path));
+  });
+}
+
+function empty(directory: number): void {
+  for (const name of readdirSync(pathOfFd(directory), 'buffer')) {
+    const wasDirectory = closing(openEntry(directory, name, O_PATH), (fd) => {
+      if (!fstatSync(fd).isDirectory()) return false;
+      setMode(fd, PRIVATE);
+      empty(fd);
+      return true;
+    });
+    (wasDirectory ? rmdirSync : unlinkSync)(pathOfFd(directory, name));
+  }
 }

@@ -1,24 +1,23 @@
-import { EMPTY_BYTES } from '../../src/base/bytes.ts';
 import { FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { type Names, textOfNames } from '../../src/client/files/history/past.ts';
+import { type Answer, type PathQuestion, PathQuestions } from '../../src/client/meta/past/version-client.ts';
 import { WHEN_EXAMPLES } from '../../src/core/namespace/history/when.ts';
 import type { PastEntrance } from '../../src/gen/ringfs/v1/mount_questions.ts';
 import type { Snapshot } from '../../src/gen/ringfs/v1/namespace.ts';
-import type { CountLinks, PathEvent, Removal } from '../../src/gen/ringfs/v1/versions.ts';
+import type { CountLinks } from '../../src/gen/ringfs/v1/versions.ts';
 import { NoSuchSnapshot, type SnapshotFilter, type SnapshotService } from '../../src/ports/snapshots.ts';
 import type { VersionService } from '../../src/ports/versions.ts';
 import { askInode, whenFree } from './ask.ts';
-import { closing, openEntry } from './descriptors.ts';
+import { descend } from './descriptors.ts';
 import type { KeylessMount } from './keyless-mount.ts';
-import { MountedTree } from './mounted-tree.ts';
-import { needsKey } from './names-only.ts';
+import { MountedTree, needsKey } from './mounted-tree.ts';
 
 /** A comparison reads two pasts at a time. */
 const OPEN_TREES_MAX = 2;
 
 /** The past of one path, as a mount shows it to this process. Every method throws FsError. */
-export class MountedPast implements SnapshotService, VersionService {
+export class MountedPast extends PathQuestions implements SnapshotService, VersionService {
   readonly #mount: KeylessMount;
   readonly #names: Names;
   /** The path of the directory whose `.snapshots` has a snapshot. */
@@ -34,6 +33,7 @@ export class MountedPast implements SnapshotService, VersionService {
 
   /** Its snapshots are those in which the user may look for `names`. */
   constructor(mount: KeylessMount, names: Names) {
+    super();
     this.#mount = mount;
     this.#names = names;
   }
@@ -67,12 +67,8 @@ export class MountedPast implements SnapshotService, VersionService {
   }
 
   open(snapshot: Snapshot): MountedTree {
-    const { about } = this.#mount;
-    const open = (): number =>
-      [about.snapshotDirectory, Buffer.from(snapshot.name)].reduce(
-        (above, name) => closing(above, () => openEntry(above, name)),
-        this.#mount.openDirectory(this.#entrances.get(snapshot)!),
-      );
+    const names = [this.#mount.about.snapshotDirectory, Buffer.from(snapshot.name)];
+    const open = (): number => descend(this.#mount.openDirectory(this.#entrances.get(snapshot)!), names);
     const tree = new MountedTree({ open, ino: snapshot.root, above: [] }, true);
     this.#trees.unshift(tree);
     for (const old of this.#trees.splice(OPEN_TREES_MAX)) old.release();
@@ -87,29 +83,12 @@ export class MountedPast implements SnapshotService, VersionService {
     return ino;
   }
 
-  async *versions(names: Names, signal?: AbortSignal): AsyncIterable<PathEvent> {
-    let before: number | undefined;
-    do {
-      const { answer } = await this.#mount.ask(names, { $case: 'versions', value: { before } }, signal);
-      yield* answer.events;
-      before = answer.next;
-    } while (before !== undefined);
-  }
-
-  async *deleted(names: Names, signal?: AbortSignal): AsyncIterable<PathEvent> {
-    for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
-      const question = { $case: 'deleted', value: { after } } as const;
-      const page: { events: PathEvent[]; next?: Uint8Array | undefined } = (
-        await this.#mount.ask(names, question, signal)
-      ).answer;
-      yield* page.events;
-      after = page.next;
-    }
-  }
-
-  async beforeRemoval(names: Names, signal?: AbortSignal): Promise<Removal | undefined> {
-    const { answer } = await this.#mount.ask(names, { $case: 'removal', value: {} }, signal);
-    return answer.moment === 0 ? undefined : answer;
+  protected async ask<Q extends PathQuestion>(
+    names: Names,
+    question: Q,
+    signal?: AbortSignal,
+  ): Promise<Answer<Q['$case']>> {
+    return (await this.#mount.ask(names, question, signal)).answer as Answer<Q['$case']>;
   }
 
   /** The mount tells only of inodes that the user has reached. They are of the newest past. */

@@ -1,18 +1,19 @@
 import { accessSync, closeSync, type Dirent, openSync, readdirSync, readlinkSync } from 'node:fs';
 import { setImmediate as nextTurn } from 'node:timers/promises';
+import { assert } from '../../src/base/assert.ts';
 import { firstIndexWhere } from '../../src/base/bisect.ts';
 import { compareBytes, EMPTY_BYTES, equalBytes } from '../../src/base/bytes.ts';
 import { asFsError, FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
-import { fileType, isDirectory, isRegular, isSymlink, S_IFDIR, S_IFREG } from '../../src/base/posix.ts';
-import { R_OK, X_OK } from '../../src/core/access/permission.ts';
+import { instantOfMs } from '../../src/base/instant.ts';
+import { fileType, isRegular, isSymlink, S_IFDIR, S_IFREG } from '../../src/base/posix.ts';
 import type { DirEntry } from '../../src/gen/ringfs/v1/meta.ts';
 import { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import { getXattr, listXattrs, pathOfFd, withErrno } from '../../src/io/os/file-calls.ts';
+import type { MetaService } from '../../src/ports/meta-service.ts';
 import type { PastService } from '../../src/ports/snapshots.ts';
 import { askInode } from './ask.ts';
 import { closing, openEntry, reopen, tolerating } from './descriptors.ts';
-import { NamesOnly } from './names-only.ts';
 
 /** Directories that one tree keeps open. Others are opened again from their parents. */
 const OPEN_DIRECTORIES_MAX = 64;
@@ -31,6 +32,43 @@ export interface TreeTop {
   readonly ino: number;
   /** The path of that directory in the tree. The mount shows nothing else above it. */
   readonly above: readonly Uint8Array[];
+}
+
+export const needsKey = (): never => {
+  throw new FsError('EOPNOTSUPP', 'this needs a key');
+};
+
+type Offered = 'lookup' | 'getattr' | 'readdir' | 'listxattr' | 'getxattr';
+
+/** The rest of the port, for a tree that is read through a mount. No algorithm calls it there. */
+class NamesOnly implements Omit<PastService, Offered> {
+  readonly cachedChunks = needsKey;
+  readonly getChunks = needsKey;
+  readonly firstChunks = needsKey;
+  readonly nextChunk = needsKey;
+  readonly references = needsKey;
+  readonly getxattrs = needsKey;
+  readonly statfs = needsKey;
+  readonly stale = needsKey;
+  readonly commit = needsKey;
+  readonly durable = needsKey;
+  readonly answersAhead = needsKey;
+  readonly packInto = needsKey;
+  readonly packs = needsKey;
+  readonly mayKeepNames = needsKey;
+  readonly onLoss = needsKey;
+  readonly onRecovery = needsKey;
+  readonly getLock = needsKey;
+  readonly lockWaits = needsKey;
+  readonly onLocks = needsKey;
+  readonly seenIndex = needsKey;
+  readonly onChange = needsKey;
+  readonly watches = needsKey;
+  readonly setOpenInodesProbe = needsKey;
+  readonly guardOf = needsKey;
+  readonly dropCache = needsKey;
+  readonly close = needsKey;
+  readonly now = () => instantOfMs(Date.now());
 }
 
 /**
@@ -92,10 +130,10 @@ export class MountedTree extends NamesOnly implements PastService {
     return closing(this.open(ino), (fd) => reopen(fd, 0));
   }
 
-  /** Whether the user may read a file, or list and search a directory. */
-  mayRead(attr: Attr): boolean {
+  /** Whether the user has the bits of access(2) in `wanted`. */
+  permits(attr: Attr, wanted: number): boolean {
     const probe = (path: Buffer): boolean => {
-      accessSync(path, isDirectory(attr) ? R_OK | X_OK : R_OK);
+      accessSync(path, wanted);
       // access(2) knows only the old rights.
       if (this.isPast && isRegular(attr)) closeSync(openSync(path, 'r'));
       else if (this.isPast) listXattrs(path);
@@ -210,3 +248,8 @@ export class MountedTree extends NamesOnly implements PastService {
 }
 
 export const outside = (): FsError => new FsError('EXDEV', 'it is outside of the mount');
+
+export function mounted(tree: MetaService): MountedTree {
+  assert(tree instanceof MountedTree, 'a command without a key reads all trees through its mount');
+  return tree;
+}

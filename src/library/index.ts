@@ -40,8 +40,7 @@ export type { HistoryInfo, RetentionOptions, Retentions } from './retentions.ts'
 
 import { MIB } from '../base/limits.ts';
 
-export type { Aspect } from '../client/files/history/compare-files.ts';
-export type { Difference } from '../client/files/history/compare-trees.ts';
+export type { Aspect, Difference } from '../client/files/history/compare-trees.ts';
 export type {
   CloneOptions,
   DiffOptions,

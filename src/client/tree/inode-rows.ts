@@ -1,3 +1,4 @@
+import { type ErrnoName, unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { CHUNK_SIZE_BYTES, CHUNKS_PER_REQUEST } from '../../base/limits.ts';
 import { isRegular } from '../../base/posix.ts';
@@ -33,14 +34,17 @@ export interface NamedValue {
   readonly value: Uint8Array;
 }
 
+/** Leaves out an attribute whose value gives one of the errors `skipped`. */
 export async function xattrsOf(
-  tree: MetaService,
+  tree: Pick<MetaService, 'listxattr' | 'getxattr'>,
   { ino, hasXattrs }: Attr,
   signal?: AbortSignal,
+  ...skipped: ErrnoName[]
 ): Promise<NamedValue[]> {
   const all: NamedValue[] = [];
   for (const name of hasXattrs ? await tree.listxattr(ino as Ino, signal) : []) {
-    all.push({ name, value: await tree.getxattr(ino as Ino, name, signal) });
+    const value = await tree.getxattr(ino as Ino, name, signal).catch(unless(...skipped));
+    if (value !== undefined) all.push({ name, value });
   }
   return all;
 }

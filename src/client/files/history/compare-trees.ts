@@ -1,14 +1,20 @@
+import { defined } from '../../../base/assert.ts';
 import { compareBytes, EMPTY_BYTES, equalBytes, toBinary } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { pathBelow } from '../../../base/path-bytes.ts';
-import { isSymlink, S_IFDIR } from '../../../base/posix.ts';
+import { isDirectory, isRegular, isSymlink, S_IFDIR } from '../../../base/posix.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
+import { areSameBytes, layoutDifferences, type Version, xattrDifferences } from '../../tree/differences.ts';
 import { entriesOf, pairedEntries, type TreeEntry } from '../../tree/entries.ts';
+import { mayRead } from '../../tree/restore/own-rights.ts';
 import { type FileInfo, type FileType, fileTypeOf, infoOf, textOf } from '../file-info.ts';
-import { type Aspect, type ComparingFiles, differingAspects, mayRead } from './compare-files.ts';
+import type { HistoryComponents } from './components.ts';
 
 /** Entries that a comparison keeps in memory. Each takes about 1 KiB. */
 const DIFFERENCES_MAX = 1_000_000;
+
+/** What differs between two versions. `unknown`: history has not kept one of them. */
+export type Aspect = 'content' | 'mode' | 'owner' | 'mtime' | 'xattrs' | 'unknown';
 
 /** One way in which two trees differ. */
 export interface Difference {
@@ -34,7 +40,8 @@ export interface Placed extends TreeEntry {
   readonly parent: number;
 }
 
-export interface ComparedTrees extends ComparingFiles {
+export interface ComparedTrees extends Pick<HistoryComponents, 'blocks' | 'ownRights' | 'haveSameBytes'> {
+  readonly signal: AbortSignal | undefined;
   readonly first: MetaService;
   readonly second: MetaService;
   /** False if a directory that both trees have is known to be the same, with all below it. */
@@ -232,3 +239,43 @@ const placed = (directory: Placed, entry: TreeEntry): Placed => ({
   parent: directory.ino,
   path: pathBelow(directory.path, entry.name),
 });
+
+/** Of two inodes of one type. The entries and the time of a directory do not count. */
+async function differingAspects(c: ComparedTrees, first: Version, second: Version): Promise<Aspect[]> {
+  const [a, b] = [first.attr, second.attr];
+  if (a.ino === b.ino && a.version === b.version) return [];
+  const hasOtherTime = !isDirectory(a) && (a.mtimeSec !== b.mtimeSec || a.mtimeNsec !== b.mtimeNsec);
+  const isReadable = (await mayRead(c, first)) && (await mayRead(c, second));
+  // Of a closed file, only what stat(2) shows can be compared.
+  const looksSame = isDirectory(a) || (a.size === b.size && !hasOtherTime);
+  const aspects: Readonly<Partial<Record<Aspect, boolean>>> = {
+    content: !(isReadable ? await hasSameContent(c, first, second, hasOtherTime) : looksSame),
+    mode: a.mode !== b.mode,
+    owner: a.uid !== b.uid || a.gid !== b.gid,
+    mtime: hasOtherTime,
+    xattrs: isReadable && (await xattrDifferences(first, second, c.signal)).length > 0,
+  };
+  return (Object.keys(aspects) as Aspect[]).filter((aspect) => aspects[aspect]);
+}
+
+/**
+ * Other extents with another time count as other content, so that a comparison need not read each
+ * file that was written. With the same time, a compaction may have made them.
+ */
+async function hasSameContent(
+  c: ComparedTrees,
+  first: Version,
+  second: Version,
+  hasOtherTime: boolean,
+): Promise<boolean> {
+  const [a, b] = [first.attr, second.attr];
+  if (!isRegular(a)) return a.rdev === b.rdev && equalBytes(a.symlinkTarget, b.symlinkTarget);
+  if (a.size !== b.size) return false;
+  if (a.ino === b.ino && a.dataVersion === b.dataVersion) return true;
+  if (c.haveSameBytes !== undefined) return c.haveSameBytes(first, second);
+  const ring = { blocks: defined(c.blocks, 'the blocks of a comparison'), signal: c.signal };
+  for await (const { wanted, found } of layoutDifferences(first, second, c.signal)) {
+    if (hasOtherTime || !(await areSameBytes([ring, ring], wanted, found))) return false;
+  }
+  return true;
+}

@@ -7,9 +7,10 @@ import type { BlockService } from '../../../ports/block-service.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { SnapshotService } from '../../../ports/snapshots.ts';
 import type { VersionService } from '../../../ports/versions.ts';
-import type { OwnRights } from '../../tree/restore/own-rights.ts';
+import type { Version } from '../../tree/differences.ts';
+import type { RestoreComponents } from '../../tree/restore/restore.ts';
 
-export interface HistoryComponents {
+export interface HistoryComponents extends Pick<RestoreComponents, 'ownRights' | 'person' | 'ownCopier'> {
   readonly present: MetaService;
   readonly snapshots: SnapshotService;
   readonly versions: VersionService;
@@ -27,8 +28,8 @@ export interface HistoryComponents {
   readonly login?: string | undefined;
   /** The person whose rights hold. Undefined: those of root, or those that a mount enforces. */
   readonly user?: Identity | undefined;
-  /** Of a person, or of a command without a key, whose trees are those of a mount. */
-  readonly ownRights?: OwnRights | undefined;
+  /** Without a key, it stands in for `blocks`. It gets two regular files of one size. */
+  readonly haveSameBytes?: ((first: Version, second: Version) => boolean) | undefined;
 }
 
 /** Someone whom a gateway serves, with a key for a directory. */

@@ -191,7 +191,7 @@ export class History {
   }
 
   async #diff(names: Names, { from, to, signal, onClosed }: DiffOptions): Promise<Difference[]> {
-    const { present, versions, blocks, ownRights } = this.#c;
+    const { present, versions } = this.#c;
     const first = await openPast(this.#c, from, names, signal);
     const second = to === undefined ? undefined : await openPast(this.#c, to, names, signal);
     const moments = [first.snapshot.moment, second?.snapshot.moment ?? Number.POSITIVE_INFINITY];
@@ -210,7 +210,7 @@ export class History {
         parent: 0,
         path: bytesOfNames(names),
       };
-    const trees = { first: first.meta, second: second?.meta ?? present, blocks, ownRights, onClosed, signal };
+    const trees = { ...this.#c, first: first.meta, second: second?.meta ?? present, onClosed, signal };
     const mayDiffer = (ino: number): boolean => changed?.has(ino) ?? true;
     return await new TreeComparison({ ...trees, mayDiffer }).run(top(before), top(after));
   }

@@ -14,7 +14,7 @@ import type { CallOptions } from '../call-options.ts';
 import { failedAt } from '../failed-at.ts';
 import { textOf } from '../file-info.ts';
 import { checkedMeta } from '../person/checked-meta.ts';
-import { resolve, type TreeNames } from '../resolve.ts';
+import { type Place, type ResolveOptions, resolve, type TreeNames } from '../resolve.ts';
 import { clientRoot } from '../tree.ts';
 import { type FilePath, isDots, pathText, splitNames, treePath } from '../tree-path.ts';
 import type { HistoryComponents } from './components.ts';
@@ -69,12 +69,7 @@ export async function namesInHistory(
   { followLast = false, signal }: CallOptions & { readonly followLast?: boolean },
 ): Promise<Names> {
   const names: Uint8Array[] = [];
-  const isResolved = await resolve(
-    presentOf(c),
-    { names: typed, directory: false },
-    { followLast, names },
-    signal,
-  )
+  const isResolved = await placeIn(presentOf(c), typed, signal, { followLast, names })
     .catch(unless('ENOENT', 'ENOTDIR'))
     .then(() => true, unless('EACCES', 'ELOOP'));
   // The dots of a link stay unresolved behind a missing directory.
@@ -148,11 +143,8 @@ export async function openPast(
 ): Promise<Past> {
   if (at instanceof Date && Number.isNaN(at.getTime())) throw new FsError('EINVAL', 'the date is invalid');
   const name = at instanceof Date ? at.toISOString() : at;
-  if (c.user !== undefined) {
-    const view = await (await sightOf(c, c.user, names, signal)).at(name);
-    if (view instanceof FsError) throw view;
-    return pastIn(view, c.user);
-  }
+  if (c.user !== undefined)
+    return pastIn(await (await sightOf(c, c.user, names, signal)).enter(name), c.user);
   const [snapshot] =
     c.visitor === undefined ? [await c.snapshots.find(name, signal)] : await listed(c, name, signal);
   if (snapshot === undefined) throw new NoSuchSnapshot(`there is no snapshot or moment ${name}`);
@@ -167,30 +159,20 @@ export async function* snapshotsOn(
   names: Names,
   signal: AbortSignal | undefined,
 ): AsyncGenerator<Past, void> {
-  if (c.user !== undefined) return yield* await snapshotsFor(c, c.user, names, signal);
+  if (c.user !== undefined) {
+    const pasts: Past[] = [];
+    for await (const view of (await sightOf(c, c.user, names, signal)).snapshots()) {
+      view.tree.dropCache();
+      pasts.push(pastIn(view, c.user));
+    }
+    return yield* pasts.sort((a, b) => b.snapshot.moment - a.snapshot.moment);
+  }
   const all = (await listed(c, undefined, signal)).filter((snapshot) => sessionOf(snapshot) === undefined);
   const directories = all.length === 0 ? [] : await directoriesOn(c, names, signal);
   for (const snapshot of all.sort((a, b) => b.moment - a.moment)) {
     const depth = depthIn(snapshot, names) ?? directories.indexOf(snapshot.root);
     if (depth >= 0) yield pastOf(c, snapshot, depth);
   }
-}
-
-async function snapshotsFor(
-  c: HistoryComponents,
-  user: Identity,
-  names: Names,
-  signal: AbortSignal | undefined,
-): Promise<Past[]> {
-  const sight = await sightOf(c, user, names, signal);
-  const pasts: Past[] = [];
-  for (const name of await sight.snapshotNames()) {
-    const view = await sight.at(name);
-    if (view instanceof FsError) continue;
-    view.tree.dropCache();
-    pasts.push(pastIn(view, user));
-  }
-  return pasts.sort((a, b) => b.snapshot.moment - a.snapshot.moment);
 }
 
 /** The caller checks that a person may reach the directory of the snapshot. */
@@ -238,6 +220,14 @@ async function directoriesOn(
   return inos.map((ino) => snapshots.numberOf(ino));
 }
 
+/** Throws ENOENT or ENOTDIR if the directory of the path is missing. */
+export const placeIn = (
+  tree: Rooted,
+  names: Names,
+  signal?: AbortSignal,
+  options: ResolveOptions = { followLast: false },
+): Promise<Place> => resolve(tree, { names, directory: false }, options, signal);
+
 /** Undefined if the path leads nowhere. Throws ENODATA for a gap. */
 export async function attrIn(
   tree: Rooted,
@@ -245,8 +235,7 @@ export async function attrIn(
   signal: AbortSignal | undefined,
   followLast = false,
 ): Promise<Attr | undefined> {
-  const place = resolve(tree, { names, directory: false }, { followLast }, signal);
-  return (await place.catch(unless('ENOENT', 'ENOTDIR')))?.attr;
+  return (await placeIn(tree, names, signal, { followLast }).catch(unless('ENOENT', 'ENOTDIR')))?.attr;
 }
 
 /** `attrIn` for a path of the tree. */

@@ -1,15 +1,9 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { FsError, unless } from '../../../base/errno.ts';
-import type { Ino } from '../../../base/ids.ts';
-import { fileType, isDirectory, S_IFBLK, S_IFCHR } from '../../../base/posix.ts';
-import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
+import { FsError } from '../../../base/errno.ts';
+import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import type { Identity } from '../../../core/access/person.ts';
-import { knownLevel, LEVEL } from '../../../core/namespace/level.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
-import type { MetaService } from '../../../ports/meta-service.ts';
 import type { VersionService } from '../../../ports/versions.ts';
-import type { NamedValue } from '../../tree/inode-rows.ts';
-import type { OwnRights } from '../../tree/restore/own-rights.ts';
+import { xattrsOf } from '../../tree/inode-rows.ts';
 import { type Asking, removalOf, visibleDeleted, visibleVersions } from '../../vfs/questions/past-answers.ts';
 import { checkedMeta } from '../person/checked-meta.ts';
 import { rightsOver } from '../person/tree-rights.ts';
@@ -23,8 +17,22 @@ import { type Names, sightOf } from './past.ts';
 export function withRightsOfPerson(c: HistoryComponents): HistoryComponents {
   const { user } = c;
   if (user === undefined) return c;
-  const owner = { uid: user.uid, gid: user.gid };
-  return { ...c, owner, squash: undefined, versions: versionsOf(c, user), ownRights: rightsOf(c, user) };
+  return {
+    ...c,
+    owner: { uid: user.uid, gid: user.gid },
+    squash: undefined,
+    versions: versionsOf(c, user),
+    ownRights: {
+      isRoot: false,
+      permits: ({ tree, attr }, wanted) => rightsOver(tree, user).permits(attr, wanted),
+    },
+    person: {
+      user,
+      remove: (entry) => rightsOver(c.present, user).remove(entry),
+      // She may pass a directory above a file without the right to read it.
+      xattrsOf: ({ tree, attr }, signal) => xattrsOf(checkedMeta(tree, user), attr, signal, 'EACCES'),
+    },
+  };
 }
 
 function versionsOf(c: HistoryComponents, user: Identity): VersionService {
@@ -54,36 +62,5 @@ function versionsOf(c: HistoryComponents, user: Identity): VersionService {
     forVisitor: refuse,
     setMilestone: refuse,
     noteBackup: refuse,
-  };
-}
-
-function rightsOf({ present }: HistoryComponents, user: Identity): OwnRights {
-  const mayRead = (tree: MetaService, attr: Attr): Promise<boolean> =>
-    rightsOver(tree, user).permits(attr, isDirectory(attr) ? R_OK | X_OK : R_OK);
-  const mayCopy = async (tree: MetaService, attr: Attr): Promise<boolean> =>
-    fileType(attr) !== S_IFBLK && fileType(attr) !== S_IFCHR && (await mayRead(tree, attr));
-  return {
-    mayRead,
-    mayCopy,
-    mayFill: async (directory) =>
-      await rightsOver(present, user).permits(await present.getattr(directory as Ino), W_OK | X_OK),
-    mayWriteOver: async (attr) =>
-      knownLevel(present.stamp) >= LEVEL.wholeContent &&
-      (await rightsOver(present, user).permits(attr, R_OK | W_OK)),
-    person: {
-      user,
-      mayCopy,
-      remove: (entry) => rightsOver(present, user).remove(entry),
-      async xattrsOf(tree, attr, signal) {
-        const [checked, ino] = [checkedMeta(tree, user), attr.ino as Ino];
-        const all: NamedValue[] = [];
-        for (const name of attr.hasXattrs ? await checked.listxattr(ino, signal) : []) {
-          // She may pass a directory above a file without the right to read it.
-          const value = await checked.getxattr(ino, name, signal).catch(unless('EACCES'));
-          if (value !== undefined) all.push({ name, value });
-        }
-        return all;
-      },
-    },
   };
 }

@@ -23,7 +23,6 @@ import { GapsError } from '../../tree/restore/survey.ts';
 import type { StagingName } from '../../tree/staging.ts';
 import type { CallOptions } from '../call-options.ts';
 import { failedAt } from '../failed-at.ts';
-import { find, resolve } from '../resolve.ts';
 import { asideName, whereBothFit } from './aside.ts';
 import type { HistoryComponents } from './components.ts';
 import { Inheritance, type RestoredSetting } from './inheritance.ts';
@@ -34,6 +33,7 @@ import {
   openPast,
   type Past,
   pastOf,
+  placeIn,
   presentOf,
   textOfNames,
   type When,
@@ -192,12 +192,8 @@ export class Restoring {
   async clone(names: Names, to: Names): Promise<Restored> {
     const { snapshots, versions } = this.#c;
     const signal = this.#signal;
-    const { entry, attr } = await find(
-      presentOf(this.#c),
-      { names, directory: false },
-      { followLast: false },
-      signal,
-    );
+    const { entry, attr } = await placeIn(presentOf(this.#c), names, signal);
+    if (attr === undefined) throw new FsError('ENOENT');
     await this.#freeEntry(to);
     const [ino, path] = isDirectory(attr) ? [attr.ino as Ino, names] : [entry!.parent, names.slice(0, -1)];
     const directory = { ino: snapshots.numberOf(ino), path: textOfNames(path) };
@@ -271,36 +267,23 @@ export class Restoring {
   }
 
   #components({ meta }: Past, names: Names, rules: Undeleting): RestoreComponents {
-    const { present, squash, ownRights } = this.#c;
     const { signal, skipMissing, onProgress, dryRun, lenient } = this.#options;
-    const path = bytesOfNames(names);
+    const options = { signal, skipMissing, onProgress, dryRun, lenient };
+    const source = { past: meta, path: bytesOfNames(names) };
     return {
-      past: meta,
-      present,
-      squash,
-      ownRights,
-      person: ownRights?.person,
-      signal,
-      skipMissing,
-      onProgress,
-      dryRun,
-      lenient,
-      path,
+      ...this.#c,
+      ...options,
+      ...source,
+      ...rules,
       plan: this.#plan,
       onTree: this.#inheritance.onTree,
-      ...rules,
     };
   }
 
   async #freeEntry(names: Names): Promise<RestoreTarget> {
     const path = textOfNames(names);
     const tree = presentOf(this.#c);
-    const { entry, attr } = await resolve(
-      tree,
-      { names, directory: false },
-      { followLast: false },
-      this.#signal,
-    ).catch((error: unknown) => {
+    const { entry, attr } = await placeIn(tree, names, this.#signal).catch((error: unknown) => {
       const lacksParent = error instanceof FsError && error.code === 'ENOENT';
       return failedAt(path, this.#signal)(lacksParent ? new NoDirectory(path) : error);
     });

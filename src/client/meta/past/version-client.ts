@@ -21,14 +21,47 @@ import type { ClientState } from '../client-state.ts';
 
 type Names = readonly Uint8Array[];
 type Question = NonNullable<ReadVersions['question']>;
-type Answer<Case> = Extract<NonNullable<ReadVersionsReply['answer']>, { $case: Case }>['value'];
+export type PathQuestion = Extract<Question, { $case: 'versions' | 'deleted' | 'removal' }>;
+export type Answer<Case> = Extract<NonNullable<ReadVersionsReply['answer']>, { $case: Case }>['value'];
 
-export class VersionClient implements VersionService {
+/** The questions about one path. The leader and a mount answer them alike, page by page. */
+export abstract class PathQuestions {
+  protected abstract ask<Q extends PathQuestion>(
+    names: Names,
+    question: Q,
+    signal?: AbortSignal,
+  ): Promise<Answer<Q['$case']>>;
+
+  async *versions(names: Names, signal?: AbortSignal, start?: number): AsyncIterable<PathEvent> {
+    let before = start;
+    do {
+      const page = await this.ask(names, { $case: 'versions', value: { before } }, signal);
+      yield* page.events;
+      before = page.next;
+    } while (before !== undefined);
+  }
+
+  async *deleted(names: Names, signal?: AbortSignal, start = EMPTY_BYTES): AsyncIterable<PathEvent> {
+    for (let after: Uint8Array | undefined = start; after !== undefined; ) {
+      const page: Answer<'deleted'> = await this.ask(names, { $case: 'deleted', value: { after } }, signal);
+      yield* page.events;
+      after = page.next;
+    }
+  }
+
+  async beforeRemoval(names: Names, signal?: AbortSignal): Promise<Removal | undefined> {
+    const removal = await this.ask(names, { $case: 'removal', value: {} }, signal);
+    return removal.moment === 0 ? undefined : removal;
+  }
+}
+
+export class VersionClient extends PathQuestions implements VersionService {
   readonly #state: ClientState;
   readonly #random: Random;
   readonly #visitor: Visitor | undefined;
 
   constructor(state: ClientState, random: Random, visitor?: Visitor) {
+    super();
     this.#state = state;
     this.#random = random;
     this.#visitor = visitor;
@@ -38,30 +71,8 @@ export class VersionClient implements VersionService {
     return new VersionClient(this.#state, this.#random, visitor);
   }
 
-  async *versions(names: Names, signal?: AbortSignal, start?: number): AsyncIterable<PathEvent> {
-    let before = start;
-    do {
-      const page = await this.#ask(names, { $case: 'versions', value: { before } }, signal);
-      yield* page.events;
-      before = page.next;
-    } while (before !== undefined);
-  }
-
-  async *deleted(names: Names, signal?: AbortSignal, start = EMPTY_BYTES): AsyncIterable<PathEvent> {
-    for (let after: Uint8Array | undefined = start; after !== undefined; ) {
-      const page: Answer<'deleted'> = await this.#ask(names, { $case: 'deleted', value: { after } }, signal);
-      yield* page.events;
-      after = page.next;
-    }
-  }
-
-  async beforeRemoval(names: Names, signal?: AbortSignal): Promise<Removal | undefined> {
-    const removal = await this.#ask(names, { $case: 'removal', value: {} }, signal);
-    return removal.moment === 0 ? undefined : removal;
-  }
-
   async links(value: CountLinks, signal?: AbortSignal): Promise<readonly number[] | undefined> {
-    return (await this.#ask([], { $case: 'links', value }, signal))?.counts;
+    return (await this.ask([], { $case: 'links', value }, signal))?.counts;
   }
 
   async changed(
@@ -69,7 +80,7 @@ export class VersionClient implements VersionService {
     to: number | undefined,
     signal?: AbortSignal,
   ): Promise<Set<number> | undefined> {
-    const { known, directories } = await this.#ask([], { $case: 'changed', value: { from, to } }, signal);
+    const { known, directories } = await this.ask([], { $case: 'changed', value: { from, to } }, signal);
     return known ? new Set(directories) : undefined;
   }
 
@@ -105,7 +116,7 @@ export class VersionClient implements VersionService {
     return (await this.#state.requests.ask('holdTree', request, deadline)).value;
   }
 
-  async #ask<Q extends Question>(
+  protected async ask<Q extends Question>(
     names: Names,
     question: Q,
     signal?: AbortSignal,

@@ -12,9 +12,9 @@ import { SMALL_FILE_EXTENTS_MAX } from '../op-queue.ts';
 import { type SourceEntry, withContent } from '../source-tree.ts';
 import { Staging, type StagingName } from '../staging.ts';
 import { databaseOf } from './omissions.ts';
-import type { OwnCopier, OwnRights } from './own-rights.ts';
-import { PastCopy, type RestoreSums } from './past-copy.ts';
-import { nothingCopied, type RestoreComponents, type RestoreOutcome, refuseGaps } from './restore.ts';
+import { mayFill, mayRead } from './own-rights.ts';
+import { QueuedCopy, type RestoreSums } from './past-copy.ts';
+import { NOTHING_COPIED, type OwnCopier, type RestoreComponents, type RestoreOutcome } from './restore.ts';
 import { Survey } from './survey.ts';
 
 /** A directory as it was, and the one that has its path now. */
@@ -25,8 +25,8 @@ interface Pair {
 }
 
 interface Visitor {
-  /** Entries that the present directory lacks. */
-  lacks(pair: Pair, entries: readonly TreeEntry[]): Promise<void>;
+  /** Entries that the present directory lacks. `mayPlace`: the caller may write in it. */
+  lacks(pair: Pair, entries: readonly TreeEntry[], mayPlace: boolean): Promise<void>;
   /** The present directory will have the same names as the old one. */
   hasNoOthers?(pair: Pair, hasLacked: boolean): Promise<void>;
 }
@@ -42,56 +42,51 @@ export async function fillIn(
   now: Attr,
   stagingName: StagingName,
 ): Promise<RestoreOutcome> {
-  const { present, ownRights, signal, path = EMPTY_BYTES, onProgress } = components;
+  const { present, signal, path = EMPTY_BYTES } = components;
   const top = { old, now, path };
   if (!(await mayList(components, top))) {
     throw new FsError('EACCES', 'you may not list it, now or at that time');
   }
   const survey = new Survey(components);
   /** The directory for the staging one. A person may be unable to write in the top one. */
-  let home = (await ownRights?.mayFill(now.ino)) === false ? undefined : now;
+  let home = (await mayFill(components, now.ino)) ? now : undefined;
   await compare(components, top, {
-    async lacks(pair, entries) {
+    async lacks(pair, entries, mayPlace) {
       await findOmissions(components, pair, entries);
-      const mayPlace = await ownRights?.mayFill(pair.now.ino);
-      if (mayPlace === true) home ??= pair.now;
+      if (mayPlace) home ??= pair.now;
       for (const entry of entries) await survey.add(entry, pathBelow(pair.path, entry.name), mayPlace);
     },
   });
-  refuseGaps(survey, components);
-  if (components.dryRun === true) return nothingCopied(survey);
-  const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries);
-  if (ownRights?.copier !== undefined) {
-    const own = ownRights.copier({ ...components, onCopied }, stagingName);
-    if (survey.entries > 0) await compare(components, top, ownVisitor(ownRights, own));
-    return { ...own.sums, skipped: survey.gaps };
+  survey.refuseGaps();
+  const outcome = (sums: RestoreSums): RestoreOutcome => ({ ...sums, skipped: survey.gaps });
+  if (components.dryRun === true || home === undefined) return outcome(NOTHING_COPIED);
+  const own = components.ownCopier?.(components, survey, stagingName);
+  if (own !== undefined) {
+    if (survey.entries > 0) await compare(components, top, ownVisitor(own));
+    return outcome(own.sums);
   }
-  if (home === undefined) return nothingCopied(survey);
   await components.beforePlacing?.({ top: now.ino });
   const staging = new Staging(present, home, stagingName, signal);
-  const copier = new PastCopy({ ...components, onCopied }, staging.queue);
-  await staging.during(() => commitCopies(components, survey.entries > 0, top, staging, copier));
+  const copier = new QueuedCopy(components, survey, staging.queue);
+  await staging.during(() => commitCopies(components, survey, top, staging, copier));
   await present.durable();
-  return { ...copier.sums, skipped: survey.gaps };
+  return outcome(copier.sums);
 }
 
 async function commitCopies(
   components: RestoreComponents,
-  lacksAny: boolean,
+  survey: Survey,
   top: Pair,
   staging: Staging,
-  copier: PastCopy,
+  copier: QueuedCopy,
 ): Promise<void> {
-  const { past, omissions, ownRights, person, signal } = components;
+  const { past, person, signal } = components;
   const { queue } = staging;
   let topAsBefore = false;
   const visitor: Visitor = {
-    async lacks(pair, entries) {
-      if ((await ownRights?.mayFill(pair.now.ino)) === false) return;
-      for (const entry of await withContent(past, entries, signal)) {
-        if (omissions?.reasonFor(entry.ino) !== undefined) continue;
-        const isClosed = entry.attr !== undefined && (await person?.mayCopy(past, entry.attr)) === false;
-        if (!isClosed || components.skipMissing !== true) await place(copier, staging, entry, pair.now);
+    async lacks({ now }, entries, mayPlace) {
+      for (const entry of mayPlace ? await withContent(past, entries, signal) : []) {
+        if (survey.takes(entry)) await place(copier, staging, entry, now);
       }
     },
     async hasNoOthers(pair, hasLacked) {
@@ -100,30 +95,22 @@ async function commitCopies(
       else if (hasLacked) await queue.add(() => withTimes(pair.now.ino, pair.old));
     },
   };
-  if (lacksAny) await compare(components, top, visitor);
+  if (survey.entries > 0) await compare(components, top, visitor);
   // The staging directory changes the times of the top one.
   const last = [...staging.removal(), ...(topAsBefore ? [withTimes(top.now.ino, top.old)] : [])];
   for (const op of last) await queue.add(() => op);
   await queue.flush();
 }
 
-function ownVisitor(rights: OwnRights, copier: OwnCopier): Visitor {
-  return {
-    async lacks({ now }, entries) {
-      if (await rights.mayFill(now.ino)) await copier.place(entries, now.ino);
-    },
-    async hasNoOthers({ old, now }, hasLacked) {
-      if (hasLacked) copier.setTimes(now.ino, old);
-    },
-  };
-}
+const ownVisitor = (copier: OwnCopier): Visitor => ({
+  lacks: ({ now }, entries, mayPlace) => copier.place(mayPlace ? entries : [], { parent: now.ino as Ino }),
+  async hasNoOthers({ old, now }, hasLacked) {
+    if (hasLacked) copier.setTimes(now.ino, old);
+  },
+});
 
-const mayList = async (
-  { past, present, ownRights }: RestoreComponents,
-  { old, now }: Pair,
-): Promise<boolean> =>
-  ownRights === undefined ||
-  ((await ownRights.mayRead(present, now)) && (await ownRights.mayRead(past, old)));
+const mayList = async (c: RestoreComponents, { old, now }: Pair): Promise<boolean> =>
+  (await mayRead(c, { tree: c.present, attr: now })) && (await mayRead(c, { tree: c.past, attr: old }));
 
 async function findOmissions(c: RestoreComponents, pair: Pair, lacking: readonly TreeEntry[]): Promise<void> {
   const { omissions } = c;
@@ -146,6 +133,8 @@ async function hasChanged(c: RestoreComponents, pair: Pair, name: Uint8Array): P
 /** Visits the directories that both trees have, each after those below it. */
 async function compare(c: RestoreComponents, pair: Pair, visitor: Visitor): Promise<void> {
   const lacking: TreeEntry[] = [];
+  const tell = async (): Promise<void> =>
+    await visitor.lacks(pair, lacking.splice(0), await mayFill(c, pair.now.ino));
   let hasOthers = false;
   let hasLacked = false;
   const sides = [
@@ -162,16 +151,21 @@ async function compare(c: RestoreComponents, pair: Pair, visitor: Visitor): Prom
     }
     hasLacked ||= now === undefined;
     hasOthers ||= now === undefined && c.omissions?.reasonFor(old!.ino) !== undefined;
-    if (lacking.length === PAGE_ENTRIES) await visitor.lacks(pair, lacking.splice(0));
+    if (lacking.length === PAGE_ENTRIES) await tell();
   }
-  if (lacking.length > 0) await visitor.lacks(pair, lacking);
+  if (lacking.length > 0) await tell();
   if (!hasOthers) await visitor.hasNoOthers?.(pair, hasLacked);
 }
 
 /** A commit has room for few moves between directories. So a small file is made in its place. */
-async function place(copier: PastCopy, staging: Staging, entry: SourceEntry, directory: Attr): Promise<void> {
+async function place(
+  copier: QueuedCopy,
+  staging: Staging,
+  entry: SourceEntry,
+  directory: Attr,
+): Promise<void> {
   const handsDown = directory.hasDefaultAcl || (directory.mode & S_ISGID) !== 0;
-  if (entry.attr === undefined || (!handsDown && isSmall(entry.attr, entry))) {
+  if (!handsDown && isSmall(entry.attr!, entry)) {
     await staging.queue.makeRoomForSmallFile();
     await copier.copy(entry, directory);
   } else {

@@ -1,58 +1,52 @@
+import type { Ino } from '../../../base/ids.ts';
+import { fileType, isDirectory, S_IFBLK, S_IFCHR } from '../../../base/posix.ts';
+import { R_OK, W_OK, X_OK } from '../../../core/access/permission.ts';
+import type { Identity } from '../../../core/access/person.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import type { Version } from '../differences.ts';
-import type { TreeEntry } from '../entries.ts';
-import type { StagingName } from '../staging.ts';
-import type { Ancestor, BuilderComponents, CopyingPerson, RestoreSums } from './past-copy.ts';
+import type { NamedValue } from '../inode-rows.ts';
 
-/** The rights of a user who is not root, for a restore or a comparison. Methods throw FsError. */
+/**
+ * The rights of a user, for a restore or a comparison. For a person with a key, this process checks
+ * them. For a command without a key, the kernel does. Methods throw FsError.
+ */
 export interface OwnRights {
-  /** Whether the user may read a file, or list and search a directory. */
-  mayRead(tree: MetaService, attr: Attr): boolean | Promise<boolean>;
-  /** `mayRead`, for an inode that the user could also make. */
-  mayCopy(tree: MetaService, attr: Attr): boolean | Promise<boolean>;
-  /** Whether the user may add entries to a directory of the present. */
-  mayFill(directory: number): boolean | Promise<boolean>;
-  /** Whether the user can read a file of the present, and give it new content in place. */
-  mayWriteOver(attr: Attr): boolean | Promise<boolean>;
-  /** Without a key, it stands in for blocks. For two regular files of one size. */
-  haveSameBytes?(first: Version, second: Version): Promise<boolean>;
-  /** Without a key, it stands in for commits. */
-  copier?(components: CopierComponents, staging: StagingName): OwnCopier;
-  /** With a key, no kernel checks the commits. */
-  readonly person?: PersonRights;
+  /** Whether the user has the bits of access(2) in `wanted`. The rule for the past counts too. */
+  permits(inode: Version, wanted: number): boolean | Promise<boolean>;
+  /** Only root may make devices. */
+  readonly isRoot: boolean;
 }
 
-export interface PersonRights extends CopyingPerson {
+/** A user with a key, who gets only what she could copy with `cp -a`. */
+export interface Person {
+  readonly user: Identity;
+  /** The extended attributes that she may read. */
+  xattrsOf(inode: Version, signal: AbortSignal | undefined): Promise<NamedValue[]>;
   /** Throws unless she may remove the entry. Returns its inode, if there is one. */
   remove(entry: Entry): Promise<Attr | undefined>;
 }
 
-export type CopierComponents = Pick<
-  BuilderComponents,
-  'past' | 'signal' | 'skipMissing' | 'omissions' | 'onCopied'
->;
-
-export interface Placing {
-  /** As in RestoreTarget, for a single entry. */
-  readonly aside?: Uint8Array | undefined;
-  readonly ancestors?: readonly Ancestor[] | undefined;
+/** Without `ownRights`, the caller may do everything. */
+export interface Checking {
+  readonly ownRights?: OwnRights | undefined;
 }
 
-/** A file that gets new content in place. */
-export interface Overwritten extends Entry {
-  readonly attr: Attr;
-  /** The name of the copy of its present content. */
-  readonly aside: Uint8Array;
+/** Whether the caller may read a file, or list and search a directory. */
+export const mayRead = async ({ ownRights }: Checking, inode: Version): Promise<boolean> =>
+  (await ownRights?.permits(inode, isDirectory(inode.attr) ? R_OK | X_OK : R_OK)) !== false;
+
+/** `mayRead`, for an inode that the caller could also make. */
+export async function mayCopy(c: Checking & { readonly past: MetaService }, attr: Attr): Promise<boolean> {
+  const isDevice = fileType(attr) === S_IFBLK || fileType(attr) === S_IFCHR;
+  return !(isDevice && c.ownRights?.isRoot === false) && (await mayRead(c, { tree: c.past, attr }));
 }
 
-export interface OwnCopier {
-  readonly sums: RestoreSums;
-  /** Copies entries of the past into a directory of the present. Each appears whole. */
-  place(entries: readonly TreeEntry[], directory: number, placing?: Placing): Promise<void>;
-  /** Copies `file` aside, and then gives it the content of a file of the past. */
-  writeOver(source: Attr, file: Overwritten): Promise<void>;
-  /** Gives a directory of the present the times of `old`, if it is the user's. */
-  setTimes(directory: number, old: Attr): void;
-}
+/** Whether the caller may add entries to a directory of the present. */
+export const mayFill = async (
+  c: Checking & { readonly present: MetaService },
+  ino: number,
+): Promise<boolean> =>
+  c.ownRights === undefined ||
+  (await c.ownRights.permits({ tree: c.present, attr: await c.present.getattr(ino as Ino) }, W_OK | X_OK));

@@ -1,15 +1,15 @@
-import { FsError } from '../../../base/errno.ts';
+import { FsError, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
-import type { Identity } from '../../../core/access/person.ts';
 import type { Attr, Owner } from '../../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../../ports/meta-service.ts';
 import { inParts, TreeBuilder } from '../builder.ts';
-import { chunksOf, type NamedValue, xattrsOf } from '../inode-rows.ts';
+import { chunksOf, xattrsOf } from '../inode-rows.ts';
 import type { NewInode, OpQueue } from '../op-queue.ts';
-import { type SourceEntry, type SourceTree, sourceTree } from '../source-tree.ts';
-import type { Omissions } from './omissions.ts';
+import { type SourceEntry, sourceTree } from '../source-tree.ts';
 import { ownCopyOf } from './own-copy.ts';
+import { mayCopy, type Person } from './own-rights.ts';
+import type { Survey, SurveyComponents } from './survey.ts';
 
 const OWNER_WRITES = 0o200;
 
@@ -20,29 +20,17 @@ export interface RestoreSums {
   readonly bytes: number;
 }
 
-export interface BuilderComponents {
-  readonly past: MetaService;
+export interface CopyComponents extends SurveyComponents {
   readonly present: MetaService;
   /** The owner of all copies, for a client whose key has one. */
   readonly squash?: Owner | undefined;
-  readonly signal?: AbortSignal | undefined;
-  /** Leaves out the files of which history has not kept the version. */
-  readonly skipMissing?: boolean | undefined;
-  readonly onCopied: (sums: RestoreSums) => void;
+  /** `total` is the number of all files and directories. */
+  readonly onProgress?: ((sums: RestoreSums, total: number) => void) | undefined;
   /** Gets the top directory of each copied tree. */
   readonly onTree?: ((top: NewInode) => void) | undefined;
   /** A hard link that still has another name gets its names back, unless it has changed. */
   readonly relinks?: boolean | undefined;
-  readonly omissions?: Omissions | undefined;
-  readonly person?: CopyingPerson | undefined;
-}
-
-/** A user with a key, who gets only what she could copy with `cp -a`. */
-export interface CopyingPerson {
-  readonly user: Identity;
-  mayCopy(tree: MetaService, attr: Attr): Promise<boolean>;
-  /** The extended attributes that she may read. */
-  xattrsOf(tree: MetaService, attr: Attr, signal: AbortSignal | undefined): Promise<NamedValue[]>;
+  readonly person?: Person | undefined;
 }
 
 /** A directory of the past, of which only one entry is wanted. */
@@ -51,87 +39,111 @@ export interface Ancestor {
   readonly child: Uint8Array;
 }
 
+/** An inode that needs a copy. Of an ancestor, the caller may lack the right to read it. */
+export interface Original extends SourceEntry {
+  readonly attr: Attr;
+  readonly isAncestor: boolean;
+}
+
 /**
- * Queues the operations that copy files and trees of the past, with owners, modes, times, extended
- * attributes and hard links. A copy refers to the blocks of its source, so no content is sent.
+ * Copies the files and trees that a survey has found, with owners, modes, times, extended
+ * attributes and hard links. A subclass makes the single inodes, which it knows as `Made`.
  */
-export class PastCopy {
+export abstract class PastCopy<Made> {
   readonly sums = { files: 0, directories: 0, bytes: 0 };
-  readonly #source: SourceTree;
-  readonly #c: BuilderComponents;
+  protected readonly c: CopyComponents;
+  protected readonly survey: Survey;
+
+  constructor(components: CopyComponents, survey: Survey) {
+    this.c = components;
+    this.survey = survey;
+  }
+
+  protected abstract entries(directory: SourceEntry): AsyncIterable<SourceEntry>;
+  /** Gives the copy of a file one more name. False: there is no such copy. */
+  protected abstract link(original: Original, parent: Made): Promise<boolean>;
+  /** Makes a copy. It calls `fill` for the entries, before the copy gets its mode and its times. */
+  protected abstract build(
+    original: Original,
+    parent: Made,
+    fill: (made: Made) => Promise<void>,
+  ): Promise<void>;
+
+  /** `parent` must hand down neither a group nor an access list. Throws ENODATA for a gap. */
+  async copy(entry: SourceEntry, parent: Made, [outer, ...inner]: readonly Ancestor[] = []): Promise<void> {
+    if (!this.survey.takes(entry)) return;
+    const attr = outer?.attr ?? entry.attr!;
+    const original = { ...entry, attr, isAncestor: outer !== undefined };
+    const isLinked = !isDirectory(attr) && attr.nlink > 1 && (await this.link(original, parent));
+    if (isLinked) return this.count(attr, 0);
+    await this.build(original, parent, async (made) => {
+      if (outer !== undefined) await this.copy({ ...entry, name: outer.child }, made, inner);
+      else if (isDirectory(attr)) for await (const child of this.entries(entry)) await this.copy(child, made);
+    });
+    this.count(attr, isRegular(attr) ? attr.size : 0);
+  }
+
+  protected count(attr: Attr, bytes: number): void {
+    this.sums[isDirectory(attr) ? 'directories' : 'files']++;
+    this.sums.bytes += bytes;
+    this.c.onProgress?.(this.sums, this.survey.entries);
+  }
+}
+
+/** Queues the operations for the copies. They refer to the old blocks, so no content is sent. */
+export class QueuedCopy extends PastCopy<NewInode> {
+  readonly #source = sourceTree(this.c.past, 'copy', this.c);
   readonly #builder: TreeBuilder;
   /** The copies of files with several names, by their old numbers. */
   readonly #linked = new Map<number, NewInode>();
   /** The directories that it has made. */
   readonly #directories = new WeakSet<NewInode>();
 
-  constructor(components: BuilderComponents, queue: OpQueue) {
-    this.#c = components;
+  constructor(components: CopyComponents, survey: Survey, queue: OpQueue) {
+    super(components, survey);
     this.#builder = new TreeBuilder(queue, components.squash);
-    this.#source = sourceTree(components.past, 'copy', components);
   }
 
-  /** `parent` must hand down neither a group nor an access list. Throws ENODATA for a gap. */
-  async copy(entry: SourceEntry, parent: NewInode, ancestors: readonly Ancestor[] = []): Promise<void> {
-    if (this.#c.omissions?.reasonFor(entry.ino) !== undefined) return;
-    const attr = ancestors[0]?.attr ?? entry.attr;
-    if (attr === undefined) {
-      if (this.#c.skipMissing === true) return;
-      throw new FsError('ENODATA', 'history has given up a file of that moment meanwhile');
-    }
-    if (ancestors.length === 0 && (await this.#c.person?.mayCopy(this.#c.past, attr)) === false) {
-      if (this.#c.skipMissing === true) return;
-      throw new FsError('EACCES', 'a file of that moment was closed meanwhile');
-    }
-    const known = await this.#copyOf(attr);
-    if (known !== undefined) await this.#builder.link(known, parent, entry.name);
-    else await this.#build(attr, entry, parent, ancestors);
-    this.sums[isDirectory(attr) ? 'directories' : 'files']++;
-    this.#c.onCopied(this.sums);
+  protected entries(directory: SourceEntry): AsyncIterable<SourceEntry> {
+    return this.#source.entries(directory);
   }
 
-  async #copyOf(attr: Attr): Promise<NewInode | undefined> {
-    if (isDirectory(attr) || attr.nlink === 1) return undefined;
-    if (!this.#linked.has(attr.ino) && this.#c.relinks === true && (await this.#survives(attr))) {
+  protected async link({ attr, name }: Original, parent: NewInode): Promise<boolean> {
+    if (!this.#linked.has(attr.ino) && this.c.relinks === true && (await this.#survives(attr))) {
       this.#linked.set(attr.ino, { ino: attr.ino });
     }
-    return this.#linked.get(attr.ino);
+    const known = this.#linked.get(attr.ino);
+    if (known !== undefined) await this.#builder.link(known, parent, name);
+    return known !== undefined;
   }
 
   async #survives({ ino, nlink, dataVersion }: Attr): Promise<boolean> {
-    try {
-      const now = await this.#c.present.getattr(ino as Ino, this.#c.signal);
-      return now.nlink > 0 && now.nlink < nlink && now.dataVersion === dataVersion;
-    } catch (error) {
-      if (error instanceof FsError && error.code === 'ESTALE') return false;
-      throw error;
-    }
+    const now = await this.c.present.getattr(ino as Ino, this.c.signal).catch(unless('ESTALE'));
+    return now !== undefined && now.nlink > 0 && now.nlink < nlink && now.dataVersion === dataVersion;
   }
 
-  async #build(
-    attr: Attr,
-    entry: SourceEntry,
+  protected async build(
+    { attr, name, firstChunk, isAncestor }: Original,
     parent: NewInode,
-    ancestors: readonly Ancestor[],
+    fill: (made: NewInode) => Promise<void>,
   ): Promise<void> {
-    const { past, signal, onTree, person } = this.#c;
-    const [outer, ...inner] = ancestors;
-    const own = person && ownCopyOf(person.user, attr, await person.xattrsOf(past, attr, signal));
+    const { past, signal, onTree, person } = this.c;
+    if (!isAncestor && !(await mayCopy(this.c, attr))) {
+      throw new FsError('EACCES', 'a file of that moment was closed meanwhile');
+    }
+    const own = person && ownCopyOf(person.user, attr, await person.xattrsOf({ tree: past, attr }, signal));
     // She must be able to write her copy until it is finished.
     const first = own === undefined ? attr : { ...own.attr, mode: own.attr.mode | OWNER_WRITES };
-    const copy = { ...(await this.#builder.make(first, parent, entry.name)), attr: own?.attr ?? attr };
-    const made = copy.inode;
+    const copy = { ...(await this.#builder.make(first, parent, name)), attr: own?.attr ?? attr };
     if (isDirectory(attr)) {
-      this.#directories.add(made);
-      if (!this.#directories.has(parent)) onTree?.(made);
-      if (outer !== undefined) await this.copy({ ...entry, name: outer.child }, made, inner);
-      else for await (const child of this.#source.entries(entry)) await this.copy(child, made);
-    } else if (attr.nlink > 1) this.#linked.set(attr.ino, made);
+      this.#directories.add(copy.inode);
+      if (!this.#directories.has(parent)) onTree?.(copy.inode);
+      await fill(copy.inode);
+    } else if (attr.nlink > 1) this.#linked.set(attr.ino, copy.inode);
     if (isRegular(attr)) {
-      for await (const { extents } of chunksOf(past, attr, signal, entry.firstChunk)) {
+      for await (const { extents } of chunksOf(past, attr, signal, firstChunk)) {
         for (const part of inParts(extents)) await this.#builder.write(copy, part);
       }
-      this.sums.bytes += attr.size;
     }
     await this.#builder.finish(copy, own?.xattrs ?? (await xattrsOf(past, attr, signal)));
   }

@@ -7,27 +7,35 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HandOver } from '../../../gen/ringfs/v1/paths.ts';
 import type { Entry } from '../../../ports/file-system.ts';
 import * as op from '../../vfs/op.ts';
-import { entriesOf } from '../entries.ts';
+import { entriesOf, type TreeEntry } from '../entries.ts';
 import { makePrivateDirectory, Staging, type StagingName } from '../staging.ts';
-import type { OwnRights } from './own-rights.ts';
-import { type Ancestor, type BuilderComponents, PastCopy, type RestoreSums } from './past-copy.ts';
+import { mayCopy, mayFill } from './own-rights.ts';
+import { type Ancestor, type CopyComponents, QueuedCopy, type RestoreSums } from './past-copy.ts';
 import { Refill } from './refill.ts';
-import { type Gaps, GapsError, Survey, type SurveyComponents } from './survey.ts';
-import { fileToWriteOver, writeOver } from './write-over.ts';
+import { type Gaps, Survey } from './survey.ts';
+import { fileToWriteOver, type Overwritten, writeOver } from './write-over.ts';
 
 /** Called before the first commit that changes which directories the restored paths lead to. */
 export type BeforePlacing = (placement: Pick<HandOver, 'top' | 'aside' | 'staging'>) => Promise<void>;
 
-export interface RestoreComponents extends Omit<BuilderComponents, 'onCopied'>, SurveyComponents {
+/** Makes and places copies without commits, for a command without a key. */
+export interface OwnCopier {
+  readonly sums: RestoreSums;
+  /** Copies entries of the past into a directory of the present. Each appears whole. */
+  place(entries: readonly TreeEntry[], target: Omit<RestoreTarget, 'name'>): Promise<void>;
+  /** Copies `file` aside, and then gives it the content of a file of the past. */
+  writeOver(source: Attr, file: Overwritten): Promise<void>;
+  /** Gives a directory of the present the times of `old`, if it is the user's. */
+  setTimes(directory: number, old: Attr): void;
+}
+
+export interface RestoreComponents extends CopyComponents {
+  readonly ownCopier?: ((c: CopyComponents, survey: Survey, staging: StagingName) => OwnCopier) | undefined;
   readonly beforePlacing?: BeforePlacing | undefined;
   /** Ends after the survey. */
   readonly dryRun?: boolean | undefined;
   /** The copy may exceed the quotas of the replaced tree. */
   readonly lenient?: boolean | undefined;
-  /** Of the source, for the list of gaps. */
-  readonly path?: Uint8Array;
-  /** `total` is the number of all files and directories. */
-  readonly onProgress?: ((sums: RestoreSums, total: number) => void) | undefined;
 }
 
 export interface RestoreTarget extends Entry {
@@ -46,17 +54,7 @@ export interface RestoreOutcome extends RestoreSums {
   readonly skipped: Gaps;
 }
 
-export const nothingCopied = ({ gaps }: Survey): RestoreOutcome => ({
-  files: 0,
-  directories: 0,
-  bytes: 0,
-  skipped: gaps,
-});
-
-/** Throws GapsError. */
-export function refuseGaps({ gaps }: Survey, { skipMissing, path = EMPTY_BYTES }: RestoreComponents): void {
-  if (gaps.count > 0 && skipMissing !== true) throw new GapsError(gaps, Buffer.from(path).toString() || '/');
-}
+export const NOTHING_COPIED: RestoreSums = { files: 0, directories: 0, bytes: 0 };
 
 /**
  * Makes a copy of a file or a tree of the past. It is built in a private directory beside the
@@ -68,33 +66,33 @@ export async function restore(
   target: RestoreTarget,
   stagingName: StagingName,
 ): Promise<RestoreOutcome> {
-  const { past, present, ownRights, person, signal, path = EMPTY_BYTES, onProgress } = components;
+  const { present, person, signal, path = EMPTY_BYTES } = components;
   const { parent, name, aside, outside, ancestors = [] } = target;
   const source = { name, ino: attr.ino, type: fileType(attr), attr };
-  if ((await ownRights?.mayCopy(past, attr)) === false) {
+  if (!(await mayCopy(components, attr))) {
     const reason = 'you could not read and write it then, or its rights have changed since';
     throw new FsError('EACCES', reason, { path: Buffer.from(path).toString() || '/' });
   }
-  if (ownRights !== undefined) await checkTarget(ownRights, target);
+  await checkTarget(components, target);
   const survey = new Survey(components);
   await survey.add(source, path);
-  refuseGaps(survey, components);
-  if (components.dryRun === true) return nothingCopied(survey);
-  const onCopied = (sums: RestoreSums): void => onProgress?.(sums, survey.entries + ancestors.length);
+  survey.refuseGaps();
+  if (components.dryRun === true) return { ...NOTHING_COPIED, skipped: survey.gaps };
+  survey.entries += ancestors.length;
   const file = await fileToWriteOver(components, attr, target, stagingName.uid);
-  if (ownRights?.copier !== undefined) {
-    const own = ownRights.copier({ ...components, onCopied }, stagingName);
-    await (file === undefined ? own.place([source], parent, target) : own.writeOver(attr, file));
+  const own = components.ownCopier?.(components, survey, stagingName);
+  if (own !== undefined) {
+    await (file === undefined ? own.place([source], target) : own.writeOver(attr, file));
     return { ...own.sums, skipped: survey.gaps };
   }
   const staging = new Staging(present, await present.getattr(outside ?? parent, signal), stagingName, signal);
-  const copier = new PastCopy({ ...components, onCopied }, staging.queue);
+  const copier = new QueuedCopy(components, survey, staging.queue);
   await staging.during(async () => {
     await copier.copy(source, await staging.directory(), ancestors);
     await staging.queue.flush();
     if (file !== undefined && person !== undefined) {
       const copy = await finishedCopy(components, staging, name);
-      await writeOver({ present, signal, person }, staging, copy, file, stagingName);
+      await writeOver(components, person, staging, copy, file, stagingName);
     } else if (aside !== undefined) await replace(components, staging, { ...target, aside }, stagingName);
     else {
       if (components.beforePlacing !== undefined && (isDirectory(attr) || ancestors.length > 0)) {
@@ -111,16 +109,17 @@ export async function restore(
   return { ...copier.sums, skipped: survey.gaps };
 }
 
-async function checkTarget(rights: OwnRights, target: RestoreTarget): Promise<void> {
-  const { person } = rights;
-  if (!(await rights.mayFill(target.parent))) {
+async function checkTarget(components: RestoreComponents, target: RestoreTarget): Promise<void> {
+  const { person } = components;
+  if (!(await mayFill(components, target.parent))) {
     throw new FsError('EACCES', 'you may not write in its directory');
   }
   if (person === undefined || target.aside === undefined) return;
   const old = await person.remove(target);
   if (target.outside === undefined) return;
   // The replaced entry would move into a private directory of hers.
-  if (old?.uid !== person.user.uid || !(await rights.mayFill(target.outside))) throw new FsError('EDQUOT');
+  if (old?.uid !== person.user.uid || !(await mayFill(components, target.outside)))
+    throw new FsError('EDQUOT');
 }
 
 /** A directory that stays has its entries exchanged, and gets the rights of its copy. */

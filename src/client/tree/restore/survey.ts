@@ -1,3 +1,4 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { FsError } from '../../../base/errno.ts';
 import { pathBelow } from '../../../base/path-bytes.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
@@ -6,7 +7,7 @@ import type { MetaService } from '../../../ports/meta-service.ts';
 import type { TreeEntry } from '../entries.ts';
 import { type SourceTree, sourceTree } from '../source-tree.ts';
 import type { Omissions } from './omissions.ts';
-import type { OwnRights } from './own-rights.ts';
+import { type Checking, mayCopy } from './own-rights.ts';
 import type { Plan } from './plan.ts';
 
 /** Gaps that are named. All are counted. */
@@ -38,13 +39,16 @@ export class GapsError extends FsError {
   }
 }
 
-export interface SurveyComponents {
+export interface SurveyComponents extends Checking {
   readonly past: MetaService;
+  /** Of the source, for the list of gaps. */
+  readonly path?: Uint8Array;
+  /** Leaves out the files of which history has not kept the version. */
+  readonly skipMissing?: boolean | undefined;
   readonly signal?: AbortSignal | undefined;
   readonly omissions?: Omissions | undefined;
   /** Gets each entry. */
   readonly plan?: Plan | undefined;
-  readonly ownRights?: OwnRights | undefined;
 }
 
 /** Looks at all that a restore will copy, before it changes anything. */
@@ -54,6 +58,8 @@ export class Survey {
   entries = 0;
   readonly #c: SurveyComponents;
   readonly #source: SourceTree;
+  /** A file that closes after the survey must fail the copy, and not be missing in silence. */
+  readonly #closed = new Set<number>();
 
   constructor(components: SurveyComponents) {
     this.#c = components;
@@ -63,10 +69,11 @@ export class Survey {
   /** Without `mayPlace`, the user may not write in the directory for the copy. */
   async add(source: Omit<TreeEntry, 'name'>, path: Uint8Array, mayPlace = true): Promise<void> {
     const { ino, type, attr } = source;
-    const { past, omissions, plan, ownRights } = this.#c;
+    const { omissions, plan } = this.#c;
     const reason = omissions?.reasonFor(ino);
     if (reason !== undefined) return plan?.omit(path, reason);
-    if (attr !== undefined && (!mayPlace || (await ownRights?.mayCopy(past, attr)) === false)) {
+    if (attr !== undefined && (!mayPlace || !(await mayCopy(this.#c, attr)))) {
+      if (mayPlace) this.#closed.add(ino);
       this.gaps.denied = (this.gaps.denied ?? 0) + 1;
       return this.#count(undefined, path);
     }
@@ -75,6 +82,20 @@ export class Survey {
     for await (const entry of this.#source.entries(source)) {
       await this.add(entry, pathBelow(path, entry.name));
     }
+  }
+
+  /** Throws GapsError, unless the copy may have gaps. */
+  refuseGaps(): void {
+    const { skipMissing, path = EMPTY_BYTES } = this.#c;
+    if (this.gaps.count > 0 && skipMissing !== true)
+      throw new GapsError(this.gaps, Buffer.from(path).toString() || '/');
+  }
+
+  /** Whether the copy gets an entry. Throws ENODATA for a gap that is not allowed. */
+  takes({ ino, attr }: TreeEntry): boolean {
+    if (this.#c.omissions?.reasonFor(ino) !== undefined || this.#closed.has(ino)) return false;
+    if (attr !== undefined || this.#c.skipMissing === true) return attr !== undefined;
+    throw new FsError('ENODATA', 'history has given up a file of that moment meanwhile');
   }
 
   #count(attr: Attr | undefined, path: Uint8Array): void {

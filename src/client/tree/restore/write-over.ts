@@ -3,43 +3,49 @@
  * restore over such a file is a save instead. The file gets only the old content, and keeps its
  * inode with all rights and links. Its present content goes into a copy of hers.
  */
+
 import { toBinary } from '../../../base/bytes.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isRegular, S_ISVTX } from '../../../base/posix.ts';
 import { isOfContent } from '../../../core/access/copied-mode.ts';
+import { R_OK, W_OK } from '../../../core/access/permission.ts';
+import { knownLevel, LEVEL } from '../../../core/namespace/level.ts';
 import { isContentRecord } from '../../../core/namespace/paths/content-record.ts';
 import type { Attr, Op } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Entry } from '../../../ports/file-system.ts';
-import { type MetaService, PreconditionFailed } from '../../../ports/meta-service.ts';
+import { PreconditionFailed } from '../../../ports/meta-service.ts';
 import { FileChanged } from '../../../ports/whole-files.ts';
 import * as op from '../../vfs/op.ts';
 import { TreeBuilder } from '../builder.ts';
 import { type NamedValue, xattrsOf } from '../inode-rows.ts';
 import type { Staging, StagingName } from '../staging.ts';
 import { needsRoot, ownCopyOf } from './own-copy.ts';
-import type { Overwritten, OwnRights } from './own-rights.ts';
-import type { CopyingPerson } from './past-copy.ts';
+import type { Person } from './own-rights.ts';
+import type { CopyComponents } from './past-copy.ts';
 
-interface Components {
-  readonly present: MetaService;
-  readonly ownRights?: OwnRights | undefined;
-  readonly signal?: AbortSignal | undefined;
+/** A file that gets new content in place. */
+export interface Overwritten extends Entry {
+  readonly attr: Attr;
+  /** The name of the copy of its present content. */
+  readonly aside: Uint8Array;
 }
 
 /** The file of another user that `source` replaces. Undefined: the replacement is a rename. */
 export async function fileToWriteOver(
-  { present, ownRights, signal }: Components,
+  { present, ownRights, person, signal }: CopyComponents,
   source: Attr,
   { parent, name, aside }: Entry & { readonly aside?: Uint8Array | undefined },
   uid: number,
 ): Promise<Overwritten | undefined> {
   if (ownRights === undefined || uid === 0 || aside === undefined || !isRegular(source)) return undefined;
+  if (person !== undefined && knownLevel(present.stamp) < LEVEL.wholeContent) return undefined;
   const attr = await present.lookup(parent, name, signal);
   if (attr === undefined || !isRegular(attr) || attr.uid === uid) return undefined;
   // The sticky bit refuses the rename. A restore gains no right by being a save.
   const directory = await present.getattr(parent, signal);
   if ((directory.mode & S_ISVTX) !== 0 && directory.uid !== uid) return undefined;
-  return (await ownRights.mayWriteOver(attr)) ? { parent, name, aside, attr } : undefined;
+  const mayWrite = await ownRights.permits({ tree: present, attr }, R_OK | W_OK);
+  return mayWrite ? { parent, name, aside, attr } : undefined;
 }
 
 const copyWhole = ({ ino: source, size: length }: Attr, ino: number): Op =>
@@ -49,13 +55,15 @@ const describesContent = ({ name }: NamedValue): boolean => isOfContent(toBinary
 
 /** Moves the content of the finished `copy` into `file`, in one commit. Throws FileChanged. */
 export async function writeOver(
-  { present, signal, person }: Components & { readonly person: CopyingPerson },
+  { present, signal }: CopyComponents,
+  person: Person,
   staging: Staging,
   copy: Attr,
   { parent, name, aside, attr }: Overwritten,
   { uid, login }: StagingName,
 ): Promise<void> {
-  const own = ownCopyOf(person.user, { ...attr, size: 0 }, await person.xattrsOf(present, attr, signal));
+  const xattrs = await person.xattrsOf({ tree: present, attr }, signal);
+  const own = ownCopyOf(person.user, { ...attr, size: 0 }, xattrs);
   const builder = new TreeBuilder(staging.queue, undefined);
   const directory = await staging.directory();
   const kept = await builder.make(own.attr, directory, aside);

@@ -124,7 +124,7 @@ export async function deletedPage(asking: Asking, after: Uint8Array): Promise<De
 }
 
 async function* checked<T, U>(
-  items: AsyncIterable<T> | Iterable<T>,
+  items: AsyncIterable<T>,
   check: (item: T) => Promise<U | undefined>,
 ): AsyncGenerator<U, void> {
   for await (const item of items) {
@@ -153,16 +153,8 @@ export async function pastsPage({ sight }: Asking, { name, after }: AskPasts): P
     snapshot: { ...Snapshot.decode(EMPTY_BYTES), name, moment, time, schedule, root: top },
     depth,
   });
-  if (name !== undefined) {
-    const view = await sight.at(name);
-    if (view instanceof FsError) throw view;
-    return { pasts: [entranceOf(view)], end: true };
-  }
-  const names = (await sight.snapshotNames()).filter((each) => each > after);
-  const check = async (each: string): Promise<PastEntrance | undefined> => {
-    const view = await sight.at(each);
-    return view instanceof FsError ? undefined : entranceOf(view);
-  };
-  const { items, last } = await pageOf(checked(names, check), PastEntrance);
+  if (name !== undefined) return { pasts: [entranceOf(await sight.enter(name))], end: true };
+  const entrances = checked(sight.snapshots(after), async (view) => entranceOf(view));
+  const { items, last } = await pageOf(entrances, PastEntrance);
   return { pasts: items, end: last === undefined };
 }

@@ -96,13 +96,23 @@ export class Sight {
     return new Sight(c, names, entrances);
   }
 
-  /** The snapshots that the entrances list, in the order of their names. */
-  async snapshotNames(): Promise<string[]> {
+  /** The path in the snapshots that admit the user, in the order of their names. */
+  async *snapshots(after = ''): AsyncGenerator<View, void> {
     const names = new Set<string>();
     for (const ino of this.#entrances.values()) {
       for (const { name } of (await this.#c.snapshots.pastOf(ino, this.#c.signal)).snapshots) names.add(name);
     }
-    return [...names].sort();
+    for (const name of [...names].filter((each) => each > after).sort()) {
+      const view = await this.at(name);
+      if (!(view instanceof FsError)) yield view;
+    }
+  }
+
+  /** Like `at`, but it throws the error. */
+  async enter(when: string): Promise<View> {
+    const view = await this.at(when);
+    if (view instanceof FsError) throw view;
+    return view;
   }
 
   /**
@@ -132,7 +142,7 @@ export class Sight {
   async #find(when: string): Promise<View | FsError> {
     let failure: FsError | undefined;
     for (const [depth, ino] of this.#entrances) {
-      const view = await this.#enter(when, depth, ino).catch((thrown: unknown) => {
+      const view = await this.#through(when, depth, ino).catch((thrown: unknown) => {
         const error = asFsError(thrown);
         if (error.code === 'ESTALE') return new FsError('ENOENT', `${when} is no longer kept`);
         if (error.code === 'EACCES' || error.code === 'ENOENT') return error;
@@ -145,7 +155,7 @@ export class Sight {
   }
 
   /** Undefined: no snapshot of this name has the directory. */
-  async #enter(name: string, depth: number, ino: Ino): Promise<View | undefined> {
+  async #through(name: string, depth: number, ino: Ino): Promise<View | undefined> {
     const { snapshots, added, signal } = this.#c;
     const [snapshot] = await snapshots.list({ name, ino, byPath: true }, signal);
     if (snapshot === undefined || sessionOf(snapshot) !== undefined) return undefined;
