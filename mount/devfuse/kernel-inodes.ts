@@ -1,10 +1,10 @@
+import { readFile } from 'node:fs/promises';
 import { settlesWithin } from '../../src/base/async.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { isDirectory } from '../../src/base/posix.ts';
 import type { Attr } from '../../src/gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../src/ports/clock.ts';
 import type { Entry, KernelControl } from '../../src/ports/file-system.ts';
-import { mayShareMap } from '../shared-maps.ts';
 import type { Notices } from './attributes/page-notices.ts';
 import { type Channel, nextRequestsRead } from './channel.ts';
 import { DentryTable } from './dentry-table.ts';
@@ -127,4 +127,14 @@ export class KernelInodes implements KernelControl {
       this.#doomed.delete(ino);
     }
   }
+}
+
+/**
+ * False if the process certainly has no shared map of an inode with this number (proc_pid_maps(5)).
+ * The read must not block the event loop. It waits for the lock of the address space, which another
+ * thread of the process may hold while it waits for the mount.
+ */
+async function mayShareMap(pid: number, ino: number): Promise<boolean> {
+  const maps = await readFile(`/proc/${pid}/maps`, 'latin1').catch(() => '');
+  return maps === '' || new RegExp(`^\\S+ ...s \\S+ \\S+ ${ino} `, 'm').test(maps);
 }

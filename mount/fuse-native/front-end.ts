@@ -1,3 +1,4 @@
+import { existsSync, readdirSync } from 'node:fs';
 import { assert, defined } from '../../src/base/assert.ts';
 import { deferred, settlesWithin } from '../../src/base/async.ts';
 import { asFsError } from '../../src/base/errno.ts';
@@ -12,7 +13,6 @@ import type { Profiler } from '../profile/profiler.ts';
 import { forgetServing, recordServing, type ServedRecord } from '../serving-process.ts';
 import { correctedFuse, loadFuseNative } from './binding.ts';
 import { nativeCallbacks } from './callbacks.ts';
-import { LoopThreads } from './loop-threads.ts';
 import { PathOperations } from './operations.ts';
 
 /**
@@ -43,6 +43,33 @@ export interface FuseNativeOptions extends MountFlags {
   readonly allowOther?: boolean;
   /** For further mounts of this machine. */
   readonly served?: ServedRecord;
+}
+
+const THREADS = '/proc/self/task';
+
+/** Empty on other systems than Linux. */
+const ownThreads = (): readonly string[] => (existsSync(THREADS) ? readdirSync(THREADS) : []);
+
+/**
+ * The threads in which libfuse serves one mount. They run until the kernel ends the connection,
+ * which a detached mount keeps while it is in use. The package never joins them. They call into
+ * JavaScript and use its buffers, so they crash a process that ends before them.
+ */
+class LoopThreads {
+  #threads: readonly string[] = [];
+
+  /** Call this in the same turn as the native mount. No other thread can start in between. */
+  noteStart(): void {
+    const before = ownThreads();
+    queueMicrotask(() => {
+      this.#threads = ownThreads().filter((thread) => !before.includes(thread));
+    });
+  }
+
+  /** The first thread joins all later ones before it ends. */
+  get isRunning(): boolean {
+    return ownThreads().some((thread) => this.#threads.includes(thread));
+  }
 }
 
 /**
