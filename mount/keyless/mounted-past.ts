@@ -1,12 +1,12 @@
 import { FsError } from '../../src/base/errno.ts';
 import type { Ino } from '../../src/base/ids.ts';
 import { type Names, textOfNames } from '../../src/client/files/history/past.ts';
+import { unknownPast } from '../../src/client/meta/past/snapshot-client.ts';
 import { type Answer, type PathQuestion, PathQuestions } from '../../src/client/meta/past/version-client.ts';
-import { WHEN_EXAMPLES } from '../../src/core/namespace/history/when.ts';
 import type { PastEntrance } from '../../src/gen/ringfs/v1/mount_questions.ts';
 import type { Snapshot } from '../../src/gen/ringfs/v1/namespace.ts';
 import type { CountLinks } from '../../src/gen/ringfs/v1/versions.ts';
-import { NoSuchSnapshot, type SnapshotFilter, type SnapshotService } from '../../src/ports/snapshots.ts';
+import type { SnapshotFilter, SnapshotService } from '../../src/ports/snapshots.ts';
 import type { VersionService } from '../../src/ports/versions.ts';
 import { askInode, whenFree } from './ask.ts';
 import { descend } from './descriptors.ts';
@@ -60,9 +60,9 @@ export class MountedPast extends PathQuestions implements SnapshotService, Versi
     try {
       return (await this.list({ name }, signal))[0]!;
     } catch (error) {
-      if (!(error instanceof FsError) || error.reason !== `there is no snapshot ${name}`) throw error;
-      if (!/^[-@\d]/.test(name)) throw new NoSuchSnapshot(error.reason);
-      throw new FsError('ENOENT', `${error.reason}; a time is written like ${WHEN_EXAMPLES}`);
+      throw error instanceof FsError && error.reason === `there is no snapshot ${name}`
+        ? unknownPast(name)
+        : error;
     }
   }
 

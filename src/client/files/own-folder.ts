@@ -3,6 +3,7 @@
  * directory that all may write, any user can make such a name first. The rule against that follows
  * `fs.protected_symlinks` of Linux.
  */
+
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { isDirectory, isSymlink } from '../../base/posix.ts';
@@ -10,7 +11,7 @@ import { isPlanted } from '../../core/access/planted.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { MetaService } from '../../ports/meta-service.ts';
 import { textOf } from './file-info.ts';
-import { type Entry, find, type TreeNames } from './resolve.ts';
+import { directoryAt, type Entry, type TreeNames } from './resolve.ts';
 import { clientRoot } from './tree.ts';
 import type { TreePath } from './tree-path.ts';
 
@@ -39,16 +40,7 @@ export async function ownFolder(
     const attr = (await meta.lookup(entry.parent, name, signal)) ?? (await make?.(entry, parent));
     if (attr === undefined) return undefined;
     if (isPlanted(stamp, parent, attr, uid)) throw plantedError(names.slice(0, depth + 1), attr);
-    parent = isSymlink(attr)
-      ? (
-          await find(
-            tree,
-            { names: names.slice(0, depth + 1), directory: true },
-            { followLast: true },
-            signal,
-          )
-        ).attr
-      : attr;
+    parent = isSymlink(attr) ? await directoryAt(tree, names.slice(0, depth + 1), signal) : attr;
     if (!isDirectory(parent)) throw new FsError('ENOTDIR');
   }
   return parent;

@@ -133,6 +133,15 @@ export async function find(
   return { entry, attr };
 }
 
+/** The directory to which the names lead, also through a link. Throws ENOENT and ENOTDIR. */
+export async function directoryAt(
+  tree: TreeNames,
+  names: TreePath['names'],
+  signal?: AbortSignal,
+): Promise<Attr> {
+  return (await find(tree, { names, directory: true }, { followLast: true }, signal)).attr;
+}
+
 /**
  * Runs `work`, which resolves a caller's path. It runs again after ESTALE: an inode was removed
  * after its lookup, and the path may lead to another one now. Errors name the path.

@@ -1,7 +1,7 @@
 import { FsError } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { textOf } from './file-info.ts';
-import { find, type TreeNames } from './resolve.ts';
+import { directoryAt, find, type TreeNames } from './resolve.ts';
 import { treePath } from './tree-path.ts';
 
 /** One directory on the way from the root of the tree to a subdirectory. */
@@ -22,11 +22,7 @@ export async function stepsTo(tree: TreeNames, path: string): Promise<PathStep[]
   try {
     await find(tree, wanted, { followLast: true, names });
     for (const [depth, name] of names.entries()) {
-      const { attr } = await find(
-        tree,
-        { names: names.slice(0, depth + 1), directory: true },
-        { followLast: true },
-      );
+      const attr = await directoryAt(tree, names.slice(0, depth + 1));
       steps.push({ name: textOf(name), ino: attr.ino as Ino });
     }
     return steps;

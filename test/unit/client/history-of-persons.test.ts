@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
+import { ROOT_INO } from '../../../src/base/ids.ts';
 import { S_IFCHR } from '../../../src/base/posix.ts';
 import type { History } from '../../../src/client/files/history/history.ts';
 import { treePath } from '../../../src/client/files/tree-path.ts';
@@ -153,6 +154,19 @@ describe('the history of a person', () => {
         (await rightsBelow(site, '/sticky/b')).map((line) => line.replace(/-\S+/, '')),
         [' 755', '/open 644', '/open.replaced 644'].map((line) => `${line} ${ALICE}:${TEAM}`),
       );
+    }));
+
+  it('leaves out a file that is closed after the survey only with an error', () =>
+    HistorySite.run(async (site) => {
+      await make(site, { '/d/': 0o755, '/d/f': 0o644 });
+      await site.admin.snapshots.take('s', '/', false);
+      const file = await site.ino('/d/f');
+      let checks = 0;
+      const history = site.historyOf(site.user, {
+        ownRights: { isRoot: false, permits: ({ attr }) => attr.ino !== file || checks++ === 0 },
+      });
+      assert.equal(await outcome(history.restore('/d', { at: 's', to: '/e', skipMissing: true })), 'EACCES');
+      assert.equal(await site.user.lookup(ROOT_INO, op.bytes('e')), undefined);
     }));
 
   it('passes the checks of the leader with her own key', () =>

@@ -15,7 +15,6 @@ import {
   attrInPast,
   followedNames,
   type Names,
-  named,
   namesInHistory,
   openPast,
   type Past,
@@ -179,7 +178,7 @@ export class History {
   }
 
   #named<T>(path: FilePath, options: CallOptions, work: (names: Names) => Promise<T>): Promise<T> {
-    return named(path, options, async () => await work(await this.#namesOf(path, options)));
+    return this.#namesOf(path, options).then(work).catch(failedAt(path, options.signal));
   }
 
   #namesOf(path: FilePath, { signal }: CallOptions): Promise<Names> {

@@ -143,8 +143,9 @@ export async function openPast(
 ): Promise<Past> {
   if (at instanceof Date && Number.isNaN(at.getTime())) throw new FsError('EINVAL', 'the date is invalid');
   const name = at instanceof Date ? at.toISOString() : at;
-  if (c.user !== undefined)
+  if (c.user !== undefined) {
     return pastIn(await (await sightOf(c, c.user, names, signal)).enter(name), c.user);
+  }
   const [snapshot] =
     c.visitor === undefined ? [await c.snapshots.find(name, signal)] : await listed(c, name, signal);
   if (snapshot === undefined) throw new NoSuchSnapshot(`there is no snapshot or moment ${name}`);

@@ -15,20 +15,26 @@ import type {
 } from '../../../gen/ringfs/v1/meta.ts';
 import type { Schedule, Snapshot } from '../../../gen/ringfs/v1/namespace.ts';
 import type { PurgeOwn, PurgeOwnReply } from '../../../gen/ringfs/v1/versions.ts';
-import type {
-  FoundSnapshot,
-  PastOfDirectory,
-  PastService,
-  SnapshotFilter,
-  SnapshotService,
+import {
+  type FoundSnapshot,
+  NoSuchSnapshot,
+  type PastOfDirectory,
+  type PastService,
+  type SnapshotFilter,
+  type SnapshotService,
 } from '../../../ports/snapshots.ts';
-import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
 import type { ClientState } from '../client-state.ts';
 import { PastTree } from './past-tree.ts';
 
 export type SnapshotOverview = Omit<SnapshotList, 'end'>;
 
 const NONE: SnapshotOverview = { snapshots: [], schedules: [], pastRows: 0, heldBytes: 0 };
+
+/** For a name that is neither a snapshot's nor a valid time. */
+export function unknownPast(name: string): FsError {
+  if (!/^[-@\d]/.test(name)) return new NoSuchSnapshot(`there is no snapshot ${name}`);
+  return new FsError('ENOENT', `there is no snapshot ${name}; a time is written like ${WHEN_EXAMPLES}`);
+}
 
 /** The snapshots of a cluster. Changes need the key of the cluster. Every method throws FsError. */
 export class SnapshotClient implements SnapshotService {
@@ -79,9 +85,8 @@ export class SnapshotClient implements SnapshotService {
   /** A snapshot by its name, or a moment of history by a time or `@INDEX`. Throws ENOENT. */
   async find(name: string, signal?: AbortSignal): Promise<Snapshot> {
     const [snapshot] = await this.list({ name }, signal);
-    if (snapshot !== undefined) return snapshot;
-    if (!/^[-@\d]/.test(name)) throw new NoSuchSnapshot(`there is no snapshot ${name}`);
-    throw new FsError('ENOENT', `there is no snapshot ${name}; a time is written like ${WHEN_EXAMPLES}`);
+    if (snapshot === undefined) throw unknownPast(name);
+    return snapshot;
   }
 
   open(snapshot: Snapshot): PastService {

@@ -118,8 +118,9 @@ async function checkTarget(components: RestoreComponents, target: RestoreTarget)
   const old = await person.remove(target);
   if (target.outside === undefined) return;
   // The replaced entry would move into a private directory of hers.
-  if (old?.uid !== person.user.uid || !(await mayFill(components, target.outside)))
+  if (old?.uid !== person.user.uid || !(await mayFill(components, target.outside))) {
     throw new FsError('EDQUOT');
+  }
 }
 
 /** A directory that stays has its entries exchanged, and gets the rights of its copy. */

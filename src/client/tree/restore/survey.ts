@@ -87,8 +87,9 @@ export class Survey {
   /** Throws GapsError, unless the copy may have gaps. */
   refuseGaps(): void {
     const { skipMissing, path = EMPTY_BYTES } = this.#c;
-    if (this.gaps.count > 0 && skipMissing !== true)
+    if (this.gaps.count > 0 && skipMissing !== true) {
       throw new GapsError(this.gaps, Buffer.from(path).toString() || '/');
+    }
   }
 
   /** Whether the copy gets an entry. Throws ENODATA for a gap that is not allowed. */
