@@ -1,5 +1,8 @@
 import type { Random } from './random.ts';
 
+/** A failure that is part of normal operation. The caller tries again later. */
+export class TransientError extends Error {}
+
 export interface BackoffOptions {
   readonly minMs: number;
   readonly maxMs: number;

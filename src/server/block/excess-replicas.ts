@@ -4,6 +4,7 @@ import type { Member } from '../../core/chord/types.ts';
 import { takesBlocks } from '../../core/namespace/block-nodes.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
 import type { BlockEntry } from '../../ports/block-store.ts';
+import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
@@ -21,8 +22,7 @@ import { OwnersInOrder } from './owners-in-order.ts';
 import type { RegistryView } from './registry-view.ts';
 import type { RepairRate } from './repair-rate.ts';
 import type { RingDriver } from './ring-driver.ts';
-import { Sleeper } from './sleeper.ts';
-import { pauseAfterWalkMs } from './walk-pause.ts';
+import { pagesOf, pauseAfterWalkMs } from './walk.ts';
 import { blockIdToWire } from './wire.ts';
 
 export interface ExcessReplicasComponents {
@@ -66,13 +66,9 @@ class Interrupted extends Error {
  * docs/internals/garbage.md proves that R copies stay. The proof rests on the order of the steps in
  * #dropPage.
  */
-export class ExcessReplicas {
+export class ExcessReplicas extends Chore {
   readonly #c: ExcessReplicasComponents;
   readonly #options: ExcessReplicasOptions;
-  readonly #abort = new AbortController();
-  #running: Promise<void> | undefined;
-  readonly #sleeper: Sleeper;
-  #dueMs: number;
   #changedAtMs: number;
   #placementChanges = 0;
   #registryUpdates = 0;
@@ -81,21 +77,11 @@ export class ExcessReplicas {
   #left = 0;
 
   constructor(components: ExcessReplicasComponents, options: ExcessReplicasOptions) {
+    const failure = (error: unknown): number => this.#interrupted(error);
+    super(components, { intervalMs: options.graceMs, failure, run: () => this.#walk() });
     this.#c = components;
     this.#options = options;
-    this.#sleeper = new Sleeper(components.timers);
     this.#changedAtMs = components.timers.nowMs();
-    this.#dueMs = this.#changedAtMs + options.graceMs;
-  }
-
-  start(): void {
-    this.#running = this.#run();
-  }
-
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    this.#sleeper.wake();
-    await this.#running;
   }
 
   progress(): Pick<RepairProgress, 'droppedBlocks' | 'droppedBytes' | 'excessReplicas'> {
@@ -109,8 +95,7 @@ export class ExcessReplicas {
   /** Blocks may have new owners. */
   ringChanged(): void {
     this.#changedAtMs = this.#c.timers.nowMs();
-    this.#dueMs = this.#changedAtMs + this.#options.graceMs;
-    this.#sleeper.wake();
+    this.runAfter(this.#options.graceMs);
   }
 
   /** The registry has answered a report. The next one is sent only after this call. */
@@ -121,39 +106,18 @@ export class ExcessReplicas {
     this.ringChanged();
   }
 
-  async #run(): Promise<void> {
-    const { timers, logger } = this.#c;
-    const { signal } = this.#abort;
-    while (!signal.aborted) {
-      const waitMs = this.#dueMs - timers.nowMs();
-      if (waitMs > 0) {
-        await this.#sleeper.sleep(waitMs);
-        continue;
-      }
-      this.#dueMs = Number.POSITIVE_INFINITY;
-      const startMs = timers.nowMs();
-      try {
-        const droppingMs = await this.#walk();
-        this.#schedule(pauseAfterWalkMs(timers.nowMs() - startMs - droppingMs, EXCESS_INTERVAL_MS));
-      } catch (error) {
-        if (signal.aborted) return;
-        if (error instanceof Interrupted) {
-          logger.debug({ reason: error.message }, 'excess replicas stay for now');
-        } else logger.warn({ err: error }, 'the walk over excess replicas was interrupted');
-        this.#schedule(EXCESS_INTERVAL_MS / 4);
-      }
-    }
+  #interrupted(error: unknown): number {
+    const { logger } = this.#c;
+    if (error instanceof Interrupted) logger.debug({ reason: error.message }, 'excess replicas stay for now');
+    else logger.warn({ err: error }, 'the walk over excess replicas was interrupted');
+    return EXCESS_INTERVAL_MS / 4;
   }
 
-  /** Plans the next walk, unless an earlier one is planned. */
-  #schedule(delayMs: number): void {
-    this.#dueMs = Math.min(this.#dueMs, this.#c.timers.nowMs() + delayMs);
-  }
-
-  /** Resolves with the time of the pages in which copies were dropped. */
+  /** Resolves with the pause before the next walk. */
   async #walk(): Promise<number> {
     const { rateLimiter, timers, logger } = this.#c;
     const view = this.#view;
+    const walkStartMs = timers.nowMs();
     let dropped = 0;
     let left = 0;
     let droppingMs = 0;
@@ -163,12 +127,12 @@ export class ExcessReplicas {
       dropped += gone;
       left += candidates.length - gone;
       const pauseMs = rateLimiter.busy ? EXCESS_DROP_PAUSE_BUSY_MS : EXCESS_DROP_PAUSE_MS;
-      await timers.sleep(pauseMs, this.#abort.signal);
+      await timers.sleep(pauseMs, this.signal);
       if (gone > 0) droppingMs += timers.nowMs() - startMs;
     }
     this.#left = left;
     if (dropped > 0) logger.info({ dropped, left }, 'dropped copies of blocks that other nodes own');
-    return droppingMs;
+    return pauseAfterWalkMs(timers.nowMs() - walkStartMs - droppingMs, EXCESS_INTERVAL_MS);
   }
 
   /** All excess replicas of this node, in pages of limited size. Throws Interrupted. */
@@ -177,11 +141,8 @@ export class ExcessReplicas {
     const owners = new OwnersInOrder(ring, this.#options.replicas);
     let page: Candidate[] = [];
     let bytes = 0;
-    for (let after: BlockId | undefined; ; ) {
-      this.#checkStable();
-      const entries = await local.store.list(after, undefined, EXCESS_PAGE_BLOCKS);
-      if (entries.length === 0) break;
-      after = entries.at(-1)!.id;
+    this.#checkStable();
+    for await (const entries of pagesOf(local.store, EXCESS_PAGE_BLOCKS)) {
       for (const { id, length } of entries) {
         const candidate = { id, owners: await owners.of(id) };
         if (!this.#isExcess(candidate)) continue;
@@ -192,7 +153,8 @@ export class ExcessReplicas {
         page = [];
         bytes = 0;
       }
-      await timers.sleep(EXCESS_PAGE_PAUSE_MS, this.#abort.signal);
+      await timers.sleep(EXCESS_PAGE_PAUSE_MS, this.signal);
+      this.#checkStable();
     }
     if (page.length > 0) yield page;
   }
@@ -205,7 +167,7 @@ export class ExcessReplicas {
   /** Throws Interrupted unless this node's view of the owners is stable enough for drops. */
   #checkStable(): void {
     const { ring, registry, timers } = this.#c;
-    if (this.#abort.signal.aborted) throw new Interrupted('this node stops');
+    if (this.signal.aborted) throw new Interrupted('this node stops');
     if (!ring.joined || !ring.core.settled) throw new Interrupted('the ring is not settled');
     if (timers.nowMs() - this.#changedAtMs < this.#options.graceMs) {
       throw new Interrupted('the ring has changed');
@@ -274,7 +236,7 @@ export class ExcessReplicas {
     const endMs = timers.nowMs() + EXCESS_REGISTRY_WAIT_MS;
     while (this.#registryUpdates < wanted) {
       if (timers.nowMs() >= endMs) throw new Interrupted('the registry does not answer');
-      await timers.sleep(RING_TICK_MS, this.#abort.signal);
+      await timers.sleep(RING_TICK_MS, this.signal);
     }
   }
 
@@ -314,7 +276,7 @@ export class ExcessReplicas {
         read: [...read],
       };
       const request = { $case: 'confirm', value } as const;
-      const reply = await pool.call(member.address, request, { signal: this.#abort.signal });
+      const reply = await pool.call(member.address, request, { signal: this.signal });
       // Another node may have taken over the address. Its answer does not count.
       const isOwner = pool.nodeAt(member.address) === member.nodeId;
       if (reply.$case === 'confirm' && isOwner && reply.value.confirmed.length === entries.length) {

@@ -1,4 +1,3 @@
-import type { BlockId } from '../../base/ids.ts';
 import {
   RECONCILE_BLOCKS_PER_SECOND,
   RECONCILE_PAGE_BLOCKS,
@@ -6,9 +5,10 @@ import {
 } from '../../base/limits.ts';
 import type { BlockCopy } from '../../gen/ringfs/v1/namespace.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
+import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
-import { Sleeper } from './sleeper.ts';
+import { pagesOf } from './walk.ts';
 import { blockIdToWire } from './wire.ts';
 
 export interface ReconcileComponents {
@@ -35,63 +35,33 @@ export interface ReconcileOptions {
  * the metadata leader, slowly, one walk after the other. The leader answers with DeleteBlocks
  * later.
  */
-export class Reconcile {
+export class Reconcile extends Chore {
   readonly #components: ReconcileComponents;
-  readonly #options: ReconcileOptions;
-  readonly #abort = new AbortController();
-  #running: Promise<void> | undefined;
-  readonly #sleeper: Sleeper;
 
-  constructor(components: ReconcileComponents, options: ReconcileOptions) {
+  constructor(components: ReconcileComponents, { intervalMs }: ReconcileOptions) {
+    const { logger } = components;
+    super(components, {
+      intervalMs,
+      failure: (err) => logger.debug({ err }, 'the walk over unreferenced copies was interrupted'),
+      run: () => this.#walk(),
+    });
     this.#components = components;
-    this.#options = options;
-    this.#sleeper = new Sleeper(components.timers);
-  }
-
-  start(): void {
-    this.#running = this.#run();
-  }
-
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    this.#sleeper.wake();
-    await this.#running;
   }
 
   /** Begins a walk now if none is under way. */
   kick(): void {
-    this.#sleeper.wake();
-  }
-
-  async #run(): Promise<void> {
-    const { logger } = this.#components;
-    const { signal } = this.#abort;
-    while (!signal.aborted) {
-      await this.#sleeper.sleep(this.#options.intervalMs);
-      if (signal.aborted) return;
-      try {
-        await this.#walk();
-      } catch (error) {
-        if (!signal.aborted) {
-          logger.debug({ err: error }, 'the walk over unreferenced copies was interrupted');
-        }
-      }
-    }
+    if (!this.isRunning) void this.wake();
   }
 
   async #walk(): Promise<void> {
     const { store, report, nodes, timers, logger } = this.#components;
-    let after: BlockId | undefined;
     let unreferenced = 0;
-    for (;;) {
-      const page = await store.list(after, undefined, RECONCILE_PAGE_BLOCKS);
-      if (page.length === 0) break;
-      after = page.at(-1)!.id;
+    for await (const page of pagesOf(store, RECONCILE_PAGE_BLOCKS)) {
       unreferenced += await report(
         page.map(({ id, length, uploadedAt }) => ({ blockId: blockIdToWire(id), length, uploadedAt })),
       );
       const sharedMs = (1000 * page.length * nodes()) / RECONCILE_BLOCKS_PER_SECOND;
-      await timers.sleep(Math.max(RECONCILE_PAGE_PAUSE_MS, sharedMs), this.#abort.signal);
+      await timers.sleep(Math.max(RECONCILE_PAGE_PAUSE_MS, sharedMs), this.signal);
     }
     if (unreferenced > 0) logger.info({ unreferenced }, 'found copies that no file refers to');
   }

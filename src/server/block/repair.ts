@@ -3,6 +3,7 @@ import type { Member } from '../../core/chord/types.ts';
 import type { RepairProgress } from '../../gen/ringfs/v1/block.ts';
 import type { BlockNodeState } from '../../gen/ringfs/v1/meta.ts';
 import type { DrainProgress } from '../../gen/ringfs/v1/namespace.ts';
+import { Chore } from '../../ports/chore.ts';
 import { Absences } from './absences.ts';
 import { type Amount, WalkProgress } from './drain.ts';
 import {
@@ -16,8 +17,7 @@ import {
 } from './limits.ts';
 import { OwnersInOrder } from './owners-in-order.ts';
 import { type Presence, type RepairComponents, RepairCopies, type RepairOptions } from './repair-copies.ts';
-import { Sleeper } from './sleeper.ts';
-import { pauseAfterWalkMs } from './walk-pause.ts';
+import { pagesOf, pauseAfterWalkMs } from './walk.ts';
 import { isRefusal } from './wire.ts';
 
 interface Copy {
@@ -51,10 +51,9 @@ interface PageOutcome {
  * minute, and after a change of the ring. It asks the other owners which of the blocks they have,
  * and sends what they lack. It also replaces bad copies of this node by good ones from other nodes.
  */
-export class Repair {
+export class Repair extends Chore {
   readonly #components: RepairComponents;
   readonly #options: RepairOptions;
-  readonly #abort = new AbortController();
   readonly #copies: RepairCopies;
   readonly #absences: Absences;
   /** Blocks that an owner lacks after a put. */
@@ -67,8 +66,6 @@ export class Repair {
   #deferred = 0;
   /** The next walk copies only the blocks that are down to one copy. */
   #urgent = false;
-  #running: Promise<void> | undefined;
-  readonly #sleeper: Sleeper;
   #walkDueMs: number;
   #retryDueMs = Number.POSITIVE_INFINITY;
   readonly #progress = new WalkProgress();
@@ -85,11 +82,12 @@ export class Repair {
   #registeredMs: number | undefined;
 
   constructor(components: RepairComponents, options: RepairOptions) {
+    const failure = (error: unknown): number => this.#interrupted(error);
+    super(components, { intervalMs: REPAIR_DEBOUNCE_MS, failure, run: () => this.#run() });
     this.#absences = new Absences(components.timers, options.delayMs);
     this.#components = components;
     this.#options = options;
-    this.#copies = new RepairCopies(components, options, this.#abort.signal);
-    this.#sleeper = new Sleeper(components.timers);
+    this.#copies = new RepairCopies(components, options, this.signal);
     this.#walkDueMs = components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
   }
 
@@ -144,14 +142,8 @@ export class Repair {
     };
   }
 
-  start(): void {
-    this.#running = this.#run();
-  }
-
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    this.#sleeper.wake();
-    await this.#running;
+  override async stop(): Promise<void> {
+    await super.stop();
     await this.#copies.healed();
   }
 
@@ -159,7 +151,7 @@ export class Repair {
   ringChanged(): void {
     this.#absences.ringChanged();
     this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_DEBOUNCE_MS;
-    this.#sleeper.wake();
+    this.runAfter(this.#pauseMs);
   }
 
   /** Owners may lack copies: a node has restarted, or the registry has other owners. */
@@ -193,31 +185,33 @@ export class Repair {
 
   #scheduleWalk(delayMs: number): void {
     this.#walkDueMs = Math.min(this.#walkDueMs, this.#components.timers.nowMs() + delayMs);
-    this.#sleeper.wake();
+    this.runAfter(this.#pauseMs);
   }
 
   #scheduleRetry(delayMs: number): void {
     this.#retryDueMs = Math.min(this.#retryDueMs, this.#components.timers.nowMs() + delayMs);
-    this.#sleeper.wake();
+    this.runAfter(this.#pauseMs);
   }
 
-  async #run(): Promise<void> {
-    const { signal } = this.#abort;
-    while (!signal.aborted) {
-      await this.#untilDue();
-      if (signal.aborted) return;
-      try {
-        if (this.#components.timers.nowMs() >= this.#retryDueMs) await this.#retry();
-        if (this.#components.timers.nowMs() >= this.#walkDueMs) await this.#walk();
-      } catch (error) {
-        if (signal.aborted) return;
-        this.#progress.abandon();
-        if (isRefusal(error) || this.#components.ring.isOutside) this.#forgetMissing();
-        else this.#components.logger.warn({ err: error }, 'block repair was interrupted');
-        this.#walkDueMs = this.#components.timers.nowMs() + REPAIR_INTERVAL_MS / 4;
-        this.#planRetry(0);
-      }
-    }
+  get #pauseMs(): number {
+    return Math.min(this.#walkDueMs, this.#retryDueMs) - this.#components.timers.nowMs();
+  }
+
+  async #run(): Promise<number> {
+    const { timers } = this.#components;
+    if (timers.nowMs() >= this.#retryDueMs) await this.#retry();
+    if (timers.nowMs() >= this.#walkDueMs) await this.#walk();
+    return this.#pauseMs;
+  }
+
+  #interrupted(error: unknown): number {
+    const { ring, timers, logger } = this.#components;
+    this.#progress.abandon();
+    if (isRefusal(error) || ring.isOutside) this.#forgetMissing();
+    else logger.warn({ err: error }, 'block repair was interrupted');
+    this.#walkDueMs = timers.nowMs() + REPAIR_INTERVAL_MS / 4;
+    this.#planRetry(0);
+    return this.#pauseMs;
   }
 
   /**
@@ -230,15 +224,6 @@ export class Repair {
     this.#failedMore = 0;
     this.#deferred = 0;
     this.#doubtsSettled = this.#doubts;
-  }
-
-  /** Sleeps until a walk or a retry is due. */
-  async #untilDue(): Promise<void> {
-    for (;;) {
-      const waitMs = Math.min(this.#walkDueMs, this.#retryDueMs) - this.#components.timers.nowMs();
-      if (this.#abort.signal.aborted || waitMs <= 0) return;
-      await this.#sleeper.sleep(waitMs);
-    }
   }
 
   /** Repairs the blocks that are known to lack a copy. */
@@ -288,16 +273,10 @@ export class Repair {
     const repairedBefore = this.#copies.repaired;
     const stats = await local.store.stats();
     this.#progress.begin({ blocks: stats.blocks, bytes: stats.storedBytes });
-    let after: BlockId | undefined;
     let blocks = 0;
     let copyingMs = 0;
-    for (;;) {
-      // A further loss has planned the next walk.
-      if (this.#urgent) return this.#progress.abandon();
-      const page = await local.store.list(after, undefined, REPAIR_PAGE_BLOCKS);
-      if (page.length === 0) break;
+    for await (const page of pagesOf(local.store, REPAIR_PAGE_BLOCKS)) {
       blocks += page.length;
-      after = page.at(-1)!.id;
       const lastCopiesOnly = urgent || this.#absences.expectedUntilMs !== undefined;
       const [pageStartMs, sentBefore] = [timers.nowMs(), this.#copies.sent.blocks];
       const { failed, deferred, left } = await this.#repairPage(page, lastCopiesOnly);
@@ -307,6 +286,8 @@ export class Repair {
       const bytes = page.reduce((sum, { length }) => sum + length, 0);
       this.#progress.page({ blocks: page.length, bytes }, left);
       await this.#pause();
+      // A further loss has planned the next walk.
+      if (this.#urgent) return this.#progress.abandon();
     }
     this.#progress.end();
     if (this.#walkLacksOwners) {
@@ -333,7 +314,7 @@ export class Repair {
   }
 
   async #pause(): Promise<void> {
-    await this.#components.timers.sleep(REPAIR_PAGE_PAUSE_MS, this.#abort.signal);
+    await this.#components.timers.sleep(REPAIR_PAGE_PAUSE_MS, this.signal);
   }
 
   /**
@@ -408,7 +389,7 @@ export class Repair {
     let failed = false;
     for (const member of missing) {
       const answered = presence.get(member.nodeId) !== undefined;
-      if (!answered || this.#abort.signal.aborted || !(await this.#copies.copyTo(member, id, length))) {
+      if (!answered || this.signal.aborted || !(await this.#copies.copyTo(member, id, length))) {
         failed = true;
       }
     }

@@ -2,6 +2,7 @@ import type { BlockId } from '../../base/ids.ts';
 import type { Random } from '../../base/random.ts';
 import type { ScrubStatus } from '../../gen/ringfs/v1/block.ts';
 import type { BlockEntry } from '../../ports/block-store.ts';
+import { Chore } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import {
@@ -12,6 +13,7 @@ import {
 } from './limits.ts';
 import type { LocalBlocks } from './local-blocks.ts';
 import type { Repair } from './repair.ts';
+import { pagesOf } from './walk.ts';
 import { blockIdFromWire, isRefusal } from './wire.ts';
 
 export interface ScrubComponents {
@@ -47,11 +49,9 @@ const NO_PASS: Readonly<Pass> = { blocks: 0, bytes: 0, bad: 0, position: 0 };
  * begins at a random identifier. So even if the process restarts before a pass ends, each block has
  * its turn in the long run.
  */
-export class Scrub {
+export class Scrub extends Chore {
   readonly #c: ScrubComponents;
   readonly #options: ScrubOptions;
-  readonly #abort = new AbortController();
-  #running: Promise<void> | undefined;
   #pass: Pass | undefined;
   #last = { ...NO_PASS, tookMs: 0, endedSec: 0 };
   #passes = 0;
@@ -59,21 +59,18 @@ export class Scrub {
   #healed = 0;
   /** Bad copies that the scrubber has found and could not heal yet. */
   readonly #unhealed = new Set<BlockId>();
-  #passDueMs = 0;
-  #inspectDueMs = 0;
+  #passDueMs: number;
+  #inspectDueMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: ScrubComponents, options: ScrubOptions) {
+    const failure = (error: unknown): number => this.#interrupted(error);
+    // The first inspection comes before the first pass. It heals the blocks of a damaged file
+    // together, not one by one.
+    const intervalMs = Math.min(SCRUB_START_DELAY_MS, options.intervalMs);
+    super(components, { intervalMs, failure, run: () => this.#run() });
     this.#c = components;
     this.#options = options;
-  }
-
-  start(): void {
-    this.#running = this.#run();
-  }
-
-  async stop(): Promise<void> {
-    this.#abort.abort();
-    await this.#running;
+    this.#passDueMs = components.timers.nowMs() + options.intervalMs;
   }
 
   status(): ScrubStatus {
@@ -94,32 +91,27 @@ export class Scrub {
     };
   }
 
-  async #run(): Promise<void> {
-    const { timers, logger } = this.#c;
-    const { signal } = this.#abort;
-    const { intervalMs } = this.#options;
-    const startMs = timers.nowMs();
-    this.#passDueMs = startMs + intervalMs;
-    // The first inspection comes before the first pass. It heals the blocks of a damaged file
-    // together, not one by one.
-    this.#inspectDueMs = startMs + Math.min(SCRUB_START_DELAY_MS, intervalMs);
-    while (!signal.aborted) {
-      try {
-        const due = Math.min(this.#passDueMs, this.#inspectDueMs);
-        await timers.sleep(Math.max(0, due - timers.nowMs()), signal);
-        await this.#inspectIfDue();
-        if (timers.nowMs() >= this.#passDueMs) {
-          await this.#passOver();
-          this.#passDueMs = timers.nowMs() + intervalMs;
-        }
-      } catch (error) {
-        if (signal.aborted) return;
-        if (!isRefusal(error)) logger.warn({ err: error }, 'scrub was interrupted');
-        this.#passDueMs = Math.max(this.#passDueMs, timers.nowMs() + SCRUB_INSPECT_INTERVAL_MS);
-      } finally {
+  async #run(): Promise<number> {
+    const { timers } = this.#c;
+    await this.#inspectIfDue();
+    if (timers.nowMs() >= this.#passDueMs) {
+      await this.#passOver().finally(() => {
         this.#pass = undefined;
-      }
+      });
+      this.#passDueMs = timers.nowMs() + this.#options.intervalMs;
     }
+    return this.#pauseMs;
+  }
+
+  #interrupted(error: unknown): number {
+    const { timers, logger } = this.#c;
+    if (!isRefusal(error)) logger.warn({ err: error }, 'scrub was interrupted');
+    this.#passDueMs = Math.max(this.#passDueMs, timers.nowMs() + SCRUB_INSPECT_INTERVAL_MS);
+    return this.#pauseMs;
+  }
+
+  get #pauseMs(): number {
+    return Math.min(this.#passDueMs, this.#inspectDueMs) - this.#c.timers.nowMs();
   }
 
   async #inspectIfDue(): Promise<void> {
@@ -142,7 +134,7 @@ export class Scrub {
     const { local, timers } = this.#c;
     for (const id of local.badIds()) {
       await this.#c.repair.heal(id);
-      this.#abort.signal.throwIfAborted();
+      this.signal.throwIfAborted();
     }
     for (const id of this.#unhealed) {
       if (local.isBad(id)) continue;
@@ -171,16 +163,9 @@ export class Scrub {
     this.#pass = pass;
     const startMs = timers.nowMs();
     const start = blockIdFromWire(random.bytes(ID_BYTES));
-    const halves = [
-      { after: start, until: undefined },
-      { after: undefined, until: start },
-    ];
-    for (const { after: first, until } of halves) {
-      for (let after: BlockId | undefined = first; ; ) {
-        const page = await local.store.list(after, until, SCRUB_PAGE_BLOCKS);
+    for (const half of [{ after: start }, { until: start }]) {
+      for await (const page of pagesOf(local.store, SCRUB_PAGE_BLOCKS, half)) {
         for (const entry of page) await this.#check(entry, pass, start);
-        after = page.at(-1)?.id;
-        if (after === undefined) break;
       }
     }
     const tookMs = timers.nowMs() - startMs;
@@ -201,13 +186,13 @@ export class Scrub {
     pass.bytes += length;
     pass.position = (fractionOf(id) - fractionOf(start) + 1) % 1;
     // 64 KiB on top of each block, because a small one costs a seek too.
-    await timers.sleep(((length + 64 * 1024) * 1000) / this.#options.bytesPerSecond, this.#abort.signal);
+    await timers.sleep(((length + 64 * 1024) * 1000) / this.#options.bytesPerSecond, this.signal);
     await this.#inspectIfDue();
   }
 
   /** Resolves with the number of healed copies, 0 or 1. */
   async #heal(id: BlockId): Promise<0 | 1> {
-    this.#abort.signal.throwIfAborted();
+    this.signal.throwIfAborted();
     this.#found++;
     if (await this.#c.repair.heal(id)) {
       this.#healed++;

@@ -1,5 +1,6 @@
 import { backoffMs } from '../../base/backoff.ts';
 import type { BlockStore } from '../../ports/block-store.ts';
+import { Chore, UNTIL_WOKEN } from '../../ports/chore.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { OwnDisk } from '../../ports/own-disk.ts';
@@ -22,13 +23,12 @@ export interface StoreKeeperComponents {
  */
 export class StoreKeeper {
   readonly #c: StoreKeeperComponents;
-  readonly #abort = new AbortController();
+  readonly #reopening: Chore;
   #store: BlockStore | undefined;
   /** That of the disk before the store was opened. */
   #generation = 0;
-  /** Why the store must be opened again. */
-  #due: { reason: string; readonly sinceMs: number } | undefined;
-  #reopening: Promise<void> | undefined;
+  /** Why the store must be opened again. `reason` is the last failure, at first the `cause`. */
+  #due: { readonly cause: string; reason: string; readonly sinceMs: number } | undefined;
   /** Never rejects. */
   #closing: Promise<void> = Promise.resolve();
   #failedWrites = 0;
@@ -39,6 +39,11 @@ export class StoreKeeper {
 
   constructor(components: StoreKeeperComponents) {
     this.#c = components;
+    this.#reopening = new Chore(components, {
+      intervalMs: UNTIL_WOKEN,
+      failure: (error) => this.#notOpened(error as Error),
+      run: (signal) => this.#openAgain(signal),
+    });
   }
 
   /** Undefined while it is closed. */
@@ -66,9 +71,8 @@ export class StoreKeeper {
   }
 
   async stop(): Promise<void> {
-    this.#abort.abort();
     this.#stopListening?.();
-    await this.#reopening;
+    await this.#reopening.stop();
     await this.#closing;
     const store = this.#store;
     this.#store = undefined;
@@ -123,36 +127,33 @@ export class StoreKeeper {
   }
 
   #reopen(reason: string): void {
-    if (this.#due !== undefined || this.#abort.signal.aborted) return;
+    if (this.#due !== undefined) return;
     const nowMs = this.#c.timers.nowMs();
-    this.#due = { reason, sinceMs: nowMs };
+    this.#due = { cause: reason, reason, sinceMs: nowMs };
     if (nowMs - this.#openedMs > STORE_REOPEN_PAUSE.maxMs) this.#attempts = 0;
-    const before = this.#reopening;
-    this.#reopening = this.#openUntilOpen(this.#due, before);
+    this.#reopening.runAfter(this.#nextPauseMs());
   }
 
-  /** Never rejects. */
-  async #openUntilOpen(due: { reason: string }, before: Promise<void> | undefined): Promise<void> {
-    const { disk, timers, logger, onReopened } = this.#c;
-    const { signal } = this.#abort;
-    await before;
-    const { reason: cause } = due;
-    while (!signal.aborted) {
-      try {
-        const earlier = this.#attempts++;
-        await timers.sleep(earlier === 0 ? 0 : backoffMs(STORE_REOPEN_PAUSE, earlier - 1), signal);
-        await disk.untilWorking(signal);
-        this.#close();
-        await this.#closing;
-        await this.#open();
-        logger.warn({ cause }, 'the block store was opened again');
-        return onReopened();
-      } catch (error) {
-        if (signal.aborted) return;
-        const { message } = error as Error;
-        if (message !== due.reason) logger.error({ err: error }, 'the block store cannot be opened again');
-        due.reason = message;
-      }
-    }
+  #nextPauseMs(): number {
+    const earlier = this.#attempts++;
+    return earlier === 0 ? 0 : backoffMs(STORE_REOPEN_PAUSE, earlier - 1);
+  }
+
+  async #openAgain(signal: AbortSignal): Promise<void> {
+    const { disk, logger, onReopened } = this.#c;
+    const cause = this.#due?.cause;
+    await disk.untilWorking(signal);
+    this.#close();
+    await this.#closing;
+    await this.#open();
+    logger.warn({ cause }, 'the block store was opened again');
+    onReopened();
+  }
+
+  #notOpened(err: Error): number {
+    const { logger } = this.#c;
+    if (err.message !== this.#due?.reason) logger.error({ err }, 'the block store cannot be opened again');
+    if (this.#due !== undefined) this.#due.reason = err.message;
+    return this.#nextPauseMs();
   }
 }

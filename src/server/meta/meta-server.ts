@@ -223,7 +223,7 @@ export class MetaServer {
   async garbage(collect: boolean): Promise<GarbageOfCluster | undefined> {
     const garbage = (collect ? this.#unfenced() : this.#leadership)?.garbage;
     if (garbage === undefined) return undefined;
-    if (collect) await garbage.pass();
+    if (collect) await garbage.runNow();
     return { ...(await garbage.summary()), history: await this.history() };
   }
 

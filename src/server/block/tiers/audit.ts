@@ -5,25 +5,24 @@ import { type Bucket, type Form, FormState, TierMode } from '../../../gen/ringfs
 import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { LOST_FORMS_MAX } from './limits.ts';
 import type { TierParts } from './parts.ts';
-import type { Round, TaskPlan } from './task.ts';
+import { type Round, TierChore } from './tier-chore.ts';
 
 /**
  * Finds rows without an object, in this node's share of each bucket. Rows and listings have the
  * same order, so one pass compares them. A listing may lack objects, so only a request for one
  * decides.
  */
-export class Audit implements TaskPlan {
+export class Audit extends TierChore {
   readonly name = 'the audit of a bucket';
-  readonly #parts: TierParts;
   readonly #intervalMs: number;
 
   constructor(parts: TierParts, intervalMs: number) {
-    this.#parts = parts;
+    super(parts);
     this.#intervalMs = intervalMs;
   }
 
   occasion(): string | undefined {
-    const { epoch, row } = this.#parts.view;
+    const { epoch, row } = this.parts.view;
     return row.tiers.length === 0
       ? undefined
       : JSON.stringify([epoch, row.tiers.map(({ bucket }) => bucket)]);
@@ -34,7 +33,7 @@ export class Audit implements TaskPlan {
   }
 
   async run(round: Round): Promise<void> {
-    const { view, forms } = this.#parts;
+    const { view, forms } = this.parts;
     // An operator may have put lost objects back.
     await round.each([...forms.suspects], async ([id, form]) => void (await forms.prove(id, form)));
     await round.each(view.row.tiers, async ({ id, bucket, mode }) => {
@@ -43,7 +42,7 @@ export class Audit implements TaskPlan {
   }
 
   async #compare(round: Round, tier: number, bucket: Bucket): Promise<void> {
-    const { view, rows, forms } = this.#parts;
+    const { view, rows, forms } = this.parts;
     const { share } = view;
     if (share === undefined) return;
     const names = forms.bucket(bucket).names(share.from);

@@ -1,20 +1,14 @@
 import { CLAIM_INTERVAL_MS, RETRY_INTERVAL_MS } from './limits.ts';
-import type { TierParts } from './parts.ts';
-import type { Round, TaskPlan } from './task.ts';
+import { type Round, TierChore } from './tier-chore.ts';
 
 /** Finds out whether this cluster is the owner of its buckets, and renews its claims. */
-export class Claims implements TaskPlan {
+export class Claims extends TierChore {
   readonly name = 'the claim to a bucket';
-  readonly #parts: TierParts;
   /** The totals of the buckets at the last round. */
   #claimedUse = '';
 
-  constructor(parts: TierParts) {
-    this.#parts = parts;
-  }
-
   occasion(): string | undefined {
-    const { view, forms } = this.#parts;
+    const { view, forms } = this.parts;
     if (forms.buckets.length === 0) return undefined;
     return JSON.stringify([
       view.epoch,
@@ -26,16 +20,16 @@ export class Claims implements TaskPlan {
 
   /** A change of a bucket is claimed soon. An image that lacks the change is then no owner. */
   intervalMs(): number {
-    const isSettled = this.#parts.forms.refusal === undefined && this.#use() === this.#claimedUse;
+    const isSettled = this.parts.forms.refusal === undefined && this.#use() === this.#claimedUse;
     return isSettled ? CLAIM_INTERVAL_MS : RETRY_INTERVAL_MS;
   }
 
   run(round: Round): Promise<void> {
     this.#claimedUse = this.#use();
-    return round.each(this.#parts.forms.buckets, (bucket) => bucket.claim());
+    return round.each(this.parts.forms.buckets, (bucket) => bucket.claim());
   }
 
   #use(): string {
-    return JSON.stringify(this.#parts.view.row.tiers.map(({ bucket, use }) => bucket && use));
+    return JSON.stringify(this.parts.view.row.tiers.map(({ bucket, use }) => bucket && use));
   }
 }

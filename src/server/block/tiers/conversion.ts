@@ -8,21 +8,20 @@ import { REPAIR_PAGE_PAUSE_MS } from '../limits.ts';
 import type { FormRow } from './form-rows.ts';
 import { CONVERT_INTERVAL_MS_MAX, CONVERT_PAUSE_MS_PER_COPY, ROUND_INTERVAL_MS } from './limits.ts';
 import type { TierParts } from './parts.ts';
-import type { Round, TaskPlan } from './task.ts';
+import { type Round, TierChore } from './tier-chore.ts';
 
 /**
  * Walks over the copies of this node. Gives old blocks a form, and deletes the copies that one
  * replaces.
  */
-export class Conversion implements TaskPlan {
+export class Conversion extends TierChore {
   readonly name = 'conversion';
-  readonly #parts: TierParts;
   readonly #bytesMin: number;
   /** Copies that the last walk has found too young or too small. */
   #passedOver = 0;
 
   constructor(parts: TierParts, bytesMin = COLD_BLOCK_BYTES_MIN) {
-    this.#parts = parts;
+    super(parts);
     this.#bytesMin = bytesMin;
   }
 
@@ -32,18 +31,18 @@ export class Conversion implements TaskPlan {
   }
 
   occasion(): string | undefined {
-    const tier = this.#parts.view.active;
+    const tier = this.parts.view.active;
     return tier && `${tier.id} ${tier.afterSeconds}`;
   }
 
   intervalMs(): number {
-    const ageMs = (this.#parts.view.active?.afterSeconds ?? 0) * 1000;
+    const ageMs = (this.parts.view.active?.afterSeconds ?? 0) * 1000;
     const byAge = Math.min(ageMs / TIER_TIMES_PER_AGE, CONVERT_INTERVAL_MS_MAX);
     return Math.max(ROUND_INTERVAL_MS, byAge, this.#passedOver * CONVERT_PAUSE_MS_PER_COPY);
   }
 
   async run(round: Round): Promise<void> {
-    const { view, forms, local, rows, timers, signal } = this.#parts;
+    const { view, forms, local, rows, timers, signal } = this.parts;
     this.#passedOver = 0;
     for (let after: BlockId | undefined; ; ) {
       const page = await local.store.list(after, undefined, FORM_QUESTIONS_MAX);
@@ -63,7 +62,7 @@ export class Conversion implements TaskPlan {
   }
 
   async #settle(tier: Tier, copy: BlockEntry, row: FormRow & { readonly epoch: string }): Promise<void> {
-    const { forms, local, view, rateLimiter, signal } = this.#parts;
+    const { forms, local, view, rateLimiter, signal } = this.parts;
     const { form } = row;
     if (form === undefined) return await this.#convert(tier, copy);
     if (!row.replacesCopies) return;
@@ -81,7 +80,7 @@ export class Conversion implements TaskPlan {
   }
 
   async #convert(tier: Tier, { id, length }: BlockEntry, lost?: FormRow): Promise<void> {
-    const { rows, forms, local, rateLimiter, counts, signal } = this.#parts;
+    const { rows, forms, local, rateLimiter, counts, signal } = this.parts;
     if (!(await this.#isFirstWithCopy(id))) return;
     await rateLimiter.take(length, signal);
     // The page may be minutes old, and the name of a form needs a recent index.
@@ -95,7 +94,7 @@ export class Conversion implements TaskPlan {
   }
 
   async #isFirstWithCopy(id: BlockId): Promise<boolean> {
-    const { copies, nodeId } = this.#parts;
+    const { copies, nodeId } = this.parts;
     for (const owner of await copies.owners(id)) {
       if (owner.nodeId === nodeId) return true;
       if ((await copies.has(owner, id)) !== false) return false;

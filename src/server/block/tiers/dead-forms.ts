@@ -1,20 +1,14 @@
 import { toHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { ROUND_INTERVAL_MS } from './limits.ts';
-import type { TierParts } from './parts.ts';
-import type { Round, TaskPlan } from './task.ts';
+import { type Round, TierChore } from './tier-chore.ts';
 
 /** Deletes the objects of the dead forms in the share of this node. No row will name them again. */
-export class DeadForms implements TaskPlan {
+export class DeadForms extends TierChore {
   readonly name = 'deletion';
-  readonly #parts: TierParts;
-
-  constructor(parts: TierParts) {
-    this.#parts = parts;
-  }
 
   occasion(): string | undefined {
-    return this.#parts.view.row.tiers.some(({ use }) => use?.deadForms !== 0) ? '' : undefined;
+    return this.parts.view.row.tiers.some(({ use }) => use?.deadForms !== 0) ? '' : undefined;
   }
 
   intervalMs(): number {
@@ -22,7 +16,7 @@ export class DeadForms implements TaskPlan {
   }
 
   async run(round: Round): Promise<void> {
-    const { view, rows, forms, counts } = this.#parts;
+    const { view, rows, forms, counts } = this.parts;
     if (view.share === undefined) return;
     for await (const page of rows.list(view.share, true)) {
       const tiers = [...new Set(page.map(({ form }) => form!.tier))];

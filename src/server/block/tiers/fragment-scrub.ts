@@ -7,7 +7,7 @@ import type { ObjectStore } from '../../../ports/object-store.ts';
 import type { ScrubOptions } from '../scrub.ts';
 import type { LocalFragments } from './local-fragments.ts';
 import type { TierParts } from './parts.ts';
-import type { Round, TaskPlan } from './task.ts';
+import { type Round, TierChore } from './tier-chore.ts';
 
 export interface FragmentScrubComponents extends TierParts {
   readonly files: ObjectStore;
@@ -18,18 +18,17 @@ export interface FragmentScrubComponents extends TierParts {
 /**
  * Compares the fragments of this node with their checksums, slowly. A pass begins at a random one.
  */
-export class FragmentScrub implements TaskPlan {
+export class FragmentScrub extends TierChore<FragmentScrubComponents> {
   readonly name = 'the scrub of fragments';
-  readonly #c: FragmentScrubComponents;
   readonly #options: ScrubOptions;
 
   constructor(components: FragmentScrubComponents, options: ScrubOptions) {
-    this.#c = components;
+    super(components);
     this.#options = options;
   }
 
   occasion(): string | undefined {
-    return fragmentsOn(this.#c.view.row, this.#c.nodeId).fragments > 0 ? '' : undefined;
+    return fragmentsOn(this.parts.view.row, this.parts.nodeId).fragments > 0 ? '' : undefined;
   }
 
   intervalMs(): number {
@@ -37,7 +36,7 @@ export class FragmentScrub implements TaskPlan {
   }
 
   async run(round: Round): Promise<void> {
-    const { files, random } = this.#c;
+    const { files, random } = this.parts;
     const start = toHex(random.bytes(1));
     for await (const name of files.list('', start)) await this.#check(round, name);
     for await (const name of files.list('')) {
@@ -47,7 +46,7 @@ export class FragmentScrub implements TaskPlan {
   }
 
   async #check(round: Round, name: string): Promise<void> {
-    const { fragments, timers, signal } = this.#c;
+    const { fragments, timers, signal } = this.parts;
     if (parseObjectName(name, '') === undefined) return;
     await round.each([name], async () => {
       // 64 KiB on top of each, because a small one costs a seek too.

@@ -20,7 +20,7 @@ export const FRAGMENT_HEDGE_MS = 200;
  */
 export const PROGRESS_INTERVAL_MS = 100;
 export const PROGRESS_MS_MAX = 60_000;
-/** Least pause between two rounds of a task, and the pause after one that has left work undone. */
+/** Least pause between two rounds of a chore, and the pause after one that has left work undone. */
 export const ROUND_INTERVAL_MS = 1_000;
 export const RETRY_INTERVAL_MS = 5_000;
 /** Longest pause between two walks that look for blocks to convert. */

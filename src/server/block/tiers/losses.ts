@@ -4,32 +4,31 @@ import { type Form, FormState } from '../../../gen/ringfs/v1/tiers.ts';
 import { RETRY_INTERVAL_MS } from './limits.ts';
 import type { TierParts } from './parts.ts';
 import type { StoredSuspects } from './stored-suspects.ts';
-import type { Round, TaskPlan } from './task.ts';
+import { type Round, TierChore } from './tier-chore.ts';
 
 /**
- * Follows up the forms that a reader, a task or fsck has found gone or damaged. A form is written
+ * Follows up the forms that a reader, a chore or fsck has found gone or damaged. A form is written
  * again if its block has a copy. Otherwise it counts as lost for as long as the block is in use.
  */
-export class Losses implements TaskPlan {
+export class Losses extends TierChore {
   readonly name = 'the repair of a tier';
-  readonly #parts: TierParts;
   readonly #stored: StoredSuspects;
   /** The suspects that a second read has confirmed. */
   readonly #lost = new Map<BlockId, Form>();
 
   constructor(parts: TierParts, stored: StoredSuspects) {
-    this.#parts = parts;
+    super(parts);
     this.#stored = stored;
   }
 
   get count(): number {
-    return [...this.#parts.forms.suspects.keys()].filter(
+    return [...this.parts.forms.suspects.keys()].filter(
       (id) => this.#lost.has(id) || this.#stored.inherited.has(id),
     ).length;
   }
 
   occasion(): string | undefined {
-    return this.#parts.forms.suspects.size + this.#lost.size > 0 || !this.#stored.isEmpty ? '' : undefined;
+    return this.parts.forms.suspects.size + this.#lost.size > 0 || !this.#stored.isEmpty ? '' : undefined;
   }
 
   intervalMs(): number {
@@ -37,7 +36,7 @@ export class Losses implements TaskPlan {
   }
 
   async run(round: Round): Promise<void> {
-    const { forms, rows } = this.#parts;
+    const { forms, rows } = this.parts;
     const { suspects } = forms;
     await this.#stored.save();
     const found = await Promise.all(
@@ -54,7 +53,7 @@ export class Losses implements TaskPlan {
 
   /** Replaces the form of a block if it is lost. Throws ObjectStoreError, BlockRequestError. */
   async heal(id: BlockId): Promise<void> {
-    const { forms, rows, copies } = this.#parts;
+    const { forms, rows, copies } = this.parts;
     const { form } = await rows.read(id);
     if (form === undefined || (await forms.prove(id, form)) !== FormState.LOST) return;
     const [block, tier] = [await copies.fetch(id), await forms.writableTier()];

@@ -9,7 +9,7 @@ import type { Forms } from './forms.ts';
 import type { RingCopies } from './ring-copies.ts';
 import type { TierView } from './tier-view.ts';
 
-/** What the background tasks of tiers share. */
+/** What the chores of tiers share. */
 export interface TierParts {
   readonly nodeId: string;
   readonly view: TierView;

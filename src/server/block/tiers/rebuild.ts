@@ -9,7 +9,7 @@ import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { type Presence, stateOf } from './coded-forms.ts';
 import { REBUILD_TRIES_MAX } from './limits.ts';
 import type { TierParts } from './parts.ts';
-import { Round, type TaskPlan } from './task.ts';
+import { Round, TierChore } from './tier-chore.ts';
 
 export interface RebuildOptions {
   /** Time for which the fragments of an absent node are expected back. */
@@ -27,21 +27,20 @@ interface Replacement {
  * Looks at the fragments of the forms in the share of this node, and replaces those that are gone.
  * It also moves fragments out of a failure domain that has too many.
  */
-export class Rebuild implements TaskPlan {
+export class Rebuild extends TierChore {
   readonly name = 'the rebuild';
   /** Crowded forms that the round under way has met. More are likely to follow. */
   spreading = 0;
-  readonly #parts: TierParts;
   readonly #options: RebuildOptions;
 
   constructor(parts: TierParts, options: RebuildOptions) {
-    this.#parts = parts;
+    super(parts);
     this.#options = options;
   }
 
   /** A node that has restarted may have an empty disk. */
   occasion(): string | undefined {
-    const { view } = this.#parts;
+    const { view } = this.parts;
     if (view.active?.code === undefined) return undefined;
     const states = view.nodes.map(({ info, alive, mode, startId }) => [
       info?.id,
@@ -59,7 +58,7 @@ export class Rebuild implements TaskPlan {
   }
 
   async run(round: Round): Promise<void> {
-    const { view, rows, coded } = this.#parts;
+    const { view, rows, coded } = this.parts;
     this.spreading = 0;
     if (view.share === undefined) return;
     for await (const page of rows.list(view.share, false)) {
@@ -76,7 +75,7 @@ export class Rebuild implements TaskPlan {
 
   /** Rebuilds the missing fragments of one block now, also those of absent nodes. Never rejects. */
   async block(id: BlockId, { hurries }: { readonly hurries: boolean }): Promise<void> {
-    const { rows, coded, view, logger, signal } = this.#parts;
+    const { rows, coded, view, logger, signal } = this.parts;
     try {
       const { form } = await rows.read(id);
       if (form === undefined || form.dataFragments === 0 || form.tier !== view.active?.id) return;
@@ -88,12 +87,12 @@ export class Rebuild implements TaskPlan {
   }
 
   #isOverdue(node: string): boolean {
-    const { view } = this.#parts;
+    const { view } = this.parts;
     return !view.isPresent(node) && view.absentMs(node) >= this.#options.delayMs;
   }
 
   async #mend(round: Round, id: BlockId, form: Form, presence: Presence, hurries = false): Promise<void> {
-    const { view, rows, forms, rateLimiter, counts, signal } = this.#parts;
+    const { view, rows, forms, rateLimiter, counts, signal } = this.parts;
     const state = stateOf(form, presence);
     const positions = this.#positionsToReplace(form, presence, hurries);
     // A node that the registry calls alive has not answered, so no change of the registry will
@@ -149,7 +148,7 @@ export class Rebuild implements TaskPlan {
         nodes.has(at) ? { node: nodes.get(at)!, index } : old,
       );
       const after = { ...form, fragments };
-      const failures = await this.#parts.coded.put(id, after, bytes, [...nodes.keys()]);
+      const failures = await this.parts.coded.put(id, after, bytes, [...nodes.keys()]);
       if (failures.size === 0) return { after, stored: nodes, failure: [...refused.values()][0] };
       for (const [node, error] of failures) refused.set(node, error);
     }
@@ -161,7 +160,7 @@ export class Rebuild implements TaskPlan {
    * still fail.
    */
   #positionsToReplace(form: Form, presence: Presence, hurries: boolean): number[] {
-    const { view } = this.#parts;
+    const { view } = this.parts;
     const lacking = [...presence.keys()].filter((at) => presence[at] !== true);
     const isUrgent = hurries || lacking.length >= Math.max(2, codeOf(form).parity - 1);
     const isGone = (at: number): boolean => {
@@ -183,7 +182,7 @@ export class Rebuild implements TaskPlan {
     { positions, presence }: Replacement,
     refused?: ReadonlyMap<string, Error>,
   ): Map<number, string> {
-    const { view, coded } = this.#parts;
+    const { view, coded } = this.parts;
     const candidates =
       positions.length === 0 ? [] : coded.candidates(form).filter((each) => !refused?.has(each.id));
     const crowded = view.crowded(form);

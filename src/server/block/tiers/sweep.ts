@@ -8,7 +8,7 @@ import { type Form, FormState, type FoundObject, Verdict } from '../../../gen/ri
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
 import type { BucketForms } from './bucket-forms.ts';
 import type { TierParts } from './parts.ts';
-import type { Round, TaskPlan } from './task.ts';
+import { type Round, TierChore } from './tier-chore.ts';
 
 interface Listed extends FoundObject {
   readonly name: string;
@@ -27,21 +27,20 @@ interface Place {
  * They are left by failed writes, rebuilds, and deletes while a node was away. After a recovery of
  * the metadata, one may be all that is left of a block. That block goes back into the ring.
  */
-export class Sweep implements TaskPlan {
+export class Sweep extends TierChore {
   readonly name = 'the sweep';
-  readonly #parts: TierParts;
   readonly #files: ObjectStore;
   readonly #intervalMs: number;
 
   constructor(parts: TierParts, files: ObjectStore, intervalMs: number) {
-    this.#parts = parts;
+    super(parts);
     this.#files = files;
     this.#intervalMs = intervalMs;
   }
 
   /** A recovery may have taken the row of the tier too, so fragments are swept without one. */
   occasion(): string {
-    const { epoch, row } = this.#parts.view;
+    const { epoch, row } = this.parts.view;
     return `${epoch} ${row.lastId}`;
   }
 
@@ -50,7 +49,7 @@ export class Sweep implements TaskPlan {
   }
 
   async run(round: Round): Promise<void> {
-    const { coded, forms } = this.#parts;
+    const { coded, forms } = this.parts;
     const files = this.#files;
     const place: Place = {
       read: (id, object) => coded.find(id, object),
@@ -61,7 +60,7 @@ export class Sweep implements TaskPlan {
   }
 
   async #sweepBucket(round: Round, bucket: BucketForms): Promise<void> {
-    const { share } = this.#parts.view;
+    const { share } = this.parts.view;
     if (share === undefined) return;
     const place: Place = {
       read: (_, { name }) => bucket.get(name),
@@ -73,7 +72,7 @@ export class Sweep implements TaskPlan {
   async #sweep(round: Round, place: Place, names: AsyncIterable<string>, below?: Uint8Array): Promise<void> {
     const page: Listed[] = [];
     for await (const name of names) {
-      const object = parseObjectName(name, this.#parts.nodeId);
+      const object = parseObjectName(name, this.parts.nodeId);
       if (object === undefined) continue;
       if (below?.length && compareBytes(object.blockId, below) >= 0) break;
       if (page.push({ ...object, name }) === FORM_QUESTIONS_MAX) {
@@ -84,7 +83,7 @@ export class Sweep implements TaskPlan {
   }
 
   async #judge(round: Round, place: Place, page: readonly Listed[]): Promise<void> {
-    const { rows, counts } = this.#parts;
+    const { rows, counts } = this.parts;
     const { verdicts, forms, index } = await rows.judge(page);
     const garbage = page.filter((_, at) => verdicts[at] === Verdict.GARBAGE);
     const needed = [...page.keys()].filter(
@@ -101,7 +100,7 @@ export class Sweep implements TaskPlan {
 
   /** Makes sure that the block does not depend on this object. Returns false if it still may. */
   async #secure(place: Place, object: Listed, named: Form | undefined, index: number): Promise<boolean> {
-    const { forms, copies, logger } = this.#parts;
+    const { forms, copies, logger } = this.parts;
     const id = toHex(object.blockId) as BlockId;
     const state = named && (await forms.prove(id, named));
     if (state === FormState.WHOLE) return true;

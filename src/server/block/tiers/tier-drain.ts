@@ -5,24 +5,23 @@ import { type Form, type Tier, TierMode } from '../../../gen/ringfs/v1/tiers.ts'
 import type { Conversion } from './conversion.ts';
 import { RETRY_INTERVAL_MS } from './limits.ts';
 import type { TierParts } from './parts.ts';
-import type { Round, TaskPlan } from './task.ts';
+import { type Round, TierChore } from './tier-chore.ts';
 
 /**
  * Takes the blocks of this node's share out of draining tiers: into the active tier, or else the
  * ring.
  */
-export class TierDrain implements TaskPlan {
+export class TierDrain extends TierChore {
   readonly name = 'the drain';
-  readonly #parts: TierParts;
   readonly #conversion: Conversion;
 
   constructor(parts: TierParts, conversion: Conversion) {
-    this.#parts = parts;
+    super(parts);
     this.#conversion = conversion;
   }
 
   occasion(): string | undefined {
-    const tiers = this.#parts.view.row.tiers.filter((tier) => !isActive(tier) && tier.use?.forms !== 0);
+    const tiers = this.parts.view.row.tiers.filter((tier) => !isActive(tier) && tier.use?.forms !== 0);
     return tiers.map(({ modeSince }) => modeSince).join() || undefined;
   }
 
@@ -31,7 +30,7 @@ export class TierDrain implements TaskPlan {
   }
 
   async run(round: Round): Promise<void> {
-    const { view, rows } = this.#parts;
+    const { view, rows } = this.parts;
     if (view.share === undefined) return;
     for await (const page of rows.list(view.share, false)) {
       await round.each(page, async ({ blockId, form }) => {
@@ -44,7 +43,7 @@ export class TierDrain implements TaskPlan {
   }
 
   async #move(id: BlockId, form: Form, from: Tier): Promise<void> {
-    const { rows, forms, copies, rateLimiter, counts, signal } = this.#parts;
+    const { rows, forms, copies, rateLimiter, counts, signal } = this.parts;
     if (from.mode === TierMode.ABANDONED) return void (await rows.change(id, { before: form }));
     await rateLimiter.take(form.length, signal);
     const block = (await forms.read(id, form)) ?? (await copies.fetch(id));

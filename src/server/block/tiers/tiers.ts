@@ -31,7 +31,7 @@ import { Rebuild } from './rebuild.ts';
 import { RingCopies, type RingCopiesComponents } from './ring-copies.ts';
 import { StoredSuspects } from './stored-suspects.ts';
 import { Sweep } from './sweep.ts';
-import { Task } from './task.ts';
+import type { TierChore } from './tier-chore.ts';
 import { TierDrain } from './tier-drain.ts';
 import { TierView } from './tier-view.ts';
 import { WriteThrough } from './write-through.ts';
@@ -71,12 +71,9 @@ export class Tiers {
   readonly #rebuild: Rebuild;
   readonly #losses: Losses;
   readonly #suspects: StoredSuspects;
-  readonly #tasks: Readonly<
-    Record<
-      'claims' | 'audit' | 'losses' | 'conversion' | 'dead' | 'drain' | 'rebuild' | 'sweep' | 'scrub',
-      Task
-    >
-  >;
+  readonly #conversion: Conversion;
+  readonly #sweep: Sweep;
+  readonly #chores: readonly TierChore[];
   #pinging = false;
 
   constructor(
@@ -98,7 +95,7 @@ export class Tiers {
     const copies = new RingCopies({ ...c, signal });
     const counts = { converted: 0, convertedBytes: 0, rebuilt: 0, drained: 0, deleted: 0 };
     const parts = { ...c, view, rows, coded, forms, copies, counts, signal };
-    const conversion = new Conversion(parts, coldBytesMin);
+    this.#conversion = new Conversion(parts, coldBytesMin);
     this.fragments = fragments;
     this.#parts = parts;
     this.#reads = new ColdReads({
@@ -112,23 +109,24 @@ export class Tiers {
     this.#rebuild = new Rebuild(parts, { delayMs: rebuildDelayMs, intervalMs: scrub.intervalMs });
     this.#suspects = new StoredSuspects(c, forms.suspects);
     this.#losses = new Losses(parts, this.#suspects);
-    this.#tasks = {
-      claims: new Task(parts, new Claims(parts)),
-      audit: new Task(parts, new Audit(parts, scrub.intervalMs)),
-      losses: new Task(parts, this.#losses),
-      conversion: new Task(parts, conversion),
-      dead: new Task(parts, new DeadForms(parts)),
-      drain: new Task(parts, new TierDrain(parts, conversion)),
-      rebuild: new Task(parts, this.#rebuild),
-      sweep: new Task(parts, new Sweep(parts, c.files, scrub.intervalMs)),
-      scrub: new Task(parts, new FragmentScrub({ ...parts, fragments }, scrub)),
-    };
+    this.#sweep = new Sweep(parts, c.files, scrub.intervalMs);
+    this.#chores = [
+      new Claims(parts),
+      new Audit(parts, scrub.intervalMs),
+      this.#losses,
+      this.#conversion,
+      new DeadForms(parts),
+      new TierDrain(parts, this.#conversion),
+      this.#rebuild,
+      this.#sweep,
+      new FragmentScrub({ ...parts, fragments }, scrub),
+    ];
   }
 
   /** Takes the leader's answer to a report, and begins the work that is due. */
   update({ nodes, tiers, cluster }: Pick<BlockNodeReportReply, 'nodes' | 'tiers' | 'cluster'>): void {
     this.#parts.view.update(nodes, tiers, cluster);
-    if (this.#c.ring.joined) for (const task of Object.values(this.#tasks)) task.poll();
+    if (this.#c.ring.joined) for (const chore of this.#chores) chore.poll();
     if (!this.#pinging) void this.#pingFailedBuckets();
   }
 
@@ -194,9 +192,9 @@ export class Tiers {
 
   /** Deletes the objects that no row names. Throws ObjectStoreError if some may be left. */
   async sweep(): Promise<void> {
-    const { sweep } = this.#tasks;
-    await sweep.now();
-    if (sweep.problem !== undefined) throw new ObjectStoreError(sweep.problem);
+    await this.#sweep.wake();
+    const { problem } = this.#sweep;
+    if (problem !== undefined) throw new ObjectStoreError(problem);
   }
 
   /** Like `sweep`, but also throws if deleted blocks stay in the bucket of another owner. */
@@ -244,8 +242,8 @@ export class Tiers {
   status(): TierWork | undefined {
     const { view, forms, counts } = this.#parts;
     if (view.row.tiers.length === 0) return undefined;
-    const { conversion, rebuild } = this.#tasks;
-    const problems = [...forms.buckets, ...Object.values(this.#tasks)].map(({ problem }) => problem);
+    const [conversion, rebuild] = [this.#conversion, this.#rebuild];
+    const problems = [...forms.buckets, ...this.#chores].map(({ problem }) => problem);
     return {
       ...counts,
       problem: problems.find((problem) => problem !== undefined) ?? forms.refusal ?? '',
@@ -263,7 +261,7 @@ export class Tiers {
   async stop(): Promise<void> {
     this.#abort.abort();
     this.#parts.forms.close();
-    await Promise.all(Object.values(this.#tasks).map((task) => task.ended()));
+    await Promise.all(this.#chores.map((chore) => chore.idle()));
     await this.#suspects.save();
   }
 

@@ -1,4 +1,5 @@
-import type { TimerHandle, Timers } from '../../../ports/clock.ts';
+import { Chore } from '../../../ports/chore.ts';
+import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { GC_GRACE_FULL_MS, GC_ROUND_INTERVAL_MS } from '../limits.ts';
 import type { Replica } from '../replica/replica.ts';
@@ -50,7 +51,7 @@ export class GarbageGrace {
   #saving: Promise<void> = Promise.resolve();
   /** The stored choices; undefined while nothing is stored. */
   #savedChoices: string | undefined;
-  #timer: TimerHandle | undefined;
+  #chore: Chore | undefined;
 
   constructor(components: GarbageGraceComponents, { chosenMs, stored }: GarbageGraceOptions) {
     const { replica, timers, logger } = components;
@@ -85,7 +86,12 @@ export class GarbageGrace {
   }
 
   start(): void {
-    this.#timer = this.#c.timers.after(GC_ROUND_INTERVAL_MS, () => this.start());
+    const failure = 'the ages of deleted data were not noted';
+    this.#chore = new Chore(this.#c, { intervalMs: GC_ROUND_INTERVAL_MS, failure, run: () => this.#note() });
+    this.#chore.soon();
+  }
+
+  #note(): void {
     const { replica, timers } = this.#c;
     const nowMs = timers.nowMs();
     this.history.note(nowMs, replica.appliedIndex());
@@ -95,9 +101,9 @@ export class GarbageGrace {
   }
 
   async stop(): Promise<void> {
-    if (this.#timer === undefined) return;
-    this.#timer.cancel();
-    this.#timer = undefined;
+    if (this.#chore === undefined) return;
+    void this.#chore.stop();
+    this.#chore = undefined;
     this.#save();
     await this.#saving;
   }

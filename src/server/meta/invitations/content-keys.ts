@@ -2,8 +2,8 @@ import { hasSpentKey, readInvitations } from '../../../core/namespace/invitation
 import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
+import { Chore, type ChoreComponents } from '../../../ports/chore.ts';
 import type { KeyWrap } from '../../../ports/key-wrap.ts';
-import { Chore, type ChoreComponents } from '../replica/chore.ts';
 import { proposeCommand } from '../replica/propose.ts';
 import type { Replica } from '../replica/replica.ts';
 import { clusterTime } from '../requests/context.ts';
@@ -37,14 +37,13 @@ export function sealedKeyOf(
 /** While `replica` leads, drops the keys of expired invitations. `signal` ends that. */
 export function keepDroppingKeys(components: ChoreComponents & { readonly replica: Replica }): void {
   const { replica, timers } = components;
-  const run = async (): Promise<boolean> => {
-    if (!replica.isLeader() || !(await wrapsKeys(replica))) return true;
+  const run = async (): Promise<void> => {
+    if (!replica.isLeader() || !(await wrapsKeys(replica))) return;
     const time = clusterTime(timers);
     if ((await readInvitations(replica.state)).some((each) => hasSpentKey(each, time.sec))) {
       const change = { $case: 'dropKeys', value: true } as const;
       await proposeCommand(replica, { $case: 'changeInvitations', value: { time, change } });
     }
-    return true;
   };
   const failure = 'the content keys of expired invitations could not be dropped';
   new Chore(components, { intervalMs: LOOK_INTERVAL_MS, failure, run }).soon();

@@ -136,6 +136,7 @@ export class LeaderState {
     this.coherence = this.#coherence(options);
     this.space = new SpaceAdmission({
       ...components,
+      signal: this.signal,
       mounts: () => this.sessions.workingAhead,
       recallDelegations: () => this.coherence.delegations.recallAll(),
     });
@@ -285,7 +286,7 @@ export class LeaderState {
     this.garbage?.start();
     this.space.start();
     this.past.start();
-    this.usage.start();
+    void this.usage.wake();
     this.coherence.start();
     this.sessions.load().then(
       (ids) => {
@@ -370,7 +371,6 @@ export class LeaderState {
     this.#abort.abort(new NotLeaderError(undefined));
     this.reaper.close();
     this.lockHolders.close();
-    this.space.close();
     this.garbage?.close();
     this.coherence.close();
     this.sessions.close();

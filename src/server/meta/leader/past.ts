@@ -19,6 +19,10 @@ import { Watches } from './snapshots/watches.ts';
 export interface PastComponents extends Pick<SnapshotsComponents, 'replica' | 'timers' | 'logger'> {
   readonly nodes: () => Promise<readonly NodeSpace[]>;
   readonly reaper: PurgeComponents['reaper'];
+  /**
+   * The metadata may be that of an old disk. Its log must not grow then: once the entries that the
+   * block nodes know are compacted, nothing tells it from the right one.
+   */
   readonly isFenced: () => boolean;
   readonly lead: SnapshotsComponents['lead'] & { readonly noticedIndex: number };
 }
@@ -43,7 +47,7 @@ export class Past {
     const { replica, lead } = components;
     this.catalog = new Catalog(replica.state, (totals) => {
       this.ticker.follow(totals);
-      if (totals.snapshots > 0) this.ofSessions.wake();
+      if (totals.snapshots > 0) void this.ofSessions.wake();
       if (totals.keepSeconds + totals.moments > 0) void this.history.expiry.wake();
     });
     this.scopes = new Scopes(replica.state);
@@ -55,7 +59,6 @@ export class Past {
       catalog: this.catalog,
       scopes: this.scopes,
       roomBytes,
-      isFenced: components.isFenced,
     };
     const onTick = (): void => this.watches.ticked();
     const ticker = new Ticker({ ...shared, noticedIndex: () => lead.noticedIndex, onTick });
@@ -106,7 +109,7 @@ export class Past {
   }
 
   start(): void {
-    this.sweeper.wake();
+    void this.sweeper.wake();
     void this.#pruner.wake();
     void this.scheduler.wake();
   }

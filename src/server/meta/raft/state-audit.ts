@@ -1,5 +1,6 @@
 import { msOfInstant } from '../../../base/instant.ts';
 import { hashText } from '../../../core/namespace/row-hash.ts';
+import { Chore, UNTIL_WOKEN } from '../../../ports/chore.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { STATE_AUDIT_PAGE_ROWS } from '../limits.ts';
@@ -40,27 +41,19 @@ export const wrongDiskError = (finding: string): StateDivergedError =>
  * applied mark. So a lost or changed row is found even if no client reads it. The state stores the
  * progress and the time of the last audit, so a restart postpones nothing.
  */
-export class StateAuditor {
+export class StateAuditor extends Chore {
   readonly #c: StateAuditComponents;
   readonly #options: Options;
-  readonly #stopped = new AbortController();
-  #running: Promise<void> | undefined;
 
   constructor(components: StateAuditComponents, options: Options) {
+    const failure = (error: unknown): void => components.faults.fail(error);
+    super(components, { intervalMs: UNTIL_WOKEN, failure, run: () => this.#audit() });
     this.#c = components;
     this.#options = options;
   }
 
   tick(): void {
-    if (this.#running !== undefined || !this.#isDue()) return;
-    this.#running = this.#audit().finally(() => {
-      this.#running = undefined;
-    });
-  }
-
-  async stop(): Promise<void> {
-    this.#stopped.abort(new Error('the replica stops'));
-    await this.#running;
+    if (!this.isRunning && this.#isDue()) void this.wake();
   }
 
   readonly #nowMs = (): number => msOfInstant(this.#c.timers.wallTime());
@@ -74,22 +67,17 @@ export class StateAuditor {
   async #audit(): Promise<void> {
     const { state, timers, logger, faults, disk } = this.#c;
     const { auditPauseMs, auditIntervalMs, auditPageRows = STATE_AUDIT_PAGE_ROWS } = this.#options;
-    const { signal } = this.#stopped;
-    try {
-      for (;;) {
-        // The pauses of one audit take half an interval at most.
-        const pages = disk.stateBytes / ROW_BYTES_MIN / auditPageRows;
-        await timers.sleep(Math.min(auditPauseMs, auditIntervalMs / 2 / pages), signal);
-        if (!faults.usable) return;
-        const result = await state.auditPage(auditPageRows, this.#nowMs);
-        if (result === undefined) continue;
-        const finding = auditFinding(result);
-        if (finding !== undefined) throw wrongDiskError(finding);
-        logger.debug({ index: result.index }, 'the rows on disk have the expected hash');
-        return;
-      }
-    } catch (error) {
-      if (!signal.aborted) faults.fail(error);
+    for (;;) {
+      // The pauses of one audit take half an interval at most.
+      const pages = disk.stateBytes / ROW_BYTES_MIN / auditPageRows;
+      await timers.sleep(Math.min(auditPauseMs, auditIntervalMs / 2 / pages), this.signal);
+      if (!faults.usable) return;
+      const result = await state.auditPage(auditPageRows, this.#nowMs);
+      if (result === undefined) continue;
+      const finding = auditFinding(result);
+      if (finding !== undefined) throw wrongDiskError(finding);
+      logger.debug({ index: result.index }, 'the rows on disk have the expected hash');
+      return;
     }
   }
 }

@@ -1,3 +1,4 @@
+import { TransientError } from '../../../base/backoff.ts';
 import type { ServerId } from '../../../base/ids.ts';
 import type { ApplyOutcome, RowSource } from '../../../core/namespace/types.ts';
 import type { RaftStatus } from '../../../gen/ringfs/v1/admin.ts';
@@ -5,7 +6,7 @@ import type { MetaMember } from '../../../gen/ringfs/v1/meta.ts';
 import type { KvStore } from '../../../ports/kv-store.ts';
 
 /** This replica cannot take the request now. `leader` is the server that leads, if it is known. */
-export class NotLeaderError extends Error {
+export class NotLeaderError extends TransientError {
   override readonly name = 'NotLeaderError';
   readonly leader: { readonly id: ServerId; readonly address: string } | undefined;
   constructor(leader: { readonly id: ServerId; readonly address: string } | undefined) {
@@ -17,14 +18,14 @@ export class NotLeaderError extends Error {
 /**
  * Nothing was proposed, because too many entries wait to be committed or applied. Try again soon.
  */
-export class OverloadedError extends Error {
+export class OverloadedError extends TransientError {
   override readonly name = 'OverloadedError';
 }
 
 /**
  * Leadership was lost while the proposal was in flight. It is unknown whether it will be applied.
  */
-export class ProposalLostError extends Error {
+export class ProposalLostError extends TransientError {
   override readonly name = 'ProposalLostError';
 }
 
@@ -33,9 +34,7 @@ export class ProposalLostError extends Error {
  * The caller tries again later.
  */
 export function isTransient(error: unknown): boolean {
-  return (
-    error instanceof NotLeaderError || error instanceof OverloadedError || error instanceof ProposalLostError
-  );
+  return error instanceof TransientError;
 }
 
 /** One applied command of the log. */

@@ -4,11 +4,11 @@ import { nextVoterStep, type VoterStep, type VoterView } from '../../../core/vot
 import type { RaftPeerProgress } from '../../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import type { Audit } from '../../../ports/audit.ts';
+import { Chore, UNTIL_WOKEN } from '../../../ports/chore.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { type MemberChange, MemberChangeLaterError, MemberChangeRefusedError } from '../raft/membership.ts';
 import type { RaftReplica } from '../raft/raft-replica.ts';
-import { Chore } from '../replica/chore.ts';
 
 const LOOK_INTERVAL_MS = 250;
 /** A follower that keeps up stores a committed entry within some 20 ms. */
@@ -28,7 +28,6 @@ export interface VoterKeeperComponents {
 }
 
 interface Term {
-  readonly abort: AbortController;
   readonly chore: Chore;
   /** Time of the last request to remove each member. */
   readonly leaving: Map<string, number>;
@@ -62,7 +61,7 @@ export class VoterKeeper {
   }
 
   #end(): void {
-    this.#term?.abort.abort();
+    void this.#term?.chore.stop();
     this.#term = undefined;
   }
 
@@ -107,14 +106,9 @@ export class VoterKeeper {
   }
 
   #begin(): void {
-    const abort = new AbortController();
-    const run = (): Promise<boolean> => this.#run(term);
+    const run = (): Promise<number> => this.#run(term);
     const options = { intervalMs: LOOK_INTERVAL_MS, failure: 'the voters could not be changed', run };
-    const term: Term = {
-      abort,
-      leaving: new Map(),
-      chore: new Chore({ ...this.#c, signal: abort.signal }, options),
-    };
+    const term: Term = { leaving: new Map(), chore: new Chore(this.#c, options) };
     this.#term = term;
     this.wake();
   }
@@ -123,16 +117,16 @@ export class VoterKeeper {
     return (await readCluster(this.#c.replica.state))?.votersGoal ?? 0;
   }
 
-  async #run(term: Term): Promise<boolean> {
+  async #run(term: Term): Promise<number> {
     const goal = await this.#goal();
     if (goal === 0) {
       term.watch = undefined;
-      return false;
+      return UNTIL_WOKEN;
     }
     const view = await this.#look(term, goal);
     const step = view && nextVoterStep(view);
     if (step !== undefined) await this.#make(step);
-    return true;
+    return LOOK_INTERVAL_MS;
   }
 
   /** Undefined until this leader can know which members are sound, and after its term. */

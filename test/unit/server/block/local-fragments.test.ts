@@ -11,7 +11,7 @@ import {
   type FragmentScrubComponents,
 } from '../../../../src/server/block/tiers/fragment-scrub.ts';
 import { LocalFragments } from '../../../../src/server/block/tiers/local-fragments.ts';
-import { Round } from '../../../../src/server/block/tiers/task.ts';
+import { Round } from '../../../../src/server/block/tiers/tier-chore.ts';
 import { MemoryBlockStore } from '../../../support/blocks/memory-block-store.ts';
 import { ioError } from '../../../support/blocks/segment-fixture.ts';
 import { testBlocks } from '../../../support/blocks/test-blocks.ts';

@@ -8,7 +8,7 @@ import { ObjectStoreError } from '../../../../src/ports/object-store.ts';
 import { CodedForms, type CodedFormsComponents } from '../../../../src/server/block/tiers/coded-forms.ts';
 import type { TierParts } from '../../../../src/server/block/tiers/parts.ts';
 import { Rebuild } from '../../../../src/server/block/tiers/rebuild.ts';
-import { Round } from '../../../../src/server/block/tiers/task.ts';
+import { Round } from '../../../../src/server/block/tiers/tier-chore.ts';
 
 /** One round over a form of a code 2+2 on the nodes a to d. Each letter is a node. */
 async function rebuilt(scene: { nodes: string; empty: string; refusing: string }) {

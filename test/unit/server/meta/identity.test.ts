@@ -276,9 +276,9 @@ it('a fenced leader neither condemns nor marks blocks, until the fence is gone',
   );
   collector.start();
   await timers.advance(30_000);
-  await collector.pass();
+  await collector.runNow();
   await timers.advance(30_000);
-  await collector.pass();
+  await collector.runNow();
   assert.equal(await collector.reconcile(copies(2), index), 0);
   assert.equal(replica.appliedIndex(), index);
   fenced = false;

@@ -7,8 +7,7 @@ import { needsRoom } from '../../../../core/space/admission.ts';
 import { AHEAD_BYTES_PER_MOUNT, SHARED_PACKS_BYTES_PER_MOUNT } from '../../../../core/space/budget.ts';
 import type { CommitRequest } from '../../../../gen/ringfs/v1/meta.ts';
 import type { Batch, Commit } from '../../../../gen/ringfs/v1/namespace.ts';
-import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
-import type { Logger } from '../../../../ports/logger.ts';
+import { Chore, type ChoreComponents } from '../../../../ports/chore.ts';
 import type { Replica } from '../../replica/replica.ts';
 
 const CHECK_INTERVAL_MS = 250;
@@ -26,10 +25,8 @@ export class NoRoomError extends FsError {
   }
 }
 
-export interface SpaceAdmissionComponents {
+export interface SpaceAdmissionComponents extends ChoreComponents {
   readonly replica: Replica;
-  readonly timers: Timers;
-  readonly logger: Logger;
   /** The number of sessions that take delegations. */
   readonly mounts: () => number;
   readonly recallDelegations: () => void;
@@ -43,7 +40,7 @@ export interface SpaceAdmissionComponents {
  *
  * A change that a mount has answered is never refused.
  */
-export class SpaceAdmission {
+export class SpaceAdmission extends Chore {
   readonly #c: SpaceAdmissionComponents;
   /** Copies of each commit that are admitted and not answered, by session and sequence. */
   readonly #underWay = new Map<string, number>();
@@ -52,27 +49,17 @@ export class SpaceAdmission {
   #mounts = 0;
   #full = false;
   #grownMs = Number.NEGATIVE_INFINITY;
-  #timer: TimerHandle | undefined;
 
   constructor(components: SpaceAdmissionComponents) {
+    const failure = 'the room of the metadata was not checked';
+    super(components, { intervalMs: CHECK_INTERVAL_MS, failure, run: () => this.countMounts() });
     this.#c = components;
-  }
-
-  start(): void {
-    this.#timer = this.#c.timers.after(CHECK_INTERVAL_MS, () => {
-      this.countMounts();
-      this.start();
-    });
   }
 
   /** Must be called at each hello. After a change of leader, all mounts arrive at once. */
   countMounts(): void {
     this.#mounts = this.#c.mounts();
     this.#check();
-  }
-
-  close(): void {
-    this.#timer?.cancel();
   }
 
   /** The number of sessions that take delegations, as of the last count. */

@@ -12,7 +12,8 @@ import {
 import type { GarbageOfCluster, GraceStatus } from '../../../../gen/ringfs/v1/admin.ts';
 import type { BlockNodeState } from '../../../../gen/ringfs/v1/meta.ts';
 import type { BlockCopy } from '../../../../gen/ringfs/v1/namespace.ts';
-import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
+import { Chore } from '../../../../ports/chore.ts';
+import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import type { GarbageGrace } from '../../grace/garbage-grace.ts';
 import { IndexHistory } from '../../grace/index-history.ts';
@@ -28,7 +29,7 @@ import {
   GC_UNREFERENCED_GRACES,
 } from '../../limits.ts';
 import { proposeCommand } from '../../replica/propose.ts';
-import { isTransient, NotLeaderError, type Replica } from '../../replica/replica.ts';
+import { NotLeaderError, type Replica } from '../../replica/replica.ts';
 import { GarbageBrake } from './garbage-brake.ts';
 
 /**
@@ -86,16 +87,13 @@ type IdsOfNode = (node: BlockNodeState) => readonly Uint8Array[] | undefined;
  * missed, because their node is down or repair restores them. The reconciliation of the nodes finds
  * and condemns these copies later. docs/internals/garbage.md proves that no block in use is lost.
  */
-export class GarbageCollector {
+export class GarbageCollector extends Chore {
   readonly brake: GarbageBrake;
   readonly #c: GarbageCollectorComponents;
   readonly #options: GarbageCollectorOptions;
   readonly #history: IndexHistory;
   readonly #batches = new Map<number, Batch>();
   readonly #neighbours = new Neighbours();
-  readonly #abort = new AbortController();
-  #timer: TimerHandle | undefined;
-  #round: Promise<void> | undefined;
   /** All condemned rows up to this one are marked and in `#batches`, or dropped. */
   #after: Condemned | undefined;
   /** Copies without a row that `reconcile` has condemned in this term. */
@@ -104,6 +102,8 @@ export class GarbageCollector {
   #releasedIndex = -1;
 
   constructor(components: GarbageCollectorComponents, options: GarbageCollectorOptions) {
+    const failure = 'a round of garbage collection failed';
+    super(components, { intervalMs: GC_ROUND_INTERVAL_MS, failure, run: () => this.#collect() });
     this.#c = components;
     this.brake = new GarbageBrake(components);
     this.#options = options;
@@ -130,19 +130,8 @@ export class GarbageCollector {
     };
   }
 
-  start(): void {
-    this.#schedule();
-  }
-
   close(): void {
-    this.#abort.abort(new NotLeaderError(undefined));
-    this.#timer?.cancel();
-  }
-
-  /** Runs a whole round now, after the one that is under way. Rejects if the round fails. */
-  async pass(): Promise<void> {
-    await this.#round?.catch(() => {});
-    await this.#once();
+    void this.stop(new NotLeaderError(undefined));
   }
 
   /**
@@ -152,16 +141,16 @@ export class GarbageCollector {
   async deleteNow(): Promise<void> {
     const { replica, timers } = this.#c;
     const index = replica.appliedIndex();
-    await timers.sleep(Math.min(this.graceMs, GC_GRACE_FULL_MS), this.#abort.signal);
+    await timers.sleep(Math.min(this.graceMs, GC_GRACE_FULL_MS), this.signal);
     this.#releasedIndex = Math.max(this.#releasedIndex, index);
     // Repair may have brought a copy back.
-    await this.#round?.catch(() => undefined);
+    await this.idle();
     for (const batch of this.#batches.values()) batch.deletedBy.clear();
     for (;;) {
-      await this.pass();
+      await this.runNow();
       const [next] = await listCondemned(replica.state, this.#after, 1);
       if (next === undefined || next.condemnedAt > index) return;
-      await timers.sleep(GC_ROUND_INTERVAL_MS, this.#abort.signal);
+      await timers.sleep(GC_ROUND_INTERVAL_MS, this.signal);
     }
   }
 
@@ -180,7 +169,7 @@ export class GarbageCollector {
       replica.state,
       copies.map((copy) => copy.blockId),
     );
-    this.#abort.signal.throwIfAborted();
+    this.signal.throwIfAborted();
     const rowless = copies.filter((_, i) => unknown[i]);
     if (rowless.length === 0 || !(await this.brake.allows(rowless, copies.length, old))) return 0;
     const garbage = rowless.filter((copy) => copy.uploadedAt <= old);
@@ -204,7 +193,7 @@ export class GarbageCollector {
     const sums = { grace: [0, 0], due: [0, 0], deleting: [0, 0] } satisfies Record<string, [number, number]>;
     for (let after: Condemned | undefined; ; ) {
       const page = await listCondemned(state, after, 8 * GC_BATCH_BLOCKS);
-      this.#abort.signal.throwIfAborted();
+      this.signal.throwIfAborted();
       for (const block of page) {
         const sum = block.markedAt > 0 ? sums.deleting : block.condemnedAt <= due ? sums.due : sums.grace;
         sum[0]! += 1;
@@ -231,33 +220,8 @@ export class GarbageCollector {
     };
   }
 
-  #schedule(): void {
-    if (this.#abort.signal.aborted) return;
-    this.#timer = this.#c.timers.after(GC_ROUND_INTERVAL_MS, () => {
-      this.#once().then(
-        () => this.#schedule(),
-        (error: unknown) => {
-          if (!isTransient(error)) {
-            this.#c.logger.error({ err: error }, 'a round of garbage collection failed');
-          }
-          this.#schedule();
-        },
-      );
-    });
-  }
-
-  #once(): Promise<void> {
-    this.#round ??= this.#collect().finally(() => {
-      this.#round = undefined;
-    });
-    return this.#round;
-  }
-
   async #collect(): Promise<void> {
     const { replica, timers } = this.#c;
-    const { signal } = this.#abort;
-    signal.throwIfAborted();
-    if (this.#c.isFenced?.()) return;
     await this.brake.load();
     this.#history.note(timers.nowMs(), replica.appliedIndex());
     const { graceMs } = await this.grace();
@@ -287,7 +251,7 @@ export class GarbageCollector {
     const { replica } = this.#c;
     while (this.#batches.size < GC_BATCHES_MAX) {
       const page = await listCondemned(replica.state, this.#after, GC_BATCH_BLOCKS);
-      this.#abort.signal.throwIfAborted();
+      this.signal.throwIfAborted();
       const end = page.findIndex((block) => block.markedAt === 0 && block.condemnedAt > due);
       const taken = end < 0 ? page : page.slice(0, end);
       if (taken.length === 0) return;
@@ -304,7 +268,7 @@ export class GarbageCollector {
     const { index } = await proposeCommand(replica, { $case: 'markBlocks', value: { blocks: [...blocks] } });
     // A block that got a new reference before the command was applied is not marked.
     const marked = await markedAmong(replica.state, blocks);
-    this.#abort.signal.throwIfAborted();
+    this.signal.throwIfAborted();
     for (const block of marked) if (block.markedAt === index) this.#add(block);
   }
 
@@ -322,7 +286,7 @@ export class GarbageCollector {
   /** Tells the living nodes to delete their copies of all batches. */
   async #deleteCopies(): Promise<void> {
     const { nodes, deleteCopies, logger } = this.#c;
-    const { signal } = this.#abort;
+    const { signal } = this;
     const alive = (await nodes()).filter((node) => node.alive && node.info !== undefined);
     const work = [...this.#batches.values()]
       .filter(({ deletedBy }) => alive.some(({ info }) => !deletedBy.has(info!.id)))
@@ -361,7 +325,7 @@ export class GarbageCollector {
     const { replica, timers, nodes } = this.#c;
     const alive = (await nodes()).filter((node) => node.alive);
     for (const batch of [...this.#batches.values()]) {
-      this.#abort.signal.throwIfAborted();
+      this.signal.throwIfAborted();
       const age = timers.nowMs() - batch.sinceMs;
       if (age < Math.min(this.graceMs, GC_SETTLE_MS) || alive.length === 0) continue;
       const all = alive.every(({ info }) => info === undefined || batch.deletedBy.has(info.id));

@@ -1,7 +1,6 @@
 import { assert } from '../../../../base/assert.ts';
 import { ORPHAN_BATCH_MAX } from '../../../../base/limits.ts';
-import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
-import type { Logger } from '../../../../ports/logger.ts';
+import { Chore, type ChoreComponents } from '../../../../ports/chore.ts';
 import {
   ORPHAN_BURST_MIN,
   ORPHAN_CHUNKS_PER_REAP_MAX,
@@ -14,19 +13,15 @@ import {
 } from '../../limits.ts';
 import { type Pace, pauseAfterStep } from '../../replica/pace.ts';
 import { proposeCommand } from '../../replica/propose.ts';
-import { isTransient, type Replica } from '../../replica/replica.ts';
+import type { Replica } from '../../replica/replica.ts';
 import type { Session, SessionTable } from '../sessions/sessions.ts';
 import { type Answer, OpenQueries } from './open-queries.ts';
 import { OrphanQueue } from './orphan-queue.ts';
 
 const PACE: Pace = { factor: ORPHAN_PAUSE_FACTOR, pauseMsMax: ORPHAN_ROUND_INTERVAL_MS };
 
-export interface OrphanReaperComponents {
+export interface OrphanReaperComponents extends ChoreComponents {
   readonly replica: Replica;
-  readonly timers: Timers;
-  readonly logger: Logger;
-  /** Aborted when the term ends. */
-  readonly signal: AbortSignal;
   readonly sessions: Pick<SessionTable, 'values' | 'loaded'>;
   /** Up to `limit` inodes with an orphan row and a number above `after`, in order. */
   readonly listOrphans: (after: number, limit: number) => Promise<readonly number[]>;
@@ -41,10 +36,9 @@ export interface OrphanReaperComponents {
  * Deletes unlinked inodes that no client has open. A session without a connection may have any
  * inode open. So an inode waits until each session of its time has answered or expired.
  */
-export class OrphanReaper {
+export class OrphanReaper extends Chore {
   readonly #c: OrphanReaperComponents;
   readonly #queue: OrphanQueue;
-  #timer: TimerHandle | undefined;
   readonly #queries: OpenQueries;
   /** Inodes that no client had open at the last query, and that have had no name since. */
   readonly #free = new Set<number>();
@@ -59,8 +53,16 @@ export class OrphanReaper {
   #roundsGivenWay = 0;
   /** `hurry` was called since the last pause began. */
   #isHurried = false;
+  #queuedBeforePause = 0;
+  /** Rounds that were left out for a burst of removals since the last one that ran. */
+  #roundsSkipped = 0;
 
   constructor(components: OrphanReaperComponents, options: { readonly queueMax?: number } = {}) {
+    super(components, {
+      intervalMs: ORPHAN_ROUND_INTERVAL_MS,
+      failure: 'a round of the orphan reaper failed',
+      run: () => this.#run().finally(() => this.#pauseBegins()),
+    });
     this.#c = components;
     this.#queue = new OrphanQueue(options.queueMax);
     this.#queries = new OpenQueries(components.timers);
@@ -74,8 +76,9 @@ export class OrphanReaper {
     return this.#reaped;
   }
 
-  start(): void {
-    this.#schedule();
+  override start(): void {
+    this.#pauseBegins();
+    super.start();
   }
 
   /** An inode has lost its last name. */
@@ -121,36 +124,23 @@ export class OrphanReaper {
 
   /** Call it after `signal` was aborted. */
   close(): void {
-    this.#timer?.cancel();
     this.#queries.close();
   }
 
-  #schedule(skipped = 0): void {
-    if (this.#c.signal.aborted) return;
-    const before = this.#queue.size;
+  #pauseBegins(): void {
+    this.#queuedBeforePause = this.#queue.size;
     this.#isInTheWay = false;
     this.#isHurried = false;
-    this.#timer = this.#c.timers.after(ORPHAN_ROUND_INTERVAL_MS, () => {
-      const isBurst = this.#queue.size - before >= ORPHAN_BURST_MIN;
-      if (isBurst && !this.#isHurried && skipped < ORPHAN_ROUNDS_SKIPPED_MAX) {
-        this.#schedule(skipped + 1);
-        return;
-      }
-      if (this.#isInTheWay) {
-        this.#roundsGivenWay++;
-        this.#schedule(skipped);
-        return;
-      }
-      this.#rounds().then(
-        () => this.#schedule(),
-        (error: unknown) => {
-          if (!isTransient(error)) {
-            this.#c.logger.error({ err: error }, 'a round of the orphan reaper failed');
-          }
-          this.#schedule();
-        },
-      );
-    });
+  }
+
+  async #run(): Promise<void> {
+    const isBurst = this.#queue.size - this.#queuedBeforePause >= ORPHAN_BURST_MIN;
+    if (isBurst && !this.#isHurried && this.#roundsSkipped < ORPHAN_ROUNDS_SKIPPED_MAX) this.#roundsSkipped++;
+    else if (this.#isInTheWay) this.#roundsGivenWay++;
+    else {
+      this.#roundsSkipped = 0;
+      await this.#rounds();
+    }
   }
 
   /**

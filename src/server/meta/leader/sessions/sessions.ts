@@ -21,7 +21,8 @@ import type {
 } from '../../../../gen/ringfs/v1/meta.ts';
 import type { NoteReads } from '../../../../gen/ringfs/v1/namespace.ts';
 import type { RecallCredit } from '../../../../gen/ringfs/v1/usage.ts';
-import type { TimerHandle, Timers } from '../../../../ports/clock.ts';
+import { Chore } from '../../../../ports/chore.ts';
+import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import {
   ABSENCE_MS_MAX,
@@ -32,7 +33,7 @@ import {
   SESSIONS_PER_CLIENT_MAX,
 } from '../../limits.ts';
 import { proposeCommand } from '../../replica/propose.ts';
-import { isTransient, ProposalLostError, type Replica } from '../../replica/replica.ts';
+import { ProposalLostError, type Replica } from '../../replica/replica.ts';
 import type { LeaseHolder } from '../coherence/leases/lease-holder.ts';
 import type { LeaseTable } from '../coherence/leases/leases.ts';
 import type { CheckOrder } from './check-order.ts';
@@ -146,7 +147,7 @@ export class SessionTable {
   #absent = 0;
   /** For each `load` in progress: the sessions that have ended since it began. */
   readonly #endedDuringLoads = new Set<Set<number>>();
-  #timer: TimerHandle | undefined;
+  readonly #sweeps: Chore;
   readonly #clock: SilenceClock;
   #expiries = 0;
   #loaded = false;
@@ -159,7 +160,12 @@ export class SessionTable {
     this.#hooks = hooks;
     this.silent = new SilentClients(components.replica.state, components.logger, patienceMs);
     this.#clock = new SilenceClock(components.timers, components.replica.knownSilentSessions());
-    this.#scheduleSweep();
+    this.#sweeps = new Chore(components, {
+      intervalMs: SESSION_SWEEP_INTERVAL_MS,
+      failure: 'session sweep failed',
+      run: () => this.#sweep(),
+    });
+    this.#sweeps.start();
   }
 
   /** The number of sessions that take delegations. */
@@ -342,7 +348,7 @@ export class SessionTable {
 
   close(): void {
     this.#closed = true;
-    this.#timer?.cancel();
+    void this.#sweeps.stop();
     const links = [...this.#sessions.values()].map((session) => session.link);
     for (const session of this.#sessions.values()) session.link = undefined;
     this.#sessions.clear();
@@ -368,22 +374,6 @@ export class SessionTable {
     };
     this.#sessions.set(id, session);
     return session;
-  }
-
-  #scheduleSweep(): void {
-    this.#timer = this.#c.timers.after(SESSION_SWEEP_INTERVAL_MS, () => {
-      this.#sweep().then(
-        () => this.#sweepDone(),
-        (error: unknown) => {
-          if (!isTransient(error)) this.#c.logger.error({ err: error }, 'session sweep failed');
-          this.#sweepDone();
-        },
-      );
-    });
-  }
-
-  #sweepDone(): void {
-    if (!this.#closed) this.#scheduleSweep();
   }
 
   async #sweep(): Promise<void> {

@@ -2,8 +2,8 @@ import { horizonOf, NEVER } from '../../../../core/namespace/history/horizons.ts
 import { listMoments, momentAfter } from '../../../../core/namespace/history/moments.ts';
 import { keepMsForRows } from '../../../../core/space/history.ts';
 import type { HistoryRow } from '../../../../gen/ringfs/v1/rows.ts';
+import { Chore, UNTIL_WOKEN } from '../../../../ports/chore.ts';
 import { EXPIRY_CHECK_MS, EXPIRY_SLACK_MS_MAX, MOMENTS_PER_DROP_MAX } from '../../limits.ts';
-import { Chore } from '../../replica/chore.ts';
 import { proposeCommand } from '../../replica/propose.ts';
 import { BlockShortage, type BlockShortageComponents } from './block-shortage.ts';
 import type { Pruner } from './journal-pruner.ts';
@@ -16,26 +16,20 @@ export interface ExpiryComponents extends BlockShortageComponents {
 }
 
 /** Drops the moments that no retention keeps, and more of them while writes lack space. */
-export class Expiry {
+export class Expiry extends Chore {
   readonly #c: ExpiryComponents;
   readonly #blocks: BlockShortage;
-  readonly #chore: Chore;
   /** Moments before this time, as Moment.elapsedMs, were dropped for lack of space. */
   #gaveWayUpToMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: ExpiryComponents) {
-    this.#c = components;
-    this.#blocks = new BlockShortage(components);
-    this.#chore = new Chore(components, {
+    super(components, {
       intervalMs: EXPIRY_CHECK_MS,
       failure: 'old moments of history could not be dropped',
       run: () => this.#check(),
     });
-  }
-
-  /** Never rejects. */
-  wake(): Promise<void> {
-    return this.#chore.wake();
+    this.#c = components;
+    this.#blocks = new BlockShortage(components);
   }
 
   /** Whether history is shorter than its retention, because it has given way in this term. */
@@ -53,20 +47,20 @@ export class Expiry {
     return await this.#dropBefore(await horizonOf(replica.state, keepMs / 1000, ticker.elapsedMs()));
   }
 
-  async #check(): Promise<boolean> {
+  async #check(): Promise<number> {
     const { replica, catalog, ticker, sweeper } = this.#c;
     const { totals } = await catalog.read();
     const keepMs = totals.keepSeconds * 1000;
     if (keepMs === 0) {
       if ((await this.#dropBefore(totals.lastMoment + 1)) > 0) sweeper.deleted();
-      return false;
+      return UNTIL_WOKEN;
     }
     // The oldest moment names the times up to the next one.
     const [, next] = await listMoments(replica.state, { limit: 2 });
     const spanMs = next === undefined ? 0 : ticker.elapsedMs() - next.elapsedMs;
     if (spanMs > keepMs + Math.min(keepMs / 10, EXPIRY_SLACK_MS_MAX)) await this.shorten(keepMs);
     else await this.#giveWay(spanMs);
-    return true;
+    return EXPIRY_CHECK_MS;
   }
 
   async #giveWay(spanMs: number): Promise<void> {

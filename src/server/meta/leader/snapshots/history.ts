@@ -103,7 +103,7 @@ export class History {
     await catalog.read();
     await this.cut();
     await this.expiry.wake();
-    sweeper.wake();
+    void sweeper.wake();
   }
 
   /** `listed`: retentions that are also found by their last path, and by their first one. */

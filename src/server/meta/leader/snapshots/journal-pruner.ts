@@ -1,6 +1,6 @@
 import { readHistory } from '../../../../core/namespace/history/read.ts';
 import { expiredRows } from '../../../../core/namespace/journal/expired.ts';
-import { Chore, type ChoreComponents } from '../../replica/chore.ts';
+import { Chore, type ChoreComponents, UNTIL_WOKEN } from '../../../../ports/chore.ts';
 import { pauseAfterStep } from '../../replica/pace.ts';
 import { proposeCommand } from '../../replica/propose.ts';
 import type { Replica } from '../../replica/replica.ts';
@@ -15,24 +15,18 @@ export interface PrunerComponents extends ChoreComponents {
 }
 
 /** Deletes the rows of the journal that are older than all moments. */
-export class Pruner {
+export class Pruner extends Chore {
   readonly #c: PrunerComponents;
-  readonly #chore: Chore;
   /** No row is below this index. A scan from the start would pass all deleted keys. */
   #prunedUpTo = 0;
 
   constructor(components: PrunerComponents) {
-    this.#c = components;
-    this.#chore = new Chore(components, {
+    super(components, {
       intervalMs: RETRY_MS,
       failure: 'old rows of the journal could not be removed',
-      run: () => this.#prune().then(() => false),
+      run: () => this.#prune().then(() => UNTIL_WOKEN),
     });
-  }
-
-  /** Resolves after a pass that has begun after the call. Never rejects. */
-  wake(): Promise<void> {
-    return this.#chore.wake();
+    this.#c = components;
   }
 
   async #prune(): Promise<void> {

@@ -2,8 +2,8 @@ import { FsError } from '../../../../base/errno.ts';
 import { withPresentPaths } from '../../../../core/namespace/paths/places.ts';
 import type { RowSource } from '../../../../core/namespace/types.ts';
 import type { DeleteSnapshot, Schedule, Snapshot } from '../../../../gen/ringfs/v1/namespace.ts';
+import { Chore, type ChoreComponents, UNTIL_WOKEN } from '../../../../ports/chore.ts';
 import { SCHEDULE_CHECK_MS, SCHEDULE_RETRY_MS } from '../../limits.ts';
-import { Chore, type ChoreComponents } from '../../replica/chore.ts';
 import type { Catalog } from './catalog.ts';
 
 export interface SchedulerComponents extends ChoreComponents {
@@ -25,24 +25,18 @@ export function scheduledName({ name, everySeconds }: Schedule, sec: number): st
  * Periods are counted from 1970 in UTC. Only a new snapshot displaces an old one. So neither a
  * wrong clock nor a removed directory makes a schedule delete what it has.
  */
-export class Scheduler {
+export class Scheduler extends Chore {
   readonly #c: SchedulerComponents;
-  readonly #chore: Chore;
   /** By the name of the schedule. */
   #failures = new Map<string, { readonly reason: string; readonly atMs: number }>();
 
   constructor(components: SchedulerComponents) {
-    this.#c = components;
-    this.#chore = new Chore(components, {
+    super(components, {
       intervalMs: SCHEDULE_CHECK_MS,
       failure: 'the schedules of snapshots could not be followed',
       run: () => this.#follow(),
     });
-  }
-
-  /** Resolves when all schedules were followed. Never rejects. */
-  wake(): Promise<void> {
-    return this.#chore.wake();
+    this.#c = components;
   }
 
   /** What an operator must know. Undefined: all schedules work. */
@@ -53,7 +47,7 @@ export class Scheduler {
     return undefined;
   }
 
-  async #follow(): Promise<boolean> {
+  async #follow(): Promise<number> {
     const { catalog, timers, logger } = this.#c;
     const { schedules } = await catalog.read();
     this.#failures = new Map([...this.#failures].filter(([name]) => schedules.some((s) => s.name === name)));
@@ -69,7 +63,7 @@ export class Scheduler {
         logger.warn({ err: error, schedule: schedule.name }, 'a scheduled snapshot was not taken');
       }
     }
-    return schedules.length > 0;
+    return schedules.length > 0 ? SCHEDULE_CHECK_MS : UNTIL_WOKEN;
   }
 
   async #takeIfDue(schedule: Schedule): Promise<void> {

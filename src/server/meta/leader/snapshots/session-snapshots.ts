@@ -4,7 +4,7 @@ import { scheduleOfSession, sessionOf } from '../../../../core/namespace/history
 import { sessionKey } from '../../../../core/namespace/keys.ts';
 import type { RowSource } from '../../../../core/namespace/types.ts';
 import type { Snapshot } from '../../../../gen/ringfs/v1/namespace.ts';
-import { Chore, type ChoreComponents } from '../../replica/chore.ts';
+import { Chore, type ChoreComponents, UNTIL_WOKEN } from '../../../../ports/chore.ts';
 import type { Catalog } from './catalog.ts';
 
 /** One for each clone under way. */
@@ -24,23 +24,18 @@ export interface SessionSnapshotsComponents extends ChoreComponents {
 const nameOf = (request: Uint8Array): string => `clone-${toHex(request.subarray(0, NAME_BYTES))}`;
 
 /** The snapshots that clones read. They end with their session, so a killed client leaves none. */
-export class SessionSnapshots {
+export class SessionSnapshots extends Chore {
   readonly #c: SessionSnapshotsComponents;
-  readonly #chore: Chore;
   /** The requests under way, which the catalog does not count yet. */
   readonly #taking = new Set<{ readonly session: number; readonly name: string; isReleased: boolean }>();
 
   constructor(components: SessionSnapshotsComponents) {
-    this.#c = components;
-    this.#chore = new Chore(components, {
+    super(components, {
       intervalMs: CHECK_MS,
       failure: 'the snapshot of a clone could not be deleted',
       run: () => this.#removeAbandoned(),
     });
-  }
-
-  wake(): void {
-    void this.#chore.wake();
+    this.#c = components;
   }
 
   /** Throws EAGAIN if the session has too many, and what Snapshots.take throws. */
@@ -64,7 +59,7 @@ export class SessionSnapshots {
       return snapshot;
     } finally {
       this.#taking.delete(taking);
-      this.wake();
+      void this.wake();
     }
   }
 
@@ -81,7 +76,7 @@ export class SessionSnapshots {
     return (await this.#c.catalog.read()).snapshots.filter((snapshot) => sessionOf(snapshot) === session);
   }
 
-  async #removeAbandoned(): Promise<boolean> {
+  async #removeAbandoned(): Promise<number> {
     const { catalog, state, remove } = this.#c;
     let areLeft = false;
     for (const snapshot of (await catalog.read()).snapshots) {
@@ -90,6 +85,6 @@ export class SessionSnapshots {
       if ((await state.get(sessionKey(session))) === undefined) await remove(snapshot);
       else areLeft = true;
     }
-    return areLeft;
+    return areLeft ? CHECK_MS : UNTIL_WOKEN;
   }
 }

@@ -23,9 +23,9 @@ export interface SnapshotsComponents {
   readonly timers: Timers;
   readonly logger: Logger;
   readonly sweeper: Pick<Sweeper, 'wake' | 'deleted' | 'released'>;
-  /** A schedule was set or removed. */
   /** Makes a moment of history with all applied changes. */
   readonly cut: () => Promise<unknown>;
+  /** A schedule was set or removed. */
   readonly onSchedules: () => void;
   readonly lead: {
     readonly coherence: Coherence;
@@ -116,7 +116,7 @@ export class Snapshots {
     // A mirror takes one for its session every few seconds.
     const level = sessionOf(value) === undefined ? 'info' : 'debug';
     logger[level]({ name, path, moment, silentClients }, 'took a snapshot');
-    if (sessionOf(value) === undefined) this.#c.sweeper.wake();
+    if (sessionOf(value) === undefined) void this.#c.sweeper.wake();
     // The snapshot may have a change that a third client does not show yet.
     await lead.leases.allSettled(0);
     lead.check();

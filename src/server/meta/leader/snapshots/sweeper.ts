@@ -7,6 +7,7 @@ import { Thinning } from '../../../../core/namespace/history/thinning.ts';
 import { type KeyRange, tableRange } from '../../../../core/namespace/keys.ts';
 import type { Row } from '../../../../core/namespace/types.ts';
 import type { HistoryRow } from '../../../../gen/ringfs/v1/rows.ts';
+import { Chore, type ChoreComponents, UNTIL_WOKEN } from '../../../../ports/chore.ts';
 import {
   PAST_ROW_BYTES,
   SWEEP_CHECK_MS,
@@ -15,7 +16,6 @@ import {
   SWEEP_PAGE_ROWS,
   SWEEP_PAUSE_FACTOR,
 } from '../../limits.ts';
-import { Chore, type ChoreComponents } from '../../replica/chore.ts';
 import { pauseAfterStep } from '../../replica/pace.ts';
 import { proposeOrFail } from '../../replica/propose.ts';
 import type { Replica } from '../../replica/replica.ts';
@@ -42,9 +42,8 @@ const NOTHING_LEFT: Left = { rows: 0, historyBytes: 0, limits: '' };
  * Deletes the rows of the past that neither history nor a snapshot needs. The rows have the whole
  * state, so a pass may end at any point.
  */
-export class Sweeper {
+export class Sweeper extends Chore {
   readonly #c: SweeperComponents;
-  readonly #chore: Chore;
   /** The snapshots that the last whole pass began with need each row that died up to this index. */
   #judgedUpTo = 0;
   #left = NOTHING_LEFT;
@@ -56,23 +55,18 @@ export class Sweeper {
   #waiting = 0;
 
   constructor(components: SweeperComponents) {
-    this.#c = components;
-    this.#chore = new Chore(components, {
+    super(components, {
       intervalMs: SWEEP_CHECK_MS,
       failure: 'rows of the past could not be removed',
       run: () => this.#consider(),
     });
-  }
-
-  /** Begins a pass, if one is needed. */
-  wake(): void {
-    void this.#chore.wake();
+    this.#c = components;
   }
 
   /** Resolves after a hurried pass. Never rejects. */
   async sweepNow(): Promise<void> {
     this.#waiting++;
-    await this.#chore.wake();
+    await this.wake();
     this.#waiting--;
   }
 
@@ -86,13 +80,13 @@ export class Sweeper {
   /** A snapshot was deleted, so all rows must be judged again. */
   deleted(): void {
     this.#deletions++;
-    this.wake();
+    void this.wake();
   }
 
   /** Like `deleted`, but without a hurry. A mirror gives up a snapshot every few seconds. */
   released(): void {
     this.#releases++;
-    this.#chore.soon();
+    this.soon();
   }
 
   /** An estimate of the bytes in the rows that history keeps. */
@@ -101,7 +95,7 @@ export class Sweeper {
     return journalBytes + this.#left.historyBytes + Math.max(0, pastRows - this.#left.rows) * PAST_ROW_BYTES;
   }
 
-  async #consider(): Promise<boolean> {
+  async #consider(): Promise<number> {
     const { replica, catalog, ticker, scopes } = this.#c;
     const { state: source } = replica;
     const index = replica.appliedIndex();
@@ -123,7 +117,8 @@ export class Sweeper {
     }
     this.#deletionsSwept = deletions;
     this.#releasesSwept = releases;
-    return releases !== this.#releases || totals.snapshots + totals.keepSeconds + totals.moments > 0;
+    const goesOn = releases !== this.#releases || totals.snapshots + totals.keepSeconds + totals.moments > 0;
+    return goesOn ? SWEEP_CHECK_MS : UNTIL_WOKEN;
   }
 
   /** Returns the number of deleted rows. */

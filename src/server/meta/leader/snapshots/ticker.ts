@@ -1,7 +1,7 @@
 import type { HistoryRow } from '../../../../gen/ringfs/v1/rows.ts';
+import type { ChoreComponents } from '../../../../ports/chore.ts';
 import type { Instant, TimerHandle } from '../../../../ports/clock.ts';
 import { TICK_IDLE_MS, TICK_INTERVAL_MS, TICK_QUIET_MS } from '../../limits.ts';
-import type { ChoreComponents } from '../../replica/chore.ts';
 import { proposeCommand } from '../../replica/propose.ts';
 import { isTransient, type Replica } from '../../replica/replica.ts';
 

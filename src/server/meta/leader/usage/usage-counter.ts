@@ -5,7 +5,7 @@ import { nextCount, readOwnerSums, readSums, readUsageState } from '../../../../
 import { REPORTS_PER_ROLL_UP_MAX } from '../../../../core/namespace/usage/roll-up.ts';
 import { isAllCounted, queueLength } from '../../../../core/namespace/usage/tables.ts';
 import { type QuotaId, QuotaKind, type Usage } from '../../../../gen/ringfs/v1/usage.ts';
-import { Chore, type ChoreComponents } from '../../replica/chore.ts';
+import { Chore, type ChoreComponents, UNTIL_WOKEN } from '../../../../ports/chore.ts';
 import { proposeCommand } from '../../replica/propose.ts';
 import type { Replica } from '../../replica/replica.ts';
 
@@ -23,26 +23,19 @@ export interface UsageCounterComponents extends ChoreComponents {
  * Counts the inodes of an upgraded cluster and rolls usage up, for one term of the leader. See
  * docs/internals/usage.md.
  */
-export class UsageCounter {
+export class UsageCounter extends Chore {
   readonly #c: UsageCounterComponents;
-  readonly #chore: Chore;
 
   constructor(components: UsageCounterComponents) {
+    super(components, { intervalMs: RETRY_MS, failure: 'usage was not counted', run: () => this.#work() });
     this.#c = components;
-    const failure = 'usage was not counted';
-    this.#chore = new Chore(components, { intervalMs: RETRY_MS, failure, run: () => this.#work() });
-  }
-
-  /** Must be called when the term begins. */
-  start(): void {
-    void this.#chore.wake();
   }
 
   applied(index: number, outcome: ApplyOutcome): void {
     if ((outcome.usageQueued ?? 0) < QUEUED_MAX && outcome.levelRaised === undefined) return;
     // Commands are announced before reads see them.
     this.#c.replica.waitApplied(index).then(
-      () => this.#chore.wake(),
+      () => this.wake(),
       () => undefined,
     );
   }
@@ -80,7 +73,7 @@ export class UsageCounter {
   }
 
   /** One command at a time, so the commits of clients get their turns. */
-  async #work(): Promise<false> {
+  async #work(): Promise<number> {
     const { replica, signal, logger } = this.#c;
     while (!signal.aborted) {
       const state = await readUsageState(replica.state);
@@ -95,6 +88,6 @@ export class UsageCounter {
         if (value.end === state.uncountedEnd) logger.info({}, 'the usage of all inodes is counted');
       } else break;
     }
-    return false;
+    return UNTIL_WOKEN;
   }
 }

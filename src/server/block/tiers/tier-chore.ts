@@ -1,4 +1,5 @@
 import { forEachLimited } from '../../../base/async.ts';
+import { Chore, UNTIL_WOKEN } from '../../../ports/chore.ts';
 import { ObjectStoreError } from '../../../ports/object-store.ts';
 import { BlockRequestError } from '../wire.ts';
 import { FORMS_IN_FLIGHT_MAX, RETRY_INTERVAL_MS } from './limits.ts';
@@ -7,7 +8,7 @@ import type { TierParts } from './parts.ts';
 /** A round ends after so many failures in a row. The cause is then not in single blocks. */
 const FAILURES_IN_A_ROW_MAX = 16;
 
-/** One pass of a task. */
+/** One run of a TierChore. */
 export class Round {
   /** Items that a later round should try again. */
   left = 0;
@@ -41,85 +42,57 @@ export class Round {
 const isExpected = (error: unknown): error is Error =>
   error instanceof ObjectStoreError || error instanceof BlockRequestError;
 
-export interface TaskPlan {
+/** A chore in rounds. It plans none by itself: each answer of the leader calls `poll`. */
+export abstract class TierChore<Parts extends TierParts = TierParts> extends Chore {
   /** For the log and the status, such as `conversion`. */
-  readonly name: string;
-  /** Undefined: there is nothing to do. A round begins at once when the text changes. */
-  occasion(): string | undefined;
-  /** The pause between two rounds. */
-  intervalMs(): number;
-  run(round: Round): Promise<void>;
-}
-
-/**
- * Background work in rounds, one at a time. It has no timer: each answer of the leader calls
- * `poll`.
- */
-export class Task {
-  readonly #parts: TierParts;
-  readonly #plan: TaskPlan;
-  #running: Promise<void> | undefined;
+  protected abstract readonly name: string;
+  protected readonly parts: Parts;
   #occasion: string | undefined;
   #endedMs = 0;
   /** The last round that has ended. Undefined if there is nothing to do. */
   last: Round | undefined;
 
-  constructor(parts: TierParts, plan: TaskPlan) {
-    this.#parts = parts;
-    this.#plan = plan;
+  constructor(parts: Parts) {
+    super(parts, { intervalMs: UNTIL_WOKEN, failure: 'a round has failed', run: () => this.#round() });
+    this.parts = parts;
   }
 
+  /** Undefined: there is nothing to do. A round begins at once when the result changes. */
+  protected abstract occasion(): string | undefined;
+  /** The pause between two rounds. */
+  protected abstract intervalMs(): number;
+  protected abstract run(round: Round): Promise<void>;
+
   get problem(): string | undefined {
-    return this.last?.problem && `${this.#plan.name} waits: ${this.last.problem}`;
+    return this.last?.problem && `${this.name} waits: ${this.last.problem}`;
   }
 
   poll(): void {
-    if (this.#running !== undefined) return;
-    const occasion = this.#plan.occasion();
+    if (this.isRunning) return;
+    const occasion = this.occasion();
     if (occasion === undefined) {
       [this.last, this.#occasion] = [undefined, undefined];
       return;
     }
-    const intervalMs = Math.min(
-      this.#plan.intervalMs(),
-      this.last?.left ? RETRY_INTERVAL_MS : Number.POSITIVE_INFINITY,
-    );
-    const isDue = this.#parts.timers.nowMs() - this.#endedMs >= intervalMs;
-    if (isDue || occasion !== this.#occasion) void this.#begin();
+    const intervalMs = Math.min(this.intervalMs(), this.last?.left ? RETRY_INTERVAL_MS : UNTIL_WOKEN);
+    const isDue = this.parts.timers.nowMs() - this.#endedMs >= intervalMs;
+    if (isDue || occasion !== this.#occasion) void this.wake();
   }
 
-  /** Resolves after a whole round that has begun after the call. Never rejects. */
-  async now(): Promise<void> {
-    await this.#running;
-    await (this.#running ?? this.#begin());
-  }
-
-  /** Never rejects. */
-  async ended(): Promise<void> {
-    await this.#running;
-  }
-
-  #begin(): Promise<void> {
-    this.#occasion = this.#plan.occasion();
-    this.#running = this.#run().finally(() => {
-      this.#running = undefined;
-    });
-    return this.#running;
-  }
-
-  async #run(): Promise<void> {
-    const { timers, logger, signal } = this.#parts;
+  async #round(): Promise<void> {
+    const { timers, logger, signal } = this.parts;
     const round = new Round(signal);
+    this.#occasion = this.occasion();
     try {
-      await this.#plan.run(round);
+      await this.run(round);
     } catch (error) {
-      if (signal.aborted) return;
-      if (!isExpected(error)) logger.error({ err: error }, `${this.#plan.name} has failed`);
+      signal.throwIfAborted();
+      if (!isExpected(error)) logger.error({ err: error }, `${this.name} has failed`);
       round.left++;
       round.problem = (error as Error).message;
     }
     if (round.problem !== undefined && this.last?.problem === undefined) {
-      logger.warn({ reason: round.problem }, `${this.#plan.name} waits`);
+      logger.warn({ reason: round.problem }, `${this.name} waits`);
     }
     this.last = round;
     this.#endedMs = timers.nowMs();
