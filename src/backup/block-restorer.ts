@@ -2,20 +2,16 @@ import { defined } from '../base/assert.ts';
 import { forEachLimited, TaskGroup } from '../base/async.ts';
 import { fromHex } from '../base/bytes.ts';
 import type { BlockId } from '../base/ids.ts';
-import { LruMap } from '../base/lru-map.ts';
+import { BlockUploader } from '../client/tree/block-uploader.ts';
 import { extentsByBlock, type UsedRanges } from '../content/used-ranges.ts';
 import { extentsSentBy } from '../core/namespace/operations.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 import type { HashedBlock } from '../ports/block-store.ts';
-import { BlocksMissing, type MetaService } from '../ports/meta-service.ts';
+import type { MetaService } from '../ports/meta-service.ts';
 import { DamageError } from './backup-error.ts';
 import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 import { idOf, type Repository } from './repository.ts';
 import { isLoose, type Packs, packsOf } from './restored-packs.ts';
-
-/** Blocks that are known to be in the ring. The files of a pack are near each other in a tree. */
-const STORED_BLOCKS_MAX = 65_536;
-const COMMIT_TRIES_MAX = 3;
 
 export interface BlockRestorerComponents {
   readonly repository: Repository;
@@ -38,8 +34,7 @@ export class BlockRestorer {
   usedRanges: ReadonlyMap<BlockId, UsedRanges> = new Map();
   readonly #c: BlockRestorerComponents;
   readonly #puts = new TaskGroup(BLOCKS_IN_FLIGHT_MAX);
-  /** The index that was known before each put. */
-  readonly #stored = new LruMap<BlockId, number>(STORED_BLOCKS_MAX);
+  readonly #uploader: BlockUploader;
   /** The blocks that the ring has got in place of those in `usedRanges`. */
   readonly #trimmed = new Map<BlockId, Pick<Extent, 'blockId' | 'blockLength'>>();
   /** The extents whose commit will put them into a pack, with the paths of their files. */
@@ -47,40 +42,31 @@ export class BlockRestorer {
 
   constructor(components: BlockRestorerComponents) {
     this.#c = components;
+    const { present: meta, uid } = components;
+    const putAgain = this.#put.bind(this);
+    this.#uploader = new BlockUploader({ meta, uid, inFlightMax: BLOCKS_IN_FLIGHT_MAX, putAgain });
   }
 
   /** Resolves when the blocks of one operation are on their way. `path` is for an error's text. */
   async prepare(extents: readonly Extent[], path: Uint8Array): Promise<void> {
     for (const [id, uses] of extentsByBlock(extents)) {
       if (isLoose(uses)) for (const extent of uses) this.#loose.set(extent, path);
-      else if (this.#stored.get(id) === undefined) {
+      else if (!this.#uploader.has(id)) {
         this.uncommittedBytes += uses[0]!.blockLength;
-        await this.#puts.start(() => naming(path, this.#put(uses[0]!)));
+        await this.#puts.start(() => naming(path, this.#uploader.track(id, this.#put(id, uses[0]!))));
       }
     }
   }
 
   async commit(ops: readonly Op[]): ReturnType<MetaService['commit']> {
-    const { present, put, uid } = this.#c;
     const all = ops.flatMap(extentsSentBy);
-    const others = extentsByBlock(all.filter((extent) => !this.#loose.has(extent)));
+    const others = all.filter((extent) => !this.#loose.has(extent));
     await this.#puts.finish();
     const packs = await this.#packsOf(all.filter((extent) => this.#loose.has(extent)));
     this.uncommittedBytes = 0;
     const placed = ops.map((op) => this.#placed(op, packs));
-    for (let tries = 1; ; tries++) {
-      const uploadedAt = Math.min(
-        present.seenIndex(),
-        ...[...others.keys()].map((id) => this.#stored.get(id) ?? 0),
-      );
-      await forEachLimited(packs.blocks, BLOCKS_IN_FLIGHT_MAX, put);
-      try {
-        return await present.commit(placed, { uploadedAt, uid });
-      } catch (error) {
-        if (!(error instanceof BlocksMissing) || tries === COMMIT_TRIES_MAX) throw error;
-      }
-      await forEachLimited([...others.values()], BLOCKS_IN_FLIGHT_MAX, (uses) => this.#put(uses[0]!));
-    }
+    const putPacks = (): Promise<void> => forEachLimited(packs.blocks, BLOCKS_IN_FLIGHT_MAX, this.#c.put);
+    return await this.#uploader.commit(placed, others, putPacks);
   }
 
   async #packsOf(loose: readonly Extent[]): Promise<Packs> {
@@ -110,16 +96,18 @@ export class BlockRestorer {
     return { body: { ...body, value: { ...body.value, extents } } };
   }
 
-  async #put(extent: Extent): Promise<void> {
+  /** Resolves with the index that was known before. */
+  async #put(id: BlockId, extent: Extent): Promise<number> {
     const { repository, present, put } = this.#c;
-    const id = idOf(extent.blockId);
-    this.#stored.set(id, present.seenIndex());
-    const whole = await this.#blockOf(extent);
+    const uploadedAt = present.seenIndex();
+    let block = await this.#blockOf(extent);
     const used = this.usedRanges.get(id);
-    if (used === undefined) return await put(whole);
-    const block = repository.blockOf(used.trim(repository.contentOf(whole)));
-    this.#trimmed.set(id, { blockId: fromHex(block.id), blockLength: block.data.length });
+    if (used !== undefined) {
+      block = repository.blockOf(used.trim(repository.contentOf(block)));
+      this.#trimmed.set(id, { blockId: fromHex(block.id), blockLength: block.data.length });
+    }
     await put(block);
+    return uploadedAt;
   }
 
   async #blockOf({ blockId, blockLength }: Extent, known?: HashedBlock): Promise<HashedBlock> {

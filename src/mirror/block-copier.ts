@@ -1,14 +1,14 @@
 import { Semaphore } from '../base/async.ts';
 import { FsError } from '../base/errno.ts';
 import type { BlockId } from '../base/ids.ts';
-import { LruMap } from '../base/lru-map.ts';
 import type { RateLimiter } from '../base/rate-limiter.ts';
-import { blockOf } from '../content/extents.ts';
+import { BlockUploader } from '../client/tree/block-uploader.ts';
+import { extentsByBlock } from '../content/used-ranges.ts';
 import { extentsSentBy } from '../core/namespace/operations.ts';
 import type { Extent, Op } from '../gen/ringfs/v1/namespace.ts';
 import { BlockLost } from '../ports/block-service.ts';
-import { BlocksMissing, type MetaService } from '../ports/meta-service.ts';
-import { BLOCKS_IN_FLIGHT_MAX, COMMIT_TRIES_MAX, STORED_BLOCKS_MAX } from './limits.ts';
+import type { MetaService } from '../ports/meta-service.ts';
+import { BLOCKS_IN_FLIGHT_MAX } from './limits.ts';
 import { type Site, unlessLost } from './site.ts';
 
 export interface BlockCopierComponents {
@@ -18,27 +18,24 @@ export interface BlockCopierComponents {
   readonly signal: AbortSignal;
 }
 
-function byBlock(extents: readonly Extent[]): Map<BlockId, Extent> {
-  return new Map(
-    extents.flatMap((extent) => (extent.blockId.length > 0 ? [[blockOf(extent)!, extent]] : [])),
-  );
-}
-
 /** Puts the blocks that the standby lacks into its ring, ahead of the commits that name them. */
 export class BlockCopier {
   blocks = 0;
   readonly #c: BlockCopierComponents;
   readonly #inFlight = new Semaphore(BLOCKS_IN_FLIGHT_MAX);
-  /**
-   * An index that was known before the block was put, or before it was found to have references.
-   */
-  readonly #stored = new LruMap<BlockId, Promise<number>>(STORED_BLOCKS_MAX);
-
+  readonly #uploader: BlockUploader;
   /** Blocks that neither side has. */
   readonly #lost = new Set<BlockId>();
 
   constructor(components: BlockCopierComponents) {
     this.#c = components;
+    this.#uploader = new BlockUploader({
+      meta: components.to.meta,
+      uid: 0,
+      inFlightMax: BLOCKS_IN_FLIGHT_MAX,
+      putAgain: (id, extent) => this.#copyAgain(id, extent),
+      signal: components.signal,
+    });
   }
 
   /**
@@ -46,35 +43,24 @@ export class BlockCopier {
    */
   async prepare(extents: readonly Extent[]): Promise<Extent | undefined> {
     const { to, bandwidth, signal } = this.#c;
-    const blocks = byBlock(extents);
-    const unknown = [...blocks].filter(([id]) => this.#stored.get(id) === undefined);
+    const blocks = extentsByBlock(extents);
+    const unknown = [...blocks].filter(([id]) => !this.#uploader.has(id));
     const askedAt = to.meta.seenIndex();
-    const ids = unknown.map(([, { blockId }]) => blockId);
+    const ids = unknown.map(([, [extent]]) => extent!.blockId);
     const known = ids.length === 0 ? Promise.resolve([]) : to.meta.mirror.knownBlocks(ids, signal);
-    for (const [at, [id, extent]] of unknown.entries()) {
+    for (const [at, [id, [extent]]] of unknown.entries()) {
       const stored = known.then(async (found) =>
-        found[at] === true && (await this.#isOnStandby(id)) ? askedAt : this.#copy(id, extent),
+        found[at] === true && (await this.#isOnStandby(id)) ? askedAt : this.#copy(id, extent!),
       );
-      this.#stored.set(id, stored);
+      void this.#uploader.track(id, stored);
     }
     const inline = extents.reduce((sum, extent) => sum + extent.inline.length, 0);
-    await Promise.all([bandwidth.take(inline, signal, 'end'), this.#uploadedAt(blocks.keys())]);
-    return [...blocks].find(([id]) => this.#lost.has(id))?.[1];
+    await Promise.all([bandwidth.take(inline, signal, 'end'), this.#uploader.uploadedAt(blocks.keys())]);
+    return [...blocks].find(([id]) => this.#lost.has(id))?.[1][0];
   }
 
-  async commit(ops: readonly Op[]): ReturnType<MetaService['commit']> {
-    const { to, signal } = this.#c;
-    const blocks = byBlock(ops.flatMap(extentsSentBy));
-    for (let tries = 1; ; tries++) {
-      const uploadedAt = await this.#uploadedAt(blocks.keys());
-      signal.throwIfAborted();
-      try {
-        return await to.meta.commit(ops, { uploadedAt, uid: 0 });
-      } catch (error) {
-        if (!(error instanceof BlocksMissing) || tries === COMMIT_TRIES_MAX) throw error;
-      }
-      for (const [id, extent] of blocks) this.#stored.set(id, this.#copyAgain(id, extent));
-    }
+  commit(ops: readonly Op[]): ReturnType<MetaService['commit']> {
+    return this.#uploader.commit(ops, ops.flatMap(extentsSentBy));
   }
 
   /** `prepare` has told of no loss, so a commit must not pass over one now. */
@@ -83,11 +69,6 @@ export class BlockCopier {
     const uploadedAt = await this.#copy(id, extent);
     if (!wasLost && this.#lost.has(id)) throw new BlockLost(id);
     return uploadedAt;
-  }
-
-  async #uploadedAt(ids: Iterable<BlockId>): Promise<number> {
-    const indexes = await Promise.all([...ids].map((id) => this.#stored.get(id) ?? Promise.resolve(0)));
-    return Math.min(this.#c.to.meta.seenIndex(), ...indexes);
   }
 
   /** A row does not prove that the ring still has the block. An undo has nowhere else to get it. */

@@ -6,11 +6,8 @@ export const BLOCKS_IN_FLIGHT_MAX = 8;
 
 /** So that the blocks of one operation are stored in a short time. */
 export const EXTENTS_PER_OP = 16;
-/**
- * Blocks that are known to be on the standby. The files of a pack are near each other in a tree.
- */
-export const STORED_BLOCKS_MAX = 65_536;
-export const COMMIT_TRIES_MAX = 3;
+/** Blocks that a verification remembers. The files of a pack are near each other in a tree. */
+export const CHECKED_BLOCKS_MAX = 65_536;
 
 /** A step that has met another process, or a new leader, is tried so often. */
 export const STEP_TRIES_MAX = 5;

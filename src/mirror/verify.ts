@@ -13,9 +13,9 @@ import { ALL_CHANGED, type Baseline, MomentBaseline, NOTHING_CHANGED } from './b
 import { COMPARED } from './inode-writer.ts';
 import {
   BLOCKS_IN_FLIGHT_MAX,
+  CHECKED_BLOCKS_MAX,
   DIRECTORIES_IN_FLIGHT_MAX,
   FILES_IN_FLIGHT_MAX,
-  STORED_BLOCKS_MAX,
 } from './limits.ts';
 import { type Pair, pairedPages, type Trees } from './paired-pages.ts';
 import { needsRejoin, relationOf, sidesOf } from './pairing.ts';
@@ -58,7 +58,7 @@ class Comparison {
   readonly #files = new Semaphore(FILES_IN_FLIGHT_MAX);
   readonly #readsBlocks: boolean;
   readonly #reading = new Semaphore(BLOCKS_IN_FLIGHT_MAX);
-  readonly #readable = new LruMap<BlockId, Promise<boolean>>(STORED_BLOCKS_MAX);
+  readonly #readable = new LruMap<BlockId, Promise<boolean>>(CHECKED_BLOCKS_MAX);
 
   constructor(sites: readonly [Site, Site], trees: Trees, baseline: Baseline, readsBlocks: boolean) {
     this.#readsBlocks = readsBlocks;

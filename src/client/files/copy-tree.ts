@@ -10,8 +10,8 @@ export interface SourceEntry {
 }
 
 /** The two ends of a copy. Each may be a cluster or a local disk. */
-export interface CopyEnds<E extends SourceEntry> {
-  /** The root, and everything below it. A directory comes before its entries. */
+export interface CopyEnds<E extends Pick<SourceEntry, 'type'>> {
+  /** The root, and everything below it. Each directory is made before the next entry is read. */
   entries(): AsyncIterable<E>;
   /** Accepts an existing directory. */
   makeDirectory(entry: E): Promise<void>;
@@ -38,15 +38,15 @@ export interface CopyTreeOptions<E> {
   /** Files that are copied at the same time. */
   readonly filesAtOnce: number;
   readonly onProgress?: (sums: Readonly<CopySums>) => void;
-  /** A file that could not be copied. The others are copied nevertheless. */
-  readonly onFailure: (entry: E, error: unknown) => void;
+  /** Gets each file that could not be copied. Without it, the first such file ends the copy. */
+  readonly onFailure?: (entry: E, error: unknown) => void;
 }
 
 /**
  * Copies a tree: directories in order, files and links several at a time. A directory that cannot
  * be made ends the copy, because nothing below it could be copied.
  */
-export async function copyTree<E extends SourceEntry>(
+export async function copyTree<E extends Pick<SourceEntry, 'type'>>(
   ends: CopyEnds<E>,
   { filesAtOnce, onProgress, onFailure }: CopyTreeOptions<E>,
 ): Promise<CopySums> {
@@ -59,6 +59,7 @@ export async function copyTree<E extends SourceEntry>(
       else if (!(await ends.copyFile(entry, (count) => (sums.bytes += count)))) sums.unchanged++;
       sums.files++;
     } catch (error) {
+      if (onFailure === undefined) throw error;
       sums.failed++;
       onFailure(entry, error);
     }

@@ -1,8 +1,9 @@
 import { randomUUID } from 'node:crypto';
-import { TaskGroup } from '../../../../base/async.ts';
 import { FsError } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
-import { isDirectory, isRegular, isSymlink } from '../../../../base/posix.ts';
+import { isDirectory, isRegular } from '../../../../base/posix.ts';
+import { type CopyEnds, copyTree } from '../../../../client/files/copy-tree.ts';
+import { type FileType, fileTypeOf } from '../../../../client/files/file-info.ts';
 import { makeDirectory } from '../../../../client/files/make-directory.ts';
 import { newMode } from '../../../../client/files/new-mode.ts';
 import type { OpenFile } from '../../../../client/files/open-file.ts';
@@ -85,7 +86,7 @@ async function copyBeside(call: Call, source: Existing, destination: Resource, d
   const hidden = { parent: entryOf(destination).parent, name: Buffer.from(`.ringfs-copy-${randomUUID()}`) };
   const work = { tree, ctx: { ...ctx, caller: await ownerAt(call, destination) } };
   try {
-    await copyTree(work, source.attr, hidden, deep);
+    await copyTree(endsOf(work, source.attr, hidden, deep), { filesAtOnce: DAV_COPIES_IN_FLIGHT_MAX });
     const current = await locate(call, destination.asked, false);
     checkOverwrite(call, current);
     await permit(call, source, [{ resource: current, kind: 'remove' }]);
@@ -103,41 +104,50 @@ function checkSize(entries: number, depth: number): void {
   throw new GatewayError('FORBIDDEN', `one COPY takes at most ${limits}`);
 }
 
+interface Copied {
+  readonly type: FileType;
+  readonly source: Attr;
+  readonly to: Entry;
+  /** The copy of a directory. */
+  made?: Attr;
+}
+
+/** The copy of a directory is open to its owner until it is filled. */
+const lentBits = ({ mode }: Attr): number => 0o700 & ~mode;
+
 /** Symbolic links stay links. Devices, pipes and sockets are left out. */
-async function copyTree(work: Work, top: Attr, place: Entry, deep: boolean): Promise<void> {
+function endsOf(work: Work, top: Attr, place: Entry, deep: boolean): CopyEnds<Copied> {
   const { tree, ctx } = work;
-  const files = new TaskGroup(DAV_COPIES_IN_FLIGHT_MAX);
+  const paging = { limit: DAV_LIST_ENTRIES, signal: ctx.signal };
   let entries = 0;
-  /** Directories that are open to their owner only until they are filled. The deepest first. */
-  const widened: Pick<Attr, 'ino' | 'mode'>[] = [];
-  const copyEntry = async (source: Attr, to: Entry, depth: number): Promise<void> => {
+  async function* walk(source: Attr, to: Entry, depth: number): AsyncGenerator<Copied> {
     checkSize(entries++, depth);
-    if (isRegular(source)) {
-      await files.start(() => replaceFile(tree, to, undefined, { ...contentOf(work, source), ...ctx }));
-    } else if (isSymlink(source)) {
+    const entry: Copied = { type: fileTypeOf(source.mode), source, to };
+    yield entry;
+    if (entry.made === undefined || !deep) return;
+    const parent = entry.made.ino as Ino;
+    for await (const page of listAll(tree.meta, source.ino as Ino, paging)) {
+      for (const { name, attr } of page) yield* walk(attr, { parent, name }, depth + 1);
+    }
+  }
+  return {
+    entries: () => walk(top, place, 0),
+    async makeDirectory(entry) {
+      const { source, to } = entry;
+      const limit = await sourceModeOf(work, source)(to.parent);
+      const { caller, mode } = newMode('directory', ctx.caller, undefined, limit | lentBits(source));
+      entry.made = await makeDirectory({ ...ctx, caller }, tree, to, mode);
+      await setXattrs(work, entry.made.ino as Ino, await xattrsOf(work, source, isCopied));
+    },
+    async finishDirectory({ source, made }) {
+      const lent = lentBits(source);
+      if (lent !== 0) await tree.files.setattr(ctx, made!.ino as Ino, { mode: made!.mode & 0o7777 & ~lent });
+    },
+    copyFile: ({ source, to }) =>
+      replaceFile(tree, to, undefined, { ...contentOf(work, source), ...ctx }).then(() => true),
+    async copyLink({ source, to }) {
       const { ino } = await tree.files.symlink(ctx, to.parent, to.name, source.symlinkTarget);
       tree.files.forget(ino as Ino, 1);
-    } else if (isDirectory(source)) {
-      const lent = 0o700 & ~source.mode;
-      const limit = await sourceModeOf(work, source)(to.parent);
-      const { caller, mode } = newMode('directory', ctx.caller, undefined, limit | lent);
-      const made = await makeDirectory({ ...ctx, caller }, tree, to, mode);
-      const parent = made.ino as Ino;
-      if (lent !== 0) widened.unshift({ ino: parent, mode: made.mode & 0o7777 & ~lent });
-      await setXattrs(work, parent, await xattrsOf(work, source, isCopied));
-      if (!deep) return;
-      for await (const page of listAll(tree.meta, source.ino as Ino, {
-        limit: DAV_LIST_ENTRIES,
-        signal: ctx.signal,
-      })) {
-        for (const { name, attr } of page) await copyEntry(attr, { parent, name }, depth + 1);
-      }
-    }
+    },
   };
-  try {
-    await copyEntry(top, place, 0);
-  } finally {
-    await files.finish();
-  }
-  for (const { ino, mode } of widened) await tree.files.setattr(ctx, ino as Ino, { mode });
 }

@@ -47,7 +47,7 @@ export async function move(call: Call): Promise<HttpReply> {
   await rightsOfTree(call.tree, call.ctx.signal)?.rename(from, entryOf(destination), 0);
   const vacated = await traitsOfDocument(call, source.attr);
   const document = await traitsToKeep(call, source, destination);
-  if (document === undefined || (await losesNothing(call, source, destination, document))) {
+  if (document === undefined || (await losesNothing(call, source, vacated, destination, document))) {
     await renameFile(call, source, destination);
     await locks.end([...ended, ...locks.on(destination.attr?.ino)]);
   } else {
@@ -58,15 +58,19 @@ export async function move(call: Call): Promise<HttpReply> {
   return empty(status);
 }
 
-/** Whether a rename has the same result as a save. It needs no room for a copy. */
+/**
+ * Whether a rename has the same result as a save. It needs no room for a copy. `known` are the
+ * traits of the source, if they have been read.
+ */
 async function losesNothing(
   { tree, ctx }: Call,
   source: Existing,
+  known: Traits | undefined,
   { attr: old }: Resource,
   document: Traits,
 ): Promise<boolean> {
   if (old !== undefined && old.nlink > 1) return false;
-  return hasTraits(await traitsOf({ tree: unchecked(tree), ctx }, source.attr), document);
+  return hasTraits(known ?? (await traitsOf({ tree: unchecked(tree), ctx }, source.attr)), document);
 }
 
 /** Saves the source as `PUT` would, and removes it. The file gets the dead properties of both. */
