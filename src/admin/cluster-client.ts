@@ -7,18 +7,31 @@ import type {
   ServerStatus,
 } from '../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
-import { CallDenied, callAdmin, fetchServerStatus } from '../io/grpc/admin-client.ts';
+import {
+  CallDenied,
+  CallUnknown,
+  callAdmin,
+  type ReplyOf,
+  type RequestOf,
+  type UnaryName,
+} from '../io/grpc/admin-client.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { CliError } from '../text/cli-error.ts';
 import { votersThatMayFail } from './health/voters.ts';
 import { deniedError, isRejection, noServersError } from './no-servers.ts';
-import { askServers, leaderAmong, membersKnownTo, type StatusCalls } from './server-statuses.ts';
+import {
+  askServers,
+  leaderAmong,
+  membersKnownTo,
+  STATUS_CALLS,
+  type StatusCalls,
+} from './server-statuses.ts';
 
 const ASK_TIMEOUT_MS = 3_000;
-const CLIENTS_TIMEOUT_MS = 10_000;
 const POLL_INTERVAL_MS = 200;
 /** Interval of progress lines while a new member catches up. */
 const PROGRESS_INTERVAL_MS = 2_000;
+const CALL_TIMEOUT_MS = 10_000;
 
 export type Change = NonNullable<ChangeMembersRequest['change']>;
 
@@ -40,7 +53,7 @@ export interface ClusterCalls extends StatusCalls {
 
 const timers = new SystemTimers();
 const PRODUCTION: ClusterCalls = {
-  fetchStatus: fetchServerStatus,
+  ...STATUS_CALLS,
   changeMembers: (address, change, timeoutMs) => callAdmin(address, 'changeMembers', { change }, timeoutMs),
   nowMs: () => timers.nowMs(),
   sleep: (ms) => timers.sleep(ms),
@@ -222,17 +235,13 @@ function membersOf(leader: ServerStatus): Member[] {
  * Makes a change if `change` is given, and lists the clients with keys of their own. Throws
  * CliError.
  */
-export function askForClients(
+export async function askForClients(
   cluster: ClusterClient,
   change: ClientsRequest['change'],
 ): Promise<readonly ClientState[]> {
-  return cluster.ask(async (leader) => {
-    const request = { change, checksPermissions: true };
-    const { result } = await callAdmin(leader, 'manageClients', request, CLIENTS_TIMEOUT_MS);
-    if (result?.$case === 'clients') return { done: result.value.clients };
-    if (result?.$case === 'refused') throw new CliError(result.value, 'see: ringfs client list');
-    return { retry: result?.$case === 'retry' ? result.value : 'the leader has changed' };
-  });
+  const request = { change, checksPermissions: true };
+  return (await askLeader(cluster, 'manageClients', request, { hint: 'see: ringfs client list' })).value
+    .clients;
 }
 
 /** Replaces the rights of the client `seen`, unless they have changed since. Throws CliError. */
@@ -249,3 +258,31 @@ export function changeRights(
 
 export const find = (members: readonly Member[], id: string): Member | undefined =>
   members.find((m) => m.id === id);
+
+/** The results that every call to the leader has. */
+type Declined = { $case: 'refused' | 'retry'; value: string } | { $case: 'notLeader' };
+type Answer<Name extends UnaryName> =
+  ReplyOf<Name> extends { result?: infer Result } ? Exclude<Result, Declined | undefined> : never;
+
+/** Makes a call until a leader answers it. Throws CliError, with `hint` for a refusal. */
+export function askLeader<Name extends UnaryName>(
+  cluster: ClusterClient,
+  name: Name,
+  request: RequestOf<Name>,
+  { hint, timeoutMs = CALL_TIMEOUT_MS }: { readonly hint?: string; readonly timeoutMs?: number } = {},
+): Promise<Answer<Name>> {
+  return cluster.ask(async (leader) => {
+    const { result } = (await callAdmin(leader, name, request, timeoutMs).catch((error: unknown) => {
+      if (!(error instanceof CallUnknown)) throw error;
+      throw new CliError(
+        `the leader at ${leader} is of an earlier release, and does not know this request`,
+        'upgrade all servers, and then run: ringfs cluster upgrade',
+      );
+    })) as { readonly result?: Declined };
+    if (result === undefined || result.$case === 'notLeader') return { retry: 'the leader has changed' };
+    if (result.$case === 'retry') return { retry: result.value };
+    if (result.$case === 'refused' && typeof result.value === 'string')
+      throw new CliError(result.value, hint);
+    return { done: result as unknown as Answer<Name> };
+  });
+}

@@ -1,21 +1,15 @@
 import { VOTERS_GOAL_DEFAULT } from '../core/voters/plan.ts';
-import type { SetVotersGoal } from '../gen/ringfs/v1/namespace.ts';
-import { BlockNodeMode } from '../gen/ringfs/v1/namespace.ts';
-import { callAdmin } from '../io/grpc/admin-client.ts';
+import { BlockNodeMode, type SetVotersGoal } from '../gen/ringfs/v1/namespace.ts';
 import { PROMOTE_LAG_ENTRIES_MAX } from '../server/meta/limits.ts';
 import { CliError } from '../text/cli-error.ts';
 import type { Peer } from '../text/values.ts';
-import { askLeader } from './ask-leader.ts';
-import { type ClusterClient, find, type Member } from './cluster-client.ts';
+import { askLeader, type ClusterClient, find, type Member } from './cluster-client.ts';
 import { askServers } from './server-statuses.ts';
 
 /** The cluster's side of `init` and `join`. Each function can be repeated, and throws CliError. */
 
 export async function setVotersGoal(cluster: ClusterClient, goal: SetVotersGoal): Promise<void> {
-  await askLeader(
-    cluster,
-    async (leader, timeoutMs) => (await callAdmin(leader, 'keepVoters', goal, timeoutMs)).result,
-  );
+  await askLeader(cluster, 'keepVoters', goal);
 }
 
 /** Lets a new cluster choose its voters. A choice that an operator has made since then stays. */
@@ -113,16 +107,13 @@ async function hasMetadata(address: string): Promise<boolean> {
 }
 
 /** Whether the leader hears the block node. A draining or removed node is taken back. */
-function takesPart(cluster: ClusterClient, { id, address }: Peer): Promise<boolean> {
-  return askLeader(cluster, async (leader, timeoutMs) => {
-    const { result } = await callAdmin(leader, 'manageBlockNodes', {}, timeoutMs);
-    if (result?.$case !== 'nodes') return undefined;
-    const node = result.value.nodes.find(({ info }) => info?.id === id);
-    if (node === undefined || node.mode === BlockNodeMode.UNSPECIFIED) {
-      return { $case: 'done', value: node?.alive === true && node.info?.address === address };
-    }
-    const change = { id, mode: BlockNodeMode.UNSPECIFIED, force: false };
-    await callAdmin(leader, 'manageBlockNodes', { change }, timeoutMs);
-    return { $case: 'done', value: false };
+async function takesPart(cluster: ClusterClient, { id, address }: Peer): Promise<boolean> {
+  const answer = await askLeader(cluster, 'manageBlockNodes', {});
+  const node = answer.$case === 'nodes' ? answer.value.nodes.find(({ info }) => info?.id === id) : undefined;
+  if (node === undefined || node.mode === BlockNodeMode.UNSPECIFIED)
+    return node?.alive === true && node.info?.address === address;
+  await askLeader(cluster, 'manageBlockNodes', {
+    change: { id, mode: BlockNodeMode.UNSPECIFIED, force: false },
   });
+  return false;
 }

@@ -2,17 +2,18 @@ import { hostname } from 'node:os';
 import { getSystemErrorMap } from 'node:util';
 import { type ErrnoName, FsError } from '../base/errno.ts';
 import { Files } from '../client/files/files.ts';
-import { createLogger } from '../io/log/pino-logger.ts';
+import { createLogger, type LogLevel } from '../io/log/pino-logger.ts';
 import { SystemTimers } from '../io/os/system-timers.ts';
 import { requireEntrance } from '../library/history.ts';
-import { NoServersError, TreeClient } from '../library/tree-client.ts';
+import { NoServersError, TreeClient, type TreeClientOptions } from '../library/tree-client.ts';
 import { KeyRefused } from '../ports/key-refused.ts';
 import { RpcError } from '../ports/rpc.ts';
+import type { TransportKeys } from '../ports/transport-keys.ts';
 import { CliError } from '../text/cli-error.ts';
 import { numbered } from '../text/output.ts';
 import { printable } from '../text/terminal-text.ts';
 import type { ClusterChoice } from './discovery/cluster-choice.ts';
-import { findServers } from './discovery/find-servers.ts';
+import { findAddresses } from './discovery/find-servers.ts';
 import { contactAdvice, noServersError, refusedKeyError } from './no-servers.ts';
 import { askServers, leaderAmong, membersKnownTo } from './server-statuses.ts';
 
@@ -37,7 +38,7 @@ export interface Session {
 
 /** Connects to the user's cluster for the duration of `work`. Throws CliError. */
 export async function withFiles(flags: FileFlags, work: (session: Session) => Promise<void>): Promise<void> {
-  const addresses = findServers(flags).map(({ address }) => address);
+  const addresses = findAddresses(flags);
   const timeoutMs = flags.timeout * 1000;
   const client = await connect(addresses, timeoutMs, flags.at);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
@@ -51,6 +52,28 @@ export async function withFiles(flags: FileFlags, work: (session: Session) => Pr
   }
 }
 
+interface CommandOptions
+  extends Pick<TreeClientOptions, 'addresses' | 'timeoutMs' | 'cacheBytesMax' | 'at' | 'diskCache'> {
+  readonly logLevel?: LogLevel;
+  /** Undefined: those of the process. */
+  readonly keys?: TransportKeys | undefined;
+}
+
+/** The client of a command. `kind` names it in `ringfs sessions`. Throws NoServersError. */
+export function connectAs(
+  kind: string,
+  { logLevel = 'error', keys, ...options }: CommandOptions,
+  signal?: AbortSignal,
+): Promise<TreeClient> {
+  const logger = createLogger({ level: logLevel, format: 'auto' });
+  const clientName = `${hostname()}:${process.pid}:${kind}`;
+  return TreeClient.connect(
+    { timers: new SystemTimers(), logger, keys },
+    { ...options, clientName, followers: true, worksAhead: false },
+    signal,
+  );
+}
+
 /** Fails at once if no server answers, instead of waiting for the timeout. */
 async function connect(
   addresses: readonly string[],
@@ -59,27 +82,12 @@ async function connect(
 ): Promise<TreeClient> {
   const { statuses, failures } = await askServers(addresses);
   if (statuses.length === 0) throw noServersError(addresses, failures);
-  const components = {
-    timers: new SystemTimers(),
-    logger: createLogger({ level: 'error', format: 'auto' }),
-  };
   const withoutMetadata = new Set(
     statuses.filter(({ roles }) => !roles.includes('meta')).map(({ address }) => address),
   );
   const servers = addresses.filter((address) => !withoutMetadata.has(address));
-  const options = {
-    addresses: servers,
-    timeoutMs,
-    cacheBytesMax: CACHE_BYTES,
-    followers: true,
-    worksAhead: false,
-    at,
-  };
   try {
-    return await TreeClient.connect(components, {
-      ...options,
-      clientName: `${hostname()}:${process.pid}:cli`,
-    });
+    return await connectAs('cli', { addresses: servers, timeoutMs, cacheBytesMax: CACHE_BYTES, at });
   } catch (error) {
     if (error instanceof FsError && error.code === 'ENOENT') {
       throw new CliError(printable(error.reason), 'see: ringfs snapshot list, and ringfs retention list');

@@ -1,11 +1,11 @@
 import type { BlockNodes, Levels, RemoveMember, UpgradeRequest } from '../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../gen/ringfs/v1/namespace.ts';
-import { callAdmin } from '../io/grpc/admin-client.ts';
 import { removalRefusal } from '../server/meta/raft/membership.ts';
 import { CliError } from '../text/cli-error.ts';
 import { numbered } from '../text/output.ts';
+import { warn } from '../text/terminal-text.ts';
 import type { Peer } from '../text/values.ts';
-import { type Change, type ClusterClient, find, type Member } from './cluster-client.ts';
+import { askLeader, type Change, type ClusterClient, find, type Member } from './cluster-client.ts';
 import type { ClusterFlags } from './discovery/find-servers.ts';
 import { hasCaughtUp } from './enrol.ts';
 import {
@@ -18,8 +18,6 @@ import {
 } from './node-client.ts';
 
 /** Adds and removes servers. By default a server is a block node too, and both roles change. */
-
-const ASK_TIMEOUT_MS = 10_000;
 const UPGRADE_FIRST = 'upgrade RingFS on every server, one after the other, and repeat this command';
 
 /** The leader learns within this many looks that a node has come or gone. */
@@ -51,13 +49,8 @@ export async function addVoter(
 }
 
 /** Raises the level as far as the leader knows it. Idempotent. Throws CliError. */
-export function upgradeCluster(cluster: ClusterClient, request: UpgradeRequest): Promise<Levels> {
-  return cluster.ask(async (leader) => {
-    const { result } = await callAdmin(leader, 'upgrade', request, ASK_TIMEOUT_MS);
-    if (result?.$case === 'levels') return { done: result.value };
-    if (result?.$case === 'refused') throw new CliError(result.value, UPGRADE_FIRST);
-    return { retry: result?.$case === 'retry' ? result.value : 'the leader has changed' };
-  });
+export async function upgradeCluster(cluster: ClusterClient, request: UpgradeRequest): Promise<Levels> {
+  return (await askLeader(cluster, 'upgrade', request, { hint: UPGRADE_FIRST })).value;
 }
 
 export interface RemoveFlags extends Pick<ClusterFlags, 'json' | 'dryRun'> {
@@ -165,8 +158,8 @@ export async function removeBlockNode(
     warnOfCost(id, after.cost);
     const left = reportsOf(after).filter(({ mode }) => mode === 'active').length;
     if (left >= after.replicas) return;
-    process.stderr.write(
-      `ringfs: warning: ${numbered(left, 'block node')} left for ${numbered(after.replicas, 'copy', 'copies')} of each block\n`,
+    warn(
+      `warning: ${numbered(left, 'block node')} left for ${numbered(after.replicas, 'copy', 'copies')} of each block`,
     );
   } catch (error) {
     if (!(error instanceof CliError)) throw error;

@@ -5,6 +5,7 @@ import { callAdmin } from '../io/grpc/admin-client.ts';
 import { CliError } from '../text/cli-error.ts';
 import { formatBytes, numbered } from '../text/output.ts';
 import { ProgressBar } from '../text/progress-bar.ts';
+import { warn } from '../text/terminal-text.ts';
 import type { ClusterClient } from './cluster-client.ts';
 import type { ClusterFlags } from './discovery/find-servers.ts';
 import { modeName, type NodeMode } from './health/node-mode.ts';
@@ -141,7 +142,7 @@ export function drainWithProgress(
   id: string,
   flags: Pick<ClusterFlags, 'json'>,
 ): Promise<BlockNodes> {
-  const bar = new ProgressBar({ quiet: flags.json === true, lines: true });
+  const bar = new ProgressBar({ quiet: flags.json, lines: true });
   let total = 0;
   const show = (node: NodeReport): void => {
     const left = node.left?.blocks ?? 0;
@@ -168,13 +169,13 @@ export function warnOfCost(id: string, cost: RemovalCost | undefined): void {
   if (cost === undefined) return;
   const { lostBlocks, lostBytes, thinBlocks, thinBytes } = cost;
   if (lostBlocks > 0) {
-    process.stderr.write(
-      `ringfs: warning: only ${id} had ${numbered(lostBlocks, 'block')} (${formatBytes(lostBytes)}) of existing files; they are lost\n`,
+    warn(
+      `warning: only ${id} had ${numbered(lostBlocks, 'block')} (${formatBytes(lostBytes)}) of existing files; they are lost`,
     );
   }
   if (thinBlocks > 0) {
-    process.stderr.write(
-      `ringfs: ${numbered(thinBlocks, 'block')} (${formatBytes(thinBytes)}) ${thinBlocks === 1 ? 'has' : 'have'} too few copies until the nodes have repaired them\n`,
+    warn(
+      `${numbered(thinBlocks, 'block')} (${formatBytes(thinBytes)}) ${thinBlocks === 1 ? 'has' : 'have'} too few copies until the nodes have repaired them`,
     );
   }
 }

@@ -1,7 +1,5 @@
-import { callAdmin } from '../io/grpc/admin-client.ts';
 import { CliError } from '../text/cli-error.ts';
-import { askLeader } from './ask-leader.ts';
-import { type ClusterClient, find } from './cluster-client.ts';
+import { askLeader, type ClusterClient, find } from './cluster-client.ts';
 import { checkRemoval, removeBlockNode, removeServer } from './members.ts';
 import { NodeClient, type NodeReport, reportsOf } from './node-client.ts';
 
@@ -85,8 +83,5 @@ const isDiskOf = (node: NodeReport, id: string, address: string): boolean =>
 
 /** Revokes the key of this process. A newer key of the same name stays. */
 export async function retireClient(cluster: ClusterClient): Promise<void> {
-  await askLeader(
-    cluster,
-    async (leader, timeoutMs) => (await callAdmin(leader, 'revokeOwnKey', {}, timeoutMs)).result,
-  );
+  await askLeader(cluster, 'revokeOwnKey', {});
 }

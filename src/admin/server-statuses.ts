@@ -1,6 +1,6 @@
 import { isSameLineage, type Lineage } from '../core/namespace/cluster-copies.ts';
 import type { ServerStatus } from '../gen/ringfs/v1/admin.ts';
-import { fetchServerStatus } from '../io/grpc/admin-client.ts';
+import { callAdmin } from '../io/grpc/admin-client.ts';
 
 const ASK_TIMEOUT_MS = 3_000;
 
@@ -9,10 +9,14 @@ export interface StatusCalls {
   fetchStatus(address: string, timeoutMs: number): Promise<ServerStatus>;
 }
 
+export const STATUS_CALLS: StatusCalls = {
+  fetchStatus: (address, timeoutMs) => callAdmin(address, 'status', {}, timeoutMs),
+};
+
 /** Asks all servers at once. `failures` has the reasons of those that do not answer. */
 export async function askServers(
   addresses: readonly string[],
-  calls: StatusCalls = { fetchStatus: fetchServerStatus },
+  calls: StatusCalls = STATUS_CALLS,
 ): Promise<{ readonly statuses: readonly ServerStatus[]; readonly failures: readonly string[] }> {
   const answers = await Promise.allSettled(
     addresses.map((address) => calls.fetchStatus(address, ASK_TIMEOUT_MS)),

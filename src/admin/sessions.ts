@@ -2,10 +2,7 @@ import { BYTES_PER_OPERATION } from '../base/limits.ts';
 import { LOCK_END_MAX, rangeOf } from '../core/namespace/locks/ranges.ts';
 import type { HeldItem, SessionState, Sessions, SessionsRequest } from '../gen/ringfs/v1/admin.ts';
 import type { BusiestUser } from '../gen/ringfs/v1/meta.ts';
-import { callAdmin } from '../io/grpc/admin-client.ts';
-import { CliError } from '../text/cli-error.ts';
-import { askLeader } from './ask-leader.ts';
-import type { ClusterClient } from './cluster-client.ts';
+import { askLeader, type ClusterClient } from './cluster-client.ts';
 import { userNames } from './user-names.ts';
 
 const ASK_TIMEOUT_MS = 20_000;
@@ -39,10 +36,7 @@ export function busiestFirst(sessions: readonly SessionReport[]): SessionReport[
 
 /** Ends the session of a silent client. Throws CliError. */
 export async function evictSession(cluster: ClusterClient, id: number): Promise<void> {
-  await askLeader(
-    cluster,
-    async (leader, timeoutMs) => (await callAdmin(leader, 'evict', { session: id }, timeoutMs)).result,
-  );
+  await askLeader(cluster, 'evict', { session: id });
 }
 
 /** Throws CliError. */
@@ -51,11 +45,7 @@ export function askForSessions(
   request: SessionsRequest,
   callTimeoutMs: number = ASK_TIMEOUT_MS,
 ): Promise<Sessions> {
-  return cluster.ask(async (leader) => {
-    const { result } = await callAdmin(leader, 'listSessions', request, callTimeoutMs);
-    if (result?.$case === 'refused') throw new CliError(result.value);
-    return result?.$case === 'sessions' ? { done: result.value } : { retry: 'the leader has changed' };
-  });
+  return askLeader(cluster, 'listSessions', request, { timeoutMs: callTimeoutMs }).then(({ value }) => value);
 }
 
 export interface ItemReport {

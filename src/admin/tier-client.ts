@@ -114,7 +114,7 @@ export class TierClient {
     };
   }
 
-  close(): void {
+  [Symbol.dispose](): void {
     this.#observer.close();
     this.#pool?.close();
   }

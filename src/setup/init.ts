@@ -3,6 +3,7 @@ import { withFiles } from '../admin/file-session.ts';
 import { invite } from '../admin/invitations/invite.ts';
 import { newKeyFile } from '../admin/new-keys.ts';
 import { CliError } from '../text/cli-error.ts';
+import { utcMinute } from '../text/local-time.ts';
 import { printSecret } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { rankAddresses, thisNetwork, withPort } from './address.ts';
@@ -95,14 +96,14 @@ async function printInvitations(record: MachineRecord): Promise<void> {
   const made = (kind: 'server' | 'client'): ReturnType<typeof invite> =>
     invite(cluster, keyFileOf('server'), { kind });
   const [second, third, client] = [await made('server'), await made('server'), await made('client')];
-  const until = second.expiresAt.toISOString().slice(0, 16).replace('T', ' ');
+  const until = utcMinute(second.expiresAt.toISOString());
   printSecret(`
 To add two more servers, run 'ringfs join' on each, and paste one of these invitations:
   ${second.text}
   ${third.text}
 To mount the files on another machine, run 'ringfs join /mnt/ringfs' there, and paste:
   ${client.text}
-Each invitation is a secret, and works once, until ${until} UTC.
+Each invitation is a secret, and works once, until ${until}.
 Where the archive is only unpacked, begin the command with its folder: ringfs-*/ringfs join
 `);
 }

@@ -19,3 +19,8 @@ export function whenText(time: Date): string {
   const fraction = time.toISOString().slice(-5, -1);
   return `${timeText(time)}${fraction}${offsetText(time)}`;
 }
+
+export const isoTime = (seconds: number): string => new Date(seconds * 1000).toISOString();
+
+/** `2026-05-31 17:05 UTC` for a time in the form of ISO 8601. */
+export const utcMinute = (iso: string): string => `${iso.slice(0, 16).replace('T', ' ')} UTC`;

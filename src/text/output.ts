@@ -2,6 +2,7 @@ import { once } from 'node:events';
 import { fchmodSync, fstatSync } from 'node:fs';
 import Table from 'cli-table3';
 import { formatBytes } from '../base/format-bytes.ts';
+import { type DryRunFlags, dryRunJson } from './dry-run.ts';
 import { jsonText, printable } from './terminal-text.ts';
 
 /** Answers of commands on standard output. */
@@ -10,6 +11,24 @@ const STDOUT = 1;
 export function printJson(value: unknown): void {
   process.stdout.write(`${jsonText(value, 2)}\n`);
 }
+
+export function printLines(lines: readonly string[]): void {
+  process.stdout.write(lines.map((line) => `${printable(line)}\n`).join(''));
+}
+
+/** Prints the result of a command: `lines` for people, or `json` with the mark of a dry run. */
+export function report(
+  flags: DryRunFlags & { readonly json?: boolean | undefined },
+  json: object,
+  lines: string | readonly string[],
+): void {
+  if (flags.json === true) printJson({ ...json, ...dryRunJson(flags) });
+  else printLines([lines].flat());
+}
+
+/** The first of `count` lines, and a last one that counts those which are left out. */
+export const withRest = (lines: readonly string[], count: number): string[] =>
+  count > lines.length ? [...lines, `and ${count - lines.length} more`] : [...lines];
 
 type Row = readonly (string | number)[];
 
@@ -38,16 +57,15 @@ function columnWidths(parts: readonly Row[][]): number[] {
   return widths;
 }
 
-export function table(head: readonly string[], rows: readonly Row[]): string {
+/** Lines of a table with borders. */
+export function table(head: readonly string[], rows: readonly Row[]): string[] {
   const parts = partsOf([head, ...rows]);
   const colWidths = columnWidths(parts);
   const joint = { 'top-left': '├', 'top-mid': '┼', 'top-right': '┤' };
-  return parts
-    .flatMap((part, i) => {
-      const lines = render(part, { colWidths, chars: i === 0 ? {} : joint });
-      return i === parts.length - 1 ? lines : lines.slice(0, -1);
-    })
-    .join('\n');
+  return parts.flatMap((part, i) => {
+    const lines = render(part, { colWidths, chars: i === 0 ? {} : joint });
+    return i === parts.length - 1 ? lines : lines.slice(0, -1);
+  });
 }
 
 /** Lines of a table without borders, for small terminals. The first one is the head. */

@@ -7,9 +7,9 @@ const LINE_INTERVAL_MS = 2_000;
 
 export interface ProgressBarOptions {
   /** Show nothing. */
-  readonly quiet: boolean;
+  readonly quiet?: boolean | undefined;
   /** Write lines if there is no terminal. Otherwise nothing is shown then. */
-  readonly lines: boolean;
+  readonly lines?: boolean;
   /** Show nothing before this time has passed since the first call of show(). Default: 0. */
   readonly delayMs?: number;
 }
@@ -34,7 +34,7 @@ export class ProgressBar {
   #bar: SingleBar | undefined;
   #sinceMs: number | undefined;
 
-  constructor(options: ProgressBarOptions) {
+  constructor(options: ProgressBarOptions = {}) {
     this.#options = options;
   }
 
@@ -74,5 +74,9 @@ export class ProgressBar {
     this.#bar?.stop();
     this.#bar = undefined;
     this.#sinceMs = undefined;
+  }
+
+  [Symbol.dispose](): void {
+    this.end();
   }
 }

@@ -23,7 +23,7 @@ import {
   MetaService,
   RaftService,
 } from '../../src/gen/ringfs/v1/service.ts';
-import { fetchServerStatus } from '../../src/io/grpc/admin-client.ts';
+import { callAdmin } from '../../src/io/grpc/admin-client.ts';
 import { blockConnector, metaConnector } from '../../src/io/grpc/connectors.ts';
 import { openClient } from '../../src/io/grpc/open-client.ts';
 import { type AdminHandlers, GrpcServer } from '../../src/io/grpc/server.ts';
@@ -366,7 +366,7 @@ describe('the status of a server', () => {
     t.after(() => setProcessKeys(undefined));
     for (const role of ['admin', 'client'] as const) {
       setProcessKeys(rings.get(role));
-      const answer = await fetchServerStatus(address, PATIENT.connectTimeoutMs);
+      const answer = await callAdmin(address, 'status', {}, PATIENT.connectTimeoutMs);
       assert.deepEqual(answer.silentClients, role === 'admin' ? silentClients : undefined);
     }
   });

@@ -17,7 +17,7 @@ import {
 } from '../../src/admin/invitations/redeem.ts';
 import { newKeyFile } from '../../src/admin/new-keys.ts';
 import { retireClient, retireServer } from '../../src/admin/retire.ts';
-import { fetchServerStatus } from '../../src/io/grpc/admin-client.ts';
+import { callAdmin } from '../../src/io/grpc/admin-client.ts';
 import { ClusterKey } from '../../src/io/tls/cluster-key.ts';
 import { issuePass, unseal } from '../../src/io/tls/guest.ts';
 import { formatInvitation } from '../../src/io/tls/invitation.ts';
@@ -224,10 +224,10 @@ describe('a cluster that grows by invitations, and shrinks again', () => {
     const text = await invite('server', '--uses', '3');
     assert.equal(await join('s2', text), 'spare');
     assert.match(await survival(), /unless that is s1, its only voter/);
-    assert.ok((await fetchServerStatus(group.address('s2'), PATIENCE_MS)).block!.blocks > 0);
+    assert.ok((await callAdmin(group.address('s2'), 'status', {}, PATIENCE_MS)).block!.blocks > 0);
     assert.equal(await join('s3', text), 'voter');
     assert.match(await survival(), /any one server: 3 servers vote, and each block has 3 copies/);
-    assert.ok((await fetchServerStatus(group.address('s3'), PATIENCE_MS)).block!.blocks > 0);
+    assert.ok((await callAdmin(group.address('s3'), 'status', {}, PATIENCE_MS)).block!.blocks > 0);
     assert.equal(await join('s4', text), 'spare');
     await refused(/used already, by 3 machines/, text, 's5');
     await fails(/chooses its voters by itself/, 'cluster', 'promote', 's4', ...flags());
@@ -277,7 +277,7 @@ describe('a cluster that grows by invitations, and shrinks again', () => {
     const rotated = await succeeds('key', 'rotate', file('admin.key'));
     file(`${living[0]}.key`, rotated);
     await until('the server has the new key', async () => {
-      const { keys } = await fetchServerStatus(addresses()[0]!, PATIENCE_MS);
+      const { keys } = await callAdmin(addresses()[0]!, 'status', {}, PATIENCE_MS);
       return keys?.fingerprint === ClusterKey.parse(rotated).fingerprint;
     });
     await refused(/key of the cluster was replaced/, earlier, 's6');

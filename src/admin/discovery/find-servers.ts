@@ -69,6 +69,10 @@ export function locateServers(
 export const findServers = (choice: ClusterChoice, surroundings?: Surroundings): readonly Target[] =>
   locateServers(choice, surroundings).targets;
 
+/** The addresses of findServers(). Throws CliError. */
+export const findAddresses = (choice: ClusterChoice): string[] =>
+  findServers(choice).map(({ address }) => address);
+
 const isMissingOrEmpty = (directory: string): boolean =>
   !existsSync(directory) || ifReadable(() => readdirSync(directory).length) === 0;
 
@@ -82,7 +86,7 @@ export function serversIfAny(choice: ClusterChoice): FoundServers | undefined {
   }
 }
 
-/** The addresses of findServers(). Empty if there are none. */
+/** As findAddresses(), but empty if there are none. */
 export const addressesFor = (choice: ClusterChoice): readonly string[] =>
   serversIfAny(choice)?.targets.map(({ address }) => address) ?? [];
 
@@ -139,6 +143,5 @@ export interface ClusterFlags {
 
 /** Throws CliError if no cluster is found. */
 export function clientOf(flags: Pick<ClusterFlags, 'data' | 'servers' | 'timeout'>): ClusterClient {
-  const addresses = findServers(flags).map((server) => server.address);
-  return new ClusterClient(addresses, flags.timeout * 1000);
+  return new ClusterClient(findAddresses(flags), flags.timeout * 1000);
 }

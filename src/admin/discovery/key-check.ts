@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { ERRNO } from '../../base/errno.ts';
-import { fetchServerStatus } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { metaConnector } from '../../io/grpc/connectors.ts';
 import { refusedKeyError } from '../no-servers.ts';
 
@@ -30,7 +30,7 @@ async function refusal(addresses: readonly string[]): Promise<string | undefined
 
 /** Rejects if the server does not answer, or knows no leader. */
 async function leaderKnownAt(address: string): Promise<string> {
-  const { raft, metaMembers } = await fetchServerStatus(address, ASK_TIMEOUT_MS);
+  const { raft, metaMembers } = await callAdmin(address, 'status', {}, ASK_TIMEOUT_MS);
   const leader =
     raft?.role === 'leader' ? address : metaMembers.find(({ id }) => id === raft?.leaderId)?.address;
   if (leader === undefined) throw new Error(`${address} knows no leader`);

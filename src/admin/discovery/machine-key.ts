@@ -1,5 +1,5 @@
 import { isLoopback } from '../../base/address.ts';
-import { fetchServerStatus } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { problemKind } from '../../io/grpc/connection-problem.ts';
 import { configDirectory } from '../../io/os/config-directory.ts';
 import { ownClusterAt } from '../../io/os/own-clusters.ts';
@@ -48,7 +48,7 @@ export async function machineKeyFor(
 /** The first answer decides. A handshake gives a server nothing that it could use elsewhere. */
 async function tryKey(file: string, addresses: readonly string[]): Promise<boolean | undefined> {
   const ask = (address: string): Promise<boolean> =>
-    fetchServerStatus(address, ASK_TIMEOUT_MS).then(
+    callAdmin(address, 'status', {}, ASK_TIMEOUT_MS).then(
       () => true,
       (error: Error) => (problemKind(error.message) === 'key' ? false : Promise.reject(error)),
     );

@@ -1,5 +1,5 @@
 import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
-import { fetchServerStatus } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { type Finding, failure } from './finding.ts';
 
 /** A server that has answered at another address than the one that it advertises. */
@@ -11,7 +11,7 @@ export interface Detour {
 /** Clients and other servers use the advertised address, so the same process must answer there. */
 export async function addressRisks(detours: readonly Detour[], timeoutMs: number): Promise<Finding[]> {
   const risks = detours.map(async ({ status: { id, host, pid, address }, reachedAt }): Promise<Finding[]> => {
-    const there = await fetchServerStatus(address, timeoutMs).catch(() => undefined);
+    const there = await callAdmin(address, 'status', {}, timeoutMs).catch(() => undefined);
     if (there?.id === id && there.host === host && there.pid === pid) return [];
     const problem = there === undefined ? 'it does not answer' : 'another server answers';
     return [

@@ -1,5 +1,5 @@
 import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
-import { CallDenied, callAdmin, fetchServerStatus } from '../../io/grpc/admin-client.ts';
+import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { formatBytes } from '../../text/output.ts';
 import { leadsAnother } from '../server-statuses.ts';
 import { addressRisks, type Detour } from './address-risks.ts';
@@ -210,7 +210,7 @@ function downReport({ id, address }: Target, detail: string): ServerReport {
 
 async function ask(target: Target): Promise<Answer> {
   try {
-    const status = await fetchServerStatus(target.address, STATUS_TIMEOUT_MS);
+    const status = await callAdmin(target.address, 'status', {}, STATUS_TIMEOUT_MS);
     const told = status.raft?.role === 'leader' ? await askForRegistry(target.address) : {};
     const answer = { report: reportOf(status), others: [], ...told, members: status.metaMembers };
     const others = [...expectedBy(answer), ...ringOf(status)];

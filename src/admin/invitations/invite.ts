@@ -1,15 +1,13 @@
 import { type Grant, grantOf } from '../../core/access/grant.ts';
 import type { Invitations, InvitationsRequest } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
-import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { ClusterKey } from '../../io/tls/cluster-key.ts';
 import { contentKeyLine, parseContentKey } from '../../io/tls/content-key.ts';
 import { type GuestPass, invitationIdOf, issuePass, sealFor } from '../../io/tls/guest.ts';
 import { formatInvitation, type InvitationKind } from '../../io/tls/invitation.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { askLeader } from '../ask-leader.ts';
-import { askForClients, type ClusterClient } from '../cluster-client.ts';
+import { askForClients, askLeader, type ClusterClient } from '../cluster-client.ts';
 
 export const LIFE_MS_DEFAULT: number = 24 * 3_600_000;
 /** Each address lengthens the text. One that answers is enough, because it names the leader. */
@@ -43,11 +41,7 @@ export interface NewInvitation {
 export const askForInvitations = (
   cluster: ClusterClient,
   change?: InvitationsRequest['change'],
-): Promise<Invitations> =>
-  askLeader<Invitations>(cluster, async (leader, timeoutMs) => {
-    const { result } = await callAdmin(leader, 'manageInvitations', { change }, timeoutMs);
-    return result?.$case === 'invitations' ? { $case: 'done', value: result.value } : result;
-  });
+): Promise<Invitations> => askLeader(cluster, 'manageInvitations', { change }).then(({ value }) => value);
 
 /** `keyFile` has the key of the cluster. Throws CliError, KeyError. */
 export async function invite(

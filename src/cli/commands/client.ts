@@ -16,10 +16,9 @@ import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.
 import { credentialsOf } from '../../core/namespace/credentials.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type { ClientState } from '../../gen/ringfs/v1/admin.ts';
-import type { Time } from '../../gen/ringfs/v1/namespace.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { dryRunJson } from '../../text/dry-run.ts';
-import { printJson, printSecret, table } from '../../text/output.ts';
+import { isoTime } from '../../text/local-time.ts';
+import { printJson, printSecret, report, table } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
 import type { AddFlags, KeyFlags, ResumeFlags, RevokeFlags, SetFlags } from '../definitions/client.ts';
 
@@ -43,8 +42,7 @@ export async function runClientSet(name: string, flags: SetFlags): Promise<void>
   const wanted = await grantFor(name, before, flags);
   const after = named(await changeRights(clientOf(flags), 'set', before, wanted), name);
   const notice = rightsNotice(name, { before, wanted, granted: after?.rights, keepsKeys: true });
-  if (flags.json === true) print(flags, after === undefined ? [] : [after], notice);
-  else process.stdout.write(`${notice}\n`);
+  report(flags, { clients: after === undefined ? [] : [rowOf(after)] }, notice);
   if (after?.connectedFrom.length) {
     warn(`the servers apply this at once, and the mounts of ${name} within ten seconds`);
   }
@@ -104,15 +102,13 @@ export async function runClientList(name: string | undefined, flags: ClusterFlag
   print(flags, clients, `clients with keys of their own: ${clients.length}${advice}`);
 }
 
-const timeText = (time: Time | undefined): string => new Date((time?.sec ?? 0) * 1000).toISOString();
-
 function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
   const { name, readOnly, added, subtree, suspended = false } = rights;
   const credentials = credentialsOf(rights).map((each) => ({
     label: each.label,
     kind: each.isToken === undefined ? null : kindOf(each),
     id: each.keyId,
-    addedAt: timeText(each.added),
+    addedAt: isoTime(each.added?.sec ?? 0),
     // A leader of release 0.3 tells no key ids, and knows only one key.
     connectedFrom: connectedFrom.filter((_, at) => (connectedKeys[at] ?? each.keyId) === each.keyId),
   }));
@@ -122,7 +118,7 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
     readOnly,
     path,
     ...actorJson(rights),
-    addedAt: timeText(added),
+    addedAt: isoTime(added?.sec ?? 0),
     connectedFrom,
     suspended,
     credentials,
@@ -131,10 +127,6 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
 
 /** The keys and tokens of one client. */
 function printOne(flags: ClusterFlags, client: Client, line: string): void {
-  if (flags.json === true) {
-    print(flags, [client], line);
-    return;
-  }
   const cells = rowOf(client).credentials.map(({ label, kind, id, addedAt, connectedFrom }) => [
     label,
     kind ?? 'unknown',
@@ -143,17 +135,13 @@ function printOne(flags: ClusterFlags, client: Client, line: string): void {
     connectedFrom.join(' ') || '-',
   ]);
   const head = ['label', 'kind', 'id', 'added', 'connected from'];
-  const listed = cells.length === 0 ? `${client.rights.name} has no key or token` : table(head, cells);
-  process.stdout.write(`${listed}\n${line}\n`);
+  const listed = cells.length === 0 ? [`${client.rights.name} has no key or token`] : table(head, cells);
+  report(flags, { clients: [rowOf(client)] }, [...listed, line]);
 }
 
 function print(flags: ClusterFlags, clients: readonly ClientState[], line: string): void {
   const all = clients.filter((client): client is Client => client.rights !== undefined);
   const rows = all.map(rowOf);
-  if (flags.json === true) {
-    printJson({ clients: rows, ...dryRunJson(flags) });
-    return;
-  }
   const cells = rows.map((row, at) => [
     row.name,
     `${row.readOnly ? 'read' : 'read, write'}${row.suspended ? ' (suspended)' : ''}`,
@@ -163,7 +151,7 @@ function print(flags: ClusterFlags, clients: readonly ClientState[], line: strin
     row.connectedFrom.join(' ') || '-',
   ]);
   const head = ['client', 'may', 'path', 'acts as', 'added', 'connected from'];
-  process.stdout.write(`${table(head, cells)}\n${line}\n`);
+  report(flags, { clients: rows }, [...table(head, cells), line]);
 }
 
 export async function runClientKey(name: string, flags: KeyFlags): Promise<void> {

@@ -4,21 +4,11 @@ import { hasRightVoters, setVotersGoal } from '../../admin/enrol.ts';
 import { addVoter, checkAddition, nodeIn, removeServer, upgradeCluster } from '../../admin/members.ts';
 import { NodeClient } from '../../admin/node-client.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
-import { dryRunJson } from '../../text/dry-run.ts';
-import { printJson, table } from '../../text/output.ts';
+import { report, table } from '../../text/output.ts';
 import type { Peer } from '../../text/values.ts';
 import type { ClusterAddFlags, ClusterRemoveFlags, UpgradeFlags } from '../definitions/administration.ts';
 
-export function print(
-  flags: ClusterFlags,
-  members: readonly Member[],
-  line: string,
-  more: object = {},
-): void {
-  if (flags.json === true) {
-    printJson({ members, ...more });
-    return;
-  }
+function print(flags: ClusterFlags, members: readonly Member[], line: string, more: object = {}): void {
   const rows = members.map(({ id, address, role, behind, answers }) => [
     id,
     address,
@@ -26,7 +16,10 @@ export function print(
     behind ?? '?',
     answers ? 'yes' : 'no',
   ]);
-  process.stdout.write(`${table(['server', 'address', 'role', 'behind', 'answers'], rows)}\n${line}\n`);
+  report(flags, { members, ...more }, [
+    ...table(['server', 'address', 'role', 'behind', 'answers'], rows),
+    line,
+  ]);
 }
 
 export async function runClusterList(flags: ClusterFlags): Promise<void> {
@@ -103,24 +96,20 @@ function progress(flags: ClusterFlags, id: string, member: Member | undefined): 
 export async function runClusterRemove(id: string, flags: ClusterRemoveFlags): Promise<void> {
   const client = clientOf(flags);
   const { members, line } = await removeServer(client, new NodeClient(client), id, flags);
-  print(flags, members, line, dryRunJson(flags));
+  print(flags, members, line);
 }
 
 export async function runClusterUpgrade(flags: UpgradeFlags): Promise<void> {
   const request = { dryRun: flags.dryRun === true, force: flags.force === true };
   const { before, level, servers } = await upgradeCluster(clientOf(flags), request);
-  if (flags.json === true) {
-    printJson({
-      before,
-      level,
-      servers: servers.map(({ id, levelMax }) => ({ id, levelMax: levelMax ?? null })),
-    });
-    return;
-  }
   const rows = servers.map(({ id, levelMax }) => [id, levelMax ?? 'does not answer']);
   const line =
     level > before
       ? `raised the cluster from level ${before} to level ${level}; older releases cannot run it any more`
       : `the cluster has level ${level}; nothing was changed`;
-  process.stdout.write(`${table(['server', 'knows level'], rows)}\n${line}\n`);
+  const known = servers.map(({ id, levelMax }) => ({ id, levelMax: levelMax ?? null }));
+  report({ json: flags.json }, { before, level, servers: known }, [
+    ...table(['server', 'knows level'], rows),
+    line,
+  ]);
 }

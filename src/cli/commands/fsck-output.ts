@@ -34,7 +34,7 @@ export class FsckOutput {
 
   constructor({ json }: { readonly json: boolean }) {
     this.#json = json;
-    this.#bar = new ProgressBar({ quiet: false, lines: false });
+    this.#bar = new ProgressBar();
   }
 
   progress({ phase, done, total, bytes: read }: FsckProgress): void {

@@ -9,8 +9,8 @@ import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
-import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
-import { printable, warn } from '../../text/terminal-text.ts';
+import { formatBytes, numbered, report, table } from '../../text/output.ts';
+import { warn } from '../../text/terminal-text.ts';
 import type { GcFlags } from '../definitions/administration.ts';
 
 /** Long, because a pass reads and writes whole segments. */
@@ -19,8 +19,7 @@ const LOOK_TIMEOUT_MS = 30_000;
 
 const PAST = 'To delete the history, run: ringfs gc --history 0';
 const HELD = `Implausibly many blocks belong to no file, so they are not collected. If the metadata is old or
-wrong, restore the right one. To delete these blocks, run: ringfs gc --release
-`;
+wrong, restore the right one. To delete these blocks, run: ringfs gc --release`;
 
 /** Runs a pass of garbage collection, or shows what one would delete. Throws CliError. */
 export async function runGc(addresses: readonly string[] | undefined, flags: GcFlags): Promise<void> {
@@ -55,17 +54,14 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
     warn(`servers that do not answer were left out: ${down.join(', ')}; see: ringfs status`);
   }
   nodes.sort((a, b) => a.id.localeCompare(b.id, 'en', { numeric: true }));
-  if (flags.json === true) {
-    printJson({ dryRun, cluster, nodes });
-    return;
-  }
-  process.stdout.write(`${clusterTable(cluster)}\n${nodeTable(nodes)}\n`);
-  const { history } = cluster;
-  for (const line of deletionLines(flags, cluster)) process.stdout.write(`${line}\n`);
-  if (history !== undefined && history.heldBytes > 0) {
-    process.stdout.write(`History and snapshots keep ${formatBytes(history.heldBytes)} more. ${PAST}\n`);
-  }
-  if (cluster.held === true) process.stdout.write(HELD);
+  const { heldBytes = 0 } = cluster.history ?? {};
+  report(flags, { dryRun, cluster, nodes }, [
+    ...clusterTable(cluster),
+    ...nodeTable(nodes),
+    ...deletionLines(flags, cluster),
+    ...(heldBytes > 0 ? [`History and snapshots keep ${formatBytes(heldBytes)} more. ${PAST}`] : []),
+    ...(cluster.held === true ? HELD.split('\n') : []),
+  ]);
 }
 
 /** Tells what the flags delete beyond an ordinary pass. */
@@ -88,20 +84,18 @@ function deletionLines(flags: GcFlags, { history, inGraceBytes }: GarbageOfClust
   return lines;
 }
 
-function reportErasure(erasure: Erasure, { json }: GcFlags): void {
+function reportErasure(erasure: Erasure, flags: GcFlags): void {
   const { erased, openFiles, remains } = erasure;
-  const lines = [
+  report(flags, erasure, [
     `erased the deleted data in the files of ${erased.join(', ') || 'no server'}`,
     'What history and snapshots keep is not deleted; see: ringfs purge',
     ...(openFiles > 0 ? [`${numbered(openFiles, 'deleted file')} may still be open, and stayed`] : []),
     ...remains.map((what) => `remains: ${what}`),
-  ];
-  if (json === true) printJson(erasure);
-  else process.stdout.write(`${lines.map(printable).join('\n')}\n`);
+  ]);
   if (remains.length > 0) throw new CliError('a part may remain', 'see to that, and run the command again');
 }
 
-function clusterTable(cluster: GarbageOfCluster): string {
+function clusterTable(cluster: GarbageOfCluster): string[] {
   const rows = [
     [`kept for ${formatDuration(cluster.graceMs)}`, cluster.inGraceBlocks, formatBytes(cluster.inGraceBytes)],
     ['due', cluster.dueBlocks, formatBytes(cluster.dueBytes)],
@@ -112,7 +106,7 @@ function clusterTable(cluster: GarbageOfCluster): string {
   return table(['blocks that no file refers to', 'blocks', 'size'], rows);
 }
 
-function nodeTable(nodes: readonly GarbageOfNode[]): string {
+function nodeTable(nodes: readonly GarbageOfNode[]): string[] {
   const head = ['block node', 'blocks', 'stored', 'segments', 'dead in segments', 'deleted since start'];
   const rows = nodes.map((node) => [
     node.id,

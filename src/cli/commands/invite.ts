@@ -13,8 +13,8 @@ import { stateOf } from '../../core/namespace/invitations.ts';
 import type { Invitations } from '../../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../../gen/ringfs/v1/namespace.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { dryRunJson } from '../../text/dry-run.ts';
-import { numbered, printJson, printSecret, table } from '../../text/output.ts';
+import { isoTime, utcMinute } from '../../text/local-time.ts';
+import { numbered, printJson, printSecret, report, table } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
 import type { InviteClientFlags, InviteFlags } from '../definitions/invite.ts';
 
@@ -70,9 +70,7 @@ async function create(wish: InvitationWish, flags: InviteFlags): Promise<void> {
     expiresMs: flags.expires * 1000,
   });
   if (servers.every(isLoopback)) {
-    process.stderr.write(
-      'ringfs: warning: the servers have loopback addresses, so no other machine can use this invitation\n',
-    );
+    warn('warning: the servers have loopback addresses, so no other machine can use this invitation');
   }
   if (flags.json === true) {
     printSecret('');
@@ -108,8 +106,8 @@ function rowsOf({ invitations, nowMs }: Invitations) {
       state: stateOf(invitation, nowMs / 1000),
       uses: usesMax,
       usedBy: uses.map(({ name }) => name),
-      expiresAt: new Date(expiresSec * 1000).toISOString(),
-      createdAt: new Date(createdSec * 1000).toISOString(),
+      expiresAt: isoTime(expiresSec),
+      createdAt: isoTime(createdSec),
       createdBy: creator,
       ...rights,
     };
@@ -118,22 +116,22 @@ function rowsOf({ invitations, nowMs }: Invitations) {
 
 export async function runInviteList(flags: ClusterFlags): Promise<void> {
   const rows = rowsOf(await askForInvitations(clientOf(flags)));
-  if (flags.json === true) return printJson({ invitations: rows });
   const cells = rows.map(({ id, kind, name, state, uses, usedBy, expiresAt }) => [
     id,
     name ? `${kind} ${name}` : kind,
     state,
     `${usedBy.length} of ${uses}`,
-    `${expiresAt.slice(0, 16).replace('T', ' ')} UTC`,
+    utcMinute(expiresAt),
     [...usedBy.slice(0, NAMES_SHOWN_MAX), ...(usedBy.length > NAMES_SHOWN_MAX ? ['...'] : [])].join(', ') ||
       '-',
   ]);
   const listed =
-    rows.length === 0
-      ? ''
-      : `${table(['invitation', 'for', 'state', 'uses', 'expires', 'used by'], cells)}\n`;
+    rows.length === 0 ? [] : table(['invitation', 'for', 'state', 'uses', 'expires', 'used by'], cells);
   const open = rows.filter(({ state }) => state === 'open').length;
-  process.stdout.write(`${listed}${numbered(open, 'invitation is', 'invitations are')} open\n`);
+  report(flags, { invitations: rows }, [
+    ...listed,
+    `${numbered(open, 'invitation is', 'invitations are')} open`,
+  ]);
 }
 
 /** The errors repeat nothing of `text`, which may be a secret. */
@@ -151,13 +149,15 @@ export async function runInviteRevoke(text: string, flags: ClusterFlags): Promis
   if (!known) throw new CliError(`there is no invitation ${id}`, 'see: ringfs invite list');
   const change = flags.dryRun === true ? undefined : ({ $case: 'revoke', value: id } as const);
   const rows = rowsOf(await askForInvitations(cluster, change)).filter((row) => row.id === id);
-  if (flags.json === true) return printJson({ invitations: rows, ...dryRunJson(flags) });
-  process.stdout.write(change === undefined ? `would revoke ${id}\n` : `${id} is revoked\n`);
   const { usedBy = [], kind } = rows[0] ?? {};
-  if (usedBy.length === 0) return;
   const remedy =
     kind === 'client'
       ? 'ringfs client list NAME, and ringfs client revoke NAME'
       : 'ringfs cluster remove NAME, and ringfs key --help';
-  process.stdout.write(`machines that have used it keep their keys: ${usedBy.join(', ')}; see: ${remedy}\n`);
+  report(flags, { invitations: rows }, [
+    change === undefined ? `would revoke ${id}` : `${id} is revoked`,
+    ...(usedBy.length === 0
+      ? []
+      : [`machines that have used it keep their keys: ${usedBy.join(', ')}; see: ${remedy}`]),
+  ]);
 }

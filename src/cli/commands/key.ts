@@ -5,6 +5,7 @@ import { KeyError } from '../../io/tls/key-error.ts';
 import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { printSecret } from '../../text/output.ts';
+import { warn } from '../../text/terminal-text.ts';
 import type { NewKeyFlags } from '../definitions/key.ts';
 
 /** Throws CliError. */
@@ -36,7 +37,7 @@ export async function runKeyForServers(file: string): Promise<void> {
   const { keys, contentKey } = linesOf(file);
   printSecret(`${keys.join('\n')}\n`);
   if (contentKey === undefined) return;
-  process.stderr.write(`ringfs: keep ${file}: without its content key, nobody can read the files\n`);
+  warn(`keep ${file}: without its content key, nobody can read the files`);
 }
 
 /** The lines of the key file of a cluster, the newest key first. Throws CliError. */

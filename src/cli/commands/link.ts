@@ -4,9 +4,9 @@ import { FsError } from '../../base/errno.ts';
 import { textOf } from '../../client/files/file-info.ts';
 import type { LinksRequest } from '../../gen/ringfs/v1/admin.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { didOrWould, dryRunJson } from '../../text/dry-run.ts';
-import { numbered, printJson, table } from '../../text/output.ts';
-import { printable } from '../../text/terminal-text.ts';
+import { didOrWould } from '../../text/dry-run.ts';
+import { isoTime, utcMinute } from '../../text/local-time.ts';
+import { numbered, report, table } from '../../text/output.ts';
 
 /** The links that people have made, for an administrator. No output opens a link. */
 
@@ -28,31 +28,21 @@ async function rowsOf(flags: ClusterFlags, ask?: LinksRequest['ask']): Promise<L
     if (link === undefined) return [];
     const { id, maker, isDirectory, createdSec, expiresSec } = link;
     const path = `${subtree?.path.replace(/\/$/, '') ?? ''}${textOf(link.path)}` || '/';
-    const [createdAt, expiresAt] = [createdSec, expiresSec].map((sec) => new Date(sec * 1000).toISOString());
-    return [
-      {
-        id,
-        maker,
-        type: isDirectory ? 'directory' : 'file',
-        path,
-        createdAt: createdAt!,
-        expiresAt: expiresAt!,
-      },
-    ];
+    const type = isDirectory ? 'directory' : 'file';
+    return [{ id, maker, type, path, createdAt: isoTime(createdSec), expiresAt: isoTime(expiresSec) }];
   });
 }
 
 export async function runLinkList(name: string | undefined, flags: ClusterFlags): Promise<void> {
   const links = (await rowsOf(flags)).filter(({ maker }) => maker === (name ?? maker));
-  if (flags.json === true) return printJson({ links });
   const cells = links.map(({ id, maker, type, path, expiresAt }) => [
     id,
     maker,
     type === 'directory' && path !== '/' ? `${path}/` : path,
-    `${expiresAt.slice(0, 16).replace('T', ' ')} UTC`,
+    utcMinute(expiresAt),
   ]);
-  const listed = links.length === 0 ? '' : `${table(['link', 'made by', 'for', 'expires'], cells)}\n`;
-  process.stdout.write(`${listed}${numbered(links.length, 'link is', 'links are')} open\n`);
+  const listed = links.length === 0 ? [] : table(['link', 'made by', 'for', 'expires'], cells);
+  report(flags, { links }, [...listed, `${numbered(links.length, 'link is', 'links are')} open`]);
 }
 
 export async function runLinkRevoke(named: string, flags: ClusterFlags): Promise<void> {
@@ -63,8 +53,9 @@ export async function runLinkRevoke(named: string, flags: ClusterFlags): Promise
   const link = links.find((each) => each.id === id);
   if (link === undefined) throw new CliError(`there is no open link ${id}`, 'see: ringfs link list');
   if (flags.dryRun !== true) await rowsOf(flags, { $case: 'revoke', value: id });
-  if (flags.json === true) return printJson({ links: [link], ...dryRunJson(flags) });
-  process.stdout.write(
-    `${didOrWould(flags, 'revoked', 'revoke')} the link of ${link.maker} to ${printable(link.path)}\n`,
+  report(
+    flags,
+    { links: [link] },
+    `${didOrWould(flags, 'revoked', 'revoke')} the link of ${link.maker} to ${link.path}`,
   );
 }

@@ -8,7 +8,7 @@ import type { OnProgress } from '../../migrate/progress.ts';
 import { surveyToFile } from '../../migrate/survey-directory.ts';
 import type { VerifiedRows } from '../../migrate/verify-rows.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { formatBytes, numbered, printJson } from '../../text/output.ts';
+import { formatBytes, numbered, report } from '../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../text/progress-bar.ts';
 import type { MigrateFlags } from '../definitions/migrate.ts';
 
@@ -19,7 +19,7 @@ interface Report {
 
 /** `ringfs migrate`. Throws CliError. */
 export async function runMigrate(flags: MigrateFlags): Promise<void> {
-  const bar = new ProgressBar({ quiet: flags.json === true, lines: true, delayMs: PROGRESS_DELAY_MS });
+  const bar = new ProgressBar({ quiet: flags.json, lines: true, delayMs: PROGRESS_DELAY_MS });
   const done = new Map<string, number>();
   const onProgress: OnProgress = (what, bytes) => {
     done.set(what, (done.get(what) ?? 0) + bytes);
@@ -28,8 +28,7 @@ export async function runMigrate(flags: MigrateFlags): Promise<void> {
   const { json, lines } = await withAdvice(() => run(flags, onProgress).catch(explainFullDisk)).finally(() =>
     bar.end(),
   );
-  if (flags.json === true) printJson(json);
-  else process.stdout.write(`${lines.join('\n')}\n`);
+  report(flags, json, lines);
 }
 
 async function run(flags: MigrateFlags, onProgress: OnProgress): Promise<Report> {

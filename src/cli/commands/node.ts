@@ -10,17 +10,12 @@ import {
 } from '../../admin/node-client.ts';
 import type { BlockNodes } from '../../gen/ringfs/v1/admin.ts';
 import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
-import { dryRunJson } from '../../text/dry-run.ts';
-import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
+import { formatBytes, numbered, report, table } from '../../text/output.ts';
 import type { DrainFlags, NodeRemoveFlags } from '../definitions/administration.ts';
 
 function print(flags: ClusterFlags, nodes: BlockNodes, line: string): void {
   const reports = reportsOf(nodes);
   const { cost } = nodes;
-  if (flags.json === true) {
-    printJson({ replicas: nodes.replicas, nodes: reports, ...(cost && { cost }), ...dryRunJson(flags) });
-    return;
-  }
   const head = ['block node', 'address', 'domain', 'state', 'answers', 'used', 'capacity', 'to hand over'];
   const rows = reports.map((node) => [
     node.id,
@@ -32,7 +27,10 @@ function print(flags: ClusterFlags, nodes: BlockNodes, line: string): void {
     formatBytes(node.capacityBytes),
     node.left === null ? '-' : leftOf(node),
   ]);
-  process.stdout.write(`${table(head, rows)}\n${line}\n`);
+  report(flags, { replicas: nodes.replicas, nodes: reports, ...(cost && { cost }) }, [
+    ...table(head, rows),
+    line,
+  ]);
 }
 
 export async function runNodeList(flags: ClusterFlags): Promise<void> {

@@ -7,8 +7,7 @@ import { FsError } from '../../base/errno.ts';
 import { type AskPurge, askingAs, purgeOwn } from '../../library/own-purge.ts';
 import { type PurgeInfo, purge } from '../../library/purge.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { formatBytes, numbered, printJson } from '../../text/output.ts';
-import { printable } from '../../text/terminal-text.ts';
+import { formatBytes, numbered, printJson, printLines } from '../../text/output.ts';
 import type { PurgeFlags } from '../definitions/purge.ts';
 import { keylessMount, treePathThrough } from '../keyless.ts';
 import { NEEDS_KEY } from './files/hints.ts';
@@ -40,7 +39,7 @@ const OWN_HINTS: Hints = {
 export async function runPurge(path: string, flags: PurgeFlags): Promise<void> {
   const dryRun = flags.dryRun === true;
   const say = (lines: readonly string[]): void => {
-    if (flags.json !== true) process.stdout.write(lines.map((line) => `${printable(line)}\n`).join(''));
+    if (flags.json !== true) printLines(lines);
   };
   const { purged, isOwn } = await purgeWith(path, flags, async (plan) => {
     say(planLines(plan, flags));

@@ -28,11 +28,11 @@ export function quotaCells({ bytes, files, usedBytes, usedFiles, fromDefault = [
 }
 
 /** `fallback` gets the last row. */
-export function printQuotas(quotas: readonly QuotaInfo[], fallback?: DefaultQuota): void {
+export function quotaLines(quotas: readonly QuotaInfo[], fallback?: DefaultQuota): string[] {
   const rows = quotas.map((quota) => [nameOf(quota), ...quotaCells(quota)]);
   if (fallback !== undefined) {
     rows.push(['default', '', bytesLimit(fallback.bytes), '', '', String(fallback.files ?? 'none'), '']);
   }
-  const note = quotas.some(({ fromDefault }) => fromDefault !== undefined) ? `${DEFAULT_NOTE}\n` : '';
-  process.stdout.write(`${table(['quota', ...QUOTA_COLUMNS], rows)}\n${note}`);
+  const note = quotas.some(({ fromDefault }) => fromDefault !== undefined) ? [DEFAULT_NOTE] : [];
+  return [...table(['quota', ...QUOTA_COLUMNS], rows), ...note];
 }

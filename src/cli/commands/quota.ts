@@ -2,13 +2,14 @@ import { type FileFlags, type Hints, type Session, withHints } from '../../admin
 import { ownerId } from '../../admin/owners.ts';
 import { type DefaultQuota, hasOwnLimit, Quotas, type QuotaTarget } from '../../library/quotas.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { printJson } from '../../text/output.ts';
+import { didOrWould } from '../../text/dry-run.ts';
+import { report } from '../../text/output.ts';
 import type { RemoveFlags, SetFlags, TargetFlags } from '../definitions/quota.ts';
 import { keylessMount } from '../keyless.ts';
-import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
+import { NEEDS_KEY, PATHS } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
 import { callersQuotas, type GetQuotas, type TypedTarget, withOwnQuotas } from './own-quota.ts';
-import { nameOf, printQuotas } from './quota-table.ts';
+import { nameOf, quotaLines } from './quota-table.ts';
 
 const HINTS: Hints = {
   ENOENT: PATHS,
@@ -58,8 +59,7 @@ function withDefault(
 const isSet = ({ bytes, files }: DefaultQuota): boolean => (bytes ?? files) !== null;
 
 function printDefault(flags: FileFlags, quota: DefaultQuota): void {
-  if (flags.json === true) printJson({ default: quota });
-  else printQuotas([], quota);
+  report(flags, { default: quota }, quotaLines([], quota));
 }
 
 async function removeDefault(flags: FileFlags, quotas: Quotas): Promise<void> {
@@ -68,7 +68,7 @@ async function removeDefault(flags: FileFlags, quotas: Quotas): Promise<void> {
   report(
     flags,
     { removed: { default: true } },
-    `${flags.dryRun === true ? 'would remove' : 'removed'} the default quota`,
+    `${didOrWould(flags, 'removed', 'remove')} the default quota`,
   );
 }
 
@@ -83,8 +83,7 @@ export async function runSet(path: string | undefined, flags: SetFlags): Promise
   }
   await withTarget(flags, typed, async (quotas, target) => {
     const quota = await quotas.set(target, { bytes, files }, { force: flags.force });
-    if (flags.json === true) printJson({ quota });
-    else printQuotas([quota]);
+    report(flags, { quota }, quotaLines([quota]));
   });
 }
 
@@ -95,8 +94,7 @@ export async function runGet(path: string | undefined, flags: TargetFlags): Prom
   const typed = (path ?? flags.user ?? flags.group) === undefined ? undefined : targetOf(path, flags);
   const show = async (get: GetQuotas): Promise<void> => {
     const all = await (typed === undefined ? callersQuotas(get) : get(typed));
-    if (flags.json === true) printJson({ quota: all[0], above: all.slice(1) });
-    else printQuotas(all);
+    report(flags, { quota: all[0], above: all.slice(1) }, quotaLines(all));
   };
   const mount = await keylessMount(flags, path);
   if (mount !== undefined) return await withOwnQuotas(mount, show);
@@ -109,9 +107,9 @@ export async function runList(flags: FileFlags): Promise<void> {
   await withHints(flags, HINTS, async ({ client }) => {
     const all = new Quotas(client.meta);
     const [quotas, fallback] = await Promise.all([all.list(), all.getDefault()]);
-    if (flags.json === true) printJson({ quotas, ...(isSet(fallback) && { default: fallback }) });
-    else if (quotas.length === 0 && !isSet(fallback)) process.stdout.write('there are no quotas\n');
-    else printQuotas(quotas, isSet(fallback) ? fallback : undefined);
+    const shown = isSet(fallback) ? fallback : undefined;
+    const isEmpty = quotas.length === 0 && shown === undefined;
+    report(flags, { quotas, default: shown }, isEmpty ? 'there are no quotas' : quotaLines(quotas, shown));
   });
 }
 

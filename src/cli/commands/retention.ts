@@ -5,10 +5,9 @@ import { FsError } from '../../base/errno.ts';
 import { type HistoryInfo, historyInfo, Retentions } from '../../library/retentions.ts';
 import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
-import { printJson, table } from '../../text/output.ts';
-import { printable } from '../../text/terminal-text.ts';
+import { report, table } from '../../text/output.ts';
 import type { ChangeFlags } from '../definitions/retention.ts';
-import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
+import { NEEDS_KEY, PATHS } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
 
 const HINTS: Hints = { EBUSY: 'if you mean that, add --force', EACCES: NEEDS_KEY };
@@ -19,13 +18,9 @@ export async function runList(flags: FileFlags): Promise<void> {
   await withHints(flags, {}, async ({ client }) => {
     const history = await client.meta.snapshots.history();
     const info = historyInfo(history);
-    if (flags.json === true) {
-      printJson({ ...info, oldest: info.oldest ?? null });
-      return;
-    }
-    const rows = info.retentions.map(({ path, keepSeconds }) => [printable(path), keepText(keepSeconds)]);
-    const list = rows.length === 0 ? [] : [table(['directory', 'keeps'], rows)];
-    process.stdout.write(`${[...list, historyLine(history)].join('\n')}\n`);
+    const rows = info.retentions.map(({ path, keepSeconds }) => [path, keepText(keepSeconds)]);
+    const list = rows.length === 0 ? [] : table(['directory', 'keeps'], rows);
+    report(flags, { ...info, oldest: info.oldest ?? null }, [...list, historyLine(history)]);
   });
 }
 

@@ -11,7 +11,7 @@ import {
 import { CliError } from '../../text/cli-error.ts';
 import { fittedTable, TABLE_COLUMNS } from '../../text/fitted-table.ts';
 import { timeText } from '../../text/local-time.ts';
-import { formatBytes, numbered, plainTable, printJson, write } from '../../text/output.ts';
+import { formatBytes, numbered, plainTable, report } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
 import type { SessionsFlags } from '../definitions/inspection.ts';
 import { loadTable, whatOf } from './load-table.ts';
@@ -25,16 +25,14 @@ export async function runSessions(id: number | undefined, flags: SessionsFlags):
     throw new CliError(`there is no session ${id}`, 'see: ringfs sessions');
   }
   const sessions = await sessionReports(found.sessions, request.withItems, cluster);
-  if (flags.json === true) printJson({ sessions, incomplete: found.incomplete });
-  else await write(`${sessionLines(sessions).join('\n')}\n`);
+  report(flags, { sessions, incomplete: found.incomplete }, sessionLines(sessions));
   if (found.incomplete) warn('there is more than one answer holds; name one session: ringfs sessions ID');
 }
 
 /** Ends the session of a silent client. Throws CliError. */
 export async function runEvict(id: number, flags: ClusterFlags): Promise<void> {
   await evictSession(clientOf(flags), id);
-  if (flags.json === true) printJson({ evicted: id });
-  else await write(`evicted session ${id}; its locks and directories are free\n`);
+  report(flags, { evicted: id }, `evicted session ${id}; its locks and directories are free`);
 }
 
 export function sessionLines(sessions: readonly SessionReport[]): readonly string[] {

@@ -10,11 +10,11 @@ import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapsho
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
-import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
+import { formatBytes, numbered, report, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
 import { refuseAmbiguous } from '../ambiguous-paths.ts';
 import type { CreateFlags, RestoreFlags, ScheduleFlags } from '../definitions/snapshot.ts';
-import { NEEDS_KEY, PATHS, report } from './files/hints.ts';
+import { NEEDS_KEY, PATHS } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
 import { copying, reportCopy, sumsText } from './history/restore.ts';
 import { gapsError } from './history/session.ts';
@@ -69,24 +69,14 @@ export async function runList(flags: FileFlags): Promise<void> {
       everySeconds,
       keep,
     }));
-    if (flags.json === true) {
-      printJson({ snapshots, schedules, pastRows, heldBytes });
-      return;
-    }
-    const periods = schedules.map((s) => [
-      s.name,
-      printable(s.path),
-      formatDuration(s.everySeconds * 1000),
-      s.keep,
-    ]);
-    const parts = [
+    const periods = schedules.map((s) => [s.name, s.path, formatDuration(s.everySeconds * 1000), s.keep]);
+    report(flags, { snapshots, schedules, pastRows, heldBytes }, [
       ...(snapshots.length > 0
-        ? [table(['snapshot', 'directory', 'taken', 'note'], snapshots.map(cellsOf))]
+        ? table(['snapshot', 'directory', 'taken', 'note'], snapshots.map(cellsOf))
         : []),
-      ...(periods.length > 0 ? [table(['schedule', 'directory', 'every', 'keeps'], periods)] : []),
+      ...(periods.length > 0 ? table(['schedule', 'directory', 'every', 'keeps'], periods) : []),
       `${numbered(snapshots.length, 'snapshot')}${pastRows > 0 ? `; the past takes ${formatBytes(heldBytes)} of blocks, before copies, and ${numbered(pastRows, 'row')} of metadata` : ''}`,
-    ];
-    process.stdout.write(`${parts.join('\n')}\n`);
+    ]);
   });
 }
 

@@ -3,7 +3,7 @@ import type { FolderResult } from '../../daemon/sync/synced-folder.ts';
 import { STATE_DIRECTORY } from '../../ports/local-folder.ts';
 import type { Step } from '../../sync/plan.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
-import { printable, shown } from '../../text/terminal-text.ts';
+import { printable, shown, warn } from '../../text/terminal-text.ts';
 import type { SyncFlags } from '../definitions/sync.ts';
 
 /** Problems that are printed. More would hide the first ones. */
@@ -17,7 +17,7 @@ export function reportPlan(plan: Pick<FolderResult, 'steps' | 'problems'>, { jso
     return;
   }
   process.stdout.write(`${[...steps.map(lineOf), countOf(steps)].join('\n')}\n`);
-  if (plan.problems.length > 0) process.stderr.write(`ringfs: ${problemsOf(plan, 'can')}\n`);
+  if (plan.problems.length > 0) warn(problemsOf(plan, 'can'));
 }
 
 export function reportResult(result: FolderResult, flags: SyncFlags): void {
@@ -37,9 +37,7 @@ export function reportResult(result: FolderResult, flags: SyncFlags): void {
   );
   if (trashes.size > 0) {
     const kept = `kept for ${numbered(flags.trashDays, 'day')} in ${[...trashes].join(' and ')}`;
-    process.stderr.write(
-      `ringfs: ${printable(`${numbered(trashed.length, 'deleted or replaced file')}, ${kept}`)}\n`,
-    );
+    warn(printable(`${numbered(trashed.length, 'deleted or replaced file')}, ${kept}`));
   }
   process.stdout.write(`${lines.join('\n')}\n`);
 }

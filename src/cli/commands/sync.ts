@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import path from 'node:path';
 import { parseMountInfo } from '../../../mount/mount-point.ts';
-import { findServers } from '../../admin/discovery/find-servers.ts';
+import { findAddresses } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { contactAdvice, noServersError } from '../../admin/no-servers.ts';
 import { askServers } from '../../admin/server-statuses.ts';
@@ -25,7 +25,7 @@ import { TooManyDeletions } from '../../sync/sync.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { printJson } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
-import { printable, printableLines, shown } from '../../text/terminal-text.ts';
+import { printable, shown, warn } from '../../text/terminal-text.ts';
 import { stopSignal } from '../../text/until-signal.ts';
 import type { SyncFlags } from '../definitions/sync.ts';
 import { isVisible, problemsOf, reportPlan, reportResult } from './sync-report.ts';
@@ -41,10 +41,10 @@ export async function runSync(local: string, remote: string, flags: SyncFlags): 
   if (flags.watch === true && flags.forgetDisks === true) {
     throw usageError('--watch and --forget-disks exclude each other');
   }
-  const addresses = findServers(flags).map(({ address }) => address);
+  const addresses = findAddresses(flags);
   const { statuses, failures } = await askServers(addresses);
   if (statuses.length === 0) throw noServersError(addresses, failures);
-  const bar = new ProgressBar({ quiet: flags.json === true || flags.dryRun === true, lines: false });
+  using bar = new ProgressBar({ quiet: flags.json === true || flags.dryRun === true });
   const options: SyncedFolderOptions = {
     readOnly: flags.dryRun === true,
     deleteMany: flags.deleteMany === true,
@@ -64,8 +64,6 @@ export async function runSync(local: string, remote: string, flags: SyncFlags): 
     else await syncFolder(open(), { flags, bar });
   } catch (thrown) {
     throw withAdvice(thrown, local);
-  } finally {
-    bar.end();
   }
 }
 
@@ -97,7 +95,7 @@ async function follow(folder: SyncedFolder, { flags, bar }: Running): Promise<vo
   void stopSignal().then(() => stop.abort());
   const say = (message: string): void => {
     bar.end();
-    process.stderr.write(`ringfs: ${printableLines(message)}\n`);
+    warn(message);
   };
   let known: string | undefined;
   const onResult = (result: FolderResult, resumed: boolean): void => {
@@ -154,6 +152,6 @@ export async function runConflicts(local: string, { json }: Pick<SyncFlags, 'jso
   });
   const conflicts = names.filter((name) => isConflictName(name) || isRefCopy(name)).sort();
   if (json === true) printJson(conflicts);
-  else if (conflicts.length === 0) process.stderr.write(`ringfs: ${local} has no conflict copies\n`);
+  else if (conflicts.length === 0) warn(`${local} has no conflict copies`);
   else process.stdout.write(conflicts.map((name) => `${shown(name)}\n`).join(''));
 }

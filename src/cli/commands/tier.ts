@@ -9,7 +9,7 @@ import { activeTier, isActive } from '../../core/tiers/tier.ts';
 import { type Bucket, type Tier, TierMode } from '../../gen/ringfs/v1/tiers.ts';
 import { bucketOf } from '../../text/bucket-url.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { formatBytes, numbered, printJson, table } from '../../text/output.ts';
+import { formatBytes, numbered, report, table } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
 import type { AddFlags, DrainFlags, RemoveFlags, SetFlags } from '../definitions/tier.ts';
@@ -19,21 +19,15 @@ async function withTiers(
   flags: ClusterFlags,
   work: (client: TierClient) => Promise<string | undefined>,
 ): Promise<void> {
-  const client = await TierClient.open(clientOf(flags));
-  try {
-    const line = await work(client);
-    const tiers = await client.reports();
-    if (flags.json === true) {
-      return printJson({ tiers, ...(flags.dryRun === true && { dryRun: true, plan: line }) });
-    }
-    const lines = [...(tiers.length > 0 ? [tableOf(tiers)] : []), ...(line === undefined ? [] : [line])];
-    process.stdout.write(`${lines.join('\n') || 'there are no tiers'}\n`);
-  } finally {
-    client.close();
-  }
+  using client = await TierClient.open(clientOf(flags));
+  const line = await work(client);
+  const tiers = await client.reports();
+  const lines = [...(tiers.length > 0 ? tableOf(tiers) : []), ...(line === undefined ? [] : [line])];
+  const json = { tiers, ...(flags.dryRun === true && { dryRun: true, plan: line }) };
+  report(flags, json, lines.length > 0 ? lines : 'there are no tiers');
 }
 
-const tableOf = (tiers: readonly TierReport[]): string =>
+const tableOf = (tiers: readonly TierReport[]): string[] =>
   table(
     ['tier', 'place', 'state', 'blocks', 'content', 'stored', 'to delete', 'may fail'],
     tiers.map((tier) => [
@@ -172,24 +166,20 @@ async function checkRoom(client: TierClient, { name, code, use }: Tier): Promise
 }
 
 async function untilEmpty(client: TierClient, name: string, { json }: ClusterFlags): Promise<void> {
-  const bar = new ProgressBar({ quiet: json === true, lines: true });
-  try {
-    for (let [total, before] = [0, '']; ; ) {
-      const tiers = await client.change(undefined);
-      const tier = tiers.find((each) => each.name === name);
-      if (tier === activeTier({ tiers: [...tiers] }) && tier !== undefined) {
-        throw new CliError(`${name} is no longer draining`);
-      }
-      const { forms = 0, deadForms = 0, contentBytes = 0 } = tier?.use ?? {};
-      if (forms + deadForms === 0) return;
-      if (before !== `${forms} ${deadForms}`) client.cluster.progressed();
-      [total, before] = [Math.max(total, forms), `${forms} ${deadForms}`];
-      const left = `${name}: ${numbered(forms, 'block')} (${formatBytes(contentBytes)}) left, ${deadForms} to delete`;
-      bar.show(total - forms, total, left);
-      await client.cluster.pause(`${left}; the nodes go on in the background`);
+  using bar = new ProgressBar({ quiet: json, lines: true });
+  for (let [total, before] = [0, '']; ; ) {
+    const tiers = await client.change(undefined);
+    const tier = tiers.find((each) => each.name === name);
+    if (tier === activeTier({ tiers: [...tiers] }) && tier !== undefined) {
+      throw new CliError(`${name} is no longer draining`);
     }
-  } finally {
-    bar.end();
+    const { forms = 0, deadForms = 0, contentBytes = 0 } = tier?.use ?? {};
+    if (forms + deadForms === 0) return;
+    if (before !== `${forms} ${deadForms}`) client.cluster.progressed();
+    [total, before] = [Math.max(total, forms), `${forms} ${deadForms}`];
+    const left = `${name}: ${numbered(forms, 'block')} (${formatBytes(contentBytes)}) left, ${deadForms} to delete`;
+    bar.show(total - forms, total, left);
+    await client.cluster.pause(`${left}; the nodes go on in the background`);
   }
 }
 

@@ -5,7 +5,7 @@ import { ownerNames } from '../../io/os/owner-names.ts';
 import { type QuotaInfo, Quotas, type UsageList } from '../../library/quotas.ts';
 import { usageError } from '../../text/cli-error.ts';
 import { fittedTable } from '../../text/fitted-table.ts';
-import { numbered, printJson, write } from '../../text/output.ts';
+import { numbered, report } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
 import type { UsageFlags } from '../definitions/quota.ts';
 import { NEEDS_KEY, PATHS } from './files/hints.ts';
@@ -39,8 +39,7 @@ export async function runUsage(path: string | undefined, flags: UsageFlags): Pro
   await withHints(flags, HINTS, async (session) => {
     const kinds = kindsOf(path, flags, session);
     const sections = await Promise.all(kinds.map((kind) => sectionOf(session, kind, path, flags)));
-    if (flags.json === true) printJson(Object.assign({}, ...sections.map(jsonOf)));
-    else await write(`${usageLines(sections).join('\n')}\n`);
+    report(flags, Object.assign({}, ...sections.map(jsonOf)), usageLines(sections));
     const silent = Math.max(...sections.map(({ silentClients }) => silentClients));
     if (silent > 0) {
       warn(`the sums may lack the last changes of ${numbered(silent, 'silent mount')}; see: ringfs sessions`);

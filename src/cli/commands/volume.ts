@@ -1,11 +1,11 @@
-import { findServers } from '../../admin/discovery/find-servers.ts';
+import { findAddresses } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { NoServersError } from '../../library/index.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { didOrWould, dryRunJson } from '../../text/dry-run.ts';
-import { formatBytes, printJson, table } from '../../text/output.ts';
-import { printable, warn } from '../../text/terminal-text.ts';
+import { didOrWould } from '../../text/dry-run.ts';
+import { formatBytes, report, table } from '../../text/output.ts';
+import { warn } from '../../text/terminal-text.ts';
 import { lostLimits } from '../../volumes/fullness.ts';
 import type { OnUnreadable } from '../../volumes/records.ts';
 import { VolumeClient } from '../../volumes/volume-client.ts';
@@ -17,7 +17,7 @@ type Listed = Volume & { readonly deleted?: string };
 
 /** Throws CliError. */
 async function withVolumes<T>(flags: VolumeFlags, work: (volumes: Volumes) => Promise<T>): Promise<T> {
-  const servers = findServers(flags).map(({ address }) => address);
+  const servers = findAddresses(flags);
   await using client = new VolumeClient(
     async () => ({ servers, keyFile: keyFileInUse(), root: flags.root }),
     flags.timeout * 1000,
@@ -55,15 +55,13 @@ export async function runList(flags: ListFlags): Promise<void> {
     bytes === null ? '-' : formatBytes(bytes),
     deleted,
   ]);
-  if (flags.json === true) printJson({ volumes: listed.map(jsonOf) });
-  else process.stdout.write(`${table(head, rows)}\n`);
+  report(flags, { volumes: listed.map(jsonOf) }, table(head, rows));
   for (const text of listed.flatMap((volume) => lostLimits(volume) ?? [])) warn(text);
   if (problems.length > 0) throw new CliError('the list is incomplete', problems.join('\n  '));
 }
 
 function print(flags: VolumeFlags, volume: Volume, verb: string): void {
-  if (flags.json === true) printJson({ ...jsonOf(volume), ...dryRunJson(flags) });
-  else process.stdout.write(`${verb} ${printable(volume.name)}, with the handle ${volume.handle}\n`);
+  report(flags, jsonOf(volume), `${verb} ${volume.name}, with the handle ${volume.handle}`);
 }
 
 export function runDelete(handle: string, flags: VolumeFlags): Promise<void> {

@@ -1,19 +1,18 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
-import { hostname } from 'node:os';
 import { type ServedCache, servedMounts } from '../../../mount/serving-process.ts';
 import { administratorName, useKeys } from '../../admin/discovery/keys.ts';
+import { connectAs } from '../../admin/file-session.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { toHex } from '../../base/bytes.ts';
 import { FsError } from '../../base/errno.ts';
 import type { BlockId, Ino } from '../../base/ids.ts';
 import { chunksOf } from '../../client/tree/inode-rows.ts';
 import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
-import { createLogger } from '../../io/log/pino-logger.ts';
-import { SystemTimers } from '../../io/os/system-timers.ts';
-import { NoServersError, TreeClient } from '../../library/tree-client.ts';
+import { NoServersError, type TreeClient } from '../../library/tree-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { formatBytes, numbered } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
+import { warn } from '../../text/terminal-text.ts';
 import type { WarmupFlags } from '../definitions/mount.ts';
 
 /**
@@ -40,20 +39,9 @@ export async function runWarmup(paths: readonly string[], flags: WarmupFlags): P
     await collect(await realpath(each, 'buffer'), (await stat(each)).dev, files);
   }
   const total = files.reduce((sum, { size }) => sum + size, 0);
-  const bar = new ProgressBar({ quiet: flags.quiet === true, lines: false });
-  const { addresses } = cache;
-  const client = await TreeClient.connect(
-    { timers: new SystemTimers(), logger: createLogger({ level: 'warn', format: 'auto' }) },
-    {
-      addresses,
-      clientName: `${hostname()}:${process.pid}:warmup`,
-      timeoutMs: TIMEOUT_MS,
-      cacheBytesMax: 0,
-      followers: true,
-      worksAhead: false,
-      diskCache: cache,
-    },
-  ).catch((error: unknown) => {
+  const bar = new ProgressBar({ quiet: flags.quiet });
+  const options = { addresses: cache.addresses, timeoutMs: TIMEOUT_MS, cacheBytesMax: 0, diskCache: cache };
+  const client = await connectAs('warmup', { ...options, logLevel: 'warn' }).catch((error: unknown) => {
     if (!(error instanceof NoServersError)) throw error;
     throw new CliError(
       error.message,
@@ -74,7 +62,7 @@ export async function runWarmup(paths: readonly string[], flags: WarmupFlags): P
     `${numbered(files.length, 'file')} with ${formatBytes(total)} ${files.length === 1 ? 'was' : 'were'} read into ${cache.directory}\n`,
   );
   if (total > cache.bytesMax) {
-    process.stderr.write(`ringfs: the cache holds only ${formatBytes(cache.bytesMax)}: see -o cache-size\n`);
+    warn(`the cache holds only ${formatBytes(cache.bytesMax)}: see -o cache-size`);
   }
 }
 

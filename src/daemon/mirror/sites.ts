@@ -1,16 +1,14 @@
-import { hostname } from 'node:os';
-import { findServers } from '../../admin/discovery/find-servers.ts';
+import { findAddresses } from '../../admin/discovery/find-servers.ts';
 import { keyFileFor, keyFileInUse, useAdministratorKeys } from '../../admin/discovery/keys.ts';
-import type { FileFlags } from '../../admin/file-session.ts';
+import { connectAs, type FileFlags } from '../../admin/file-session.ts';
 import { contactAdvice } from '../../admin/no-servers.ts';
 import { FsError } from '../../base/errno.ts';
 import { RateLimiter } from '../../base/rate-limiter.ts';
-import { createLogger } from '../../io/log/pino-logger.ts';
 import { ownClusterAt } from '../../io/os/own-clusters.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { processKeys, setProcessKeys } from '../../io/tls/process-keys.ts';
-import { NoServersError, TreeClient } from '../../library/tree-client.ts';
+import { NoServersError, type TreeClient } from '../../library/tree-client.ts';
 import { Mirror, type MirrorComponents } from '../../mirror/mirror.ts';
 import { MirrorError, type Site } from '../../mirror/site.ts';
 import type { TransportKeys } from '../../ports/transport-keys.ts';
@@ -44,7 +42,7 @@ const CACHE_BYTES = 32 * 1024 * 1024;
 const EVERY_SECONDS_DEFAULT = 10;
 
 export const ownContact = (flags: FileFlags): Contact => ({
-  addresses: findServers(flags).map(({ address }) => address),
+  addresses: findAddresses(flags),
   keys: processKeys(),
   timeoutMs: flags.timeout * 1000,
 });
@@ -55,7 +53,7 @@ export function contactsOf(flags: PairFlags): readonly [Contact, Contact] {
   const source = ownContact(flags);
   const isNamed = /:\d+$/.test(to) && !to.includes('/');
   const choice = isNamed ? { servers: parseNamed('--to', to, parseAddresses) } : { data: parseLocalPath(to) };
-  const addresses = findServers(choice).map(({ address }) => address);
+  const addresses = findAddresses(choice);
   const local = isNamed ? ownClusterAt(addresses) : undefined;
   const ofServers = key ?? (local === undefined ? keyFileInUse() : local.keyFile);
   const keys = useAdministratorKeys(isNamed ? ofServers : keyFileFor({ ...choice, key }, false));
@@ -65,28 +63,14 @@ export function contactsOf(flags: PairFlags): readonly [Contact, Contact] {
 
 /** Connects for the duration of `work`. Throws CliError. */
 export async function withSite<T>(
-  { addresses, keys, timeoutMs }: Contact,
+  contact: Contact,
   signal: AbortSignal | undefined,
   work: (site: Site) => Promise<T>,
 ): Promise<T> {
-  const name = addresses.join(',');
-  const components = {
-    timers: new SystemTimers(),
-    logger: createLogger({ level: 'fatal', format: 'auto' }),
-    keys,
-  };
-  const clientName = `${hostname()}:${process.pid}:mirror`;
-  const options = {
-    addresses,
-    clientName,
-    timeoutMs,
-    cacheBytesMax: CACHE_BYTES,
-    followers: true,
-    worksAhead: false,
-  };
+  const name = contact.addresses.join(',');
   let client: TreeClient | undefined;
   try {
-    client = await TreeClient.connect(components, options, signal);
+    client = await connectAs('mirror', { ...contact, cacheBytesMax: CACHE_BYTES, logLevel: 'fatal' }, signal);
     return await work({ name, meta: client.meta, blocks: client.blocks });
   } catch (error) {
     throw signal?.aborted === true ? signal.reason : explained(error, name);
@@ -114,7 +98,7 @@ export const untilStopped = <T>(work: (signal: AbortSignal) => Promise<T>): Prom
 export type Parts = Omit<MirrorComponents, 'source' | 'target'> & { readonly bar: ProgressBar };
 
 export function partsOf({ every, bandwidth }: Partial<PairFlags>, signal: AbortSignal): Parts {
-  const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
+  const bar = new ProgressBar({ delayMs: PROGRESS_DELAY_MS });
   return {
     bar,
     signal,
@@ -136,3 +120,14 @@ export function withMirror<T>(
     withSite(to, parts.signal, (target) => work(new Mirror({ ...parts, source, target }), source, target)),
   ).finally(() => parts.bar.end());
 }
+
+/** `withMirror` for the clusters of the flags. A signal stops `work`. Throws CliError. */
+export const withPair = (
+  flags: PairFlags,
+  work: (pair: { mirror: Mirror; source: Site; target: Site; signal: AbortSignal }) => Promise<void>,
+): Promise<void> =>
+  untilStopped((signal) =>
+    withMirror(contactsOf(flags), partsOf(flags, signal), (mirror, source, target) =>
+      work({ mirror, source, target, signal }),
+    ),
+  );

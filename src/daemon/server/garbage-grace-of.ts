@@ -1,4 +1,4 @@
-import { fetchServerStatus } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { GarbageGrace, type StoredGrace } from '../../server/meta/grace/garbage-grace.ts';
 import type { Replica } from '../../server/meta/replica/replica.ts';
 import { readGrace, writeGrace } from './garbage-grace-file.ts';
@@ -14,7 +14,7 @@ export async function garbageGraceOf(
   { data, gcGraceMs, clusterId }: ServerOptions,
 ): Promise<GarbageGrace> {
   const askChosenMs = async (id: string, address: string): Promise<number | undefined> => {
-    const status = await fetchServerStatus(address, ASK_TIMEOUT_MS);
+    const status = await callAdmin(address, 'status', {}, ASK_TIMEOUT_MS);
     if (status.id !== id || status.clusterId !== clusterId) throw new Error(`${id} is not at ${address}`);
     return status.choices?.gcGraceMs;
   };

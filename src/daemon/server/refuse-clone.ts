@@ -1,5 +1,5 @@
 import { hostname } from 'node:os';
-import { fetchServerStatus } from '../../io/grpc/admin-client.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
 import type { ServerOptions } from './server-options.ts';
 
@@ -16,7 +16,7 @@ export async function refuseClone({
   advertise,
 }: Pick<ServerOptions, 'id' | 'listen' | 'advertise'>): Promise<void> {
   if (listen === advertise) return;
-  const there = await fetchServerStatus(advertise, ASK_TIMEOUT_MS).catch(() => undefined);
+  const there = await callAdmin(advertise, 'status', {}, ASK_TIMEOUT_MS).catch(() => undefined);
   // A server that has waited for its peers or for space listens already.
   if (there?.id !== id || (there.host === hostname() && there.pid === process.pid)) return;
   throw new CliError(

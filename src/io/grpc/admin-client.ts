@@ -1,5 +1,4 @@
 import { type MethodDefinition, type ServiceError, status } from '@grpc/grpc-js';
-import type { ServerStatus } from '../../gen/ringfs/v1/admin.ts';
 import type { SnapshotPart } from '../../gen/ringfs/v1/raft.ts';
 import { AdminService } from '../../gen/ringfs/v1/service.ts';
 import type { TlsKeys } from '../../ports/transport-keys.ts';
@@ -17,9 +16,9 @@ export class CallUnknown extends Error {
 }
 
 type Methods = typeof AdminService;
-type UnaryName = Exclude<keyof Methods, 'dump'>;
-type RequestOf<Name extends UnaryName> = Parameters<Methods[Name]['requestSerialize']>[0];
-type ReplyOf<Name extends UnaryName> = ReturnType<Methods[Name]['responseDeserialize']>;
+export type UnaryName = Exclude<keyof Methods, 'dump'>;
+export type RequestOf<Name extends UnaryName> = Parameters<Methods[Name]['requestSerialize']>[0];
+export type ReplyOf<Name extends UnaryName> = ReturnType<Methods[Name]['responseDeserialize']>;
 
 /** This type lets the compiler relate the request and the reply to the name of a call. */
 const UNARY: { readonly [Name in UnaryName]: MethodDefinition<RequestOf<Name>, ReplyOf<Name>> } =
@@ -61,9 +60,6 @@ export async function callAdmin<Name extends UnaryName>(
     opened.destroy();
   }
 }
-
-export const fetchServerStatus = (address: string, timeoutMs: number): Promise<ServerStatus> =>
-  callAdmin(address, 'status', {}, timeoutMs);
 
 /**
  * The metadata of one server, part by part. An early end of the iteration ends the call. Throws the

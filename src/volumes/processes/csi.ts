@@ -3,7 +3,7 @@ import path from 'node:path';
 import { describeMount } from '../../../mount/local-mounts.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { type ChosenCluster, chosenCluster } from '../../admin/discovery/chosen-cluster.ts';
-import { findServers } from '../../admin/discovery/find-servers.ts';
+import { findAddresses, findServers } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { deferred } from '../../base/async.ts';
 import { ControllerService, NodeService } from '../../gen/ringfs/kubernetes/csi.ts';
@@ -59,7 +59,7 @@ export async function runController(
   stopped: Promise<string>,
 ): Promise<void> {
   const { socket, name, root, events, serverSet } = flags;
-  const servers = findServers(flags).map(({ address }) => address);
+  const servers = findAddresses(flags);
   const logger = driverLogger();
   const claims = events === true ? new FullClaims(podApi(), root) : undefined;
   await using client = new VolumeClient(async () => ({ servers, keyFile: keyFileInUse(), root }));

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { ROOT_INO } from '../../../src/base/ids.ts';
 import { INLINE_BYTES_MAX } from '../../../src/base/limits.ts';
-import { fetchServerStatus } from '../../../src/io/grpc/admin-client.ts';
+import { callAdmin } from '../../../src/io/grpc/admin-client.ts';
 import { inline, mkfile, write } from '../../support/namespace/namespace-ops.ts';
 import { type BenchServers, rounded } from '../bench-servers.ts';
 import { fill } from './fill.ts';
@@ -33,7 +33,7 @@ export async function follower(
     }
   })();
   const raftOf = async (address: string) =>
-    (await fetchServerStatus(address, 30_000).catch(() => undefined))?.raft;
+    (await callAdmin(address, 'status', {}, 30_000).catch(() => undefined))?.raft;
   // The leader keeps entries for an absent member while they are fewer bytes than the rows.
   while (logBytes < 50e6 + 200 * files) await sleep(STEP_MS);
   paced = true;

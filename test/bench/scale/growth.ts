@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process';
 import { randomInt } from 'node:crypto';
 import type { Ino } from '../../../src/base/ids.ts';
 import { MIB } from '../../../src/base/limits.ts';
-import { fetchServerStatus } from '../../../src/io/grpc/admin-client.ts';
+import { callAdmin } from '../../../src/io/grpc/admin-client.ts';
 import { bytes } from '../../support/namespace/namespace-ops.ts';
 import { type BenchServers, cpuSecondsOf, percentile, rounded } from '../bench-servers.ts';
 import { fill } from './fill.ts';
@@ -16,7 +16,7 @@ async function filled(servers: BenchServers, files: number) {
   const begunMs = performance.now();
   const directories = await fill(client, files);
   const seconds = Math.round((performance.now() - begunMs) / 1000);
-  const { pid, rssBytes } = await fetchServerStatus(await servers.leader(client), 30_000);
+  const { pid, rssBytes } = await callAdmin(await servers.leader(client), 'status', {}, 30_000);
   await client.close();
   const cost = { files, seconds, cpuSeconds: cpuSecondsOf(pid), rssMiB: Math.round(rssBytes / MIB) };
   return { servers, directories, cost, lookupsMs: [] as number[] };

@@ -2,7 +2,7 @@ import net from 'node:net';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MetaObserver } from '../../../src/client/meta/meta-observer.ts';
 import { LEVEL_MAX } from '../../../src/core/namespace/level.ts';
-import { fetchServerStatus } from '../../../src/io/grpc/admin-client.ts';
+import { callAdmin } from '../../../src/io/grpc/admin-client.ts';
 import { metaConnector } from '../../../src/io/grpc/connectors.ts';
 import { systemRandom } from '../../../src/io/os/system-random.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
@@ -60,7 +60,7 @@ export async function idle(servers: BenchServers, sessions: number, nodes: numbe
     await sleep(SESSION_PAUSE_MS);
   }
   await sleep(SETTLE_MS);
-  const { pid } = await fetchServerStatus(address, 30_000);
+  const { pid } = await callAdmin(address, 'status', {}, 30_000);
   const before = { seconds: cpuSecondsOf(pid), reports, atMs: performance.now() };
   await sleep(IDLE_SECONDS * 1000);
   const seconds = (performance.now() - before.atMs) / 1000;

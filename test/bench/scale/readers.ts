@@ -1,7 +1,7 @@
 import { randomBytes } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { MIB } from '../../../src/base/limits.ts';
-import { fetchServerStatus } from '../../../src/io/grpc/admin-client.ts';
+import { callAdmin } from '../../../src/io/grpc/admin-client.ts';
 import { metaConnector } from '../../../src/io/grpc/connectors.ts';
 import type { BenchServers } from '../bench-servers.ts';
 import { fill } from './fill.ts';
@@ -43,7 +43,7 @@ export async function readers(servers: BenchServers, files: number, sessions: nu
       if (reply.$case !== 'readDir') throw new Error(JSON.stringify(reply));
       if (reply.value.leased) leased += reply.value.entries.length;
     }
-    rssMiB.push(Math.round((await fetchServerStatus(address, 30_000)).rssBytes / MIB));
+    rssMiB.push(Math.round((await callAdmin(address, 'status', {}, 30_000)).rssBytes / MIB));
   }
   for (const connection of connections) connection.close();
   const byQuarter = [1, 2, 3, 4].map((quarter) => rssMiB[Math.ceil((sessions * quarter) / 4) - 1]);

@@ -16,7 +16,7 @@ describe('a table', () => {
       const rows = rowsOf(count);
       const whole = new Table({ head: HEAD, style: STYLE });
       whole.push(...rows);
-      assert.equal(table(HEAD, rows), whole.toString());
+      assert.equal(table(HEAD, rows).join('\n'), whole.toString());
       const withoutBorders = whole
         .toString()
         .split('\n')
@@ -28,7 +28,7 @@ describe('a table', () => {
 
   it('gives the library only a few rows at once, because its time is quadratic', (t) => {
     const layOut = t.mock.method(Table.prototype, 'toString');
-    assert.equal(table(HEAD, rowsOf(500)).split('\n').length, 2 * 501 + 1);
+    assert.equal(table(HEAD, rowsOf(500)).length, 2 * 501 + 1);
     assert.equal(plainTable(HEAD, rowsOf(500)).length, 501);
     assert.ok(layOut.mock.calls.every((call) => (call.this as unknown[]).length <= 100));
   });

@@ -30,7 +30,7 @@ describe('names with control characters', () => {
   });
 
   it('add no line to a table, and keep their value in JSON', () => {
-    assert.equal(table(['name'], [[`${NAME}\nc`]]), table(['name'], [[`${MASKED}?c`]]));
+    assert.deepEqual(table(['name'], [[`${NAME}\nc`]]), table(['name'], [[`${MASKED}?c`]]));
     assert.match(jsonText([NAME], 2), /^[\n -~]+$/);
     assert.deepEqual(JSON.parse(jsonText([NAME], 2)), [NAME]);
   });

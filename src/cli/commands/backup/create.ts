@@ -14,13 +14,13 @@ import { identityOfClient } from '../../../core/access/person.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { formatBytes, numbered, printJson } from '../../../text/output.ts';
+import { formatBytes, numbered, printJson, printLines, report } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import type { CreateFlags } from '../../definitions/backup.ts';
 import { atPath } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
 import { refuseMachine } from './machine-key.ts';
-import { jsonOf, OMITTED, pathsText, prunedLines, report, textOf } from './report.ts';
+import { jsonOf, OMITTED, pathsText, prunedLines, textOf } from './report.ts';
 import { checkBarePeriod, onSchedule } from './schedule.ts';
 import { markerOf, type Place, withPlace } from './session.ts';
 import { checkDisk, rememberDisk } from './unmounted-disk.ts';
@@ -117,7 +117,7 @@ async function createAndPrune(
   place.bar.end();
   if (place.folder !== undefined) rememberDisk(place.folder);
   const made = `made the backup ${textOf(backup)}: ${sumsText(jsonOf(backup))}; sent ${formatBytes(sent.bytes)}`;
-  if (flags.json !== true) report(flags, undefined, [made]);
+  if (flags.json !== true) printLines([made]);
   if (silentClients.length > 0) warn(printable(`it may lack unsent changes of: ${silentClients.join(', ')}`));
   if (backup.omittedFiles > 0) warn(pathsText(OMITTED, { count: backup.omittedFiles, paths: omittedPaths }));
   else await tellCluster(client, backup, place.signal);
@@ -131,7 +131,7 @@ async function createAndPrune(
     // The backup is reported even if its prune fails.
     const json = { ...jsonOf(backup), sentBlocks: sent.blocks, sentBytes: sent.bytes, silentClients };
     if (flags.json === true) printJson({ ...json, omittedPaths, removed: pruned?.removed.map(jsonOf) ?? [] });
-    else if (pruned !== undefined) report(flags, undefined, prunedLines(pruned));
+    else if (pruned !== undefined) printLines(prunedLines(pruned));
   }
   // A schedule goes on, to protect the other files.
   if (backup.omittedFiles === 0 || flags.every !== undefined) return;

@@ -3,7 +3,7 @@ import type { PathList } from '../../../backup/path-list.ts';
 import type { Pruned } from '../../../backup/prune.ts';
 import type { BackupSums } from '../../../gen/ringfs/v1/backup.ts';
 import { whenText } from '../../../text/local-time.ts';
-import { formatBytes, numbered, printJson } from '../../../text/output.ts';
+import { formatBytes, numbered, withRest } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 
 export interface BackupJson extends BackupSums {
@@ -41,21 +41,6 @@ export const OMITTED = 'the backup lacks files that were unreadable or purged wh
 
 /** None for an empty list. */
 export const pathLines = (title: string, { count, paths }: PathList): string[] =>
-  count === 0
-    ? []
-    : [
-        `${title}:`,
-        ...paths.map((path) => `  ${printable(path)}`),
-        ...(count > paths.length ? [`  and ${count - paths.length} more`] : []),
-      ];
+  count === 0 ? [] : [`${title}:`, ...withRest(paths, count).map((line) => `  ${printable(line)}`)];
 
 export const pathsText = (title: string, list: PathList): string => pathLines(title, list).join('\n');
-
-export function report(
-  { json }: { readonly json?: boolean },
-  value: unknown,
-  lines: readonly string[],
-): void {
-  if (json === true) printJson(value);
-  else process.stdout.write(`${lines.map(printable).join('\n')}\n`);
-}

@@ -5,14 +5,14 @@ import { planRestore, type RestoreComponents, restore } from '../../../backup/re
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { identityOfClient } from '../../../core/access/person.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { formatBytes, numbered } from '../../../text/output.ts';
+import { formatBytes, numbered, report } from '../../../text/output.ts';
 import { warn } from '../../../text/terminal-text.ts';
 import type { RestoreFlags } from '../../definitions/backup.ts';
 import { atPath, treePathText } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
 import { chosenEntry, manifestsOf } from './chosen-entry.ts';
 import { refuseMachine } from './machine-key.ts';
-import { jsonOf, OMITTED, pathsText, report, textOf } from './report.ts';
+import { jsonOf, OMITTED, pathsText, textOf } from './report.ts';
 import { RestoredVolumes } from './restored-volumes.ts';
 import { markerOf, type Place, withPlace } from './session.ts';
 

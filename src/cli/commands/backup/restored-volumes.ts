@@ -1,5 +1,5 @@
 import { posix } from 'node:path';
-import { findServers } from '../../../admin/discovery/find-servers.ts';
+import { findAddresses } from '../../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../../admin/discovery/keys.ts';
 import type { FileFlags } from '../../../admin/file-session.ts';
 import { toBinary } from '../../../base/bytes.ts';
@@ -23,7 +23,7 @@ export class RestoredVolumes {
   /** Returns the directories that have got a quota, and why others have not. */
   async setQuotas(flags: FileFlags): Promise<{ quotas: string[]; problem?: string }> {
     const quotas: string[] = [];
-    const servers = findServers(flags).map(({ address }) => address);
+    const servers = findAddresses(flags);
     await using client = new VolumeClient(
       async () => ({ servers, keyFile: keyFileInUse(), root: '/' }),
       flags.timeout * 1000,

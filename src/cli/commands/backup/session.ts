@@ -64,7 +64,7 @@ export async function withPlace<T>(
   work: (place: Place) => Promise<T>,
 ): Promise<T> {
   const { store, folder } = storeAt(place, flags);
-  const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
+  const bar = new ProgressBar({ delayMs: PROGRESS_DELAY_MS });
   const reason = new Stopped();
   try {
     const key = processKeys()?.contentKey;

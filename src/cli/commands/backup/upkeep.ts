@@ -6,11 +6,11 @@ import { Repository } from '../../../backup/repository.ts';
 import { type Verified, verify } from '../../../backup/verify.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
-import { formatBytes, numbered, printJson, table } from '../../../text/output.ts';
+import { formatBytes, numbered, printJson, printLines, report, table } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import type { PlaceFlags, PruneFlags, RepairFlags, VerifyFlags } from '../../definitions/backup.ts';
 import { manifestsOf } from './chosen-entry.ts';
-import { jsonOf, missingText, pathLines, prunedLines, report, textOf } from './report.ts';
+import { jsonOf, missingText, pathLines, prunedLines, textOf } from './report.ts';
 import { markerOf, withPlace } from './session.ts';
 
 /** The commands that need no cluster: list, verify, repair and prune. */
@@ -34,11 +34,8 @@ export const runList = (typed: string, flags: PlaceFlags): Promise<void> =>
       formatBytes(bytes),
     ]);
     if (flags.json === true) printJson(all);
-    else {
-      process.stdout.write(
-        `${all.length === 0 ? 'no backup is finished' : table(['backup', 'as of', 'directory', 'files', 'size'], rows).trimEnd()}\n`,
-      );
-    }
+    else if (all.length === 0) printLines(['no backup is finished']);
+    else printLines(table(['backup', 'as of', 'directory', 'files', 'size'], rows));
     refuseDamaged(unreadable);
   });
 

@@ -5,7 +5,7 @@ import { toHex } from '../../../base/bytes.ts';
 import { MIB } from '../../../base/limits.ts';
 import { systemRandom } from '../../../io/os/system-random.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { printJson, table } from '../../../text/output.ts';
+import { report, table } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { stopSignal } from '../../../text/until-signal.ts';
 import type { BenchFlags } from '../../definitions/diagnosis.ts';
@@ -35,25 +35,19 @@ export async function runBench(directory: string | undefined, flags: BenchFlags)
 }
 
 async function measure(target: BenchTarget, flags: BenchFlags, signal: AbortSignal): Promise<void> {
-  const bar = new ProgressBar({ quiet: flags.json === true, lines: false, delayMs: PROGRESS_DELAY_MS });
+  const bar = new ProgressBar({ quiet: flags.json, delayMs: PROGRESS_DELAY_MS });
   await target.prepare();
   try {
     const results = await steps(target, flags, signal, bar);
     bar.end();
-    if (flags.json === true) printJson({ target: target.what, ...settings(flags), results });
-    else process.stdout.write(`${textOf(target.what, flags, results)}\n`);
+    const { bigSize, smallSize, smallCount, jobs } = flags;
+    const json = { target: target.what, bigSize, smallSize, smallCount, jobs, results };
+    report(flags, json, linesOf(target.what, flags, results));
   } finally {
     bar.end();
     await target.remove();
   }
 }
-
-const settings = ({ bigSize, smallSize, smallCount, jobs }: BenchFlags): object => ({
-  bigSize,
-  smallSize,
-  smallCount,
-  jobs,
-});
 
 async function steps(
   target: BenchTarget,
@@ -96,7 +90,7 @@ function* content(size: number, signal: AbortSignal): Generator<Uint8Array, void
   }
 }
 
-function textOf(what: string, { jobs }: BenchFlags, results: readonly Result[]): string {
+function linesOf(what: string, { jobs }: BenchFlags, results: readonly Result[]): string[] {
   const rows = results.map(({ item, value, unit, costMs, verdict }) => [
     item,
     `${value.toFixed(1)} ${unit}`,
@@ -104,5 +98,5 @@ function textOf(what: string, { jobs }: BenchFlags, results: readonly Result[]):
     verdict,
   ]);
   const note = `${what}, ${jobs} at a time; a write ends when the data is durable`;
-  return `${note}\n${table(['item', 'value', 'cost', 'verdict'], rows)}`;
+  return [note, ...table(['item', 'value', 'cost', 'verdict'], rows)];
 }

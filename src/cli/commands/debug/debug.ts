@@ -5,7 +5,7 @@ import { ringfsMountOf, ringfsMounts } from '../../../../mount/local-mounts.ts';
 import { ClusterClient } from '../../../admin/cluster-client.ts';
 import { type ChosenCluster, chosenCluster } from '../../../admin/discovery/chosen-cluster.ts';
 import { DEFAULT_DATA } from '../../../admin/discovery/cluster-choice.ts';
-import { findServers, namesServers } from '../../../admin/discovery/find-servers.ts';
+import { findAddresses, findServers, namesServers } from '../../../admin/discovery/find-servers.ts';
 import { useAdministratorKeys } from '../../../admin/discovery/keys.ts';
 import { readCluster, readRun } from '../../../admin/discovery/run-state.ts';
 import { processesOfUp } from '../../../admin/discovery/up-processes.ts';
@@ -88,7 +88,7 @@ async function addCluster(bundle: Bundle, chosen: ChosenCluster): Promise<void> 
   if (leader === undefined) return;
   await bundle.attempt('the sessions', async () => {
     if (leader === null) throw new CliError('there is no leader');
-    const addresses = findServers(chosen).map(({ address }) => address);
+    const addresses = findAddresses(chosen);
     const cluster = new ClusterClient(addresses, SESSIONS_TIMEOUT_MS);
     const { sessions } = await askForSessions(cluster, { withItems: true });
     bundle.addJson('sessions.json', await sessionReports(sessions, true));
@@ -99,7 +99,7 @@ async function addCluster(bundle: Bundle, chosen: ChosenCluster): Promise<void> 
 function dataOf(chosen: ChosenCluster): string | undefined {
   if (chosen.data !== undefined) return path.resolve(chosen.data);
   if (!namesServers(chosen) && existsSync(DEFAULT_DATA)) return path.resolve(DEFAULT_DATA);
-  return ownClusterAt(ifReadable(() => findServers(chosen).map(({ address }) => address)) ?? [])?.data;
+  return ownClusterAt(ifReadable(() => findAddresses(chosen)) ?? [])?.data;
 }
 
 /** For a cluster of `ringfs up`, the processes and mounts of other clusters are left out. */

@@ -13,6 +13,7 @@ import { JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import type { ChmodFlags, ChownFlags } from '../../definitions/files.ts';
+import { octalMode } from './file-format.ts';
 import { parseModeChange } from './mode-change.ts';
 import { forEachPath, pathError, treePathText } from './paths.ts';
 
@@ -45,14 +46,13 @@ export function runChown(owner: string, paths: readonly string[], flags: ChownFl
 
 export function runChmod(text: string, paths: readonly string[], flags: ChmodFlags): Promise<void> {
   const change = parseModeChange(text, process.umask());
-  const octal = (mode: number): string => mode.toString(8).padStart(4, '0');
   return changeAll(paths, flags, ({ type, mode: old }, isNamed) => {
     if (type === 'symlink') {
       if (!isNamed) return undefined;
       throw new FsError('EOPNOTSUPP', 'a symbolic link has no mode, and -R follows none');
     }
     const mode = change(old, type === 'directory');
-    return { request: { mode }, from: octal(old), to: octal(mode) };
+    return { request: { mode }, from: octalMode(old), to: octalMode(mode) };
   });
 }
 
@@ -61,7 +61,7 @@ async function changeAll(paths: readonly string[], flags: ChangeFlags, plan: Pla
     await checkRoot(session, paths, flags);
     const tells = flags.dryRun === true || flags.verbose === true;
     const list = tells && flags.json === true ? new JsonList() : undefined;
-    const bar = new ProgressBar({ quiet: tells, lines: false, delayMs: PROGRESS_DELAY_MS });
+    const bar = new ProgressBar({ quiet: tells, delayMs: PROGRESS_DELAY_MS });
     const ctx = { caller: { ...session.owner, pid: 0 } };
     const { files } = session.client.treeOf(session.owner);
     const apply = async (entry: Entry, isNamed: boolean): Promise<void> => {

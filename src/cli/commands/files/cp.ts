@@ -31,16 +31,12 @@ export async function runCp(first: string, paths: readonly string[], flags: CpFl
       target,
       await atPath(target, isDirectory(files, target)),
     );
-    const transfer = new Transfer(flags);
-    try {
-      for (const { from, to } of errands) {
-        await checkSource(session, { from, to }, flags.recursive === true);
-        await transfer.copy({ from, to }, new ClusterCopy(files, from, to));
-      }
-      transfer.report();
-    } finally {
-      transfer.end();
+    using transfer = new Transfer(flags);
+    for (const { from, to } of errands) {
+      await checkSource(session, { from, to }, flags.recursive === true);
+      await transfer.copy({ from, to }, new ClusterCopy(files, from, to));
     }
+    transfer.report();
   });
 }
 

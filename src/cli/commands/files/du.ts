@@ -8,16 +8,10 @@ import { type ListingSession, withGaps } from './gaps.ts';
 import { forEachPath, treePathText } from './paths.ts';
 
 export async function runDu(paths: readonly string[], flags: DuFlags): Promise<void> {
-  const bar = new ProgressBar({ quiet: flags.json === true, lines: false, delayMs: PROGRESS_DELAY_MS });
   await withGaps(flags, async (session) => {
+    using bar = new ProgressBar({ quiet: flags.json, delayMs: PROGRESS_DELAY_MS });
     const list = flags.json === true ? new JsonList() : undefined;
-    try {
-      await forEachPath(paths.length === 0 ? ['/'] : paths, (path) =>
-        measure(session, path, flags, bar, list),
-      );
-    } finally {
-      bar.end();
-    }
+    await forEachPath(paths.length === 0 ? ['/'] : paths, (path) => measure(session, path, flags, bar, list));
     await list?.end();
   });
 }

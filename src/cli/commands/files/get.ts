@@ -23,19 +23,15 @@ export async function runGet(first: string, paths: readonly string[], flags: Tra
   const target = paths.at(-1) ?? '.';
   const sources = [first, ...paths.slice(0, -1)];
   await withGaps(flags, async (session) => {
-    const transfer = new Transfer(flags);
+    using transfer = new Transfer(flags);
     const isDirectory = await stat(target).then(
       (found) => found.isDirectory(),
       () => false,
     );
-    try {
-      for (const { from, to } of errandsOf(sources, target, isDirectory)) {
-        await transfer.copy({ from, to }, new Download(session, from, to));
-      }
-      transfer.report();
-    } finally {
-      transfer.end();
+    for (const { from, to } of errandsOf(sources, target, isDirectory)) {
+      await transfer.copy({ from, to }, new Download(session, from, to));
     }
+    transfer.report();
   });
 }
 

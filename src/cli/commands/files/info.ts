@@ -136,7 +136,7 @@ export function infoText(
       : [...copies.map(copyText), ...(tier ? [`a tier (${tier})`] : [])].join(', '),
   ]);
   if (rows.length > 0) {
-    lines.push(table(['offset', 'length', 'block', unchecked ? 'owners' : 'copies on'], rows));
+    lines.push(...table(['offset', 'length', 'block', unchecked ? 'owners' : 'copies on'], rows));
   }
   if (shown.length < extents.length) {
     lines.push(`${numbered(extents.length - shown.length, 'more extent')}: ringfs info --all`);

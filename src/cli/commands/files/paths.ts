@@ -4,7 +4,7 @@ import { textOf } from '../../../client/files/file-info.ts';
 import type { FilePath } from '../../../client/files/files.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
-import { printable } from '../../../text/terminal-text.ts';
+import { printable, warn } from '../../../text/terminal-text.ts';
 
 /** Paths of commands that copy and move. */
 
@@ -104,7 +104,7 @@ export async function forEachPath(
       const error = pathError(path, thrown);
       if (paths.length === 1 || !(error instanceof CliError)) throw error;
       failed++;
-      process.stderr.write(`ringfs: ${error.message}\n`);
+      warn(error.message);
     }
   }
   if (failed > 0) throw new CliError(`${failed} of ${paths.length} paths failed`);

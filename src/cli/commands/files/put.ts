@@ -45,16 +45,12 @@ export async function runPut(first: string, paths: readonly string[], flags: Tra
     const errands = errandsOf(sources, target, await atPath(target, isDirectory(files, target)), (source) =>
       path.basename(path.resolve(source)),
     );
-    const transfer = new Transfer(flags);
-    try {
-      for (const { from, to } of errands) {
-        if (from === '-') await atPath(to, files.write(to, process.stdin));
-        else await transfer.copy({ from, to }, new Upload(session, from, to));
-      }
-      transfer.report();
-    } finally {
-      transfer.end();
+    using transfer = new Transfer(flags);
+    for (const { from, to } of errands) {
+      if (from === '-') await atPath(to, files.write(to, process.stdin));
+      else await transfer.copy({ from, to }, new Upload(session, from, to));
     }
+    transfer.report();
   });
 }
 

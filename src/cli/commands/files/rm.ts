@@ -11,7 +11,7 @@ import { forEachPath, treePathText } from './paths.ts';
 
 export async function runRm(paths: readonly string[], flags: RmFlags): Promise<void> {
   const recursive = flags.recursive === true;
-  const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
+  const bar = new ProgressBar({ delayMs: PROGRESS_DELAY_MS });
   await withFiles(flags, async ({ files }) => {
     const tells = flags.dryRun === true || flags.verbose === true;
     const list = tells && flags.json === true ? new JsonList() : undefined;

@@ -2,9 +2,9 @@ import { reasonOf } from '../../../admin/file-session.ts';
 import { type CopyEnds, type CopySums, copyTree, type SourceEntry } from '../../../client/files/copy-tree.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { formatBytes, numbered, printJson } from '../../../text/output.ts';
+import { formatBytes, numbered, report } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
-import { printable } from '../../../text/terminal-text.ts';
+import { printable, warn } from '../../../text/terminal-text.ts';
 import type { TransferFlags } from '../../definitions/files.ts';
 import { atPath, type Errand, nameTaken } from './paths.ts';
 
@@ -37,7 +37,7 @@ export class Transfer {
 
   constructor(flags: TransferFlags) {
     this.#flags = flags;
-    this.#bar = new ProgressBar({ quiet: flags.json === true, lines: false, delayMs: PROGRESS_DELAY_MS });
+    this.#bar = new ProgressBar({ quiet: flags.json, delayMs: PROGRESS_DELAY_MS });
   }
 
   /** `from` is the root of the tree, as the user wrote it. */
@@ -61,23 +61,21 @@ export class Transfer {
 
   #tellFailure(path: string, reason: string): void {
     this.#bar.end();
-    process.stderr.write(`ringfs: ${printable(`${path}: ${reason}`)}\n`);
+    warn(printable(`${path}: ${reason}`));
   }
 
   /** Prints the sums. Throws CliError if files failed, or if all sources were left out. */
   report(): void {
     this.#bar.end();
     const { files, directories, failed, special } = this.#sums;
-    if (this.#flags.json === true) {
-      printJson({ ...this.#sums, seconds: Number(this.#seconds().toFixed(3)) });
-    } else {
-      if (special > 0) {
-        process.stderr.write(
-          `ringfs: left out ${numbered(special, 'device, socket or pipe', 'devices, sockets and pipes')}\n`,
-        );
-      }
-      process.stdout.write(`${this.#text(this.#sums)}\n`);
+    if (special > 0 && this.#flags.json !== true) {
+      warn(`left out ${numbered(special, 'device, socket or pipe', 'devices, sockets and pipes')}`);
     }
+    report(
+      this.#flags,
+      { ...this.#sums, seconds: Number(this.#seconds().toFixed(3)) },
+      this.#text(this.#sums),
+    );
     if (failed > 0) {
       throw new CliError(`${numbered(failed, 'file')} not copied`, 'the same command goes on with them');
     }
@@ -86,7 +84,7 @@ export class Transfer {
     }
   }
 
-  end(): void {
+  [Symbol.dispose](): void {
     this.#bar.end();
   }
 

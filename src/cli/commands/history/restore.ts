@@ -4,9 +4,9 @@ import type { OmissionReason } from '../../../client/tree/restore/omissions.ts';
 import type { RestoreSums } from '../../../client/tree/restore/past-copy.ts';
 import { gapsText } from '../../../client/tree/restore/survey.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
+import { didOrWould } from '../../../text/dry-run.ts';
 import { whenText } from '../../../text/local-time.ts';
-import { formatBytes, numbered, printJson } from '../../../text/output.ts';
+import { formatBytes, numbered, report, withRest } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { untilSignal } from '../../../text/until-signal.ts';
@@ -103,15 +103,11 @@ export async function runClone(source: string, target: string, flags: CloneFlags
 
 /** Shows the progress of a copy. A signal ends it, after it has removed what is unfinished. */
 export async function copying<T>(work: (options: CopyingOptions) => Promise<T>): Promise<T> {
-  const bar = new ProgressBar({ quiet: false, lines: false, delayMs: PROGRESS_DELAY_MS });
+  using bar = new ProgressBar({ delayMs: PROGRESS_DELAY_MS });
   const onProgress = ({ files, directories }: RestoreSums, total: number): void =>
     bar.show(files + directories, total, numbered(total, 'entry', 'entries'));
-  try {
-    const reason = new CliError('stopped; no unfinished copy is left');
-    return await untilSignal(reason, (signal) => work({ signal, onProgress }));
-  } finally {
-    bar.end();
-  }
+  const reason = new CliError('stopped; no unfinished copy is left');
+  return await untilSignal(reason, (signal) => work({ signal, onProgress }));
 }
 
 export const sumsText = ({ files, directories, bytes }: RestoreSums): string =>
@@ -121,9 +117,7 @@ const asOf = ({ time, at }: Restored): string => `as of ${whenText(time)} (${at}
 
 function listed(flags: FileFlags, lines: readonly string[], count: number): string[] {
   const shown = flags.dryRun === true ? lines : lines.slice(0, PATHS_SHOWN_MAX);
-  return [...shown, ...(count > shown.length ? [`and ${count - shown.length} more`] : [])].map(
-    (line) => `  ${line}`,
-  );
+  return withRest(shown, count).map((line) => `  ${line}`);
 }
 
 function pathLines(flags: FileFlags, { paths, files, directories, omitted }: Restored): string[] {
@@ -135,16 +129,12 @@ function pathLines(flags: FileFlags, { paths, files, directories, omitted }: Res
 
 export function reportCopy(flags: FileFlags, done: Restored, line: string): void {
   const { at = null, replaced, skipped } = done;
-  if (flags.json === true) {
-    printJson({ ...done, at, replaced: replaced ?? null, ...dryRunJson(flags) });
-    return;
-  }
-  const lines = [
+  report(flags, { ...done, at, replaced: replaced ?? null }, [
     line,
     ...pathLines(flags, done),
     ...(replaced === undefined ? [] : [`the replaced one ${didOrWould(flags, 'is now', 'be')} ${replaced}`]),
-  ];
-  process.stdout.write(`${lines.map(printable).join('\n')}\n`);
+  ]);
+  if (flags.json === true) return;
   reportSettings(done);
   if (skipped.count === 0) return;
   const why = skipped.denied === undefined ? 'which history has not kept' : `because ${gapsText(skipped)}`;

@@ -9,7 +9,7 @@ import { historyOf } from '../../../library/history.ts';
 import { KeyRefused } from '../../../ports/key-refused.ts';
 import { NoSuchSnapshot } from '../../../ports/snapshots.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { numbered } from '../../../text/output.ts';
+import { numbered, withRest } from '../../../text/output.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { keylessMount, OWN_RIGHTS, treePathThrough } from '../../keyless.ts';
 import { treePathOf } from '../files/path-argument.ts';
@@ -105,8 +105,7 @@ export function gapsError(error: GapsError, hint?: string): CliError {
 }
 
 export function gapLines({ count, paths }: GapsError['gaps']): string[] {
-  const more = count > GAPS_SHOWN_MAX ? [`and ${count - GAPS_SHOWN_MAX} more`] : [];
-  return [...paths.slice(0, GAPS_SHOWN_MAX).map(printable), ...more];
+  return withRest(paths.slice(0, GAPS_SHOWN_MAX).map(printable), count);
 }
 
 /** A path as an argument of a command that the user can copy into a shell. */

@@ -1,19 +1,12 @@
 import type { FileFlags } from '../../../admin/file-session.ts';
 import { takesWrites } from '../../../core/namespace/mirror/row.ts';
-import {
-  contactsOf,
-  ownContact,
-  partsOf,
-  untilStopped,
-  withMirror,
-  withSite,
-} from '../../../daemon/mirror/sites.ts';
+import { ownContact, partsOf, untilStopped, withPair, withSite } from '../../../daemon/mirror/sites.ts';
 import { freeze } from '../../../mirror/pairing.ts';
 import { MirrorError } from '../../../mirror/site.ts';
 import { promote } from '../../../mirror/standby.ts';
 import { whenText } from '../../../text/local-time.ts';
+import { report } from '../../../text/output.ts';
 import type { ExchangeFlags, FreezeFlags, PromoteFlags } from '../../definitions/mirror.ts';
-import { report } from '../backup/report.ts';
 
 function reportPlan(flags: FileFlags, changes: boolean, plan: string): void {
   report(flags, { dryRun: true, changes }, [changes ? plan : 'nothing would change']);
@@ -22,39 +15,37 @@ function reportPlan(flags: FileFlags, changes: boolean, plan: string): void {
 const mirrorCommand = (from: string, to: string): string => `ringfs mirror --servers ${from} --to ${to}`;
 
 export const runSwitch = (flags: ExchangeFlags): Promise<void> =>
-  untilStopped((signal) =>
-    withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
-      if (flags.dryRun === true) {
-        return reportPlan(
-          flags,
-          await mirror.plan('switch'),
-          `${to} would take the writes, and ${from} would be its standby`,
-        );
-      }
-      await mirror.switch(flags.force === true);
-      report(flags, { source: to, standby: from }, [
-        `${to} takes the writes, and ${from} is its standby; keep it in step with: ${mirrorCommand(to, from)}`,
-      ]);
-    }),
-  );
+  withPair(flags, async ({ mirror, source, target }) => {
+    const [from, to] = [source.name, target.name];
+    if (flags.dryRun === true) {
+      return reportPlan(
+        flags,
+        await mirror.plan('switch'),
+        `${to} would take the writes, and ${from} would be its standby`,
+      );
+    }
+    await mirror.switch(flags.force === true);
+    report(flags, { source: to, standby: from }, [
+      `${to} takes the writes, and ${from} is its standby; keep it in step with: ${mirrorCommand(to, from)}`,
+    ]);
+  });
 
 export const runRejoin = (flags: ExchangeFlags): Promise<void> =>
-  untilStopped((signal) =>
-    withMirror(contactsOf(flags), partsOf(flags, signal), async (mirror, { name: from }, { name: to }) => {
-      if (flags.dryRun === true) {
-        return reportPlan(
-          flags,
-          await mirror.plan('rejoin'),
-          `a snapshot would keep the tree of ${to}, and the next delta would replace it with that of ${from}`,
-        );
-      }
-      const snapshot = await mirror.rejoin(flags.force === true);
-      report(flags, { source: from, standby: to, snapshot: snapshot ?? null }, [
-        ...(snapshot === undefined ? [] : [`the snapshot ${snapshot} of ${to} keeps the tree that it had`]),
-        `${to} is a standby of ${from}; keep it in step with: ${mirrorCommand(from, to)}`,
-      ]);
-    }),
-  );
+  withPair(flags, async ({ mirror, source, target }) => {
+    const [from, to] = [source.name, target.name];
+    if (flags.dryRun === true) {
+      return reportPlan(
+        flags,
+        await mirror.plan('rejoin'),
+        `a snapshot would keep the tree of ${to}, and the next delta would replace it with that of ${from}`,
+      );
+    }
+    const snapshot = await mirror.rejoin(flags.force === true);
+    report(flags, { source: from, standby: to, snapshot: snapshot ?? null }, [
+      ...(snapshot === undefined ? [] : [`the snapshot ${snapshot} of ${to} keeps the tree that it had`]),
+      `${to} is a standby of ${from}; keep it in step with: ${mirrorCommand(from, to)}`,
+    ]);
+  });
 
 export const runPromote = (flags: PromoteFlags): Promise<void> =>
   untilStopped((signal) =>

@@ -1,6 +1,6 @@
 import { splitSource } from '../../../../mount/source.ts';
 import { type ChosenCluster, chosenCluster } from '../../../admin/discovery/chosen-cluster.ts';
-import { findServers } from '../../../admin/discovery/find-servers.ts';
+import { findAddresses } from '../../../admin/discovery/find-servers.ts';
 import { usageError } from '../../../text/cli-error.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
 import { KEY_VARIABLE } from '../../../text/settings.ts';
@@ -34,7 +34,7 @@ export async function mountRequest(
   }
   if (second === undefined) {
     const chosen = await choose(named);
-    const addresses = findServers(chosen).map(({ address }) => address);
+    const addresses = findAddresses(chosen);
     return { source: addresses.join(','), addresses, directory: parseLocalPath(first), key: chosen.key };
   }
   const { servers, directory } = splitSource(first);

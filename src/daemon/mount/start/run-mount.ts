@@ -1,5 +1,6 @@
 import { checkMountable } from '../../../../mount/guard/mount-on.ts';
 import { seal } from '../../../../mount/guard/seal.ts';
+import { warn } from '../../../text/terminal-text.ts';
 import { detach } from '../../detach.ts';
 import { findOrphan } from '../dead-mounts.ts';
 import { KeeperLink } from '../keeper-link.ts';
@@ -71,7 +72,7 @@ export async function runMount(
 /** Throws MountError. */
 async function prepareMountPoint(mountPoint: string): Promise<void> {
   if (await checkMountable(mountPoint)) {
-    process.stderr.write(`ringfs: mounting again: the process that served ${mountPoint} is gone\n`);
+    warn(`mounting again: the process that served ${mountPoint} is gone`);
   } else if (ownMountUnit() !== undefined) {
     // With `nofail`, programs start although the servers are out of reach.
     await seal(mountPoint);

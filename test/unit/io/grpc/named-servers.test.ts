@@ -7,7 +7,7 @@ import { noServersError } from '../../../../src/admin/no-servers.ts';
 import { deferred } from '../../../../src/base/async.ts';
 import type { ServerId } from '../../../../src/base/ids.ts';
 import { RaftMessage, RaftMessageType } from '../../../../src/gen/ringfs/v1/raft.ts';
-import { fetchServerStatus } from '../../../../src/io/grpc/admin-client.ts';
+import { callAdmin } from '../../../../src/io/grpc/admin-client.ts';
 import { blockConnector } from '../../../../src/io/grpc/connectors.ts';
 import { GrpcRaftTransport } from '../../../../src/io/grpc/raft-transport.ts';
 import { GrpcServer } from '../../../../src/io/grpc/server.ts';
@@ -59,7 +59,7 @@ describe('a server with a host name', () => {
     const failed = /slow\.test:1: DNS has failed for slow\.test \(EAI_AGAIN\)/;
     const calls = [
       assert.rejects(blockConnector().connect('slow.test:1', { connectTimeoutMs: 1 }), failed),
-      assert.rejects(fetchServerStatus('slow.test:1', 1), failed),
+      assert.rejects(callAdmin('slow.test:1', 'status', {}, 1), failed),
     ];
     const library = connect({ servers: 'slow.test:1', connectTimeoutMs: 20, logLevel: 'silent' });
     await assert.rejects(library, /DNS has not answered for slow\.test/);
@@ -68,7 +68,10 @@ describe('a server with a host name', () => {
   });
 
   it('that is unknown leads to advice about DNS', async () => {
-    const reason = await fetchServerStatus('typo.test:1', 1).then(String, (error: Error) => error.message);
+    const reason = await callAdmin('typo.test:1', 'status', {}, 1).then(
+      String,
+      (error: Error) => error.message,
+    );
     const { message, hint } = noServersError(['a:1', 'typo.test:1'], ['a:1: not reachable', reason]);
     assert.match(message, /DNS does not know the name typo\.test/);
     assert.match(hint ?? '', /getent hosts/);
