@@ -53,6 +53,9 @@ function watch(tasks: () => string[], used = usedMs): () => number[] {
   return () => tasks().map((task) => Math.max(0, used(task) - (before.get(task) ?? 0)));
 }
 
+/** The result gives the milliseconds that each thread of the process has used since this call. */
+export const watchThreads = (pid: number): (() => number[]) => watch(() => threadsOf(String(pid)));
+
 const sum = (all: number[]): number => all.reduce((total, each) => total + each, 0);
 
 /** The result gives the bytes that the servers have sent to their disks since this call. */
