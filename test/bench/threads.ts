@@ -83,6 +83,9 @@ printRow(['---', '---', '---']);
 for (const [row, columns] of samples) {
   const cells = columns
     .map((all) => all.slice(WARM_UP_ROUNDS))
-    .map((warm) => `${median(warm).toFixed(2)} (${Math.min(...warm).toFixed(2)} to ${Math.max(...warm).toFixed(2)})`);
+    .map(
+      (warm) =>
+        `${median(warm).toFixed(2)} (${Math.min(...warm).toFixed(2)} to ${Math.max(...warm).toFixed(2)})`,
+    );
   printRow([row, ...cells]);
 }

@@ -293,7 +293,7 @@ export const PROFILES: Readonly<Record<string, Partial<SimOptions>>> = {
   },
   /** The same in one directory, and with quick reads. So each turn has many changes. */
   busy: BUSY,
-  /** The same in many directories, which go from client to client together. */
+  /** The same in many directories. */
   pools: { ...BUSY, groups: 2, directories: 6, names: 2, nesting: 0.1, seconds: 0.6 },
   /** Directories have more names than a client keeps. Their holders are busy, and get visits. */
   huge: {
