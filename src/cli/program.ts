@@ -1,4 +1,4 @@
-import { Command, CommanderError } from 'commander';
+import { Command, CommanderError, type CommandUnknownOpts } from 'commander';
 import { MountError } from '../../mount/mount-point.ts';
 import { reportToParent } from '../daemon/local-cluster/ringfs-child.ts';
 import { packageFolder, readManifest } from '../daemon/package-manifest.ts';
@@ -8,39 +8,59 @@ import { disabledSwitches, UnknownSwitchError } from '../io/unstable/switches.ts
 import { CliError } from '../text/cli-error.ts';
 import { OutputClosedError } from '../text/output.ts';
 import { guardTerminal, printableLines } from '../text/terminal-text.ts';
+import { addClient, addInvite, addKey, addLink } from './definitions/access.ts';
 import { addCluster, addNode, addStatus } from './definitions/administration.ts';
 import { addBackup } from './definitions/backup.ts';
-import { addClient, addLink } from './definitions/client.ts';
 import { CLUSTER_HELP, chooseCluster, withCommandFirst } from './definitions/cluster-options.ts';
-import { addCompletion, addDiagnosis } from './definitions/diagnosis.ts';
+import { addCompletion, addDiagnosis, addInspection, addVersion } from './definitions/diagnosis.ts';
 import { addFiles } from './definitions/files.ts';
-import { groupCommands } from './definitions/help-groups.ts';
-import { addHistory } from './definitions/history.ts';
-import { addInspection } from './definitions/inspection.ts';
-import { addInvite } from './definitions/invite.ts';
-import { addKey } from './definitions/key.ts';
+import { addHistory, addPurge, addRetention, addWatch } from './definitions/history.ts';
 import { expandHomeIn, expandHomeInKeyVariable, withDashes } from './definitions/lenient.ts';
-import { addMcp } from './definitions/mcp.ts';
-import { addMeta } from './definitions/meta.ts';
-import { addMigrate } from './definitions/migrate.ts';
+import { addMeta, addMigrate } from './definitions/meta.ts';
 import { addMirror } from './definitions/mirror.ts';
 import { addMount } from './definitions/mount.ts';
 import { checkTreePaths } from './definitions/mount-path.ts';
-import { addPurge } from './definitions/purge.ts';
 import { addQuota } from './definitions/quota.ts';
-import { addRetention } from './definitions/retention.ts';
 import { addDisk, addServer } from './definitions/server.ts';
 import { addSetup } from './definitions/setup.ts';
 import { addSnapshot } from './definitions/snapshot.ts';
-import { addSync } from './definitions/sync.ts';
+import { addMcp, addSync } from './definitions/sync.ts';
 import { addTier } from './definitions/tier.ts';
 import { addUp } from './definitions/up.ts';
-import { addVersion } from './definitions/version.ts';
 import { addCsi, addVolume } from './definitions/volume.ts';
-import { addWatch } from './definitions/watch.ts';
 
 /** As if SIGPIPE had ended the process, like other programs in a pipeline. */
 export const OUTPUT_CLOSED = 141;
+/** The headings of `ringfs --help`, and the commands below each. */
+const GROUPS: Readonly<Record<string, readonly string[]>> = {
+  'Set up this machine:': ['init', 'join', 'leave', 'install'],
+  'Start and mount:': ['up', 'down', 'mount', 'umount', 'warmup'],
+  'Files, without a mount:': [
+    'ls',
+    'cat',
+    'stat',
+    'info',
+    'put',
+    'get',
+    'cp',
+    'mv',
+    'rm',
+    'mkdir',
+    'chown',
+    'chmod',
+    'du',
+    'find',
+    'watch',
+  ],
+  'The past:': ['history', 'diff', 'undelete', 'restore', 'clone', 'snapshot', 'retention', 'purge'],
+  'Folders and other programs:': ['sync', 'conflicts', 'mcp'],
+  'Containers:': ['volume', 'csi'],
+  'Watch and diagnose:': ['status', 'top', 'usage', 'doctor', 'bench', 'sessions', 'profile', 'debug'],
+  'Run a cluster:': ['server', 'invite', 'cluster', 'node', 'disk', 'tier', 'key', 'client', 'link', 'quota'],
+  'Against disasters:': ['backup', 'mirror'],
+  'Maintain and repair:': ['evict', 'gc', 'fsck', 'meta', 'migrate'],
+  'This program:': ['version', 'completion', 'help'],
+};
 
 const withoutPrefix = (message: string): string => message.replace(/^error: /, '');
 
@@ -154,4 +174,17 @@ function report(thrown: unknown): number {
   process.stderr.write(`ringfs: unexpected failure: ${printableLines(detail)}\n`);
   reportToParent({ error: error instanceof Error ? error.message : String(error) });
   return 1;
+}
+
+/** Puts each command of `root` into its group. Commander lists them in the order of `commands`. */
+function groupCommands(root: CommandUnknownOpts): void {
+  const order = Object.values(GROUPS).flat();
+  for (const [heading, names] of Object.entries(GROUPS)) {
+    for (const command of root.commands) if (names.includes(command.name())) command.helpGroup(heading);
+    if (names.includes('help')) {
+      root.commandsGroup(heading).helpCommand('help [command]', 'explain a command');
+    }
+  }
+  (root.commands as CommandUnknownOpts[]).sort((a, b) => order.indexOf(a.name()) - order.indexOf(b.name()));
+  root.configureHelp({ subcommandTerm: (command) => command.name() });
 }

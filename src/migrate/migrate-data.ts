@@ -2,17 +2,14 @@ import path from 'node:path';
 import { clusterDirectoryOf, kindOf } from '../admin/old-release.ts';
 import { storedIdentity } from '../daemon/server/identity.ts';
 import { CliError } from '../text/cli-error.ts';
-import { serverDirectories } from './directories.ts';
 import { buildDirectory, needsMetadata } from './new-directory.ts';
-import { whileLocked } from './old-directory.ts';
+import { serverDirectories, whileLocked } from './old-directory.ts';
 import { type OldServer, readOldServer } from './old-server.ts';
 import { makePlan, type Plan, type PlanOptions } from './plan.ts';
-import type { OnProgress } from './progress.ts';
-import { surveyOf } from './survey.ts';
-import { joinSurveys } from './surveys.ts';
+import { joinSurveys, surveyOf } from './survey.ts';
 import { BACKUP, STAGING, switchAll } from './switch.ts';
 import { discardStaging, elsewhere, inPlace, type Target } from './target.ts';
-import { Workspace } from './workspace.ts';
+import { type OnProgress, Workspace } from './workspace.ts';
 
 export interface MigrateOptions extends PlanOptions {
   /** Absolute. The data directory of a server, or of `ringfs up`. */

@@ -9,14 +9,12 @@ import { encodeDump } from '../server/meta/maintenance/dump-format.ts';
 import { copyRows, readDumpHeader } from '../server/meta/maintenance/load-dump.ts';
 import { encodeSnapshot } from '../server/meta/raft/snapshot-stream.ts';
 import { CliError } from '../text/cli-error.ts';
-import { serverDirectories } from './directories.ts';
 import { newRows } from './new-rows.ts';
-import type { OnProgress } from './progress.ts';
-import { type Survey, surveyOf } from './survey.ts';
+import { serverDirectories } from './old-directory.ts';
+import { joinSurveys, type Survey, surveyOf } from './survey.ts';
 import { surveyDirectory } from './survey-directory.ts';
-import { joinSurveys } from './surveys.ts';
 import type { VerifiedRows } from './verify-rows.ts';
-import { ALL_KEYS, Workspace } from './workspace.ts';
+import { ALL_KEYS, type OnProgress, Workspace } from './workspace.ts';
 
 export interface DumpOptions {
   readonly dump: string;

@@ -26,8 +26,7 @@ import { oldNameOf } from './old-blocks.ts';
 import { hasOldMetadata } from './old-directory.ts';
 import type { OldServer } from './old-server.ts';
 import type { Plan } from './plan.ts';
-import type { OnProgress } from './progress.ts';
-import { ALL_KEYS } from './workspace.ts';
+import { ALL_KEYS, type OnProgress } from './workspace.ts';
 
 const STATE_NAME = 'state-1';
 const ROWS_PER_WRITE = 1_000;

@@ -3,7 +3,14 @@ import { access, constants, mkdir, mkdtemp, rm, symlink } from 'node:fs/promises
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import * as z from 'zod';
-import { clusterDirectoryOf, IDENTITY_FILE, OLD_IDENTITY_FORMAT } from '../admin/old-release.ts';
+import { readCluster } from '../admin/discovery/run-state.ts';
+import {
+  clusterDirectoryOf,
+  IDENTITY_FILE,
+  kindOf,
+  migrationRefusal,
+  OLD_IDENTITY_FORMAT,
+} from '../admin/old-release.ts';
 import { checksumOf, holdsMetadata, newInstanceId, type StoredIdentity } from '../daemon/server/identity.ts';
 import { StoreUnusableError } from '../io/rocksdb/rocks-error.ts';
 import { openRocksKv } from '../io/rocksdb/rocks-kv.ts';
@@ -92,4 +99,17 @@ async function hold(lock: string, database: string, dir: string): Promise<KvStor
       cluster === undefined ? 'stop all servers of the cluster' : `stop it: ringfs down --data ${cluster}`,
     );
   }
+}
+
+/** The data directories of servers: `data` itself, or those in a directory of `ringfs up`. */
+export function serverDirectories(data: string): readonly string[] {
+  const dirs = readCluster(data)?.servers.map(({ id }) => path.join(data, id)) ?? [data];
+  const claimed = dirs.filter((dir) => existsSync(path.join(dir, IDENTITY_FILE)));
+  const unfinished = claimed.find((dir) => kindOf(dir) === 'copying');
+  if (unfinished !== undefined) throw migrationRefusal(unfinished);
+  if (claimed.length > 0) return claimed;
+  throw new CliError(
+    `${data} has no data of RingFS`,
+    'name the data directory of a server, or of ringfs up, with --data DIR',
+  );
 }

@@ -3,9 +3,8 @@ import type { StoredIdentity } from '../daemon/server/identity.ts';
 import { OldBlocks } from './old-blocks.ts';
 import { hasOldMetadata, oldIdentity } from './old-directory.ts';
 import { readOldMetadata } from './old-metadata.ts';
-import type { OnProgress } from './progress.ts';
 import { type SurveyContent, sumOfNames } from './survey.ts';
-import { ALL_KEYS, type Workspace } from './workspace.ts';
+import { ALL_KEYS, type OnProgress, type Workspace } from './workspace.ts';
 
 /** Everything in a data directory of the old release. */
 export interface OldServer extends SurveyContent {

@@ -8,14 +8,12 @@ import { ScratchWriter } from '../core/namespace/check/scratch.ts';
 import { storedIdentity } from '../daemon/server/identity.ts';
 import { type BlockStore, BlockStoreError } from '../ports/block-store.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
-import { serverDirectories } from './directories.ts';
 import { withBlockStore } from './new-directory.ts';
 import { oldNameOf } from './old-blocks.ts';
-import { whileLocked } from './old-directory.ts';
+import { serverDirectories, whileLocked } from './old-directory.ts';
 import { readOldServer } from './old-server.ts';
-import type { OnProgress } from './progress.ts';
 import { type BlockName, type SurveyContent, type SurveyHead, sumOfNames, writeSurvey } from './survey.ts';
-import { ALL_KEYS, Workspace } from './workspace.ts';
+import { ALL_KEYS, type OnProgress, Workspace } from './workspace.ts';
 
 const PAGE_BLOCKS = 256;
 

@@ -5,7 +5,7 @@ import { IDENTITY_FILE, kindOf, OLD_IDENTITY_FORMAT } from '../admin/old-release
 import { writeStateFile } from '../io/os/state-file.ts';
 import { syncDirectory } from '../io/os/sync-directory.ts';
 import { CliError } from '../text/cli-error.ts';
-import type { OnProgress } from './progress.ts';
+import type { OnProgress } from './workspace.ts';
 
 /**
  * Puts verified data in the place of the old. That takes several renames. Meanwhile ringfs.json

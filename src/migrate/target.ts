@@ -6,8 +6,8 @@ import { draftOf } from '../io/os/state-file.ts';
 import { syncDirectory } from '../io/os/sync-directory.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
 import { giveToOwnerOf } from './new-directory.ts';
-import type { OnProgress } from './progress.ts';
 import { checkSwitchable, FOLDERS, STAGING, switchAll, unstage, writeMarker } from './switch.ts';
+import type { OnProgress } from './workspace.ts';
 
 /** Where the new data goes. */
 export interface Target {

@@ -5,7 +5,7 @@ import { beginCluster, enrolServer } from '../admin/enrol.ts';
 import { awaitSurvival } from '../admin/health/survival.ts';
 import { isWithin } from '../base/is-within.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
-import type { DryRunFlags } from '../text/dry-run.ts';
+import type { DryRunFlags } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { checkMount, requireUnits } from './checks.ts';
 import { DRY_RUN_END, execute, installedCommand, say } from './execute.ts';

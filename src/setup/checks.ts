@@ -16,8 +16,7 @@ import {
 } from '../io/os/config-directory.ts';
 import { ownFunction } from '../io/os/own-functions.ts';
 import { CliError, usageError } from '../text/cli-error.ts';
-import type { DryRunFlags } from '../text/dry-run.ts';
-import { formatBytes } from '../text/output.ts';
+import { type DryRunFlags, formatBytes } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { splitAddress } from './address.ts';
 import { listenAddressOf } from './file-texts.ts';

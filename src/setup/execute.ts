@@ -6,7 +6,7 @@ import { defined } from '../base/assert.ts';
 import { FAILPOINT_VARIABLE } from '../daemon/server/failpoint.ts';
 import { syncDirectorySync } from '../io/os/sync-directory.ts';
 import { CliError } from '../text/cli-error.ts';
-import type { DryRunFlags } from '../text/dry-run.ts';
+import type { DryRunFlags } from '../text/output.ts';
 import { printable, warn } from '../text/terminal-text.ts';
 import { COMMAND, DEFAULT_SERVER_DATA, PACKAGE_COMMAND } from './layout.ts';
 import { type Account, hasServiceGroup, thisMachine } from './machine-view.ts';

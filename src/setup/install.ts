@@ -4,7 +4,7 @@ import { keptMount } from '../../mount/serving-process.ts';
 import { isWithin } from '../base/is-within.ts';
 import { readManifest } from '../daemon/package-manifest.ts';
 import { readProc } from '../io/os/if-readable.ts';
-import type { DryRunFlags } from '../text/dry-run.ts';
+import type { DryRunFlags } from '../text/output.ts';
 import { warn } from '../text/terminal-text.ts';
 import { asSetup, requireUnits } from './checks.ts';
 import { DRY_RUN_END, execute, say } from './execute.ts';

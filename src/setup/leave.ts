@@ -11,7 +11,7 @@ import { retireClient, retireServer } from '../admin/retire.ts';
 import { configDirectory } from '../io/os/config-directory.ts';
 import type { KeyRing } from '../io/tls/key-ring.ts';
 import { CliError } from '../text/cli-error.ts';
-import type { DryRunFlags } from '../text/dry-run.ts';
+import type { DryRunFlags } from '../text/output.ts';
 import { CLUSTER_TIMEOUT_MS } from './become-member.ts';
 import { asSetup } from './checks.ts';
 import { DRY_RUN_END, execute, say } from './execute.ts';

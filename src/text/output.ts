@@ -2,11 +2,16 @@ import { once } from 'node:events';
 import { fchmodSync, fstatSync } from 'node:fs';
 import Table from 'cli-table3';
 import { formatBytes } from '../base/format-bytes.ts';
-import { type DryRunFlags, dryRunJson } from './dry-run.ts';
 import { jsonText, printable } from './terminal-text.ts';
 
 /** Answers of commands on standard output. */
 const STDOUT = 1;
+/** The width that tables for people keep to. */
+export const TABLE_COLUMNS = 100;
+/** A shorter cell would tell nothing. */
+const CELL_CHARACTERS_MIN = 10;
+const CLAUSE_END = /(?<=[:;]) /;
+const INDENT = '  ';
 
 export function printJson(value: unknown): void {
   process.stdout.write(`${jsonText(value, 2)}\n`);
@@ -124,4 +129,64 @@ export const numbered = (count: number, one: string, many = `${one}s`): string =
 export function printSecret(text: string): void {
   if (fstatSync(STDOUT).isFile()) fchmodSync(STDOUT, 0o600);
   process.stdout.write(text);
+}
+
+/** The output of commands that have --dry-run. */
+
+export interface DryRunFlags {
+  readonly dryRun?: boolean;
+}
+
+/** Such as `deleted` or `would delete`. */
+export const didOrWould = ({ dryRun }: DryRunFlags, did: string, verb: string): string =>
+  dryRun === true ? `would ${verb}` : did;
+
+/** The field that marks the JSON of a dry run. */
+export const dryRunJson = ({ dryRun }: DryRunFlags): DryRunFlags => (dryRun === true ? { dryRun } : {});
+
+/** Both ends of a path or a name tell more than its middle. */
+function shortened(text: string, length: number): string {
+  const characters = [...text];
+  if (characters.length <= length) return text;
+  const head = Math.floor((length - 1) / 3);
+  return `${characters.slice(0, head).join('')}…${characters.slice(head + 1 - length).join('')}`;
+}
+
+/** `plainTable`, with the widest of the `elastic` columns shortened until it fits `columns`. */
+export function fittedTable(
+  head: readonly string[],
+  rows: readonly (readonly (string | number)[])[],
+  elastic: readonly number[],
+  columns: number = TABLE_COLUMNS,
+): readonly string[] {
+  const cells = rows.map((row) => row.map((cell) => printable(String(cell))));
+  const widths = head.map((title, at) =>
+    cells.reduce((width, row) => Math.max(width, [...row[at]!].length), title.length),
+  );
+  for (let excess = widths.reduce((sum, width) => sum + width + 2, -2) - columns; excess > 0; excess--) {
+    const widest = elastic.reduce((a, b) => (widths[b]! > widths[a]! ? b : a));
+    if (widths[widest]! <= CELL_CHARACTERS_MIN) break;
+    widths[widest]!--;
+  }
+  const fitted = cells.map((row) => row.map((cell, at) => shortened(cell, widths[at]!)));
+  return plainTable(head, fitted).map((line) => line.trimEnd());
+}
+
+/**
+ * Breaks a line so that it fits `columns`, and indents the further lines. A clause stays in one
+ * line if it can, so that a command in it can be copied.
+ */
+export function wrap(line: string, columns: number): string[] {
+  if (line.length <= columns) return [line];
+  const room = Math.max(1, columns - INDENT.length);
+  const split = (piece: string): string[] =>
+    piece.length <= room ? [piece] : (piece.match(new RegExp(`\\S{1,${room}}`, 'gu')) ?? []);
+  const lines: string[] = [];
+  for (const piece of line.split(CLAUSE_END).flatMap(split)) {
+    const last = lines.at(-1);
+    if (last === undefined) lines.push(piece);
+    else if (last.length + 1 + piece.length <= columns) lines[lines.length - 1] = `${last} ${piece}`;
+    else lines.push(INDENT + piece);
+  }
+  return lines;
 }

@@ -10,7 +10,7 @@ import { createLogger } from '../../src/io/log/pino-logger.ts';
 import { connect } from '../../src/library/index.ts';
 import type { Step } from '../../src/volumes/kubernetes/servers/plan.ts';
 import { ServerOperator } from '../../src/volumes/kubernetes/servers/server-operator.ts';
-import { changeCluster } from '../../src/volumes/processes/change-cluster.ts';
+import { changeCluster } from '../../src/volumes/processes/csi.ts';
 import { freePorts } from '../support/processes/free-ports.ts';
 import { until, useDefaultRing } from '../support/processes/test-cluster.ts';
 import { FakeKubernetes, PODS_MAX, SET } from '../support/volumes/fake-kubernetes.ts';

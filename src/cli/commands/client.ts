@@ -20,7 +20,7 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { isoTime } from '../../text/local-time.ts';
 import { printJson, printSecret, report, table } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-import type { AddFlags, KeyFlags, ResumeFlags, RevokeFlags, SetFlags } from '../definitions/client.ts';
+import type { AddFlags, KeyFlags, ResumeFlags, RevokeFlags, SetFlags } from '../definitions/access.ts';
 
 /** Enough to find the key in the audit log. */
 const ID_DIGITS_SHOWN = 8;

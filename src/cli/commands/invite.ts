@@ -16,7 +16,7 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { isoTime, utcMinute } from '../../text/local-time.ts';
 import { numbered, printJson, printSecret, report, table } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-import type { InviteClientFlags, InviteFlags } from '../definitions/invite.ts';
+import type { InviteClientFlags, InviteFlags } from '../definitions/access.ts';
 
 /** The list names so many newcomers of one invitation. Its JSON has all. */
 const NAMES_SHOWN_MAX = 2;

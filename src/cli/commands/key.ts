@@ -6,7 +6,7 @@ import { readKeyFile } from '../../io/tls/key-ring.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { printSecret } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-import type { NewKeyFlags } from '../definitions/key.ts';
+import type { NewKeyFlags } from '../definitions/access.ts';
 
 /** Throws CliError. */
 export async function runKeyNew(flags: NewKeyFlags): Promise<void> {

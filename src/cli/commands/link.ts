@@ -4,9 +4,8 @@ import { FsError } from '../../base/errno.ts';
 import { textOf } from '../../client/files/file-info.ts';
 import type { LinksRequest } from '../../gen/ringfs/v1/admin.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { didOrWould } from '../../text/dry-run.ts';
 import { isoTime, utcMinute } from '../../text/local-time.ts';
-import { numbered, report, table } from '../../text/output.ts';
+import { didOrWould, numbered, report, table } from '../../text/output.ts';
 
 /** The links that people have made, for an administrator. No output opens a link. */
 

@@ -1,6 +1,5 @@
 import type { SessionLoad, SessionReport } from '../../admin/sessions.ts';
-import { fittedTable, TABLE_COLUMNS } from '../../text/fitted-table.ts';
-import { formatBytes } from '../../text/output.ts';
+import { fittedTable, formatBytes, TABLE_COLUMNS } from '../../text/output.ts';
 
 const HEAD = ['session', 'client', 'ops/s', 'read/s', 'written/s', 'busiest user', 'directory'];
 

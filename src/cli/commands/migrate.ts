@@ -4,13 +4,13 @@ import { DEFAULT_DATA } from '../../admin/discovery/cluster-choice.ts';
 import { withAdvice } from '../../daemon/maintenance/stopped-server.ts';
 import { type Migrated, migrateData } from '../../migrate/migrate-data.ts';
 import { migrateDump } from '../../migrate/migrate-dump.ts';
-import type { OnProgress } from '../../migrate/progress.ts';
 import { surveyToFile } from '../../migrate/survey-directory.ts';
 import type { VerifiedRows } from '../../migrate/verify-rows.ts';
+import type { OnProgress } from '../../migrate/workspace.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, report } from '../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../text/progress-bar.ts';
-import type { MigrateFlags } from '../definitions/migrate.ts';
+import type { MigrateFlags } from '../definitions/meta.ts';
 
 interface Report {
   readonly json: object;

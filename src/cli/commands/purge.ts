@@ -8,10 +8,10 @@ import { type AskPurge, askingAs, purgeOwn } from '../../library/own-purge.ts';
 import { type PurgeInfo, purge } from '../../library/purge.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, printLines } from '../../text/output.ts';
-import type { PurgeFlags } from '../definitions/purge.ts';
+import type { PurgeFlags } from '../definitions/history.ts';
 import { keylessMount, treePathThrough } from '../keyless.ts';
-import { NEEDS_KEY } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
+import { NEEDS_KEY } from './files/paths.ts';
 
 type Confirm = (plan: PurgeInfo) => Promise<boolean>;
 

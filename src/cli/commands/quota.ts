@@ -2,12 +2,11 @@ import { type FileFlags, type Hints, type Session, withHints } from '../../admin
 import { ownerId } from '../../admin/owners.ts';
 import { type DefaultQuota, hasOwnLimit, Quotas, type QuotaTarget } from '../../library/quotas.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { didOrWould } from '../../text/dry-run.ts';
-import { report } from '../../text/output.ts';
+import { didOrWould, report } from '../../text/output.ts';
 import type { RemoveFlags, SetFlags, TargetFlags } from '../definitions/quota.ts';
 import { keylessMount } from '../keyless.ts';
-import { NEEDS_KEY, PATHS } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
+import { NEEDS_KEY, PATHS } from './files/paths.ts';
 import { callersQuotas, type GetQuotas, type TypedTarget, withOwnQuotas } from './own-quota.ts';
 import { nameOf, quotaLines } from './quota-table.ts';
 

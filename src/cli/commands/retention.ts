@@ -3,12 +3,11 @@ import { type FileFlags, type Hints, type Session, withHints } from '../../admin
 import { historyLine } from '../../admin/health/history-line.ts';
 import { FsError } from '../../base/errno.ts';
 import { type HistoryInfo, historyInfo, Retentions } from '../../library/retentions.ts';
-import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
-import { report, table } from '../../text/output.ts';
-import type { ChangeFlags } from '../definitions/retention.ts';
-import { NEEDS_KEY, PATHS } from './files/hints.ts';
+import { didOrWould, report, table } from '../../text/output.ts';
+import type { ChangeFlags } from '../definitions/history.ts';
 import { treePathOf } from './files/path-argument.ts';
+import { NEEDS_KEY, PATHS } from './files/paths.ts';
 
 const HINTS: Hints = { EBUSY: 'if you mean that, add --force', EACCES: NEEDS_KEY };
 

@@ -9,11 +9,10 @@ import {
   sessionReports,
 } from '../../admin/sessions.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { fittedTable, TABLE_COLUMNS } from '../../text/fitted-table.ts';
 import { timeText } from '../../text/local-time.ts';
-import { formatBytes, numbered, plainTable, report } from '../../text/output.ts';
+import { fittedTable, formatBytes, numbered, plainTable, report, TABLE_COLUMNS } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
-import type { SessionsFlags } from '../definitions/inspection.ts';
+import type { SessionsFlags } from '../definitions/diagnosis.ts';
 import { loadTable, whatOf } from './load-table.ts';
 
 /** Lists the sessions of the cluster, or one with all that it holds. Throws CliError. */

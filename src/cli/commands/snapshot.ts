@@ -8,14 +8,13 @@ import { SCHEDULE_NAME_LENGTH_MAX } from '../../core/namespace/limits.ts';
 import { openSnapshots } from '../../library/history.ts';
 import { oldestFirst, type SnapshotInfo, Snapshots } from '../../library/snapshots.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { didOrWould } from '../../text/dry-run.ts';
 import { formatDuration } from '../../text/duration.ts';
-import { formatBytes, numbered, report, table } from '../../text/output.ts';
+import { didOrWould, formatBytes, numbered, report, table } from '../../text/output.ts';
 import { printable, warn } from '../../text/terminal-text.ts';
 import { refuseAmbiguous } from '../ambiguous-paths.ts';
 import type { CreateFlags, RestoreFlags, ScheduleFlags } from '../definitions/snapshot.ts';
-import { NEEDS_KEY, PATHS } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
+import { NEEDS_KEY, PATHS } from './files/paths.ts';
 import { copying, reportCopy, sumsText } from './history/restore.ts';
 import { gapsError } from './history/session.ts';
 

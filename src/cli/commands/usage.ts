@@ -4,12 +4,11 @@ import { userNames } from '../../admin/user-names.ts';
 import { ownerNames } from '../../io/os/owner-names.ts';
 import { type QuotaInfo, Quotas, type UsageList } from '../../library/quotas.ts';
 import { usageError } from '../../text/cli-error.ts';
-import { fittedTable } from '../../text/fitted-table.ts';
-import { numbered, report } from '../../text/output.ts';
+import { fittedTable, numbered, report } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
 import type { UsageFlags } from '../definitions/quota.ts';
-import { NEEDS_KEY, PATHS } from './files/hints.ts';
 import { treePathOf } from './files/path-argument.ts';
+import { NEEDS_KEY, PATHS } from './files/paths.ts';
 import { DEFAULT_NOTE, QUOTA_COLUMNS, quotaCells } from './quota-table.ts';
 
 type Kind = QuotaInfo['type'];

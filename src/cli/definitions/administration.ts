@@ -12,7 +12,7 @@ import {
   servers,
 } from './common.ts';
 import { dryRun, guarded } from './guards.ts';
-import { parseKeep } from './retention.ts';
+import { parseKeep } from './history.ts';
 
 const FSCK_HELP = `
 Exit status: 0 nothing is wrong, 1 damage was found and all of it repaired,

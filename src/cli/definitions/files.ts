@@ -90,7 +90,7 @@ function addReading(root: Command) {
   ls.action(lazily(() => import('../commands/files/ls.ts'), 'runLs'));
   add(root, 'cat <paths...>', 'write files to standard output')
     .addOption(at())
-    .action(lazily(() => import('../commands/files/cat.ts'), 'runCat'));
+    .action(lazily(() => import('../commands/files/stat.ts'), 'runCat'));
   const stat = add(root, 'stat <paths...>', 'show the attributes of files')
     .option('-L, --dereference', 'follow symbolic links')
     .addOption(at());
@@ -141,17 +141,17 @@ function addChanging(root: Command) {
   const mv = add(root, 'mv <source> <paths...>', 'rename or move; each rename is atomic')
     .usage('[options] <source...> <target>')
     .option('-n, --no-clobber', 'fail if the target exists');
-  mv.action(lazily(() => import('../commands/files/mv.ts'), 'runMv'));
+  mv.action(lazily(() => import('../commands/files/names.ts'), 'runMv'));
   const rm = add(root, 'rm <paths...>', 'remove files')
     .option('-r, --recursive', 'remove directories with their content')
     .option('-f, --force', 'ignore missing files')
     .option('-v, --verbose', 'show what was removed')
     .addOption(dryRun());
-  rm.action(lazily(() => import('../commands/files/rm.ts'), 'runRm'));
+  rm.action(lazily(() => import('../commands/files/names.ts'), 'runRm'));
   const mkdir = add(root, 'mkdir <paths...>', 'make directories')
     .option('-p, --parents', 'also missing parents; accept an existing directory')
     .option('-m, --mode <mode>', 'permissions, such as 750', parseOctalMode);
-  mkdir.action(lazily(() => import('../commands/files/mkdir.ts'), 'runMkdir'));
+  mkdir.action(lazily(() => import('../commands/files/names.ts'), 'runMkdir'));
   return { mv, rm, mkdir };
 }
 

@@ -1,9 +1,19 @@
-import type { Command } from 'commander';
+import { type Command, Option } from 'commander';
+import { DEFAULT_DATA } from '../../admin/discovery/cluster-choice.ts';
 import { parsePeers, parseServerId } from '../../text/values.ts';
 import { type Flags, json, lazily, ofCluster, scratch, servers, timeout } from './common.ts';
 import { dryRun } from './guards.ts';
 
 const KEEP_CLIENTS_HELP = 'do not suspend the keys of clients, although revoked ones may work again';
+const MIGRATE_HELP = `
+Stop all servers and mounts first. The old data is kept in before-migration.
+
+  a cluster of ringfs up:   ringfs migrate --data DIR
+  on several machines:      ringfs migrate --data DIR --survey ID.survey     for each server
+                            ringfs migrate --data DIR --with *.survey        then for each server
+  a dump:                   ringfs migrate --dump OLD --out NEW --data DIR
+
+Data of later versions needs no migration.`;
 
 export function addMeta(root: Command) {
   const meta = root.command('meta').description('the metadata as a whole: dump, load, check, recover');
@@ -37,7 +47,7 @@ export function addMeta(root: Command) {
     .option('--beside-blocks', 'the directory has the blocks of this server and no metadata')
     .option('--keep-clients', `${KEEP_CLIENTS_HELP}; the same for each server`)
     .addOption(json());
-  load.action(lazily(() => import('../commands/meta-load.ts'), 'runMetaLoad'));
+  load.action(lazily(() => import('../commands/meta.ts'), 'runMetaLoad'));
   const check = meta
     .command('check')
     .description('look for contradictions in the metadata; exit status 1 when there are any')
@@ -45,7 +55,7 @@ export function addMeta(root: Command) {
     .option('--dump <file>', 'a dump; - is standard input')
     .addOption(scratch())
     .addOption(json());
-  check.action(lazily(() => import('../commands/meta-check.ts'), 'runMetaCheck'));
+  check.action(lazily(() => import('../commands/meta.ts'), 'runMetaCheck'));
   const recover = meta
     .command('recover')
     .description('continue with one server of a cluster that has lost its majority for good')
@@ -54,7 +64,7 @@ export function addMeta(root: Command) {
     .option('--keep-clients', KEEP_CLIENTS_HELP)
     .addOption(json())
     .addOption(dryRun());
-  recover.action(lazily(() => import('../commands/meta-recover.ts'), 'runMetaRecover'));
+  recover.action(lazily(() => import('../commands/meta.ts'), 'runMetaRecover'));
   return { dump, load, check, recover };
 }
 
@@ -62,3 +72,33 @@ export type DumpFlags = Flags<typeof addMeta, 'dump'>;
 export type LoadFlags = Flags<typeof addMeta, 'load'>;
 export type CheckFlags = Flags<typeof addMeta, 'check'>;
 export type RecoverFlags = Flags<typeof addMeta, 'recover'>;
+
+export function addMigrate(root: Command) {
+  const migrate = root
+    .command('migrate')
+    .description('convert data directories and dumps of RingFS 0.1.0 (commit bfeb8cb)')
+    .option('--data <dir>', `data directory of a server, or of ringfs up (default: ${DEFAULT_DATA})`)
+    .option('--to <dir>', 'write the new data to this empty directory, and leave --data as it is')
+    .addOption(
+      new Option(
+        '--survey <file>',
+        'only write what the other servers must know of this one: its metadata and the names of its blocks',
+      ).conflicts(['to', 'with', 'without', 'dump', 'out', 'acceptLoss']),
+    )
+    .option('--with <surveys...>', 'the surveys of all servers of the cluster')
+    .option('--without <ids...>', 'servers that are gone for good; the same on each machine')
+    .addOption(
+      new Option('--dump <file>', 'convert this dump; the blocks are in --data or --with').conflicts([
+        'to',
+        'without',
+      ]),
+    )
+    .option('--out <file>', 'the converted dump')
+    .option('--accept-loss', 'go on although blocks or a majority of the metadata servers are missing')
+    .addOption(json())
+    .addHelpText('after', MIGRATE_HELP);
+  migrate.action(lazily(() => import('../commands/migrate.ts'), 'runMigrate'));
+  return { migrate };
+}
+
+export type MigrateFlags = Flags<typeof addMigrate, 'migrate'>;

@@ -46,37 +46,37 @@ export function addMirror(root: Command) {
     .option('--once', 'send one delta, and end')
     .option('--full', 'compare all files in the first delta, and send lost blocks again')
     .option('--dry-run', 'only compare all files, and list what would change on the standby');
-  run.action(lazily(() => import('../commands/mirror/run.ts'), 'runMirror'));
+  run.action(lazily(() => import('../commands/mirror.ts'), 'runMirror'));
   ofOne('status')
     .description('show the role of a cluster and the lag; status 1 if there is a warning')
-    .action(lazily(() => import('../commands/mirror/status.ts'), 'runStatus'));
+    .action(lazily(() => import('../commands/mirror.ts'), 'runStatus'));
   const verify = ofBoth('verify')
     .description('compare both trees, and read the standby; status 1 if it differs, is damaged or is late')
     .option('--trees-only', 'read no blocks, and accept any lag');
-  verify.action(lazily(() => import('../commands/mirror/status.ts'), 'runVerify'));
+  verify.action(lazily(() => import('../commands/mirror.ts'), 'runVerify'));
   const exchange = ofBoth('switch')
     .description('exchange the roles of source and standby; it loses nothing')
     .option('--force', FORCE_HELP)
     .option('--dry-run', DRY_RUN_HELP);
-  exchange.action(lazily(() => import('../commands/mirror/roles.ts'), 'runSwitch'));
+  exchange.action(lazily(() => import('../commands/mirror.ts'), 'runSwitch'));
   const promote = ofOne('promote')
     .description('let a standby or a frozen cluster take writes')
     .option('--force', 'even if the other cluster seems to be alive')
     .option('--dry-run', DRY_RUN_HELP);
-  promote.action(lazily(() => import('../commands/mirror/roles.ts'), 'runPromote'));
+  promote.action(lazily(() => import('../commands/mirror.ts'), 'runPromote'));
   const freeze = ofOne('freeze')
     .description('let a cluster take no more writes')
     .option('--force', FORCE_HELP);
-  freeze.action(lazily(() => import('../commands/mirror/roles.ts'), 'runFreeze'));
+  freeze.action(lazily(() => import('../commands/mirror.ts'), 'runFreeze'));
   ofBoth('rejoin')
     .description('make a former source a standby; a snapshot keeps what it had not sent')
     .option('--force', FORCE_HELP)
     .option('--dry-run', DRY_RUN_HELP)
-    .action(lazily(() => import('../commands/mirror/roles.ts'), 'runRejoin'));
+    .action(lazily(() => import('../commands/mirror.ts'), 'runRejoin'));
   ofOne('forget')
     .description('let a source stop warning of a standby that is gone')
     .argument('<standby>', 'its name in ringfs mirror status')
-    .action(lazily(() => import('../commands/mirror/roles.ts'), 'runForget'));
+    .action(lazily(() => import('../commands/mirror.ts'), 'runForget'));
   return { run, verify, exchange, promote, freeze };
 }
 

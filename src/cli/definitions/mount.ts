@@ -86,7 +86,7 @@ export function addMount(root: Command) {
     .description('read files into the cache on disk of their mount (-o cache-dir)')
     .argument('<path...>', 'files and directories of a mounted RingFS')
     .option('-q, --quiet', 'show no progress');
-  warmup.action(lazily(() => import('../commands/warmup.ts'), 'runWarmup'));
+  warmup.action(lazily(() => import('../commands/mounts.ts'), 'runWarmup'));
   return { warmup };
 }
 

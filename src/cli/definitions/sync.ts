@@ -1,7 +1,10 @@
 import type { Command } from 'commander';
+import { DEFAULT_DATA } from '../../admin/discovery/cluster-choice.ts';
+import { LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers } from '../../daemon/gateway/local-users.ts';
 import { TRASH_DAYS } from '../../sync/limits.ts';
-import { integer } from '../../text/values.ts';
-import { type Flags, json, lazily, ofCluster, servers } from './common.ts';
+import { KEY_VARIABLE } from '../../text/settings.ts';
+import { integer, parseAddress, parseAddresses } from '../../text/values.ts';
+import { type Flags, json, key, lazily, ofCluster, SERVERS_HELP, servers } from './common.ts';
 import { guarded } from './guards.ts';
 import { takingTreePaths } from './mount-path.ts';
 
@@ -16,6 +19,13 @@ on one side and deleted on the other, the change wins.
 What the sync deletes or replaces in LOCAL is kept in LOCAL/.ringfs-sync/trash.
 Patterns in .ringfsignore files say what is not synced, as in .gitignore.
 Exit status: 0 both sides are equal, 1 something could not be synced, 2 wrong usage.`;
+const MCP_HELP = `
+The server speaks over standard input and output, or with --listen over HTTP at /mcp.
+Other users and other machines need a token, from --token-file or RINGFS_MCP_TOKEN.
+For other machines, the server also needs a certificate.
+
+Example for the configuration of a client:
+  "ringfs": { "command": "ringfs", "args": ["mcp", "10.0.0.1:7400", "--root", "/projects"] }`;
 
 export function addSync(root: Command) {
   const sync = guarded(root.command('sync'), { treePaths: ['remote'] });
@@ -47,3 +57,32 @@ export function addSync(root: Command) {
 }
 
 export type SyncFlags = Flags<typeof addSync, 'syncing'>;
+
+export function addMcp(root: Command): void {
+  // Configurations of MCP clients name a limited key in the variable. It must not lose against the
+  // key of the administrator in a data directory.
+  const keyOption = key().env(KEY_VARIABLE);
+  const mcp = root
+    .command('mcp')
+    .option(
+      '--data <dir>',
+      `data directory of ringfs up (default: ${DEFAULT_DATA}, else the mount of this directory)`,
+    )
+    .addOption(servers())
+    .addOption(keyOption)
+    .description('give a folder to programs that speak the Model Context Protocol')
+    .argument('[addresses]', SERVERS_HELP, parseAddresses)
+    .option('--root <folder>', 'folder of the cluster; nothing outside of it can be reached', '/')
+    .option('--read-only', 'offer no tool that changes files')
+    .option('--listen <host:port>', 'serve HTTP instead of standard input and output', parseAddress)
+    .option('--token-file <file>', 'file with the token that HTTP clients must send')
+    .option(LOCAL_USERS_FLAG, LOCAL_USERS_HELP, parseLocalUsers)
+    .option('--http-cert <file>', 'certificate of HTTPS, as PEM (default: HTTP)')
+    .option('--http-key <file>', 'private key of that certificate, as PEM')
+    .option('--insecure', 'serve other machines without TLS, as behind a proxy; the token stays needed')
+    .option('--scenarios', 'offer tools that break servers, to learn from it; only for ringfs up')
+    .addHelpText('after', MCP_HELP);
+  takingTreePaths(mcp, (_, flags) => [flags.root], { connects: false }).action(
+    lazily(() => import('../../daemon/mcp-process.ts'), 'runMcp'),
+  );
+}

@@ -124,7 +124,7 @@ export function addCsi(root: Command): void {
     .argument('<url>', "the metrics of the node's mount")
     .requiredOption('--node-id <name>', 'name of this node')
     .option('--at-most <duration>', 'give up after this time', parseDuration, 60)
-    .action(lazily(() => import('../../volumes/processes/linger.ts'), 'runLinger'));
+    .action(lazily(() => import('../../volumes/processes/csi.ts'), 'runLinger'));
   csi
     .command('keys')
     .description('make the Secrets with the keys, unless they exist; only in a pod')

@@ -1,4 +1,6 @@
+import { readFileSync, statSync } from 'node:fs';
 import { isLoopback } from '../../base/address.ts';
+import { decodeTextFile, UNDECODED } from '../../base/text-file.ts';
 import type { Tree } from '../../client/files/tree.ts';
 import type { Certificate } from '../../io/http/http-server.ts';
 import { LuaEngine } from '../../io/lua/lua-engine.ts';
@@ -17,9 +19,12 @@ import { RedisService } from '../../protocols/redis/redis-service.ts';
 import type { Owner } from '../../protocols/redis/store/databases.ts';
 import { Sweep } from '../../protocols/redis/sweep.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { warn } from '../../text/terminal-text.ts';
 import { listenReason } from '../listen-reasons.ts';
-import { passwordIn } from './password-file.ts';
 import { sameSecret } from './same-secret.ts';
+
+/** The first line of these documents is the same in all of their kind, so others can guess it. */
+const DOCUMENT = /^(\{\\rtf|%PDF-)/;
 
 export interface RedisListenerOptions {
   readonly listen: string;
@@ -132,4 +137,30 @@ function passwordFrom(file: string): Authenticator {
   const check = (user: string, given: Uint8Array): boolean =>
     sameSecret(given, password) && user === 'default';
   return { required: true, check };
+}
+
+/** The first line of `file`. Blanks are part of a password. Throws CliError. */
+export function passwordIn(file: string): string {
+  const [password = ''] = privateText(file).split('\n', 1);
+  if (password === '') throw new CliError(`${file} has no password in its first line`, 'write one there');
+  if (password.includes(UNDECODED) || DOCUMENT.test(password)) {
+    const cause = DOCUMENT.test(password) ? 'rich text or PDF' : 'not UTF-8';
+    throw new CliError(`no password in ${file}: it is ${cause}`, 'save it as plain text in UTF-8');
+  }
+  if (password.trim() !== password) {
+    warn(`the password in ${file} begins or ends with a blank, which is part of it`);
+  }
+  return password;
+}
+
+function privateText(file: string): string {
+  try {
+    if ((statSync(file).mode & 0o077) === 0) return decodeTextFile(readFileSync(file), () => true);
+  } catch (error) {
+    throw new CliError(
+      `cannot read the password file: ${(error as Error).message}`,
+      'correct --redis-password-file',
+    );
+  }
+  throw new CliError(`other users may read the password in ${file}`, `run: chmod 600 ${file}`);
 }

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { readMachineFiles } from '../../admin/discovery/machine-clusters.ts';
+import { isPortFree } from '../../admin/discovery/processes.ts';
 import { type ClusterFile, readCluster, writeCluster } from '../../admin/discovery/run-state.ts';
 import { hasContentKey } from '../../admin/new-keys.ts';
 import { clusterRefusal, IDENTITY_FILE } from '../../admin/old-release.ts';
@@ -15,6 +16,9 @@ import type { DriverChoice } from '../../text/values.ts';
 import type { LocalUsers } from '../gateway/local-users.ts';
 import { grown, inMode, type Mode, serversFor } from './up-mode.ts';
 import { ownS3KeysFile } from './up-s3-keys.ts';
+
+const PORT_FIRST = 8080;
+const PORTS_TRIED_MAX = 100;
 
 export interface UpFlags {
   readonly nodes?: number;
@@ -245,4 +249,16 @@ function sameCluster(flags: UpFlags, existing: ClusterFile, data: string): Clust
 export function saveCluster(options: UpOptions): void {
   const { clusterId, replicas, servers } = options.cluster;
   writeCluster(options.data, { clusterId, replicas, servers });
+}
+
+/** Replaces `--http-port auto` by a free port that nothing else of the cluster will use. */
+export async function withHttpPort(flags: UpFlags): Promise<UpFlags> {
+  if (flags.httpPort !== 'auto') return flags;
+  const { cluster, metrics, s3, redis } = upOptions({ ...flags, httpPort: PORT_FIRST }, () => '');
+  const addresses = [...cluster.servers.map(({ address }) => address), ...metrics, s3, redis];
+  const used = new Set(addresses.flatMap((address) => (address ? [splitAddress(address).port] : [])));
+  for (let port = PORT_FIRST; port < PORT_FIRST + PORTS_TRIED_MAX; port++) {
+    if (!used.has(port) && (await isPortFree('127.0.0.1', port))) return { ...flags, httpPort: port };
+  }
+  throw new CliError(`no port from ${PORT_FIRST} on is free for the web page`, 'choose one with --http-port');
 }

@@ -33,9 +33,8 @@ import { untilStored } from '../mount/until-stored.ts';
 import { modeText } from '../mount/write-mode.ts';
 import { type ChildSpec, LocalProcess } from './local-process.ts';
 import { reportToParent } from './ringfs-child.ts';
-import { withHttpPort } from './up-http-port.ts';
 import { metaServers } from './up-mode.ts';
-import { saveCluster, type UpFlags, type UpOptions, upOptions } from './up-options.ts';
+import { saveCluster, type UpFlags, type UpOptions, upOptions, withHttpPort } from './up-options.ts';
 import { isUsable } from './up-readiness.ts';
 import { prepareS3Keys } from './up-s3-keys.ts';
 

@@ -1,3 +1,4 @@
+import { constants, getPriority, setPriority } from 'node:os';
 import type { Part } from '../../../mount/bind-part.ts';
 import {
   ControlServer,
@@ -19,7 +20,11 @@ import { Profiler } from '../../../mount/profile/profiler.ts';
 import type { ServedRecord } from '../../../mount/serving-process.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
 import { deferred } from '../../base/async.ts';
+import { unless } from '../../base/errno.ts';
+import { type Ino, ROOT_INO } from '../../base/ids.ts';
+import { stepsTo } from '../../client/files/subdirectory.ts';
 import type { Squash } from '../../client/vfs/squash/identity.ts';
+import { chargedDirectory } from '../../core/namespace/usage/charge.ts';
 import { memoryBudget } from '../../io/os/memory-budget.ts';
 import type { SystemTimers } from '../../io/os/system-timers.ts';
 import { openEventLoopReader } from '../../io/unstable/event-loop-reader.ts';
@@ -35,13 +40,11 @@ import { fileSystemOf, squashing } from './mount-file-system.ts';
 import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
 import type { MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
-import { raisePriority } from './mount-priority.ts';
 import { MountedDirectories } from './mounted-directories.ts';
 import { isHard } from './options/parse.ts';
 import { answerCommand, stopMount } from './stop-mount.ts';
 import type { Survival } from './survival.ts';
 import { localKeeping } from './unsent-changes.ts';
-import { hasUnstored } from './unstored.ts';
 import { untilStored } from './until-stored.ts';
 import { settleWriteMode } from './write-mode.ts';
 
@@ -260,4 +263,38 @@ function makeFrontEnd(
     served: { shared: served.shared },
     ...flags,
   });
+}
+
+/**
+ * Lets the thread that answers the kernel run before other work, because programs wait for it with
+ * each call. A priority that the user has chosen with nice(1) stays.
+ */
+function raisePriority(logger: Logger): void {
+  if (getPriority() !== constants.priority.PRIORITY_NORMAL) return;
+  try {
+    setPriority(constants.priority.PRIORITY_HIGH);
+  } catch (error) {
+    logger.debug({ err: error }, 'the mount keeps the normal priority; raising it needs CAP_SYS_NICE');
+  }
+}
+
+/**
+ * Whether a directory of the mount may have changes that the servers lack. As for quotas, a file
+ * belongs to one directory. Needs the servers only if some change is pending. Throws FsError.
+ */
+async function hasUnstored({ meta, files, steps }: TreeClient, path: string): Promise<boolean> {
+  const directories = new Set([...files.dirtyFiles, ...meta.pendingInodes].map(chargedDirectory));
+  // A removed file has no directory. Its removal has changed the one that it had.
+  directories.delete(0);
+  if (directories.size === 0) return false;
+  const root = steps.at(-1)?.ino ?? meta.root;
+  const wanted = (await stepsTo({ meta, root }, path)).at(-1)?.ino ?? root;
+  // The loop also visits the parents that it adds.
+  for (const ino of directories) {
+    if (ino === wanted) return true;
+    if (ino === root || ino === ROOT_INO) continue;
+    const attr = await meta.getattr(ino as Ino).catch(unless('ENOENT', 'ESTALE'));
+    if (attr !== undefined && attr.parent !== 0) directories.add(attr.parent);
+  }
+  return false;
 }

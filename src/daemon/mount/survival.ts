@@ -1,4 +1,7 @@
+import { lutimesSync, openSync, readdirSync } from 'node:fs';
+import { join } from 'node:path';
 import type { StoreReport } from '../../../mount/control-socket.ts';
+import { loadDescriptorCalls } from '../../../mount/descriptor-calls.ts';
 import type { KernelConnection } from '../../../mount/devfuse/front-end.ts';
 import { countHolders, fetchConnection, type Holder, offerConnection } from '../../../mount/keeper/holder.ts';
 import {
@@ -13,15 +16,16 @@ import {
 } from '../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import type { Succession } from '../../../mount/keeper/messages.ts';
+import { recordFolder } from '../../../mount/serving-process.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
 import { defined } from '../../base/assert.ts';
+import { ifReadable } from '../../io/os/if-readable.ts';
 import { processState } from '../../io/os/process-state.ts';
 import { KeyRing } from '../../io/tls/key-ring.ts';
 import { processKeys } from '../../io/tls/process-keys.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { TakeoverError } from '../../ports/shared-memory.ts';
-import { guardAgainstCleaners } from './cleaner-guard.ts';
 import { keepNoting } from './cluster-note.ts';
 import type { KeeperLink } from './keeper-link.ts';
 import { KeyProof } from './key-proof.ts';
@@ -34,6 +38,8 @@ import { checkCluster, problemOfSuccession } from './takeover-checks.ts';
 /** The interval at which a worker looks for a new limit, for its log. */
 const CHECK_MS = 30_000;
 const TRIAL_POLL_MS = 500;
+/** Cleaners count ages in days. */
+const RENEWAL_MS = 3_600_000;
 
 interface Kept {
   readonly link: KeeperLink;
@@ -223,4 +229,27 @@ export class Survival {
 function stepsOf({ meta, blocks }: TreeClient): number | undefined {
   const { leader, requests, retries, commits } = meta.stats();
   return leader === undefined ? undefined : requests - retries + commits + blocks.stats().puts;
+}
+
+/**
+ * systemd-tmpfiles skips a tree whose directory has a flock (tmpfiles.d(5)). Other cleaners go by
+ * the times of files, which stores into a map do not renew. The guard ends with this process.
+ */
+async function guardAgainstCleaners(keptFolder: string): Promise<void> {
+  const calls = await loadDescriptorCalls();
+  const trees = new Set([join(keptFolder, '../..'), join(recordFolder(), '..')]);
+  const locks = [...trees].flatMap((tree) => ifReadable(() => openSync(tree, 'r')) ?? []);
+  const sessions = join(recordFolder(), '../sessions');
+  const renew = (): void => {
+    // A cleaner has its own lock while it runs, so the first attempt may fail.
+    for (const fd of locks) calls.tryLock(fd, 'shared');
+    const now = new Date();
+    for (const folder of [...trees, recordFolder(), sessions, keptFolder, memoryFolder(keptFolder)]) {
+      for (const name of ['.', ...(ifReadable(() => readdirSync(folder)) ?? [])]) {
+        ifReadable(() => lutimesSync(join(folder, name), now, now));
+      }
+    }
+  };
+  renew();
+  setInterval(renew, RENEWAL_MS).unref();
 }

@@ -26,7 +26,7 @@ import { VoterKeeper } from '../../server/meta/voters/voter-keeper.ts';
 import { asksBy, deletesBy, listsBy, packsClient } from './copies-by-rpc.ts';
 import { failpointOf } from './failpoint.ts';
 import type { FirstStart } from './first-start.ts';
-import { garbageGraceOf } from './garbage-grace-of.ts';
+import { garbageGraceOf } from './garbage-grace.ts';
 import type { RoleComponents } from './role-components.ts';
 import type { ServerOptions } from './server-options.ts';
 

@@ -1,13 +1,18 @@
 /** The processes of the CSI driver. Each runs until `stopped`, and throws CliError. */
 import path from 'node:path';
+import { setTimeout as sleep } from 'node:timers/promises';
 import { describeMount } from '../../../mount/local-mounts.ts';
 import { ownUid } from '../../../mount/user-folder.ts';
+import { ClusterClient, find, type Member } from '../../admin/cluster-client.ts';
 import { type ChosenCluster, chosenCluster } from '../../admin/discovery/chosen-cluster.ts';
 import { findAddresses, findServers } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
+import { upgradeCluster } from '../../admin/members.ts';
+import { NodeClient } from '../../admin/node-client.ts';
 import { deferred } from '../../base/async.ts';
 import { ControllerService, NodeService } from '../../gen/ringfs/kubernetes/csi.ts';
 import { RegistrationService } from '../../gen/ringfs/kubernetes/registration.ts';
+import { BlockNodeMode } from '../../gen/ringfs/v1/namespace.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
@@ -16,6 +21,8 @@ import { csiServer, registration } from '../csi/identity.ts';
 import { CsiNode } from '../csi/node.ts';
 import { podApi } from '../kubernetes/api.ts';
 import { FullClaims } from '../kubernetes/full-claims.ts';
+import { isLeaving, untilUnused } from '../kubernetes/linger.ts';
+import type { ClusterChange } from '../kubernetes/servers/plan.ts';
 import { ServerOperator } from '../kubernetes/servers/server-operator.ts';
 import { warnWaitingPod } from '../kubernetes/waiting-pods.ts';
 import { MountRunner, mountProblem } from '../node/mount-runner.ts';
@@ -24,8 +31,12 @@ import { SpareHolder } from '../node/spare-holder.ts';
 import { VolumeLocks } from '../node/volume-locks.ts';
 import { repeat } from '../repeat.ts';
 import { VolumeClient } from '../volume-client.ts';
-import { changeCluster } from './change-cluster.ts';
 import { driverLogger, mountPointOf, serving } from './serving.ts';
+
+/** After this time the controller plans again, from what it finds then. */
+const CHANGE_MS_MAX = 15_000;
+/** The kubelet reports a shutdown while it begins to stop the pods. */
+const REPORT_MS = 500;
 
 interface DriverFlags {
   readonly socket: string;
@@ -154,5 +165,39 @@ export async function runKeeper(
   throw new CliError(
     'not all written data is stored',
     'the next mount of this node stores the closed files, also after a restart; do not remove the node before',
+  );
+}
+
+/** Takes a step of the chart's controller, as `ringfs cluster` or `node` would. Throws CliError. */
+export async function changeCluster(step: ClusterChange, leader: string, address: string): Promise<void> {
+  const { id } = step;
+  const cluster = new ClusterClient([leader], CHANGE_MS_MAX);
+  const setMode = (mode: BlockNodeMode, force = false): Promise<unknown> =>
+    new NodeClient(cluster).change({ id, mode, force });
+  const isMember = (all: readonly Member[]): boolean => find(all, id) !== undefined;
+  const changes: Record<ClusterChange['kind'], () => Promise<unknown>> = {
+    add: () => cluster.change({ $case: 'add', value: { id, address, learner: true } }, isMember),
+    promote: () =>
+      cluster.change({ $case: 'promote', value: id }, (all) => find(all, id)?.role !== 'learner'),
+    removeMember: () =>
+      cluster.change({ $case: 'remove', value: { id, force: false } }, (all) => !isMember(all)),
+    activate: () => setMode(BlockNodeMode.UNSPECIFIED),
+    drain: () => setMode(BlockNodeMode.DRAINING, step.kind === 'drain' && step.force),
+    removeNode: () => setMode(BlockNodeMode.REMOVED),
+    raiseLevel: () => upgradeCluster(cluster, { dryRun: false, force: false }),
+  };
+  await changes[step.kind]();
+}
+
+/** The hook that delays the stop of a server. Its error becomes an event of the pod. */
+export async function runLinger(
+  metricsUrl: string,
+  { nodeId, atMost }: { readonly nodeId: string; readonly atMost: number },
+): Promise<void> {
+  await sleep(REPORT_MS);
+  if (!(await isLeaving(podApi(), nodeId)) || (await untilUnused(metricsUrl, atMost * 1000))) return;
+  throw new CliError(
+    `pods on ${nodeId} still have volumes after ${atMost} s, and this server stops now`,
+    'if they need more time, raise servers.lingerSeconds',
   );
 }

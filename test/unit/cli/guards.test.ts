@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { Command, type CommandUnknownOpts } from 'commander';
-import { parseKeep } from '../../../src/cli/definitions/retention.ts';
+import { parseKeep } from '../../../src/cli/definitions/history.ts';
 import { program } from '../../../src/cli/program.ts';
 import { parseSize } from '../../../src/text/values.ts';
 

@@ -12,10 +12,10 @@ import {
   parseMountOptions,
   squashOf,
 } from '../../../src/daemon/mount/options/parse.ts';
-import { mountRequest } from '../../../src/daemon/mount/start/request.ts';
 import {
   changedFixedOptions,
   type MountSettings,
+  mountRequest,
   optionsOf,
   withFlags,
 } from '../../../src/daemon/mount/start/settings.ts';

@@ -3,7 +3,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { after, describe, it } from 'node:test';
-import { passwordIn } from '../../../src/daemon/gateway/password-file.ts';
+import { passwordIn } from '../../../src/daemon/gateway/redis-listener.ts';
 import { SystemTimers } from '../../../src/io/os/system-timers.ts';
 import { formatClientKey, issueClientKey } from '../../../src/io/tls/client-key.ts';
 import { ClusterKey, formatClusterKey } from '../../../src/io/tls/cluster-key.ts';

@@ -19,10 +19,9 @@ import { printable, warn } from '../../../text/terminal-text.ts';
 import type { CreateFlags } from '../../definitions/backup.ts';
 import { atPath } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
-import { refuseMachine } from './machine-key.ts';
 import { jsonOf, OMITTED, pathsText, prunedLines, textOf } from './report.ts';
 import { checkBarePeriod, onSchedule } from './schedule.ts';
-import { markerOf, type Place, withPlace } from './session.ts';
+import { markerOf, type Place, refuseMachine, withPlace } from './session.ts';
 import { checkDisk, rememberDisk } from './unmounted-disk.ts';
 
 export async function runCreate(typed: string, flags: CreateFlags, everyLacksUnit: boolean): Promise<void> {

@@ -1,20 +1,28 @@
-import { type Session, withFiles } from '../../../admin/file-session.ts';
+import { posix } from 'node:path';
+import { findAddresses } from '../../../admin/discovery/find-servers.ts';
+import { keyFileInUse } from '../../../admin/discovery/keys.ts';
+import { type FileFlags, type Session, withFiles } from '../../../admin/file-session.ts';
 import { hasForeignBytes } from '../../../backup/manifests.ts';
 import { checkContentKey } from '../../../backup/marker.ts';
 import { planRestore, type RestoreComponents, restore } from '../../../backup/restore.ts';
+import { toBinary } from '../../../base/bytes.ts';
 import { namesOf, textOfNames } from '../../../client/files/history/past.ts';
 import { identityOfClient } from '../../../core/access/person.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, report } from '../../../text/output.ts';
 import { warn } from '../../../text/terminal-text.ts';
+import { RECORD_FILE } from '../../../volumes/layout.ts';
+import { VolumeClient } from '../../../volumes/volume-client.ts';
+import { asVolumeError } from '../../../volumes/volume-error.ts';
 import type { RestoreFlags } from '../../definitions/backup.ts';
 import { atPath, treePathText } from '../files/paths.ts';
 import { sumsText } from '../history/restore.ts';
 import { chosenEntry, manifestsOf } from './chosen-entry.ts';
-import { refuseMachine } from './machine-key.ts';
 import { jsonOf, OMITTED, pathsText, textOf } from './report.ts';
-import { RestoredVolumes } from './restored-volumes.ts';
-import { markerOf, type Place, withPlace } from './session.ts';
+import { markerOf, type Place, refuseMachine, withPlace } from './session.ts';
+
+/** Bounds the memory if other files have the name of a record. */
+const VOLUMES_MAX = 100_000;
 
 export const runRestore = (typed: string, flags: RestoreFlags): Promise<void> =>
   withFiles(flags, (session) => withPlace(typed, flags, (place) => restoreFrom(place, session, flags)));
@@ -84,4 +92,33 @@ async function restoreFrom(place: Place, { client, owner }: Session, flags: Rest
     lacks.join('\n  '),
     'another backup may have them; restore them with --backup and --path',
   );
+}
+
+/** A backup has no quotas, but each volume has a record with its limits. */
+class RestoredVolumes {
+  readonly #directories = new Set<string>();
+
+  readonly onFile = (name: Uint8Array, path: Uint8Array): void => {
+    if (name.length !== RECORD_FILE.length || toBinary(name) !== RECORD_FILE) return;
+    if (this.#directories.size < VOLUMES_MAX) this.#directories.add(posix.dirname(treePathText(path)));
+  };
+
+  /** Returns the directories that have got a quota, and why others have not. */
+  async setQuotas(flags: FileFlags): Promise<{ quotas: string[]; problem?: string }> {
+    const quotas: string[] = [];
+    const servers = findAddresses(flags);
+    await using client = new VolumeClient(
+      async () => ({ servers, keyFile: keyFileInUse(), root: '/' }),
+      flags.timeout * 1000,
+    );
+    try {
+      for (const directory of this.#directories) {
+        const path = await client.use((volumes) => volumes.restoreLimits(directory));
+        if (path !== undefined) quotas.push(path);
+      }
+    } catch (error) {
+      return { quotas, problem: asVolumeError(error).message };
+    }
+    return { quotas };
+  }
 }

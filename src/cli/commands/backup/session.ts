@@ -9,6 +9,7 @@ import { hasDied, processState } from '../../../io/os/process-state.ts';
 import { systemRandom } from '../../../io/os/system-random.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { processKeys } from '../../../io/tls/process-keys.ts';
+import type { TreeClient } from '../../../library/tree-client.ts';
 import { type ObjectStore, ObjectStoreError } from '../../../ports/object-store.ts';
 import type { ContentKey } from '../../../ports/transport-keys.ts';
 import { bucketOf } from '../../../text/bucket-url.ts';
@@ -94,4 +95,16 @@ export async function markerOf(store: ObjectStore): Promise<Marker> {
     );
   }
   return marker;
+}
+
+/**
+ * A backup and a restore have all that the leader gives their key. With the key of a machine, a
+ * squashed root would read and make the files of all ordinary users. Throws CliError.
+ */
+export function refuseMachine({ rights }: Pick<TreeClient, 'rights'>): void {
+  if (rights?.rootSquash !== true || rights.squash !== undefined) return;
+  throw new CliError(
+    `${rights.name} is a machine whose root is squashed, so its key makes and restores no backups`,
+    `use the key of a person, or run this on a server: ringfs client set ${rights.name} --root`,
+  );
 }

@@ -22,7 +22,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { timeText } from '../../../text/local-time.ts';
 import { formatBytes, numbered } from '../../../text/output.ts';
 import { jsonText, printable } from '../../../text/terminal-text.ts';
-import type { DebugFlags } from '../../definitions/inspection.ts';
+import type { DebugFlags } from '../../definitions/diagnosis.ts';
 import { ownKernelFindings } from '../doctor/kernel-checks.ts';
 import { fuseFinding, nodeFinding } from '../doctor/machine-checks.ts';
 import { Bundle } from './bundle.ts';

@@ -1,6 +1,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
-import { ClusterClient } from '../../../admin/cluster-client.ts';
+import { clusterKeyInUse } from '../../../admin/clients/credentials.ts';
+import { askForClients, ClusterClient } from '../../../admin/cluster-client.ts';
 import { DEFAULT_DATA } from '../../../admin/discovery/cluster-choice.ts';
 import { findServers } from '../../../admin/discovery/find-servers.ts';
 import { readCluster } from '../../../admin/discovery/run-state.ts';
@@ -8,14 +9,15 @@ import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import { clusterFindings } from '../../../admin/health/cluster-findings.ts';
 import { clusterReport, type Target } from '../../../admin/health/cluster-report.ts';
 import { type Finding, failure, warning } from '../../../admin/health/finding.ts';
+import { identityOfClient } from '../../../core/access/person.ts';
 import { readManifest } from '../../../daemon/package-manifest.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { printJson } from '../../../text/output.ts';
+import { printable } from '../../../text/terminal-text.ts';
 import { ownKernelFindings } from './kernel-checks.ts';
 import { clockFinding, diskFindings, fuseFinding, nodeFinding, portFindings } from './machine-checks.ts';
 import { mountFindings } from './mount-checks.ts';
-import { nameFindings } from './name-checks.ts';
 
 const timers = new SystemTimers();
 const LABELS = { ok: 'ok      ', note: 'note    ', warning: 'warning ', failure: 'FAILURE ' } as const;
@@ -76,4 +78,23 @@ async function clockCheck(flags: FileFlags): Promise<Finding> {
     return failure(`files cannot be read: ${message}`, hint);
   }
   return finding!;
+}
+
+/** The names that are root. Only the key of the cluster may list them. */
+async function nameFindings(cluster: ClusterClient): Promise<readonly Finding[]> {
+  try {
+    clusterKeyInUse();
+    const wide = (await askForClients(cluster, undefined))
+      .flatMap(({ rights }) =>
+        rights === undefined || identityOfClient(rights) !== undefined ? [] : [rights],
+      )
+      .map(({ name, subtree }) => (subtree === undefined ? name : `${name} (in ${printable(subtree.path)})`));
+    if (wide.length === 0) return [];
+    const what = `these names may use the files of all users, as root: ${wide.join(', ')}`;
+    const advice = 'to narrow one, run: ringfs client set NAME --machine, or --user ACCOUNT';
+    return [{ state: 'note', what, advice }];
+  } catch (error) {
+    if (error instanceof CliError) return [];
+    throw error;
+  }
 }

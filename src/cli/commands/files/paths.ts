@@ -8,11 +8,15 @@ import { printable, warn } from '../../../text/terminal-text.ts';
 
 /** Paths of commands that copy and move. */
 
+export const PATHS = 'paths begin at the root of the RingFS tree; see: ringfs ls /';
+
 const HINTS: Readonly<Record<string, string>> = {
-  ENOENT: 'paths begin at the root of the RingFS tree; see: ringfs ls /',
+  ENOENT: PATHS,
   EISDIR: 'for a directory with its content, add -r',
   ENOTEMPTY: 'to remove it with its content, add -r',
 };
+export const NEEDS_KEY =
+  'this needs the key of the cluster; run it as root on a server, or name its file with --key';
 
 const encoder = new TextEncoder();
 const bytesOf = (path: FilePath): Uint8Array => (typeof path === 'string' ? encoder.encode(path) : path);

@@ -1,4 +1,4 @@
-import { withFiles } from '../../../admin/file-session.ts';
+import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import type { FileInfo } from '../../../client/files/file-info.ts';
 import { zonedText } from '../../../text/local-time.ts';
 import { formatBytes, JsonList, numbered, write } from '../../../text/output.ts';
@@ -37,5 +37,13 @@ export async function runStat(paths: readonly string[], flags: StatFlags): Promi
       else await write(`${statLines(path, file).join('\n')}\n`);
     });
     await list?.end();
+  });
+}
+
+export async function runCat(paths: readonly string[], flags: FileFlags): Promise<void> {
+  await withFiles(flags, async ({ files }) => {
+    await forEachPath(paths, async (path) => {
+      for await (const piece of files.read(path)) await write(piece);
+    });
   });
 }

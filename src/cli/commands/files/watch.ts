@@ -7,7 +7,7 @@ import { whenText } from '../../../text/local-time.ts';
 import { write } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
 import { stopSignal } from '../../../text/until-signal.ts';
-import type { WatchFlags } from '../../definitions/watch.ts';
+import type { WatchFlags } from '../../definitions/history.ts';
 import { authorText } from './file-format.ts';
 import { treePathOf } from './path-argument.ts';
 import { pathError } from './paths.ts';

@@ -4,15 +4,13 @@ import type { OmissionReason } from '../../../client/tree/restore/omissions.ts';
 import type { RestoreSums } from '../../../client/tree/restore/past-copy.ts';
 import { gapsText } from '../../../client/tree/restore/survey.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { didOrWould } from '../../../text/dry-run.ts';
 import { whenText } from '../../../text/local-time.ts';
-import { formatBytes, numbered, report, withRest } from '../../../text/output.ts';
+import { didOrWould, formatBytes, numbered, report, withRest } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 import { untilSignal } from '../../../text/until-signal.ts';
 import type { CloneFlags, RestoreFlags, UndeleteFlags } from '../../definitions/history.ts';
 import { gapLines, quoted, seeHistory, withHistory, withKeyedHistory } from './session.ts';
-import { reportSettings } from './settings-report.ts';
 
 /** The commands that copy: restore, undelete and clone. */
 
@@ -140,4 +138,13 @@ export function reportCopy(flags: FileFlags, done: Restored, line: string): void
   const why = skipped.denied === undefined ? 'which history has not kept' : `because ${gapsText(skipped)}`;
   warn(`${didOrWould(flags, 'left', 'leave')} out ${numbered(skipped.count, 'file')}, ${why}:`);
   for (const each of gapLines(skipped)) process.stderr.write(`  ${each}\n`);
+}
+
+/** Says what has become of the settings of replaced and removed directories. */
+function reportSettings({ settings = [] }: Restored): void {
+  for (const { kind, name, path, problem } of settings) {
+    const setting = printable(`the ${kind}${name === undefined ? '' : ` ${name}`} of ${path}`);
+    if (problem !== undefined) warn(`${setting} no longer applies to that path: ${printable(problem)}`);
+    else process.stdout.write(`kept ${setting}${kind === 'client' ? '; mount it again' : ''}\n`);
+  }
 }

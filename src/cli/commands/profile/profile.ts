@@ -9,7 +9,7 @@ import { CliError, usageError } from '../../../text/cli-error.ts';
 import { printJson, write } from '../../../text/output.ts';
 import { jsonText, warn } from '../../../text/terminal-text.ts';
 import { stopSignal } from '../../../text/until-signal.ts';
-import type { ProfileFlags } from '../../definitions/inspection.ts';
+import type { ProfileFlags } from '../../definitions/diagnosis.ts';
 import { hasTerminal, showLive } from '../../live-screen.ts';
 import { type ProfileReport, profileLines, profileReport } from './report.ts';
 

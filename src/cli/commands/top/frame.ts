@@ -7,9 +7,7 @@ import { entriesBehind, type Load, loadBetween, type Sample } from '../../../adm
 import type { Rate } from '../../../admin/health/rates.ts';
 import { tierWorkOf } from '../../../admin/health/server-report.ts';
 import type { SessionReport } from '../../../admin/sessions.ts';
-import { TABLE_COLUMNS } from '../../../text/fitted-table.ts';
-import { formatBytes, numbered, plainTable } from '../../../text/output.ts';
-import { wrap } from '../../../text/wrap.ts';
+import { formatBytes, numbered, plainTable, TABLE_COLUMNS, wrap } from '../../../text/output.ts';
 import { loadTable } from '../load-table.ts';
 
 export interface FrameOptions {

@@ -1,11 +1,13 @@
 /** The process that serves a mount: a worker of a keeper, or the command itself. */
 import { accessSync, constants, existsSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
+import { checkMountable, mountPlaceholder } from '../../../../mount/guard/mount-on.ts';
 import { readKept } from '../../../../mount/keeper/kept-mount.ts';
 import { type Assignment, DAMAGED_STATUS } from '../../../../mount/keeper/messages.ts';
-import { findDeadMount } from '../../../../mount/mount-point.ts';
+import { findDeadMount, resolveMount } from '../../../../mount/mount-point.ts';
 import { administratorName, useKeys } from '../../../admin/discovery/keys.ts';
 import { contactAdvice } from '../../../admin/no-servers.ts';
+import { FsError } from '../../../base/errno.ts';
 import { createLogger } from '../../../io/log/pino-logger.ts';
 import { ifReadable } from '../../../io/os/if-readable.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
@@ -18,16 +20,18 @@ import { listenForMetrics, listenOnceFree } from '../../metrics-listener.ts';
 import { leaveAbandoned, leaveDeadMounts } from '../dead-mounts.ts';
 import type { KeeperLink } from '../keeper-link.ts';
 import { bindingText } from '../key-binding.ts';
+import type { MountOptions } from '../mount-client.ts';
 import { notStored } from '../mount-link.ts';
 import { startMount } from '../mount-process.ts';
 import { directoriesOf, futureDirectories, leaveOwnMount, problemOfPaths } from '../own-mount.ts';
 import type { RunningMount } from '../serve-mount.ts';
 import { checkTakeover, takeOver } from '../take-over.ts';
-import { startInBackground } from './background.ts';
 import { type MountSettings, optionsOf, printReady, withEnvironment } from './settings.ts';
 
 /** Reason of the end of a process whose mount point is served by another one. */
 const SHARED = 'shared';
+/** Between two attempts, and between two looks at the mount table. */
+const PAUSE_MS = 500;
 
 export interface Foreground {
   readonly link: KeeperLink | undefined;
@@ -224,5 +228,56 @@ async function mountOrExplain(
         ? contactAdvice(error, 'check the servers with: ringfs status HOST:PORT')
         : undefined;
     throw new CliError(`cannot mount ${mountPoint}: ${(error as Error).message}`, hint);
+  }
+}
+
+const isOutage = (error: unknown): error is Error =>
+  (error instanceof NoServersError && !error.refused) ||
+  (error instanceof FsError && error.code === 'ETIMEDOUT');
+
+/**
+ * Repeats `mount` while no server answers. Meanwhile a placeholder keeps programs from the bare
+ * directory, and its unmount ends the attempts. Rejects as `mount` does, and with CliError.
+ */
+async function startInBackground<T>(
+  options: MountOptions,
+  mount: (signal: AbortSignal) => Promise<T>,
+  logger: Logger,
+  stop: AbortSignal,
+): Promise<T> {
+  const { mountPoint } = options;
+  const timers = new SystemTimers();
+  try {
+    return await mount(stop);
+  } catch (error) {
+    if (!isOutage(error) || stop.aborted) throw error;
+    // An earlier command that waits here ends when its own placeholder is gone.
+    await checkMountable(mountPoint);
+    await mountPlaceholder(mountPoint, logger);
+    logger.warn({ reason: error.message }, 'not mounted yet; trying until a server answers');
+    reportToParent({ waiting: error.message });
+  }
+  const over = new AbortController();
+  const signal = AbortSignal.any([stop, over.signal]);
+  const placeholder = (await resolveMount(mountPoint))?.device;
+  const watch = async (): Promise<void> => {
+    while ((await resolveMount(mountPoint))?.device === placeholder) await timers.sleep(PAUSE_MS, signal);
+  };
+  void watch().then(
+    () => over.abort(),
+    () => {},
+  );
+  try {
+    for (;;) {
+      try {
+        await timers.sleep(PAUSE_MS, signal);
+        return await mount(signal);
+      } catch (error) {
+        if (over.signal.aborted) throw new CliError(`${mountPoint} was unmounted, or has another mount`);
+        if (!isOutage(error)) throw error;
+      }
+    }
+  } finally {
+    over.abort();
   }
 }

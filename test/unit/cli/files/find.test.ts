@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
-import { matcher } from '../../../../src/cli/commands/files/find-match.ts';
+import { matcher } from '../../../../src/cli/commands/files/find.ts';
 import type { FindFlags } from '../../../../src/cli/definitions/files.ts';
 import type { FileInfo } from '../../../../src/client/files/file-info.ts';
 import { flagsOf, refusedLine } from '../../../support/cli/command-line.ts';

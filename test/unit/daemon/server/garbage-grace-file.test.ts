@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'nod
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it } from 'node:test';
-import { readGrace, writeGrace } from '../../../../src/daemon/server/garbage-grace-file.ts';
+import { readGrace, writeGrace } from '../../../../src/daemon/server/garbage-grace.ts';
 import { formatDuration, parseDuration } from '../../../../src/text/duration.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 

@@ -2,12 +2,13 @@ import { withFiles } from '../../../admin/file-session.ts';
 import { asFsError, FsError } from '../../../base/errno.ts';
 import type { Files } from '../../../client/files/files.ts';
 import { rootedPath } from '../../../client/files/tree-path.ts';
-import { didOrWould, dryRunJson } from '../../../text/dry-run.ts';
-import { JsonList, numbered, write } from '../../../text/output.ts';
+import { CliError } from '../../../text/cli-error.ts';
+import { didOrWould, dryRunJson, JsonList, numbered, write } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
-import type { RmFlags } from '../../definitions/files.ts';
-import { forEachPath, treePathText } from './paths.ts';
+import type { MkdirFlags, MvFlags, RmFlags } from '../../definitions/files.ts';
+import { isDirectory } from './cluster-files.ts';
+import { atPath, errandsOf, forEachPath, nameTaken, treePathText } from './paths.ts';
 
 export async function runRm(paths: readonly string[], flags: RmFlags): Promise<void> {
   const recursive = flags.recursive === true;
@@ -47,4 +48,35 @@ async function* entriesToRemove(files: Files, path: string, recursive: boolean):
     if (!recursive) throw new FsError('ENOTEMPTY');
     yield pathText;
   }
+}
+
+/** Renames. Each rename is atomic, whatever the size of the tree. */
+export async function runMv(first: string, paths: readonly string[], flags: MvFlags): Promise<void> {
+  const target = paths.at(-1)!;
+  await withFiles(flags, async ({ files }) => {
+    const errands = errandsOf(
+      [first, ...paths.slice(0, -1)],
+      target,
+      await atPath(target, isDirectory(files, target)),
+    );
+    const targets = new Map(errands.map(({ from, to }) => [from, to]));
+    const movedTo = new Map<string, string>();
+    await forEachPath([...targets.keys()], async (from) => {
+      const to = targets.get(from)!;
+      if (to === '') throw new CliError(`${from} is the root of the tree, which cannot be moved`);
+      const earlier = movedTo.get(to);
+      if (earlier !== undefined) throw new CliError(printable(`${from}: ${nameTaken(earlier)}`));
+      await files.rename(from, to, { noReplace: !flags.clobber });
+      movedTo.set(to, from);
+    });
+  });
+}
+
+export async function runMkdir(paths: readonly string[], flags: MkdirFlags): Promise<void> {
+  const { parents = false, mode } = flags;
+  await withFiles(flags, async ({ files }) => {
+    await forEachPath(paths, (path) =>
+      files.mkdir(path, { parents, ...(mode === undefined ? {} : { mode }) }),
+    );
+  });
 }

@@ -1,5 +1,7 @@
 import { type Command, Option } from 'commander';
-import { parseOwner, parseServerId, parseTreeFolder, space } from '../../text/values.ts';
+import { DAY } from '../../base/duration.ts';
+import { duration } from '../../text/duration.ts';
+import { integer, parseOwner, parseServerId, parseTreeFolder, space } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 import { dryRun } from './guards.ts';
 import { pathOption, takingTreePaths } from './mount-path.ts';
@@ -26,6 +28,28 @@ another user.
 
 const LINK_HELP = `
 People make links on the web page. A link lets everybody who has it read one file or folder, until it expires.`;
+const USES_MAX = 1_000;
+
+const INVITE_HELP = `
+An invitation is one secret word that lets a machine join. It is printed only once.
+  ringfs invite server | ssh host2 ringfs join
+  ringfs invite client laptop --path /home/alice --squash 1001:1001
+
+A server gets the cluster key. A client gets a key of its own: see ringfs client --help.
+If the client exists, the machine gets a further key with its rights, and nothing ends.`;
+const KEY_HELP = `
+All servers of a cluster have the same key file. It also makes its reader an administrator.
+  ringfs key new --out cluster.key
+  ringfs server --key cluster.key ...
+  ringfs status HOST:PORT --key cluster.key
+
+To replace a key without a pause, copy the new file over the old one on every machine. Each
+process notices it within seconds. While the file has two lines, both keys are accepted. Once
+every machine has it, delete the second line everywhere:
+  ringfs key rotate cluster.key > new.key
+
+The file of an encrypted cluster also has the content key. Give servers a copy without it:
+  ringfs key for-servers new.key > server.key`;
 
 const label = () =>
   new Option('--label <label>', 'tells it from the others of this name, such as laptop').argParser(
@@ -141,3 +165,63 @@ export function addLink(root: Command): void {
     .addOption(dryRun())
     .action(lazily(() => import('../commands/link.ts'), 'runLinkRevoke'));
 }
+
+export function addInvite(root: Command) {
+  const invite = root
+    .command('invite')
+    .description('invitations for ringfs join: server, client, list, revoke')
+    .addHelpText('after', INVITE_HELP);
+  const add = (name: string) => askingLeader(invite.command(name), 'give up after this time');
+  const creating = (name: string) =>
+    add(name)
+      .option('--uses <n>', 'machines that may join with it', integer(1, USES_MAX), 1)
+      .addOption(
+        new Option('--expires <time>', 'it ends after this time, such as 30m or 7d')
+          .argParser(duration(1, 365 * DAY))
+          .default(DAY, '24h'),
+      );
+  const server = creating('server').description('print an invitation for a further server');
+  server.action(lazily(() => import('../commands/invite.ts'), 'runInviteServer'));
+  const client = withRights(creating('client'))
+    .description('print an invitation for a machine that only mounts')
+    .argument('[name]', 'of the client (default: the machine names itself)', parseServerId);
+  client.action(lazily(() => import('../commands/invite.ts'), 'runInviteClient'));
+  add('list')
+    .description('show the invitations, and the machines that have used them')
+    .action(lazily(() => import('../commands/invite.ts'), 'runInviteList'));
+  add('revoke')
+    .description('end an invitation; machines that have joined with it stay')
+    .argument('<id>', 'as in ringfs invite list, or the invitation itself')
+    .addOption(dryRun())
+    .action(lazily(() => import('../commands/invite.ts'), 'runInviteRevoke'));
+  return { server, client };
+}
+
+export type InviteFlags = Flags<typeof addInvite, 'server'>;
+export type InviteClientFlags = Flags<typeof addInvite, 'client'>;
+
+export function addKey(root: Command) {
+  const key = root
+    .command('key')
+    .description('the key of a cluster, without which nobody takes part in it')
+    .addHelpText('after', KEY_HELP);
+  const create = key
+    .command('new')
+    .description('print a new key')
+    .option('--encrypt', 'with a content key: clients encrypt the files of a new cluster')
+    .option('--out <file>', 'write it to a new file; an existing one is never replaced');
+  create.action(lazily(() => import('../commands/key.ts'), 'runKeyNew'));
+  key
+    .command('rotate')
+    .description('print a new key, together with the one that it replaces')
+    .argument('<file>', 'key file')
+    .action(lazily(() => import('../commands/key.ts'), 'runKeyRotate'));
+  key
+    .command('for-servers')
+    .description('print a key file without its content key, which servers need only for the first start')
+    .argument('<file>', 'key file')
+    .action(lazily(() => import('../commands/key.ts'), 'runKeyForServers'));
+  return { create };
+}
+
+export type NewKeyFlags = Flags<typeof addKey, 'create'>;

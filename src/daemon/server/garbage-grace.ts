@@ -2,13 +2,18 @@ import { readFile } from 'node:fs/promises';
 import path from 'node:path';
 import * as z from 'zod';
 import { crc32 } from '../../content/checksum.ts';
+import { callAdmin } from '../../io/grpc/admin-client.ts';
 import { writeStateFile } from '../../io/os/state-file.ts';
 import type { Logger } from '../../ports/logger.ts';
-import type { StoredGrace } from '../../server/meta/grace/garbage-grace.ts';
+import { GarbageGrace, type StoredGrace } from '../../server/meta/grace/garbage-grace.ts';
+import type { Replica } from '../../server/meta/replica/replica.ts';
+import type { RoleComponents } from './role-components.ts';
+import type { ServerOptions } from './server-options.ts';
 
 /** meta/retention.json (FORMAT.md). It belongs to the log, whose indexes it names. */
 
 const FORMAT = 1;
+const ASK_TIMEOUT_MS = 3_000;
 const count = z.number().int().nonnegative();
 const schema = z.strictObject({
   format: z.literal(FORMAT),
@@ -42,4 +47,22 @@ export async function readGrace(data: string, logger: Logger): Promise<StoredGra
 export async function writeGrace(data: string, { chosenMs, history }: StoredGrace): Promise<void> {
   const content = { format: FORMAT, chosenMs, history: history.map(({ ageMs, index }) => [ageMs, index]) };
   await writeStateFile(fileIn(data), JSON.stringify({ ...content, checksum: checksumOf(content) }));
+}
+
+/** The grace period of a metadata server, composed with the disk and network of this machine. */
+export async function garbageGraceOf(
+  replica: Replica,
+  { timers, logger }: Pick<RoleComponents, 'timers' | 'logger'>,
+  { data, gcGraceMs, clusterId }: ServerOptions,
+): Promise<GarbageGrace> {
+  const askChosenMs = async (id: string, address: string): Promise<number | undefined> => {
+    const status = await callAdmin(address, 'status', {}, ASK_TIMEOUT_MS);
+    if (status.id !== id || status.clusterId !== clusterId) throw new Error(`${id} is not at ${address}`);
+    return status.choices?.gcGraceMs;
+  };
+  const save = (stored: StoredGrace): Promise<void> => writeGrace(data, stored);
+  return new GarbageGrace(
+    { replica, timers, logger, askChosenMs, save },
+    { chosenMs: gcGraceMs, stored: await readGrace(data, logger) },
+  );
 }

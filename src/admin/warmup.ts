@@ -1,25 +1,30 @@
 import { lstat, readdir, realpath, stat } from 'node:fs/promises';
-import { type ServedCache, servedMounts } from '../../../mount/serving-process.ts';
-import { administratorName, useKeys } from '../../admin/discovery/keys.ts';
-import { connectAs } from '../../admin/file-session.ts';
-import { contactAdvice } from '../../admin/no-servers.ts';
-import { toHex } from '../../base/bytes.ts';
-import { FsError } from '../../base/errno.ts';
-import type { BlockId, Ino } from '../../base/ids.ts';
-import { chunksOf } from '../../client/tree/inode-rows.ts';
-import type { Extent } from '../../gen/ringfs/v1/namespace.ts';
-import { NoServersError, type TreeClient } from '../../library/tree-client.ts';
-import { CliError } from '../../text/cli-error.ts';
-import { formatBytes, numbered } from '../../text/output.ts';
-import { ProgressBar } from '../../text/progress-bar.ts';
-import { warn } from '../../text/terminal-text.ts';
-import type { WarmupFlags } from '../definitions/mount.ts';
+import { type ServedCache, servedMounts } from '../../mount/serving-process.ts';
+import { toHex } from '../base/bytes.ts';
+import { FsError } from '../base/errno.ts';
+import type { BlockId, Ino } from '../base/ids.ts';
+import { chunksOf } from '../client/tree/inode-rows.ts';
+import type { Extent } from '../gen/ringfs/v1/namespace.ts';
+import { NoServersError, type TreeClient } from '../library/tree-client.ts';
+import { CliError } from '../text/cli-error.ts';
+import { formatBytes } from '../text/output.ts';
+import type { ProgressBar } from '../text/progress-bar.ts';
+import { administratorName, useKeys } from './discovery/keys.ts';
+import { connectAs } from './file-session.ts';
+import { contactAdvice } from './no-servers.ts';
 
 /**
  * Blocks that are fetched at the same time. They have at most 32 MiB, which the cache can queue.
  */
 const BLOCKS_AT_A_TIME = 8;
 const TIMEOUT_MS = 30_000;
+
+interface Warmed {
+  readonly cache: ServedCache;
+  readonly files: number;
+  /** Bytes. */
+  readonly total: number;
+}
 
 interface FoundFile {
   readonly ino: Ino;
@@ -31,7 +36,7 @@ interface FoundFile {
  * the cluster and shares only the folder of the cache, so the memory of the mount and of the kernel
  * keeps what programs use. Throws CliError.
  */
-export async function runWarmup(paths: readonly string[], flags: WarmupFlags): Promise<void> {
+export async function warmUp(paths: readonly string[], bar: ProgressBar): Promise<Warmed> {
   const cache = await cacheOf(paths);
   const files: FoundFile[] = [];
   useKeys(cache.key, 'admin', administratorName());
@@ -39,7 +44,6 @@ export async function runWarmup(paths: readonly string[], flags: WarmupFlags): P
     await collect(await realpath(each, 'buffer'), (await stat(each)).dev, files);
   }
   const total = files.reduce((sum, { size }) => sum + size, 0);
-  const bar = new ProgressBar({ quiet: flags.quiet });
   const options = { addresses: cache.addresses, timeoutMs: TIMEOUT_MS, cacheBytesMax: 0, diskCache: cache };
   const client = await connectAs('warmup', { ...options, logLevel: 'warn' }).catch((error: unknown) => {
     if (!(error instanceof NoServersError)) throw error;
@@ -58,12 +62,7 @@ export async function runWarmup(paths: readonly string[], flags: WarmupFlags): P
   if (failures > 0) {
     throw new CliError(`${cache.directory} could not be written`, 'check its disk and its owner');
   }
-  process.stdout.write(
-    `${numbered(files.length, 'file')} with ${formatBytes(total)} ${files.length === 1 ? 'was' : 'were'} read into ${cache.directory}\n`,
-  );
-  if (total > cache.bytesMax) {
-    warn(`the cache holds only ${formatBytes(cache.bytesMax)}: see -o cache-size`);
-  }
+  return { cache, files: files.length, total };
 }
 
 /** The cache of the mount that has all these paths. Throws CliError. */
