@@ -24,19 +24,17 @@ export interface MountDescription {
   readonly driver: string;
   /** host:port of the metadata servers that the mount knows now. */
   readonly addresses: readonly string[];
-  /** Absent if the mount is of an earlier release. */
   readonly clusterId?: string | undefined;
-  /** As in `ClusterStamp`, for `isPlanted`. Absent in earlier releases. */
+  /** As in `ClusterStamp`, for `isPlanted`. Absent in 0.4.0. */
   readonly stamp?: Pick<ClusterStamp, 'level' | 'firstGuardedIno'> | undefined;
-  /** The path of the file system's root when it was mounted. Absent in earlier releases: `/`. */
+  /** The path of the file system's root when it was mounted. */
   readonly directory?: string | undefined;
-  /** The squash options. Absent in earlier releases, which squash no user. */
+  /** The squash options. */
   readonly squash?: string | undefined;
   /** What the key makes of the users. `squash` has only what the options add to that. */
   readonly keySquash?: Squash | undefined;
-  /** Absent in earlier releases, whose mounts are soft. */
   readonly isHard?: boolean | undefined;
-  /** Absent in earlier releases. */
+  /** Absent in 0.4.0. */
   readonly mode?: WriteMode | undefined;
   /** Absolute. Absent if the cluster has no keys. */
   readonly keyFile?: string | undefined;
@@ -44,13 +42,12 @@ export interface MountDescription {
   readonly logFile?: string | undefined;
   /** Why operations fail now, if the mount knows. */
   readonly problem?: string | undefined;
-  /** Workers that were started because one had died. Absent in earlier releases. */
+  /** Workers that were started because one had died. */
   readonly restarts?: number | undefined;
   /** Why the mount would not survive the death of its process. */
   readonly takeoverLimit?: string | undefined;
-  /** Failed reads and writes of its cache on disk. Absent in earlier releases. */
+  /** Failed reads and writes of its cache on disk. */
   readonly cacheFailures?: number | undefined;
-  /** Absent in earlier releases. */
   readonly memory?: MemoryStatus | undefined;
   /** Counters, for people. Their form may change with each release. */
   readonly counters: object;
@@ -120,7 +117,6 @@ export class MountInspector {
     return this.#ask(`profile ${pid ?? '-'} ${uid ?? '-'}`);
   }
 
-  /** A mount of an earlier release hangs up. */
   async hasUnstored(path: string): Promise<boolean> {
     return (await this.#ask<{ may: boolean }>(UNSTORED + encodeURIComponent(path))).may;
   }

@@ -42,8 +42,6 @@ export interface ServedClient {
 /** What two mounts must have in common to share a file system, beside commonOptions(). */
 export interface ServedFileSystem {
   readonly clusterId: string;
-  /** The mechanisms of write-behind that are off, in the form that release 0.3.0 knows. */
-  readonly without?: readonly string[];
   /** The way to the root of the file system. Absent if that is the root of the cluster. */
   readonly steps?: readonly PathStep[];
   /** The squash options. Absent if no user is squashed. */

@@ -13,7 +13,6 @@ import { FailedLookups } from './failed-lookups.ts';
 import { InvalidationQueue } from './invalidation-queue.ts';
 import { KernelInodes } from './kernel-inodes.ts';
 import { KernelNames } from './kernel-names.ts';
-import { NAMES_FUSE_MINOR_MIN } from './limits.ts';
 import { MovedDirectories } from './moved-directories.ts';
 import { ProvisionalAttributes } from './provisional-attributes.ts';
 import { RenameRaces } from './renames/rename-races.ts';
@@ -99,7 +98,5 @@ export function startKernelCaches(caches: KernelCaches, kernelMinor: number): vo
   inodes.start(kernelMinor);
   lookups.start(kernelMinor);
   // A write can overtake a GETATTR at any time.
-  if (kernelMinor >= NAMES_FUSE_MINOR_MIN) {
-    names.start((ino) => attributes.expire(ino) && !grown.hasWriter(ino));
-  }
+  names.start((ino) => attributes.expire(ino) && !grown.hasWriter(ino));
 }

@@ -77,11 +77,6 @@ export const NAMES_REFUSED_AFTER_RECALL = 64;
 export const NAMES_REFUSED_AFTER_WAIT = 2048;
 /** Directories for which such a count is kept. */
 export const NAME_DIRECTORIES_MAX = 4096;
-/**
- * Before Linux 5.8, a reply can bring back attributes that a notice has dropped. This is the first
- * version of the protocol that only later kernels have. Earlier ones get no names.
- */
-export const NAMES_FUSE_MINOR_MIN = 32;
 
 /** A connection that outlives its last mount for this long is kept by open files. */
 export const CONNECTION_END_MS_MAX = 2_000;

@@ -241,7 +241,7 @@ export class Keeper {
     const candidate = new WorkerProcess(program, { role: 'candidate', folder: this.#kept.folder, settings });
     try {
       const abandoned = closed.then(() => 'its command has ended');
-      const failed = await Promise.race([problemOfCheck(candidate, program.reportsProgress), abandoned]);
+      const failed = await Promise.race([problemOfCheck(candidate), abandoned]);
       if (failed !== undefined) return { problem: failed };
       if (this.#holder.hasEnded() || !this.#fire('replace', { candidate })) return this.#refusal;
       const problem = await problemOfTakeover(candidate);

@@ -22,7 +22,7 @@ export interface Program {
   readonly entry: string;
   /** The files of the package that a worker needs, besides native packages. */
   readonly files: readonly string[];
-  /** Absent in 0.3.0, whose candidate is silent until the old worker has stored all data. */
+  /** Only a keeper of 0.4.0 reads it. */
   readonly reportsProgress?: true;
 }
 
@@ -57,7 +57,7 @@ export interface KeptState {
   readonly attachment?: Attachment;
   /** Why no worker serves. */
   readonly trouble?: string | undefined;
-  /** Absent with a keeper of 0.3.0, whose workers need the installed native packages. */
+  /** Absent with a keeper before 0.4.0, which is refused. */
   readonly keepsPackages?: true;
 }
 

@@ -50,7 +50,7 @@ export type WorkerMessage =
   /** The mount is over, and no successor may follow. */
   | { readonly type: 'ending'; readonly report: StoreReport };
 
-/** Renews the time limit of a candidate. A keeper of 0.3.0 ignores it. */
+/** Renews the time limit of a candidate. */
 export const PROGRESS = { type: 'progress' } as const;
 
 /** A line of JSON on the control socket of a keeper. */

@@ -4,8 +4,8 @@ import { processState } from '../../src/io/os/process-state.ts';
 import { SystemTimers } from '../../src/io/os/system-timers.ts';
 import type { WorkerProcess } from './worker-process.ts';
 
-/** The old worker serves meanwhile. The second is for a program that reports no progress. */
-const [CHECK_SILENCE_S, BLIND_CHECK_S] = [30, 300];
+/** The old worker serves meanwhile. */
+const CHECK_SILENCE_S = 30;
 /** Programs wait meanwhile. The old program must return before the session expires, after 30 s. */
 const TAKEOVER_SILENCE_S = 20;
 /** A program that dies of its first requests has not replaced the old one. */
@@ -29,8 +29,8 @@ async function problemOfStep(
   return worker.exit === undefined ? undefined : `the new program ${worker.fate}`;
 }
 
-export const problemOfCheck = (candidate: WorkerProcess, reports = false): Promise<string | undefined> =>
-  problemOfStep(candidate, candidate.checked, reports ? CHECK_SILENCE_S : BLIND_CHECK_S);
+export const problemOfCheck = (candidate: WorkerProcess): Promise<string | undefined> =>
+  problemOfStep(candidate, candidate.checked, CHECK_SILENCE_S);
 
 export function problemOfTakeover(candidate: WorkerProcess): Promise<string | undefined> {
   const proven = candidate.serving.then(() => settlesWithin(candidate.ended, PROBATION_MS, timers));

@@ -5,7 +5,6 @@
 
 import { mkdirSync } from 'node:fs';
 import module from 'node:module';
-import type { KeptSettings } from '../../mount/keeper/kept-mount.ts';
 import { WORKER_VARIABLE } from '../../mount/keeper/messages.ts';
 import { ownUid, rootFolder, userFolder } from '../../mount/user-folder.ts';
 import { MIB } from '../base/limits.ts';
@@ -53,8 +52,5 @@ if (process.platform === 'linux' && !isWorker && process.argv.includes('mount'))
   const { wantsKeeper, runKeeper } = load('./keeper.cjs') as typeof KeeperEntry;
   if (wantsKeeper(process.argv.slice(2))) await runKeeper();
 }
-// A keeper of 0.3.0 does not set the variables that a replacement has brought.
-const assignment = JSON.parse(process.env[WORKER_VARIABLE] ?? '{}') as { settings?: KeptSettings };
-Object.assign(process.env, assignment.settings?.environment);
 useCompileCache();
 load('./program.cjs');

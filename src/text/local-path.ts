@@ -2,7 +2,7 @@ import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { ownHome } from '../io/os/own-account.ts';
 import { entryOf } from '../io/os/owner-names.ts';
-import { warn } from './terminal-text.ts';
+import { CliError } from './cli-error.ts';
 
 /** Paths of this machine. No shell expands `~` in a config file, a unit, or after `--data=`. */
 
@@ -10,8 +10,8 @@ import { warn } from './terminal-text.ts';
 const homeOf = (user: string): string | undefined => (user === '' ? ownHome() : entryOf('passwd', user)?.[5]);
 
 /**
- * Expands `~` and `~user` at the start. Earlier releases took them for a folder in the working
- * directory, and may have stored data there. So a path that exists as it is written stays.
+ * Expands `~` and `~user` at the start. Throws CliError if the path also exists as it is written,
+ * because RingFS before 0.4.0 may have stored data there.
  */
 export function parseLocalPath(text: string): string {
   const [, user, rest = ''] = /^~([A-Za-z_][\w.-]*|)(\/.*)?$/s.exec(text) ?? [];
@@ -19,9 +19,8 @@ export function parseLocalPath(text: string): string {
   if (home === undefined) return text;
   const expanded = path.join(home, rest);
   if (!existsSync(text)) return expanded;
-  const literal = path.resolve(text);
-  warn(
-    `${text} means ${literal} here, because that exists\n  to use ${expanded}, stop RingFS and move it there`,
+  throw new CliError(
+    `${text} can mean ${expanded} or ${path.resolve(text)}, which exists`,
+    'write the right one as an absolute path',
   );
-  return literal;
 }

@@ -1,5 +1,7 @@
+import { existsSync } from 'node:fs';
 import { type Command, type CommandUnknownOpts, InvalidArgumentError, Option } from 'commander';
 import { assert, defined } from '../base/assert.ts';
+import { CliError } from './cli-error.ts';
 import { flagText, readConfig } from './config-file.ts';
 import { parseNamed } from './values.ts';
 
@@ -15,14 +17,6 @@ export interface Setting<T> {
 type Settings = Readonly<Record<string, Setting<unknown>>>;
 export type Values<S extends Settings> = {
   readonly [K in keyof S]: S[K] extends Setting<infer T> ? T : never;
-};
-
-export type ReadValues<S extends Settings> = Values<S> & {
-  /**
-   * Values of the config file that differ if they are read as numbers: `1` for `01`. Earlier
-   * releases read them so, and stored the result.
-   */
-  readonly asNumbers?: Partial<Values<S>>;
 };
 
 /** `variable` replaces the usual name of the environment variable. */
@@ -59,16 +53,14 @@ export function addSettings(command: Command, settings: Settings): Command {
  * The key of a config file wins over its variable. A shell exports that one for all commands, often
  * with the key of an administrator.
  */
-export function settingsOf<S extends Settings>(settings: S, command: CommandUnknownOpts): ReadValues<S> {
+export function settingsOf<S extends Settings>(settings: S, command: CommandUnknownOpts): Values<S> {
   const { config } = command.opts() as { readonly config?: string };
-  const asNumbers = config === undefined ? {} : mergeConfig(settings, command, config);
-  return { ...(command.opts() as Values<S>), asNumbers: asNumbers as Partial<Values<S>> };
+  if (config !== undefined) mergeConfig(settings, command, config);
+  return command.opts() as Values<S>;
 }
 
-/** Returns the `asNumbers` of ReadValues. */
-function mergeConfig(settings: Settings, command: CommandUnknownOpts, file: string): Record<string, unknown> {
+function mergeConfig(settings: Settings, command: CommandUnknownOpts, file: string): void {
   const byName = new Map(Object.values(settings).map((each) => [each.option.name(), each]));
-  const asNumbers: Record<string, unknown> = {};
   for (const [name, { written, typed }] of readConfig(file, [...byName.keys()])) {
     const { option, parse } = defined(byName.get(name), 'a known key');
     const key = option.attributeName();
@@ -76,13 +68,17 @@ function mergeConfig(settings: Settings, command: CommandUnknownOpts, file: stri
     if (source === 'cli' || (source === 'env' && option.envVar !== KEY_VARIABLE)) continue;
     const where = `${file}: ${name}`;
     const [text, numeric] = [flagText(written, where), flagText(typed, where)];
-    const other = numeric === text ? undefined : ifValid(numeric, parse);
+    // The server would otherwise begin in an empty directory beside its data.
+    if (name === 'data' && numeric !== text && existsSync(numeric)) {
+      throw new CliError(
+        `${where}: ${text} may mean the directory ${numeric}, as an earlier RingFS read it`,
+        `write the right one in quotes, such as data: "${numeric}"`,
+      );
+    }
     // `1e9` and `3.0` are valid only as numbers of YAML.
-    const value = other === undefined ? parseNamed(where, text, parse) : (ifValid(text, parse) ?? other);
-    if (other !== undefined) asNumbers[key] = other;
+    const value = ifValid(text, parse) ?? ifValid(numeric, parse) ?? parseNamed(where, text, parse);
     command.setOptionValueWithSource(key, value, 'config');
   }
-  return asNumbers;
 }
 
 function ifValid(text: string, parse: (text: string) => unknown): unknown {

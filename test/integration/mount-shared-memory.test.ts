@@ -103,7 +103,6 @@ describe('the shared memory of a mount', () => {
     t.after(() => sh(`umount -l ${folder}`));
     const log = IntentLog.create({ memory, timers: new VirtualTimers() });
     log.fit(128 * MIB);
-    log.buffers.isEnabled = true;
     const freeMib = () => (fs.statfsSync(folder).bavail * fs.statfsSync(folder).bsize) / MIB;
     const buffers: Uint8Array[] = [];
     for (let next = log.buffers.take(4 * MIB); next; next = log.buffers.take(4 * MIB)) {

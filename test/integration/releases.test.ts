@@ -41,7 +41,8 @@ useDefaultRing();
 useCommandThread();
 
 /** The changelog says what to do about these. */
-const WITHDRAWN = /^metric ringfs_(surplus_|meta_contention_groups_)|\.ring\.repair\.surplusBlocks:/;
+const WITHDRAWN =
+  /^metric ringfs_(surplus_|meta_contention_groups_)|^mount-option handoff=|\.ring\.repair\.surplusBlocks:/;
 
 function dataOf(release: Release, t: TestContext): ReleaseData {
   const old = new ReleaseData(release);

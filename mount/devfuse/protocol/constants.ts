@@ -3,8 +3,8 @@
 export const FUSE_MAJOR = 7;
 /** Newest minor version that this front end supports. */
 export const FUSE_MINOR = 38;
-/** Linux 3.15. The message layouts used here have not changed since. */
-export const FUSE_MINOR_MIN = 23;
+/** Linux 5.10. Before 5.8, a reply can bring back attributes that a notice has dropped. */
+export const FUSE_MINOR_MIN = 32;
 
 export const OPCODE = {
   LOOKUP: 1,

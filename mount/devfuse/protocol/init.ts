@@ -93,7 +93,7 @@ export function negotiate(request: InitRequest, options: InitOptions): Negotiate
   if (request.major > FUSE_MAJOR) return undefined;
   if (request.major < FUSE_MAJOR || request.minor < FUSE_MINOR_MIN) {
     throw new MalformedRequest(
-      `the kernel has FUSE ${request.major}.${request.minor}, but ${FUSE_MAJOR}.${FUSE_MINOR_MIN} or newer is needed`,
+      `the kernel has FUSE ${request.major}.${request.minor}, but ${FUSE_MAJOR}.${FUSE_MINOR_MIN} or newer is needed, which came with Linux 5.10`,
     );
   }
   const offersLists = (request.flags & ACCESS_LISTS) === ACCESS_LISTS;

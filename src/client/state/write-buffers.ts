@@ -21,8 +21,6 @@ interface Arena {
  * of a copy. These bytes must not change afterwards.
  */
 export class WriteBuffers implements RecordedBuffers {
-  /** No buffer is handed out before this is set. RingFS 0.3.0 cannot read such a record. */
-  isEnabled = false;
   readonly #pool: SegmentPool;
   readonly #arenas = new Map<ArrayBufferLike, Arena>();
   #current: Arena | undefined;
@@ -33,7 +31,7 @@ export class WriteBuffers implements RecordedBuffers {
 
   /** The buffer may have old content. Undefined: the log has no room to spare. */
   take(bytes: number): Uint8Array | undefined {
-    const arena = this.isEnabled ? this.#arenaFor(bytes) : undefined;
+    const arena = this.#arenaFor(bytes);
     if (arena === undefined) return undefined;
     const at = arena.end;
     arena.end += Math.ceil(bytes / ALIGNMENT_BYTES) * ALIGNMENT_BYTES;

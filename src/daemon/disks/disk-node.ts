@@ -55,7 +55,6 @@ export function diskValues(
     virtualNodes,
     roles: ['block'],
     disk: undefined,
-    asNumbers: {},
     clusterId: clusterId ?? values.clusterId,
     domain: values.domain ?? values.id,
     listen: addressOfDisk(values.listen, at),

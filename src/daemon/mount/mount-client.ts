@@ -40,7 +40,6 @@ export function servedFileSystem(
   return {
     clusterId,
     ...commonOptions(options),
-    without: switchedOff(options),
     ...(steps.length > 0 && { steps }),
     ...(squash && { squash: squashText(squash) }),
     ...(rights && { client: { name: rights.name, keyId: processKeys()?.principal.keyId, keyFile, root } }),

@@ -37,7 +37,6 @@ import { checkCluster, problemOfSuccession } from './takeover-checks.ts';
 
 /** The interval at which a worker looks for a new limit, for its log. */
 const CHECK_MS = 30_000;
-const TRIAL_POLL_MS = 500;
 /** Cleaners count ages in days. */
 const RENEWAL_MS = 3_600_000;
 
@@ -175,7 +174,6 @@ export class Survival {
       const attachment = defined(this.#attachment, 'the mounted device');
       await link.send({ type: 'serving', folder, attachment });
       if (link.assignment.role === 'first') this.#limit = await link.kept;
-      this.#useBuffers(this.#kept);
     }
     if (this.#limit !== undefined) return this.#holder?.release();
     const keys = processKeys();
@@ -183,15 +181,6 @@ export class Survival {
       checkCluster(folder, { ...options, addresses: client.meta.servers.addresses }, logger);
     if (keys instanceof KeyRing) this.#keyProof = new KeyProof(keys, connect, logger);
     this.#logLimits(logger, await this.limit());
-  }
-
-  /** Until an upgrade has succeeded, the old program may return. 0.3.0 lacks write buffers. */
-  #useBuffers(kept: Kept): void {
-    const isOnTrial =
-      kept.link.assignment.role === 'candidate' &&
-      readKept(kept.folder)?.state.upgrades !== this.counts.upgrades;
-    if (isOnTrial) setTimeout(() => this.#useBuffers(kept), TRIAL_POLL_MS).unref();
-    else kept.memory.intents.buffers.isEnabled = true;
   }
 
   #logLimits(logger: Logger, last: string | undefined): void {

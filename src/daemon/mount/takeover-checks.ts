@@ -12,12 +12,10 @@ import {
   type Program,
   readKept,
 } from '../../../mount/keeper/kept-mount.ts';
-import { WORKER_PACKAGES } from '../../../mount/keeper/kept-program.ts';
 import { splitSource } from '../../../mount/source.ts';
 import { isOfSameCluster } from '../../client/meta/connection/session.ts';
 import { exhaustedProcessLimit } from '../../io/os/cgroups.ts';
 import { ifReadable } from '../../io/os/if-readable.ts';
-import { packagesFolder } from '../../io/os/installed-packages.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { noteOf, readNote } from './cluster-note.ts';
@@ -44,11 +42,6 @@ const CHECKS: readonly Check[] = [
     if (key === undefined || found?.isFile() === true) return undefined;
     return `its key file ${key} ${found === undefined ? 'is missing' : 'can be read only once'}`;
   },
-
-  ({ state }, { program }) =>
-    state.keepsPackages === true || packagesFolder(program.entry, WORKER_PACKAGES) !== undefined
-      ? undefined
-      : `the npm packages of ${program.entry} were deleted`,
 
   ({ state: { keeper } }) => {
     const limit = isAlive(keeper) ? exhaustedProcessLimit(keeper.pid) : undefined;

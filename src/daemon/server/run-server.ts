@@ -22,7 +22,6 @@ import { reportToParent } from '../local-cluster/ringfs-child.ts';
 import { listenForMetrics } from '../metrics-listener.ts';
 import { FAILPOINT_VARIABLE, parseFailpoint } from './failpoint.ts';
 import { StartStoppedError } from './first-start.ts';
-import { type NamedValues, withFormerNames } from './former-names.ts';
 import { isMember, isUnused, lacksIdentity, storedIdentity } from './identity.ts';
 import { clusterToJoin, nameTakenError } from './join.ts';
 import { restoreIdentity } from './restore-identity.ts';
@@ -148,19 +147,19 @@ export async function runServer(
   // The nodes of the disks are processes in the same cgroup.
   const processes = 1 + (given.disk?.length ?? 0);
   if (task === undefined) {
-    return await runRoles({ ...withFormerNames(given), processes }, version, stopSignal);
+    return await runRoles(given, processes, version, stopSignal);
   }
   const orphaned = new Promise<string>((resolve) =>
     process.once('disconnect', () => resolve('its server has ended')),
   );
   const marker = await tryDisk(task.disk);
-  const values = diskValues(withFormerNames(given).values, task, marker);
+  const values = diskValues(given, task, marker);
   // An orderly stop would wait for the disk. No block is acknowledged before it is durable.
   const failed = deferred<never>();
   const onBlockDisk = (disk: OwnDisk): void =>
     followDisk(disk, (reason) => failed.reject(new CliError(reason)));
   await Promise.race([
-    runRoles({ values, notes: [], processes }, version, Promise.race([stopSignal, orphaned]), onBlockDisk),
+    runRoles(values, processes, version, Promise.race([stopSignal, orphaned]), onBlockDisk),
     failed.promise,
   ]);
 }
@@ -179,19 +178,20 @@ function ownValues(values: ServerValues): ServerValues {
 }
 
 async function runRoles(
-  named: NamedValues & { readonly processes: number },
+  written: ServerValues,
+  processes: number,
   version: string,
   stopSignal: Promise<string>,
   onBlockDisk?: ServerOptions['onBlockDisk'],
 ): Promise<void> {
-  const values = ownValues(named.values);
+  const values = ownValues(written);
   let disks: DiskNodes | undefined;
   const failpoint = parseFailpoint(process.env[FAILPOINT_VARIABLE]);
   const isServer = values.roles.some((role) => role !== 'gateway');
   const id = required(values.id, 'id');
   const keys = serverKeys(values, id);
   const acceptsPlain = values.tls !== 'require';
-  const notes = [...named.notes, ...(isServer ? await mendIdentity(values) : [])];
+  const notes = isServer ? await mendIdentity(values) : [];
   const options = isServer
     ? {
         ...(await optionsOf(values, version)),
@@ -212,7 +212,7 @@ async function runRoles(
   for (const note of notes) logger.warn({}, note);
   const roles = values.roles.flatMap((role) => (role === 'gateway' ? ([role, 'client'] as const) : role));
   const given = { cacheBytes: values.httpCache, threads: values.blockThreads };
-  adoptMemoryBudget({ roles, bytes: values.memory, part: 1 / named.processes, given }, logger);
+  adoptMemoryBudget({ roles, bytes: values.memory, part: 1 / processes, given }, logger);
   BLOCK_THREADS.configure(logger, values.blockThreads);
   const auditLogger = auditLoggerOf(values, id);
   keys?.watch(new SystemTimers(), logger);
@@ -229,7 +229,7 @@ async function runRoles(
     if (gatewayOptions !== undefined && gateway === undefined) return;
     const parts = [server, disks, gateway].filter(isDefined);
     metrics?.serve(togetherOf(parts));
-    tellReady(id, named.values, options, gatewayOptions);
+    tellReady(id, written, options, gatewayOptions);
     const failed = server?.failed ?? new Promise<never>(() => undefined);
     await serveUntil({ failed, stop: () => stopAll(parts) }, stopSignal, { id, logger });
   } finally {

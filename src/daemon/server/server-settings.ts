@@ -13,7 +13,7 @@ import {
 } from '../../base/limits.ts';
 import { duration, parseDuration } from '../../text/duration.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
-import { KEY_VARIABLE, type ReadValues, setting, withDefault } from '../../text/settings.ts';
+import { KEY_VARIABLE, setting, type Values, withDefault } from '../../text/settings.ts';
 import {
   integer,
   oneOf,
@@ -307,7 +307,7 @@ export const SERVER_SETTINGS = {
   logFormat: withDefault(setting('--log-format <format>', 'auto, json or pretty', parseLogFormat), 'auto'),
 };
 
-export type ServerValues = ReadValues<typeof SERVER_SETTINGS>;
+export type ServerValues = Values<typeof SERVER_SETTINGS>;
 
 /** Settings that are refused without the role gateway. */
 export const ONLY_GATEWAY = [

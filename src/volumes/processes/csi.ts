@@ -184,7 +184,6 @@ export async function changeCluster(step: ClusterChange, leader: string, address
     activate: () => setMode(BlockNodeMode.UNSPECIFIED),
     drain: () => setMode(BlockNodeMode.DRAINING, step.kind === 'drain' && step.force),
     removeNode: () => setMode(BlockNodeMode.REMOVED),
-    raiseLevel: () => upgradeCluster(cluster, { dryRun: false, force: false }),
   };
   await changes[step.kind]();
 }

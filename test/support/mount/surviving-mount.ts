@@ -160,8 +160,6 @@ export class SurvivingMount {
       onCommit: () => lives() && this.onEvent('record'),
     };
     const intents = this.counts.kills === 0 ? IntentLog.create(store) : IntentLog.open(store);
-    // Some workers are on trial, as after an upgrade.
-    intents.buffers.isEnabled = this.counts.kills % 4 !== 3;
     const { worksAhead = true, timeoutMs = 30_000, client } = this.#options;
     const meta = cluster.client(
       this.#name,

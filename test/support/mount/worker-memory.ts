@@ -14,7 +14,6 @@ export class WorkerMemory {
     this.timers = timers;
     this.shared = inherited ?? new HeapMemory();
     this.intents = IntentLog[inherited ? 'open' : 'create']({ memory: this.shared, timers, sizes: SIZES });
-    this.intents.buffers.isEnabled = true;
   }
 
   /** What a successor finds after a kill at this moment. Later stores do not reach it. */

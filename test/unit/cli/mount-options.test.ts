@@ -43,7 +43,6 @@ const DEFAULTS = {
   followers: 'on',
   durable: 'auto',
   fuseblk: 'auto',
-  handoff: 'on',
   at: undefined,
   snapshotDirectory: '.snapshots',
   key: undefined,
@@ -76,7 +75,7 @@ describe('mount options', () => {
 
   it('are all read', () => {
     const text =
-      'hard,bg,driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,block-threads=0,timeout=5,noallow_other,ro,suid,dev,noexec,noatime,nosharecache,handoff=off,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
+      'hard,bg,driver=devfuse,cache=1G,cache-dir=cache/dir,cache-size=5G,block-threads=0,timeout=5,noallow_other,ro,suid,dev,noexec,noatime,nosharecache,remount,hold,locks=local,followers=off,durable=always,fuseblk=off,snapdir=old,key=a/b.key,log=a/b.log,log_level=debug,log_format=json,metrics_listen=[::1]:7480';
     assert.deepEqual(parseMountOptions(text), {
       ...DEFAULTS,
       hard: true,
@@ -101,7 +100,6 @@ describe('mount options', () => {
       followers: 'off',
       durable: 'always',
       fuseblk: 'off',
-      handoff: 'off',
       at: undefined,
       snapshotDirectory: 'old',
       key: path.resolve('a/b.key'),
@@ -238,13 +236,14 @@ describe('options of a running mount', () => {
     });
   }
 
-  it('are compared with those of a second mount point, also if release 0.3.0 has recorded them', () => {
+  it('are compared with those of a second mount point', () => {
     const old = {
       clusterId: 'c',
       allowOther: true,
       locks: 'local',
       durable: 'fsync',
-      without: ['downgrades'],
+      hard: false,
+      downgrades: 'off',
     };
     assert.deepEqual(conflictsWith(old, parseMountOptions('locks=local,downgrades=off,ro,cache=1G')), []);
     assert.deepEqual(conflictsWith(old, parseMountOptions('hard')), [
@@ -253,7 +252,7 @@ describe('options of a running mount', () => {
       'downgrades=off',
     ]);
     const { allowOther, locks, durable, ...added } = commonOptions(parseMountOptions('async'));
-    assert.deepEqual([allowOther, locks, durable], [true, 'cluster', 'fsync'], 'release 0.3.0 reads these');
+    assert.deepEqual([allowOther, locks, durable], [true, 'cluster', 'fsync']);
     assert.deepEqual(conflictsWith({ clusterId: 'c', ...added }, parseMountOptions('')), []);
     assert.deepEqual(conflictsWith({ clusterId: 'c', ...added }, parseMountOptions('timeout=9')), ['hard']);
   });

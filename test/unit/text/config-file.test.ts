@@ -5,8 +5,6 @@ import path from 'node:path';
 import { afterEach, beforeEach, describe, it, type TestContext } from 'node:test';
 import { withDashes } from '../../../src/cli/definitions/lenient.ts';
 import { program } from '../../../src/cli/program.ts';
-import { withFormerNames } from '../../../src/daemon/server/former-names.ts';
-import { storeIdentity } from '../../../src/daemon/server/identity.ts';
 import type { ServerValues } from '../../../src/daemon/server/server-settings.ts';
 import { parseDuration } from '../../../src/text/duration.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
@@ -115,46 +113,12 @@ describe('a config file', () => {
   });
 });
 
-describe('a server whose config file an earlier release read as numbers', () => {
-  const CONFIG = 'id: 01\ndata: 2026.10\ncluster-id: 007\npeers: {01: a:1, 02: b:1}\n';
-  function store(data: string, serverId: string, clusterId: string, members = [serverId]): void {
-    mkdirSync(path.join(data, 'block'), { recursive: true });
-    const initialMembers = Object.fromEntries(members.map((id) => [id, 'instance']));
-    storeIdentity(data, { serverId, clusterId, instanceId: 'instance', initialMembers });
-  }
-  function names(config = CONFIG): readonly unknown[] {
-    const { values, notes } = withFormerNames(read(config));
-    return [values.data, values.id, values.clusterId, values.peers?.map(({ id }) => id).join(), notes.length];
-  }
-
-  it('keeps its directory and its names, and says so', () => {
-    store('2026.1', '1', '7');
-    assert.deepEqual(names(), ['2026.1', '1', '7', '1,2', 4]);
-  });
-
-  it('keeps the names of its peers', () => {
-    store('d', 's', 'c', ['s', '2']);
-    assert.deepEqual(names('id: s\ndata: d\npeers: {s: a:1, 02: b:1}'), ['d', 's', undefined, '2,s', 1]);
-  });
-
-  it('is the peer that has its number', () => {
-    assert.deepEqual(names('id: 01\ndata: d\npeers: 1=a:1,2=b:1'), ['d', '1', undefined, '1,2', 1]);
-  });
-
-  it('has the written names if it is new, also beside another server and after a restart', () => {
-    const written = ['2026.10', '01', '007', '01,02', 0];
-    assert.deepEqual(names(), written);
-    store('2026.1', 'other', '7');
-    assert.deepEqual(names(), written);
-    store('2026.10', '01', '007', ['01', '02']);
-    assert.deepEqual(names(), written);
-  });
-
-  it('does not choose between two directories, until quotes do', () => {
-    store('2026.1', 's', 'c');
-    store('2026.10', 's', 'c');
-    assert.throws(() => names('id: s\ndata: 2026.10'), cliError(/both 2026\.10 and 2026\.1 have/));
-    assert.equal(names('id: s\ndata: "2026.10"')[0], '2026.10');
+describe('a data directory that an earlier release read as a number', () => {
+  it('is refused while that directory exists, until quotes choose', () => {
+    assert.equal(read('data: 2026.10').data, '2026.10');
+    mkdirSync('2026.1');
+    assert.throws(() => read('data: 2026.10'), cliError(/may mean the directory 2026\.1,/));
+    assert.equal(read('data: "2026.10"').data, '2026.10');
   });
 });
 
@@ -170,10 +134,9 @@ describe('~ in a path', () => {
     for (const data of ['~no-such-user/ring', 'a/~/b', '~$x']) assert.equal(read(`data: ${data}`).data, data);
   });
 
-  it('stays a folder if an earlier release has made it', (t) => {
+  it('is refused if an earlier release has made a folder of that name', () => {
     mkdirSync('~/ring', { recursive: true });
-    const warnings = warningsOf(t, () => assert.equal(read('data: ~/ring').data, path.join(dir, '~/ring')));
-    assert.match(warnings, /~\/ring means .* because that exists/);
+    assert.throws(() => read('data: ~/ring'), cliError(/~\/ring can mean .* which exists/));
   });
 });
 

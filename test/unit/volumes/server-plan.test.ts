@@ -24,7 +24,7 @@ function plan(
     return {
       ...{ id: `s${ordinal}`, ordinal, pod: READY, answers: true, isInRing: true, node: 'active' },
       ...{ hasRoleMeta: votes, hasReplica: votes, keepsUp: votes, member: votes ? 'voter' : undefined },
-      ...{ isOutdated: false, needsLevel: false, isRetiredByHand: false, trouble: undefined },
+      ...{ isOutdated: false, isRetiredByHand: false, trouble: undefined },
       ...{ storedBytes: 100, availableBytes: 1000 },
       wanted: ordinal >= replicas ? 'nothing' : ordinal < count ? 'both' : 'blocks',
       ...changes[ordinal],
@@ -32,7 +32,7 @@ function plan(
   }).reverse();
   const step = nextStep({
     ...{ servers, count, replicas, partition: 0, copies: 3, absentOutside: undefined },
-    ...{ hasLeader: true, isImageProved: true, isUpToDate: true, choosesVoters: false, lacksCopies: false },
+    ...{ hasLeader: true, isImageProved: true, choosesVoters: false, lacksCopies: false },
     ...more,
   });
   if (step === undefined) return 'nothing';
@@ -102,12 +102,6 @@ describe('the growth of the servers of the chart', () => {
       assert.equal(plan([3, 1], [3, 1], { 3: { node } }), 'activate s3');
       assert.equal(plan([3, 1], [3, 1], { 3: { node, isRetiredByHand: true } }), 'nothing');
     }
-  });
-
-  it('raises the level only for a new disk, and only when all servers know the level', () => {
-    const shutOut = { 0: { needsLevel: true, trouble: 'waits' } };
-    assert.equal(ofThree(shutOut), 'raiseLevel s0');
-    assert.equal(ofThree(shutOut, { isUpToDate: false }), 'wait: s0 waits');
   });
 });
 

@@ -1,7 +1,6 @@
 {{- $name := include "ringfs.name" . }}
 {{- $reach := include "ringfs.reach" . }}
 {{- $own := not .Values.externalServers }}
-{{- $former := lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-fixed" $name) }}
 {{- if not .Values.image.repository }}
 {{- fail "image.repository is missing: build the image with docker/image.sh, push it, and name it here" }}
 {{- end }}
@@ -19,7 +18,7 @@
 {{- end }}
 {{- with and $own (lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-server" $name)) }}
 {{- $fewer := sub .spec.replicas (add $.Values.servers.count $.Values.servers.blockNodes) }}
-{{- $count := dig "metadata" "annotations" "ringfs/count" (dig "data" "servers.count" "1" $former) . }}
+{{- $count := dig "metadata" "annotations" "ringfs/count" "1" . }}
 {{- if and (not (include "ringfs.isGuarded" $)) (or (gt $fewer 1) (lt (int $.Values.servers.count) (int $count))) }}
 {{- fail "this would stop several servers, and no guard lets them drain first: upgrade with servers.guard and the present numbers, and lower them afterwards. The guard needs Kubernetes 1.30" }}
 {{- end }}
@@ -37,8 +36,8 @@
 
 {{- $fixed := dict "externalServers" (ternary "unset" "set" $own) "volumes.root" .Values.volumes.root "volumes.reach" $reach "driver.name" .Values.driver.name }}
 {{- $stored := (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-constants" $name)).data }}
-{{- with and (not $stored) $former.data }}
-{{- $stored = set (omit . "servers.count") "externalServers" (ternary "set" "unset" (eq (get . "servers.count") "external")) }}
+{{- if and (not $stored) (lookup "v1" "ConfigMap" .Release.Namespace (printf "%s-fixed" $name)) }}
+{{- fail "this namespace has the data of a chart before 0.4.0: upgrade to the chart of 0.4.0 first" }}
 {{- end }}
 {{- range $key, $old := $stored }}
 {{- if ne $old (get $fixed $key) }}
@@ -55,15 +54,3 @@ metadata:
   annotations: { helm.sh/resource-policy: keep, argocd.argoproj.io/sync-wave: '-1' }
 immutable: true
 data: {{ toJson $fixed }}
-{{- with $former.data }}
----
-# The chart of 0.3.0 has fixed servers.count here. A rollback to it needs this object in the release.
-apiVersion: v1
-kind: ConfigMap
-metadata:
-  name: {{ $name }}-fixed
-  namespace: {{ quote $.Release.Namespace }}
-  annotations: { helm.sh/resource-policy: keep }
-immutable: true
-data: {{ toJson . }}
-{{- end }}

@@ -38,8 +38,6 @@ spec:
       expression: >-
         request.operation == 'UPDATE' && 'ringfs/count' in oldObject.metadata.?annotations.orValue({}) &&
         !('ringfs/count' in object.metadata.?annotations.orValue({}))
-    - name: down
-      expression: dyn(oldObject).spec.replicas - dyn(oldObject).status.?readyReplicas.orValue(0)
   validations:
     - expression: >-
         request.operation != 'DELETE' || !variables.isServer || dyn(oldObject).status.phase != 'Running' ||
@@ -55,13 +53,9 @@ spec:
         int(request.name.substring({{ add1 (len $set) }})) < {{ add .Values.servers.count .Values.servers.blockNodes }}
       reason: Forbidden
       message: this server of RingFS is handing over its data, and stops by itself; repeat the drain then
-    # That chart has no guard. It may replace only pods that are down anyway, or those of a sound cluster.
-    - expression: >-
-        !variables.isToFormerChart || (dyn(object).spec.replicas >= dyn(oldObject).status.replicas &&
-        dyn(object).spec.template.spec.containers[0].command.exists(word, word.contains('-lt ' + oldObject.metadata.annotations['ringfs/count'] + ' ]')) &&
-        (variables.down == 0 || dyn(oldObject).status.?updatedReplicas.orValue(0) <= variables.down))
+    - expression: '!variables.isToFormerChart'
       reason: Forbidden
-      message: the chart of RingFS 0.3.0 would stop servers that the cluster needs; return to the later chart, set the numbers of servers that the earlier one has, and wait until all are ready
+      message: a chart of RingFS before 0.4.0 has no guard, and cannot run this cluster; return to the later chart
 ---
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingAdmissionPolicyBinding

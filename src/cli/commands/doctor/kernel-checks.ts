@@ -13,7 +13,7 @@ export interface KernelDifference {
 }
 
 export const KERNEL_DIFFERENCES: readonly KernelDifference[] = [
-  { before: '5.10', what: 'the kernel caches no names, so paths are slower' },
+  { before: '5.10', what: 'RingFS refuses to mount' },
   { before: '5.13', what: 'access lists are neither shown nor enforced' },
   { before: '6.1', what: 'O_TMPFILE is refused' },
   { before: '6.6', what: 'appends of other mounts can split one with O_RDWR, and statx shows no birth time' },

@@ -5,7 +5,6 @@ import { keptMount } from '../../../../mount/serving-process.ts';
 import { memoryFinding } from '../../../admin/health/cluster-findings.ts';
 import { type Finding, ok, warning } from '../../../admin/health/finding.ts';
 import { bindingText } from '../../../daemon/mount/key-binding.ts';
-import { problemOfSuccession } from '../../../daemon/mount/takeover-checks.ts';
 import { numbered } from '../../../text/output.ts';
 
 const MANUAL = 'see docs/start/mounting.md';
@@ -55,14 +54,8 @@ export async function mountFindings(installed: string): Promise<Finding[]> {
     // Root must not follow the paths in the record of another user.
     const kept = isOwnMount(mount) ? await keptMount(mount) : undefined;
     if (told === undefined) return (kept && silentFinding(mount.mountPoint, kept)) ?? [];
-    // A worker of 0.3.0 runs fewer checks itself.
-    const takeoverLimit =
-      told.takeoverLimit ??
-      (kept && isAlive(kept.state.worker)
-        ? await problemOfSuccession(kept.folder, { program: kept.state.program, key: told.keyFile })
-        : undefined);
     return [
-      mountFinding(mount.mountPoint, { ...told, takeoverLimit }, installed),
+      mountFinding(mount.mountPoint, told, installed),
       ...modeFinding(mount.mountPoint, told),
       ...keyFinding(mount.mountPoint, told),
       ...memoryFinding(`the mount on ${mount.mountPoint}`, told.memory),

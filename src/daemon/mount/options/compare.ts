@@ -39,14 +39,13 @@ export function withFixedOf(old: string, wanted: string): string {
 export const commonOptions = (options: ParsedOptions): Partial<ParsedOptions> =>
   Object.fromEntries(COMMON.map(({ key }) => [key, effectOf(options)[key]]));
 
-/** The words of a served file system that `wanted` contradicts. An older record lacks options. */
+/** The words of a served file system that `wanted` contradicts. */
 export function conflictsWith(served: ServedFileSystem, wanted: ParsedOptions): string[] {
-  const off = Object.fromEntries(served.without?.map((name) => [name, 'off']) ?? []);
-  const has: ParsedOptions = { ...DEFAULT_OPTIONS, hard: false, ...served, ...off };
+  const has: ParsedOptions = { ...DEFAULT_OPTIONS, ...served };
   const asked = { ...effectOf(wanted) };
   // The default accepts each mode in which sync(2) is right.
   if (wanted.durable === 'auto') asked.durable = served.mode?.hearsSync === false ? 'always' : has.durable;
-  // An earlier release serves with its own defaults, until it is replaced.
+  // RingFS 0.4.0 serves with its own defaults, until it is replaced.
   if (wanted.hard === undefined && served.mode === undefined) asked.hard = has.hard;
   return COMMON.filter(({ key }) => has[key] !== asked[key]).map(
     ({ key, names, words }) => names.find((name) => words[name] === has[key]) ?? `${names[0]}=${has[key]}`,

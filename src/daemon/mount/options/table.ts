@@ -143,7 +143,6 @@ const TABLE = {
   logLevel: [value('log_level=LEVEL', values.parseLogLevel, 'info'), WORKER, 'as --log-level of a server'],
   logFormat: [choice('log_format', 'auto', 'json', 'pretty'), WORKER, 'auto is pretty at a terminal'],
   metricsListen: [optional('metrics_listen=ADDRESS', values.parseAddress), WORKER, 'as --metrics-listen'],
-  handoff: [onOff('handoff'), WORKER, 'has no effect'],
 } satisfies Record<string, [Syntax<unknown>, Scope, help: string]>;
 
 export type OptionKey = keyof typeof TABLE;

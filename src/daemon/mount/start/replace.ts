@@ -3,6 +3,7 @@ import path from 'node:path';
 import { isConnected } from '../../../../mount/keeper/holder.ts';
 import { askKeeper, connectToKeeper } from '../../../../mount/keeper/keeper-socket.ts';
 import type { KeptMount, Program } from '../../../../mount/keeper/kept-mount.ts';
+import { isAlive } from '../../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../../mount/keeper/kept-program.ts';
 import { describeMount, fileSystemMounts, isOwnMount } from '../../../../mount/local-mounts.ts';
 import { isRingfs, type MountEntry, resolveMount } from '../../../../mount/mount-point.ts';
@@ -151,6 +152,13 @@ async function plan(
     throw new CliError(`${directory} is not a mounted RingFS`, 'see: findmnt -t fuse.ringfs,fuseblk.ringfs');
   }
   const kept = await replaceable(mounted);
+  const { keeper, keepsPackages } = kept.state;
+  if (keepsPackages === undefined && isAlive(keeper)) {
+    throw new CliError(
+      `${directory} was not replaced: its keeper runs a RingFS before 0.4.0`,
+      `run kill -KILL ${keeper.pid} and this command again; if a supervisor watches that process, ${REMOUNT}`,
+    );
+  }
   const old = kept.state.settings as MountSettings;
   const wanted = words[1] === undefined ? withFlags(old, flags) : await requestedSettings(words, flags);
   // As at its start, a further mount point has no say in the options of the worker.

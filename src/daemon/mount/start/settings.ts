@@ -89,7 +89,6 @@ const MEMORY_VARIABLE = 'RINGFS_MOUNT_MEMORY';
 /** Throws a usage error. */
 export function optionsOf(settings: MountSettings): MountOptions {
   const parsed = parseMountOptions(settings.options);
-  // 0.3.0 can take over from a mount with the variable, but not from one with the option.
   const budget = process.env[MEMORY_VARIABLE];
   const memoryBytes =
     parsed.memoryBytes ?? (budget ? parseNamed(MEMORY_VARIABLE, budget, parseMemory) : undefined);

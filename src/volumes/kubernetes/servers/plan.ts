@@ -5,7 +5,6 @@ import { JUST_STARTED, type Server, type View } from './view.ts';
 
 export type ClusterChange =
   | { readonly kind: 'add' | 'promote' | 'activate' | 'removeNode' | 'removeMember'; readonly id: string }
-  | { readonly kind: 'raiseLevel'; readonly id: string }
   /** `force`: fewer nodes remain than a block has copies. */
   | { readonly kind: 'drain'; readonly id: string; readonly force: boolean };
 
@@ -74,19 +73,16 @@ function servesNothing({ pod, answers, hasReplica }: Server, { hasLeader }: View
   return !pod.isRunning || !answers || (!hasLeader && !hasReplica);
 }
 
-function joining({ servers, choosesVoters, isUpToDate }: View): Step | undefined {
+function joining({ servers, choosesVoters }: View): Step | undefined {
   const running = servers.filter((server) => stays(server) && server.answers && !server.isRetiredByHand);
   const members = running.filter(({ wanted, hasRoleMeta }) => wanted === 'both' && hasRoleMeta);
   const retired = running.find(({ node }) => node !== undefined && node !== 'active');
   const newcomer = members.find(({ member }) => member === undefined);
-  const shutOut = isUpToDate ? members.find(({ needsLevel }) => needsLevel) : undefined;
   const spares = members.filter(({ member, keepsUp }) => member === 'learner' && keepsUp);
   // An even number of voters survives no more failures than one less, so it is only passed through.
   const isOdd = servers.filter(({ member }) => member === 'voter').length % 2 === 1;
   const promoted = !choosesVoters && spares.length >= (isOdd ? 2 : 1) ? spares[0] : undefined;
-  return (
-    on('promote', promoted) ?? on('activate', retired) ?? on('add', newcomer) ?? on('raiseLevel', shutOut)
-  );
+  return on('promote', promoted) ?? on('activate', retired) ?? on('add', newcomer);
 }
 
 /** Blocks move first, and pods go last. So a shrink that is taken back has lost nothing. */

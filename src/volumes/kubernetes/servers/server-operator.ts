@@ -20,10 +20,6 @@ const TOLD: Readonly<Record<Exclude<Step['kind'], 'wait'>, readonly [reason: str
   add: ['Joining', 'fetches the metadata as a new member'],
   promote: ['Joining', 'votes now'],
   activate: ['Joining', 'takes blocks again'],
-  raiseLevel: [
-    'LevelRaised',
-    'has a new disk, so the cluster level was raised; 0.3.0 cannot run this cluster any more',
-  ],
   drain: ['Leaving', 'hands over its blocks'],
   removeNode: ['Leaving', 'is no block node any more'],
   removeMember: ['Leaving', 'is no member any more'],

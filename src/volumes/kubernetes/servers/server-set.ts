@@ -82,7 +82,6 @@ export async function readServerSet(api: KubernetesApi, name: string): Promise<S
   if (set === undefined || set.metadata.deletionTimestamp !== undefined) return undefined;
   const { metadata, spec, status } = set;
   const annotation = metadata.annotations?.[COUNT];
-  // A rollback to the chart of 0.3.0 removes the annotation before it replaces this controller.
   if (annotation === undefined || status?.observedGeneration !== metadata.generation) return undefined;
   if (!/^[135]$/.test(annotation)) throw new CliError(`the annotation ${COUNT} of ${name} is not 1, 3 or 5`);
   const ofRelease = Object.entries(spec.selector.matchLabels).filter(([label]) => label !== COMPONENT);

@@ -3,7 +3,6 @@ import type { NodeMode } from '../../../admin/health/node-mode.ts';
 import { isCopying } from '../../../admin/health/survival.ts';
 import { followerProblem } from '../../../admin/health/voters.ts';
 import { REPLICAS_DEFAULT } from '../../../base/limits.ts';
-import { LEVEL } from '../../../core/namespace/level.ts';
 import type { ServerPod, ServerSet } from './server-set.ts';
 
 /** What Kubernetes and the cluster say of the servers, joined for the planner. */
@@ -25,8 +24,6 @@ export interface Server {
   readonly hasReplica: boolean;
   readonly member: 'voter' | 'learner' | undefined;
   readonly keepsUp: boolean;
-  /** It has a new disk, which the cluster's level does not allow. */
-  readonly needsLevel: boolean;
   /** Undefined if it has never registered as a block node. */
   readonly node: NodeMode | undefined;
   readonly isInRing: boolean;
@@ -45,8 +42,6 @@ export interface View extends Pick<ServerSet, 'count' | 'replicas' | 'partition'
   readonly hasLeader: boolean;
   /** The cluster has a goal for its voters, and promotes spares by itself. */
   readonly choosesVoters: boolean;
-  /** All servers answer, and know the level that admits a new disk. */
-  readonly isUpToDate: boolean;
   readonly copies: number;
   readonly lacksCopies: boolean;
   /** A server that is down, and that an operator has added outside of Kubernetes. */
@@ -78,7 +73,6 @@ export function viewOf(set: ServerSet, report: ClusterReport, memory: Memory, se
       .map((ordinal) => serverOf(ordinal, { set, report, leader, memory, settleMs })),
     hasLeader: leader !== undefined && report.registry !== null,
     choosesVoters: leader?.votersGoal !== undefined,
-    isUpToDate: report.servers.every(({ levelMax = 0 }) => levelMax >= LEVEL.readmission),
     copies: report.registry?.replicas || REPLICAS_DEFAULT,
     lacksCopies: isCopying(report, active),
     absentOutside: report.servers.find(({ id, health }) => health === 'down' && ordinalOf(id) === undefined)
@@ -131,7 +125,7 @@ function membershipOf(
   id: string,
   own: ServerReport | undefined,
   leader: ServerReport | undefined,
-): Pick<Server, 'member' | 'hasReplica' | 'keepsUp' | 'needsLevel'> {
+): Pick<Server, 'member' | 'hasReplica' | 'keepsUp'> {
   const raft = leader?.raft ?? undefined;
   const peer = raft?.peers.find((each) => each.id === id);
   const repair = own?.metadataRepair?.state ?? 'done';
@@ -143,8 +137,6 @@ function membershipOf(
     member: raft?.voters.includes(id) ? 'voter' : raft?.learners.includes(id) ? 'learner' : undefined,
     hasReplica,
     keepsUp: hasReplica && own.raft?.lostEntries?.regained !== false && (own === leader || follows),
-    // Damage is repaired at every level. Only the leader's refusal tells a new disk from it.
-    needsLevel: repair === 'waiting' && own?.detail.includes('ringfs cluster upgrade') === true,
   };
 }
 

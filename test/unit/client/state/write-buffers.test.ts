@@ -24,7 +24,6 @@ function worker(inherited?: HeapMemory) {
   const [memory, timers, pool] = [inherited ?? new HeapMemory(), new VirtualTimers(), new CheckedBuffers()];
   const store = { memory, timers, sizes: { segmentBytes: BLOCK + 128, segmentsMax: 24 } };
   const log = IntentLog[inherited ? 'open' : 'create'](store);
-  log.buffers.isEnabled = true;
   const inodes = new InodeTable(OPTIONS, log, pool);
   const file = (ino = 2) => inodes.ensure(ino as Ino, Attr.decode(EMPTY_BYTES));
   for (const [write, data] of new InheritedWrites(log).rest()) file(write.value.ino).restore(write, data);
@@ -114,18 +113,6 @@ describe('the write buffers of an intent log', () => {
       }
     }
     assert.ok(refusals > 300, `${refusals} refusals`);
-  });
-
-  it('are not used before they are enabled, so that RingFS 0.3.0 can continue the log', () => {
-    const { store, log, write } = worker();
-    log.buffers.isEnabled = false;
-    write(0, 2 * BLOCK, 1);
-    assert.deepEqual(
-      RecordStore.open(store)
-        .records()
-        .map(({ kind }) => kind),
-      [13, 13],
-    );
   });
 
   it('leave little memory unwritten, however many streams there are', () => {

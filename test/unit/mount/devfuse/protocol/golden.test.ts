@@ -173,10 +173,10 @@ describe('FUSE INIT', () => {
 
   it('without MAX_PAGES writes at most 32 pages', () => {
     const negotiated = negotiate(
-      { major: 7, minor: 26, maxReadahead: 0, flags: 1, flags2: 0 },
+      { major: 7, minor: 32, maxReadahead: 0, flags: 1, flags2: 0 },
       INIT_OPTIONS,
     )!;
-    assert.deepEqual([negotiated.minor, negotiated.maxWriteBytes, negotiated.flags], [26, 131_072, 1]);
+    assert.deepEqual([negotiated.minor, negotiated.maxWriteBytes, negotiated.flags], [32, 131_072, 1]);
   });
 
   it('selects access lists and the umask only if the kernel has SETXATTR_EXT', () => {
@@ -196,8 +196,8 @@ describe('FUSE INIT', () => {
     );
     assert.equal(bodyHex(encodeInit(undefined, INIT_OPTIONS)).slice(0, 8), '07000000');
     assert.throws(
-      () => negotiate({ major: 7, minor: 22, maxReadahead: 0, flags: 0, flags2: 0 }, INIT_OPTIONS),
-      /7\.22/,
+      () => negotiate({ major: 7, minor: 31, maxReadahead: 0, flags: 0, flags2: 0 }, INIT_OPTIONS),
+      /7\.31.*Linux 5\.10/,
     );
     assert.throws(() =>
       negotiate({ major: 6, minor: 99, maxReadahead: 0, flags: 0, flags2: 0 }, INIT_OPTIONS),
