@@ -72,7 +72,7 @@ export async function readOldMetadata(
 
 /** The format of the log has not changed. */
 async function readLog(folder: string, { clusterId, serverId }: Identity): Promise<LoadedLog> {
-  const store = await RaftLogStore.open(await openMetaStorage(folder));
+  const store = await RaftLogStore.open(await openMetaStorage(folder, { keepsLog: true }));
   try {
     const log = await store.load();
     const { identity } = log;

@@ -12,12 +12,6 @@ export interface LogDamage {
 export interface LogKv extends KvStore {
   /** Absent if damage of one row leaves the others readable. */
   readonly damage?: LogDamage | undefined;
-  /**
-   * Moves the rows into files that earlier releases cannot read. Those releases find only `notice`
-   * afterwards. Atomic and idempotent; no write may run meanwhile. After a failure the store still
-   * works. Absent if the store has only one form.
-   */
-  moveToFiles?(notice: readonly KvWrite[]): Promise<void>;
   /** Leaves no deleted row in its own files. Absent if it has none. */
   erase?(): Promise<void>;
 }

@@ -49,7 +49,7 @@ export async function openStoppedServer(data: string): Promise<StoppedServer> {
       'restore it from a backup',
     );
   }
-  return { identity, storage: await openMetaStorage(metaFolder(dir)) };
+  return { identity, storage: await openMetaStorage(metaFolder(dir), { keepsLog: true }) };
 }
 
 /** Runs `work`. Turns errors of stores and files into CliErrors with advice. */

@@ -12,7 +12,7 @@ import { writeStateFile } from '../os/state-file.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
 import { LogFolder } from '../wal/log-folder.ts';
 import { finishInterruptedCloses } from './interrupted-close.ts';
-import { MovableLog } from './movable-log.ts';
+import { openLogIn } from './log-in-files.ts';
 import { Reclaimer } from './reclaimer.ts';
 import { openRocksKv, type RocksKvOptions, type RocksStore } from './rocks-kv.ts';
 import { SET_ASIDE_FOLDER } from './store-renewal.ts';
@@ -33,11 +33,13 @@ export interface MetaStorageOptions {
   readonly onDamaged?: (error: KvDamagedError) => void;
   /** Called when a file of the open log has been deleted, or its disk was unmounted. */
   readonly onLost?: (reason: string) => void;
+  /** A log of RingFS 0.1.0 stays in its database, so that a check or a dump changes nothing. */
+  readonly keepsLog?: boolean;
 }
 
 /**
  * Opens the metadata of a server. `<directory>/log` and `<directory>/rows-<n>` are RocksDB
- * databases. The log moves to `<directory>/wal`. `<directory>/CURRENT` holds the name of the live
+ * databases. The log is in `<directory>/wal`. `<directory>/CURRENT` holds the name of the live
  * state's folder. The folder of an older version, `state-<n>`, is used as it is.
  */
 export async function openMetaStorage(
@@ -78,12 +80,13 @@ class RocksMetaStorage implements MetaStorage {
   }
 
   async openLog(): Promise<LogKv> {
-    // Entries are written once, read at the next start, and deleted. Compression would not pay.
+    const change = (await this.states()).length === 0 ? 'create' : 'move';
     const database = await this.#openStore(LOG, { openFilesMax: 64, compression: false });
     // The spare files then fit into the space that the budget has for the database.
     const segmentBytes = Math.floor(this.#writeBufferBytes / 4);
     this.#logFolder = new LogFolder(join(this.location, LOG_FILES), this.#options.onLost);
-    return await MovableLog.open(database, this.#logFolder, segmentBytes);
+    const place = { database, files: this.#logFolder, segmentBytes };
+    return await openLogIn(place, this.#options.keepsLog === true ? 'keep' : change);
   }
 
   async openState(name: string): Promise<KvStore> {

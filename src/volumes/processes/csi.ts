@@ -7,7 +7,6 @@ import { ClusterClient, find, type Member } from '../../admin/cluster-client.ts'
 import { type ChosenCluster, chosenCluster } from '../../admin/discovery/chosen-cluster.ts';
 import { findAddresses, findServers } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
-import { upgradeCluster } from '../../admin/members.ts';
 import { NodeClient } from '../../admin/node-client.ts';
 import { deferred } from '../../base/async.ts';
 import { ControllerService, NodeService } from '../../gen/ringfs/kubernetes/csi.ts';

@@ -259,7 +259,6 @@ function countCalls(
     }
   };
   const wrap = (kv: LogKv): LogKv => ({
-    ...(kv.moveToFiles && { moveToFiles: (notice) => counted(kv.moveToFiles!(notice)) }),
     get damage() {
       const { damage } = kv;
       return (

@@ -5,6 +5,7 @@ import type { ReplayPort } from '../../../src/client/meta/replay/cluster-access.
 import { Diverged, Transcript } from '../../../src/client/meta/replay/transcript.ts';
 import { inheritedCommits } from '../../../src/client/state/commits.ts';
 import { IntentLog } from '../../../src/client/state/intent-log.ts';
+import { TABLES } from '../../../src/client/state/table.ts';
 import { InheritedWrites } from '../../../src/client/state/writes.ts';
 import type { CommitResult } from '../../../src/gen/ringfs/v1/namespace.ts';
 import { VirtualTimers } from '../../support/clock/virtual-timers.ts';
@@ -73,5 +74,17 @@ describe('the transcript of a reintegration', () => {
   it('accepts a step whose blocks the successor has uploaded again', async () => {
     const port = await successorAfter(step({ uploadedAt: 3 }));
     assert.equal(((await step({ uploadedAt: 5 })(port)) as CommitResult).index, RESULT.index);
+  });
+
+  it('of RingFS 0.3.0 has no digests, and is compared by names', async () => {
+    const withoutDigests = (log: IntentLog): void => {
+      const table = log[TABLES].of('REPLAY');
+      for (const { record, value } of table.inherited()) table.replace(record, { ...value, digest: '' });
+    };
+    await lookup('a')(await successorAfter(lookup('a'), false, withoutDigests));
+    await assert.rejects(
+      async () => await step({})(await successorAfter(lookup('a'), false, withoutDigests)),
+      Diverged,
+    );
   });
 });

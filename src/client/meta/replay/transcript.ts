@@ -154,10 +154,11 @@ export class Transcript {
     this.#add(request, undefined);
   }
 
+  /** A worker of 0.4.0 may still have records of 0.3.0, which have no digests. */
   #next({ request, digest }: Request): ReplayIntent | undefined {
     const earlier = this.#ahead.shift();
     if (earlier === undefined) return undefined;
-    if (earlier.request !== request || earlier.digest !== digest) throw new Diverged();
+    if (earlier.request !== request || (earlier.digest || digest) !== digest) throw new Diverged();
     return earlier;
   }
 

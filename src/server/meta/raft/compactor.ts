@@ -1,4 +1,3 @@
-import { LEVEL_MIN } from '../../../core/namespace/level.ts';
 import type { RawNode } from '../../../core/raft/raw-node.ts';
 import type { DiskBudget } from '../../../core/space/budget.ts';
 import type { Logger } from '../../../ports/logger.ts';
@@ -6,7 +5,6 @@ import { RAFT_LOG_BYTES_MAX, RAFT_LOG_ENTRIES_KEPT, RAFT_LOG_ENTRIES_MAX } from 
 import type { CatchUp } from './catch-up.ts';
 import type { Failpoint } from './failpoint.ts';
 import type { RaftLogStore } from './log-store.ts';
-import type { PeerGate } from './peer-gate.ts';
 import type { StateStore } from './state-store.ts';
 
 export interface LogLimits {
@@ -26,12 +24,7 @@ export function logLimitsOf({ logBytesMax }: DiskBudget): LogLimits {
   return { ...LOG_LIMITS, bytesMax: Math.min(RAFT_LOG_BYTES_MAX, logBytesMax) };
 }
 
-/** Calls of `consider` between two attempts to move the log: a minute. */
-const MOVE_PAUSE_TICKS = 1200;
-
 export interface CompactorComponents {
-  readonly gate: Pick<PeerGate, 'level'>;
-  readonly identity: Parameters<RaftLogStore['moveToFiles']>[0];
   readonly core: RawNode;
   readonly catchUp: Pick<CatchUp, 'keepUpTo'>;
   readonly log: RaftLogStore;
@@ -44,38 +37,29 @@ export interface CompactorComponents {
 
 /**
  * Deletes the oldest log entries when the log is too long. First the state is synced, then the new
- * start of the log is recorded. It also moves the log to its files once the cluster level allows.
+ * start of the log is recorded.
  */
 export class LogCompactor {
   readonly #components: CompactorComponents;
   readonly #limits: LogLimits;
   #running: Promise<void> | undefined;
-  /** Undefined: the log has moved, or cannot. */
-  #ticksUntilMove: number | undefined;
 
   constructor(components: CompactorComponents, limits: LogLimits) {
     this.#components = components;
     this.#limits = limits;
-    this.#ticksUntilMove = components.log.canMove ? 0 : undefined;
   }
 
   /** Starts a compaction if one is due. */
   consider(): void {
-    if (this.#running !== undefined) return;
-    if (this.#moveIsDue()) this.#run(this.#move(), 'could not move the log to its own files');
-    else if (this.#due()) {
-      this.#run(
-        this.#compact((applied) => this.#pointFor(applied)),
-        'could not compact the log',
-      );
-    }
+    if (this.#running !== undefined || !this.#due()) return;
+    this.#run(this.#compact((applied) => this.#pointFor(applied)));
   }
 
-  #run(work: Promise<void>, failure: string): void {
+  #run(work: Promise<void>): void {
     this.#running = work
       .catch((error: unknown) => {
         // No data is lost. The log stays as it is until the next attempt.
-        this.#components.logger.warn({ err: error }, failure);
+        this.#components.logger.warn({ err: error }, 'could not compact the log');
       })
       .finally(() => {
         this.#running = undefined;
@@ -86,24 +70,12 @@ export class LogCompactor {
   async compactUpTo(index: number): Promise<void> {
     while (this.#running !== undefined) await this.#running;
     const work = this.#compact(() => index);
-    this.#run(work, 'could not compact the log');
+    this.#run(work);
     await work;
   }
 
   async idle(): Promise<void> {
     await this.#running;
-  }
-
-  #moveIsDue(): boolean {
-    if (this.#ticksUntilMove === undefined || this.#components.gate.level < LEVEL_MIN) return false;
-    return this.#ticksUntilMove-- <= 0;
-  }
-
-  async #move(): Promise<void> {
-    const { log, identity, exclusive } = this.#components;
-    this.#ticksUntilMove = MOVE_PAUSE_TICKS;
-    await exclusive(() => log.moveToFiles(identity));
-    this.#ticksUntilMove = undefined;
   }
 
   #due(): boolean {

@@ -33,9 +33,6 @@ import {
 import { salvageLog } from './log-salvage.ts';
 import type { StateStore } from './state-store.ts';
 
-/** Earlier releases find this format version in place of a log that has moved, and refuse it. */
-const MOVED_FORMAT_VERSION = 2;
-
 export interface LoadedLog {
   readonly identity: Identity | undefined;
   readonly hardState: HardState;
@@ -125,19 +122,6 @@ export class RaftLogStore {
   /** See `salvageLog`. After true, `load` must be called again. */
   salvage(state: StateStore): Promise<boolean> {
     return salvageLog(this.#kv, state);
-  }
-
-  /**
-   * Moves the log into files of its own, which only cluster level 2 allows. No other write may run
-   * meanwhile.
-   */
-  async moveToFiles(identity: Omit<Identity, 'formatVersion'>): Promise<void> {
-    const notice = encodeIdentity({ ...identity, formatVersion: MOVED_FORMAT_VERSION });
-    await this.#kv.moveToFiles?.([putSealed(IDENTITY_KEY, notice)]);
-  }
-
-  get canMove(): boolean {
-    return this.#kv.moveToFiles !== undefined;
   }
 
   async #loadEntries(): Promise<RaftEntry[]> {

@@ -207,10 +207,7 @@ export function assemble(
     ...{ core, log, state, gate, faults, leadership, reads, checks, snapshots, messenger, applyLoop, loop },
     ...{ disk, watch, applier, catchUp },
     ticker: new Ticker(base, owner.onTick),
-    compactor: new LogCompactor(
-      { ...base, catchUp, identity: { clusterId, serverId: id }, exclusive: (work) => loop.exclusive(work) },
-      logLimits,
-    ),
+    compactor: new LogCompactor({ ...base, catchUp, exclusive: (work) => loop.exclusive(work) }, logLimits),
     check: new ReplicaCheck({ state, applier, checks, faults, propose }),
     admission,
     membership: new Membership(core, logger),

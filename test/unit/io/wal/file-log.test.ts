@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { toHex } from '../../../../src/base/bytes.ts';
 import { type Random, seededRandom } from '../../../../src/base/random.ts';
-import { MovableLog } from '../../../../src/io/rocksdb/movable-log.ts';
+import { openLogIn } from '../../../../src/io/rocksdb/log-in-files.ts';
 import { FileLog } from '../../../../src/io/wal/file-log.ts';
 import type { LogFiles } from '../../../../src/io/wal/files.ts';
 import { endOf, readLog } from '../../../../src/io/wal/read-log.ts';
@@ -198,55 +198,58 @@ describe('FileLog', () => {
   });
 });
 
-describe('MovableLog', () => {
-  const notice = [put(IDENTITY_KEY, Uint8Array.of(2))];
-
+describe('a log in the database', () => {
   async function oldLog() {
     const storage = new MemoryMetaStorage();
     const database = await storage.openLog();
     const large = put(entryKey(3), new Uint8Array(600_000));
     await database.write([put(IDENTITY_KEY, Uint8Array.of(1)), entry(1), entry(2), large, entry(4)], SYNC);
     const disk = new CrashLogFiles(seededRandom(1));
-    const open = async () => await MovableLog.open(await storage.openLog(), disk.open(), SEGMENT_BYTES);
+    const open = async (mode: 'move' | 'keep', from = storage) =>
+      await openLogIn(
+        { database: await from.openLog(), files: disk.open(), segmentBytes: SEGMENT_BYTES },
+        mode,
+      );
     return { storage, disk, open, rows: storage.logRows.dumpSync() };
   }
 
-  it('has all rows wherever the power fails in the move, and leaves only the notice', async () => {
+  it('has all rows wherever the power fails in the move, and leaves none there', async () => {
     for (let steps = 0, moved = false; !moved; steps++) {
       const { storage, disk, open, rows } = await oldLog();
       disk.stepsLeft = steps;
-      moved = await (await open()).moveToFiles(notice).then(
+      moved = await open('move').then(
         () => true,
         () => false,
       );
       storage.losePower();
       disk.losePower();
-      if (!moved) assert.deepEqual(storage.logRows.dumpSync(), rows, 'an earlier release finds its log');
-      await (await open()).moveToFiles(notice);
-      assert.deepEqual((await copyOf(await open())).dumpSync(), rows);
-      assert.equal(await textOf(storage.logRows), '69=02\n');
+      if (!moved) assert.deepEqual(storage.logRows.dumpSync(), rows);
+      assert.deepEqual((await copyOf(await open('move'))).dumpSync(), rows);
+      assert.equal(await textOf(storage.logRows), '');
     }
   });
 
-  it('takes no write while it is unknown which store counts', async () => {
-    const { storage, disk, open } = await oldLog();
-    const log = await open();
+  it('stays whole if the files or the database find no space', async () => {
+    const { storage, disk, open, rows } = await oldLog();
+    disk.fullChance = 1;
+    await assert.rejects(open('move'));
+    disk.fullChance = 0;
     storage.fillDisk();
-    await assert.rejects(log.moveToFiles(notice), { code: 'ENOSPC' });
-    await assert.rejects(log.write([entry(5)], SYNC), { code: 'ENOSPC' });
+    await assert.rejects(open('move'), { code: 'ENOSPC' });
     storage.writeFailure = undefined;
-    await log.write([entry(5)], SYNC);
-    storage.losePower();
-    disk.losePower();
-    assert.notEqual(await (await open()).get(entryKey(5)), undefined);
+    assert.deepEqual((await copyOf(await open('move'))).dumpSync(), rows);
   });
 
-  it('stays in the database if the files find no space', async () => {
-    const { storage, disk, open } = await oldLog();
-    const log = await open();
-    disk.fullChance = 1;
-    await assert.rejects(log.moveToFiles(notice));
-    await log.write([entry(5)], SYNC);
-    assert.notEqual(storage.durableLogRows.getSync(entryKey(5)), undefined);
+  it('stays there for a check', async () => {
+    const { storage, disk, open, rows } = await oldLog();
+    assert.deepEqual((await copyOf(await open('keep'))).dumpSync(), rows);
+    assert.deepEqual([storage.logRows.dumpSync(), disk.files.size], [rows, 0]);
+  });
+
+  it('leaves the files alone if the database was lost after the move', async () => {
+    const { open, rows } = await oldLog();
+    await (await open('move')).close();
+    assert.equal(await textOf(await open('move', new MemoryMetaStorage())), '');
+    assert.deepEqual((await copyOf(await open('keep'))).dumpSync(), rows);
   });
 });

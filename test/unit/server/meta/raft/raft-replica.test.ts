@@ -11,7 +11,6 @@ import { SESSION_SILENCE_TOLD_AGE_MS_MAX } from '../../../../../src/server/meta/
 import type { RaftReplica } from '../../../../../src/server/meta/raft/raft-replica.ts';
 import { NotLeaderError, ProposalLostError } from '../../../../../src/server/meta/replica/replica.ts';
 import { MemoryMetaStorage } from '../../../../support/raft/memory-meta-storage.ts';
-import { makeClustersAt } from '../../../../support/raft/old-level.ts';
 import { CLUSTER_ID, openSessionCommand, ReplicaCluster } from '../../../../support/raft/replica-cluster.ts';
 
 const root = await mkdtemp(join(tmpdir(), 'ringfs-replica-'));
@@ -166,17 +165,16 @@ describe('Raft driver on a damaged disk', () => {
   /** The start of a sole server after a crash, and after `damage` to its folder. */
   async function startDamaged(
     damage: (folder: string) => Promise<void>,
-    hasAllRows = false,
+    { hasAllRows = false, keepsLog = false } = {},
   ): Promise<RaftReplica> {
     const name = `${trials++}`;
     let base = join(root, `running-${name}`);
-    const storage = (id: ServerId): Promise<MetaStorage> => openMetaStorage(join(base, id));
+    const storage = (id: ServerId): Promise<MetaStorage> =>
+      openMetaStorage(join(base, id), { keepsLog: keepsLog && base.includes('running-') });
     const cluster = new ReplicaCluster({ ids: ['s1'], storage });
     await cluster.startAll();
     await proposeMany(cluster, 0, 50);
-    const { timers } = cluster;
-    const laterMs = timers.nowMs() + 200;
-    await cluster.until(() => timers.nowMs() >= laterMs, 'the log has moved, if it may');
+    await cluster.wait(200);
     for (let i = 0; i < 10; i++) await proposeMany(cluster, 100 + i, 1);
     if (hasAllRows) await cluster.wait(500);
     // Copy the files as after a crash. Closing the database would flush its log and begin an empty
@@ -189,12 +187,15 @@ describe('Raft driver on a damaged disk', () => {
   }
 
   it('drops a damaged record of the log files whose entries the rows contain', async () => {
-    const replica = await startDamaged(async (folder) => {
-      const path = join(folder, 'wal', '1.wal');
-      const bytes = await readFile(path);
-      bytes[bytes.indexOf('client-101')]! ^= 0x40;
-      await writeFile(path, bytes);
-    }, true);
+    const replica = await startDamaged(
+      async (folder) => {
+        const path = join(folder, 'wal', '1.wal');
+        const bytes = await readFile(path);
+        bytes[bytes.indexOf('client-101')]! ^= 0x40;
+        await writeFile(path, bytes);
+      },
+      { hasAllRows: true },
+    );
     const { firstIndex, appliedIndex } = replica.status();
     assert.equal(firstIndex, appliedIndex + 1);
     assert.equal((await listSessions(replica.state)).length, 60);
@@ -205,25 +206,27 @@ describe('Raft driver on a damaged disk', () => {
     const start = startDamaged(async (folder) => {
       const path = join(folder, 'wal', '1.wal');
       const bytes = await readFile(path);
-      bytes[1000]! ^= 0x40;
+      bytes[bytes.indexOf('serverId')]! ^= 0x40;
       await writeFile(path, bytes);
     });
     await assert.rejects(start, /is damaged \(.*the record at byte \d+ of file 1 is not what was written/);
   });
 
   // RocksDB opens such a directory without an error. Everything after the damage is gone.
-  it('refuses a log of level 1 whose end RocksDB dropped', async (t) => {
-    makeClustersAt(t, 1);
-    const start = startDamaged(async (folder) => {
-      assert(!(await readdir(folder)).includes('wal'), 'an earlier release can read the log');
-      const directory = join(folder, 'log');
-      const files = (await readdir(directory)).filter((name) => name.endsWith('.log'));
-      assert.equal(files.length, 1);
-      const path = join(directory, files[0]!);
-      const bytes = await readFile(path);
-      bytes[bytes.length >> 1]! ^= 0x40;
-      await writeFile(path, bytes);
-    });
+  it('refuses a log of RingFS 0.1.0 whose end RocksDB dropped', async () => {
+    const start = startDamaged(
+      async (folder) => {
+        assert(!(await readdir(folder)).includes('wal'), 'an earlier release can read the log');
+        const directory = join(folder, 'log');
+        const files = (await readdir(directory)).filter((name) => name.endsWith('.log'));
+        assert.equal(files.length, 1);
+        const path = join(directory, files[0]!);
+        const bytes = await readFile(path);
+        bytes[bytes.length >> 1]! ^= 0x40;
+        await writeFile(path, bytes);
+      },
+      { keepsLog: true },
+    );
     await assert.rejects(start, /has applied entry \d+, which the log does not have/);
   });
 });
