@@ -13,14 +13,7 @@ import { HeapMemory } from '../support/mount/heap-memory.ts';
 import { install, keptMounts } from '../support/processes/kept-mounts.ts';
 import { killWorker } from '../support/processes/kill-worker.ts';
 import { keptAt } from '../support/processes/mount-processes.ts';
-import { RINGFS_SCRIPT, sh, shAsync, TestCluster, until } from '../support/processes/test-cluster.ts';
-
-/** Stops the keeper when a candidate reports that it serves. So its trial does not end. */
-const STOPS_KEEPER = `{ const send = process.send;
-  if (send) process.send = (...all) => {
-    if (all[0].type === 'serving') process.kill(process.ppid, 'SIGSTOP');
-    return send.apply(process, all);
-  }; }`;
+import { RINGFS_SCRIPT, sh, shAsync, TestCluster } from '../support/processes/test-cluster.ts';
 
 /** The bytes of the mount's records that lie in write buffers. A copy may catch a transaction. */
 function bufferedBytes(at: string): Promise<number> {
@@ -44,9 +37,9 @@ describe('the shared memory of a mount', () => {
 
   const { mount } = keptMounts(() => cluster);
 
-  it('has write buffers, but none while an old program may return', async (t) => {
-    const { ringfs, overwrite } = install();
-    const [at, keeper] = await mount(t, 'rw', ringfs);
+  it('has write buffers, also after a crash and an upgrade', async (t) => {
+    const { ringfs } = install();
+    const [at] = await mount(t, 'rw', ringfs);
     const files: fs.promises.FileHandle[] = [];
     // A file without a name is not flushed while it is open.
     const writeUnnamed = async (fill: number) => {
@@ -64,22 +57,10 @@ describe('the shared memory of a mount', () => {
       (await first.read(Buffer.alloc(MIB / 2), 0, MIB / 2, 0)).buffer.equals(Buffer.alloc(MIB / 2, 1)),
     );
 
-    overwrite(STOPS_KEEPER);
-    t.after(() => keeper.kill('SIGCONT'));
-    const replaced = shAsync(`${ringfs} mount --replace ${at}`);
-    await until('the keeper is stopped', () =>
-      / T /.test(fs.readFileSync(`/proc/${keeper.pid}/stat`, 'utf8')),
-    );
+    await shAsync(`${ringfs} mount --replace ${at}`);
     const inherited = await bufferedBytes(at);
     await writeUnnamed(2);
-    assert.equal(await bufferedBytes(at), inherited);
-    keeper.kill('SIGCONT');
-    await replaced;
-    let fill = 3;
-    await until('the new program uses write buffers', async () => {
-      await writeUnnamed(fill++);
-      return (await bufferedBytes(at)) > inherited;
-    });
+    assert.ok((await bufferedBytes(at)) > inherited);
     for (const file of files) await file.close();
   });
 

@@ -93,8 +93,9 @@ export class Calls {
 
   /** The requests that earlier workers have kept. `bytes` are valid until the log changes. */
   *inheritedRequests(): Generator<{ record: IntentRecord; bytes: Uint8Array }> {
-    for (const { record } of this.#requests.inherited())
+    for (const { record } of this.#requests.inherited()) {
       yield { record, bytes: this.#requests.payloadOf(record) };
+    }
   }
 
   /**
