@@ -6,10 +6,17 @@ import { CLIENT_OPERATION_TIMEOUT_MS_DEFAULT } from '../../base/limits.ts';
 import type { BlockTarget } from '../../content/block-upload.ts';
 import { changeSetOfAnswer, recallOf } from '../../core/namespace/change-set.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
-import type { ClientCounts, MetaRequest, Topology, TopologyRequest } from '../../gen/ringfs/v1/meta.ts';
+import type {
+  ClientCounts,
+  MetaReply,
+  MetaRequest,
+  Topology,
+  TopologyRequest,
+} from '../../gen/ringfs/v1/meta.ts';
 import type { ClientRights, CommitResult } from '../../gen/ringfs/v1/namespace.ts';
 import type { CommitOutcome, InheritedCommit, InodeChange, Takeover } from '../../ports/meta-service.ts';
 import type { PeerHealthExchange } from '../../ports/peer-health.ts';
+import type { ValuesOf } from '../../ports/rpc.ts';
 import { RunningTime } from '../../ports/running-time.ts';
 import { TakeoverError } from '../../ports/shared-memory.ts';
 import { Deadline } from '../deadline.ts';
@@ -28,6 +35,7 @@ import { ClusterTime } from './connection/cluster-time.ts';
 import { LeaderConnection, type LeaderLink } from './connection/leader-connection.ts';
 import type { MetaConnection, MetaPush } from './connection/leader-search.ts';
 import { Lease } from './connection/lease.ts';
+import type { MetaQuestion } from './connection/meta-requests.ts';
 import { MetaRequests } from './connection/meta-requests.ts';
 import { Renumbering } from './connection/renumbering.ts';
 import { Session } from './connection/session.ts';
@@ -318,15 +326,12 @@ export class ClientState {
         want: async (request) => {
           if (!this.session.worksAhead) return;
           try {
-            await this.requests.ask('wantDelegation', request, this.deadline('commit', undefined));
+            await this.ask('wantDelegation', request, 'commit');
           } catch (error) {
             logger.debug({ err: error, ino: request.ino }, 'asking for a delegation failed');
           }
         },
-        readLocks: async (wanted) => {
-          const { value } = await this.requests.ask('getLock', { wanted }, this.deadline('setlk', undefined));
-          return value;
-        },
+        readLocks: (wanted) => this.ask('getLock', { wanted }, 'setlk'),
         onLocksLost: (ino) => this.listeners.lock({ type: 'revoked', ino }),
         onTimeSlice: (directories) => this.listeners.onTurn(directories),
         onForgotten: (inos) => this.listeners.forgotten(inos),
@@ -376,14 +381,24 @@ export class ClientState {
     return new Deadline(this.runningTime, this.#timeoutMs, what, signal, this.leader.refusal, this.#isHard);
   }
 
+  /** Asks the leader within the time of one operation. `what` names that. Throws FsError. */
+  async ask<Q extends MetaQuestion>(
+    question: Q,
+    value: ValuesOf<MetaRequest>[Q],
+    what: string,
+    signal?: AbortSignal,
+  ): Promise<ValuesOf<MetaReply>[Q]> {
+    return (await this.requests.ask(question, value, this.deadline(what, signal))).value;
+  }
+
   /** The members of the metadata cluster, and the block nodes. Throws FsError. */
   async topology(signal?: AbortSignal, request: TopologyRequest = {}): Promise<Topology> {
-    const reply = await this.requests.ask('topology', request, this.deadline('topology', signal));
-    this.leader.learnTopology(reply.value);
+    const reply = await this.ask('topology', request, 'topology', signal);
+    this.leader.learnTopology(reply);
     this.#recordSession();
-    this.#learnRights(reply.value.rights);
-    if (reply.value.rights !== undefined) this.#c.onRights?.(reply.value.rights);
-    return reply.value;
+    this.#learnRights(reply.rights);
+    if (reply.rights !== undefined) this.#c.onRights?.(reply.rights);
+    return reply;
   }
 
   #learnRights(rights: ClientRights | undefined): void {

@@ -118,13 +118,11 @@ export class MetaClient extends MetaReads implements MetaService {
   }
 
   async lockWaits(ino: Ino, ticket: number, signal?: AbortSignal): Promise<boolean> {
-    const deadline = this.#state.deadline('lock wait', signal);
-    return (await this.#state.requests.ask('lockWait', { ino, ticket }, deadline)).value.waiting;
+    return (await this.#state.ask('lockWait', { ino, ticket }, 'lock wait', signal)).waiting;
   }
 
   async usage(inos: readonly Ino[], flush: boolean, signal?: AbortSignal): Promise<UsageReply> {
-    const deadline = this.#state.deadline('usage', signal);
-    return (await this.#state.requests.ask('getUsage', { inos: [...inos], flush }, deadline)).value;
+    return await this.#state.ask('getUsage', { inos: [...inos], flush }, 'usage', signal);
   }
 
   readChanges(request: ReadChanges, signal?: AbortSignal): Promise<ChangesPage> {
@@ -422,7 +420,7 @@ export class MetaClient extends MetaReads implements MetaService {
    */
   async endSession(signal?: AbortSignal): Promise<void> {
     try {
-      await this.#state.requests.ask('goodbye', {}, this.#state.deadline('goodbye', signal));
+      await this.#state.ask('goodbye', {}, 'goodbye', signal);
     } finally {
       this.#state.leader.close();
       await this.close();

@@ -23,16 +23,11 @@ export class MirrorClient implements MirrorService {
   }
 
   async knownBlocks(blockIds: readonly Uint8Array[], signal?: AbortSignal): Promise<readonly boolean[]> {
-    const deadline = this.#state.deadline('mirror', signal);
-    return (await this.#state.requests.ask('knownBlocks', { blockIds: [...blockIds] }, deadline)).value.known;
+    return (await this.#state.ask('knownBlocks', { blockIds: [...blockIds] }, 'mirror', signal)).known;
   }
 
   async #ask(request: MirrorRequest, signal: AbortSignal | undefined): Promise<MirrorState> {
-    const { value } = await this.#state.requests.ask(
-      'mirror',
-      request,
-      this.#state.deadline('mirror', signal),
-    );
+    const value = await this.#state.ask('mirror', request, 'mirror', signal);
     return { ...value, row: value.row ?? NO_MIRROR };
   }
 }

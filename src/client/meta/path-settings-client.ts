@@ -48,9 +48,7 @@ export class PathSettingsClient implements PathSettings {
     return (await this.#ask({ $case: 'handOver', value })).settings;
   }
 
-  async #ask(question: PathSettingsRequest['question'], signal?: AbortSignal): Promise<PathSettingsReply> {
-    return (
-      await this.#state.requests.ask('pathSettings', { question }, this.#state.deadline('settings', signal))
-    ).value;
+  #ask(question: PathSettingsRequest['question'], signal?: AbortSignal): Promise<PathSettingsReply> {
+    return this.#state.ask('pathSettings', { question }, 'settings', signal);
   }
 }

@@ -2,8 +2,10 @@
  * Objects that survive their worker. Each has the fields of its message in the `.proto` file, and
  * an assignment writes its record. Without a log, they are plain objects.
  */
+
 import { assert } from '../../base/assert.ts';
 import { EMPTY_BYTES } from '../../base/bytes.ts';
+import { errnoName, FsError } from '../../base/errno.ts';
 import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { IntentRecord } from '../../ports/intents.ts';
 import type { IntentLog } from './intent-log.ts';
@@ -145,3 +147,7 @@ export class DurableMap<K extends Kind> {
     this.#objects.delete(key);
   }
 }
+
+/** An error that an earlier worker has met and not reported. Only its log has the cause. */
+export const inheritedError = (errno: number): FsError =>
+  new FsError(errnoName(errno), 'it happened before the last restart of the mount');

@@ -3,8 +3,7 @@ import type { Ino } from '../../base/ids.ts';
 import { LruMap } from '../../base/lru-map.ts';
 import type { OpContext } from '../../ports/file-system.ts';
 import { afterReply } from '../state/calls.ts';
-import { type Durable, durableCell } from '../state/durable.ts';
-import { inheritedError } from '../state/inherited-error.ts';
+import { type Durable, durableCell, inheritedError } from '../state/durable.ts';
 import type { IntentLog } from '../state/intent-log.ts';
 import { VFS_LOSSES_MAX } from './limits.ts';
 

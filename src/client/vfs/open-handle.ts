@@ -2,7 +2,7 @@ import type { FsError } from '../../base/errno.ts';
 import type { OpContext } from '../../ports/file-system.ts';
 import { afterReply } from '../state/calls.ts';
 import type { Durable } from '../state/durable.ts';
-import { inheritedError } from '../state/inherited-error.ts';
+import { inheritedError } from '../state/durable.ts';
 
 /** An open file or directory. It reports each error once, as errseq_t does in Linux. */
 export class OpenHandle {

@@ -6,9 +6,15 @@ import type { Compactor } from './compaction/compactor.ts';
 import type { Committed, VfsCore } from './core.ts';
 import { Flusher, type FlushRequest } from './flusher.ts';
 import type { InodeState } from './inode-state.ts';
-import { VFS_FLUSHES_MAX, VFS_PROMPT_STREAM_LOOKS_MAX, VFS_SLICES_MAX } from './limits.ts';
+import {
+  VFS_FLUSHES_MAX,
+  VFS_PROMPT_PAUSE_MS,
+  VFS_PROMPT_STREAM_BYTES_MIN,
+  VFS_PROMPT_STREAM_LOOKS_MAX,
+  VFS_PROMPT_STREAM_PAUSE_MS,
+  VFS_SLICES_MAX,
+} from './limits.ts';
 import { MappedFiles } from './mapped-files.ts';
-import { flushPromptly } from './prompt-flush.ts';
 import { interruptible } from './wait.ts';
 import { isStored } from './write-slice.ts';
 
@@ -29,7 +35,7 @@ export class WriteBack {
   readonly #core: VfsCore;
   readonly #flusher: Flusher;
   readonly #tasks = new Set<Promise<void>>();
-  /** The files for which `flushPromptly` runs. */
+  /** The files for which `#flushPromptly` runs. */
   readonly #prompted = new Set<InodeState>();
   #timer: TimerHandle | undefined;
   #freeing: Freeing | undefined;
@@ -89,7 +95,7 @@ export class WriteBack {
     this.#flusher.upload(state, state.lastSequence);
     if (state.slices.length > VFS_SLICES_MAX) this.#flushInBackground(state, state.lastSequence);
     this.#armTimer();
-    if (this.#isPrompt && !this.#prompted.has(state)) this.#prompt(state);
+    if (this.#isPrompt && !this.#prompted.has(state)) this.#spawn(this.#flushPromptly(state));
     this.#nextWrite?.resolve();
     this.#nextWrite = undefined;
   }
@@ -98,15 +104,28 @@ export class WriteBack {
     return this.#core.options.isPrompt?.() === true;
   }
 
-  #prompt(state: InodeState): void {
+  /**
+   * Flushes a file for as long as it has unflushed data, one flush at a time. A synchronous mount
+   * does this, because the kernel may not tell it of sync(2). A failed flush ends the loop. The
+   * background write-back then tries again, with its pauses.
+   */
+  async #flushPromptly(state: InodeState): Promise<void> {
+    const { timers, budget } = this.#core;
+    const isDue = (): boolean => state.dirty && !state.unnamed && state.failedAttempts === 0 && !this.#closed;
+    let isStream: boolean = false;
+    let before = state.writtenBytes - (state.open?.buffer.bytes ?? 0);
     this.#prompted.add(state);
-    this.#spawn(
-      flushPromptly(this.#core, state, {
-        flush: () => this.tryFlush(state),
-        isClosed: () => this.#closed,
-        onEnd: () => this.#prompted.delete(state),
-      }),
-    );
+    while (isDue()) {
+      await timers.sleep(isStream ? VFS_PROMPT_STREAM_PAUSE_MS : VFS_PROMPT_PAUSE_MS);
+      const grown = state.writtenBytes - before;
+      before = state.writtenBytes;
+      // A stream keeps its blocks whole until it pauses. A wait for memory is no pause.
+      isStream =
+        state.isSequential && (grown >= VFS_PROMPT_STREAM_BYTES_MIN || (isStream && budget.contended));
+      if (!isStream && isDue()) await this.tryFlush(state);
+    }
+    // In the same turn as the last look at the file, so that no write is missed.
+    this.#prompted.delete(state);
   }
 
   /**

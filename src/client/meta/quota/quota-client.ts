@@ -1,5 +1,4 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import type { MetaReply, MetaRequest } from '../../../gen/ringfs/v1/meta.ts';
 import {
   type ChangeQuota,
   type Quota,
@@ -8,7 +7,6 @@ import {
   type QuotaStatus,
   type UsagePage,
 } from '../../../gen/ringfs/v1/usage.ts';
-import type { ValuesOf } from '../../../ports/rpc.ts';
 import type { ClientState } from '../client-state.ts';
 
 /** The quotas of a cluster. Changes need the key of the cluster. Every method throws FsError. */
@@ -23,11 +21,8 @@ export class QuotaClient {
     const all: QuotaStatus[] = [];
     for (let end = false; !end; ) {
       const last = all.at(-1)?.quota;
-      const page = await this.#ask(
-        'listQuotas',
-        { after: last && { kind: last.kind, id: last.id }, unflushed: !flush || undefined },
-        signal,
-      );
+      const request = { after: last && { kind: last.kind, id: last.id }, unflushed: !flush || undefined };
+      const page = await this.#state.ask('listQuotas', request, 'quotas', signal);
       all.push(...page.quotas);
       end = page.end;
     }
@@ -36,14 +31,15 @@ export class QuotaClient {
 
   /** The target, even without limits. For a directory, then the quotas above it. */
   async applyingTo(of: QuotaId, signal?: AbortSignal, flush = true): Promise<QuotaStatus[]> {
-    return (await this.#ask('listQuotas', { of, unflushed: !flush || undefined }, signal)).quotas;
+    return (await this.#state.ask('listQuotas', { of, unflushed: !flush || undefined }, 'quotas', signal))
+      .quotas;
   }
 
   /** Undefined also for a client with a path. */
   async defaultQuota(signal?: AbortSignal): Promise<Quota | undefined> {
     // No page follows the last group, and a page that is not the first waits for no mount.
     const after = { kind: QuotaKind.GROUP, id: 2 ** 32 - 1 };
-    return (await this.#ask('listQuotas', { after }, signal)).defaultQuota;
+    return (await this.#state.ask('listQuotas', { after }, 'quotas', signal)).defaultQuota;
   }
 
   /** All users or groups that own something, or the subdirectories of `ino`. */
@@ -55,25 +51,14 @@ export class QuotaClient {
   ): AsyncGenerator<UsagePage, void> {
     let after: Uint8Array = EMPTY_BYTES;
     do {
-      const page: UsagePage = await this.#ask(
-        'listUsage',
-        { kind, ino, after, flush: flush && after.length === 0 },
-        signal,
-      );
+      const request = { kind, ino, after, flush: flush && after.length === 0 };
+      const page: UsagePage = await this.#state.ask('listUsage', request, 'quotas', signal);
       yield page;
       after = page.next;
     } while (after.length > 0);
   }
 
   change(change: ChangeQuota, signal?: AbortSignal): Promise<QuotaStatus> {
-    return this.#ask('changeQuota', change, signal);
-  }
-
-  async #ask<Q extends 'listQuotas' | 'listUsage' | 'changeQuota'>(
-    question: Q,
-    value: ValuesOf<MetaRequest>[Q],
-    signal: AbortSignal | undefined,
-  ): Promise<ValuesOf<MetaReply>[Q]> {
-    return (await this.#state.requests.ask(question, value, this.#state.deadline('quotas', signal))).value;
+    return this.#state.ask('changeQuota', change, 'quotas', signal);
   }
 }
