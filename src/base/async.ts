@@ -59,6 +59,21 @@ export function settlesWithin(
   });
 }
 
+/** Runs `work` again at once after an error that `isPassing`, at most `triesMax` times in all. */
+export async function retrying<T>(
+  triesMax: number,
+  isPassing: (error: unknown) => boolean,
+  work: () => Promise<T>,
+): Promise<T> {
+  for (let tries = 1; ; tries++) {
+    try {
+      return await work();
+    } catch (error) {
+      if (tries >= triesMax || !isPassing(error)) throw error;
+    }
+  }
+}
+
 type Task = () => Promise<unknown>;
 
 /**

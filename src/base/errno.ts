@@ -147,6 +147,12 @@ export function asFsError(thrown: unknown): FsError {
   return new FsError('EIO', detail, { cause: thrown });
 }
 
+/** A test for an FsError with one of these codes. */
+export const hasCode =
+  (...codes: readonly ErrnoName[]) =>
+  (error: unknown): boolean =>
+    error instanceof FsError && codes.includes(error.code);
+
 /** For `catch`: these errors become undefined, and all others are thrown again. */
 export const unless =
   (...codes: readonly ErrnoName[]) =>

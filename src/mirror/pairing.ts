@@ -1,4 +1,5 @@
-import { FsError } from '../base/errno.ts';
+import { retrying } from '../base/async.ts';
+import { FsError, hasCode } from '../base/errno.ts';
 import { instantOfMs, utcText } from '../base/instant.ts';
 import { STANDBYS_MAX } from '../core/namespace/mirror/commands.ts';
 import { takesWrites } from '../core/namespace/mirror/row.ts';
@@ -119,15 +120,8 @@ export async function freeze(site: Site, options: Freeze): Promise<void> {
 }
 
 /** Tries again after EAGAIN, which comes from another process or a new leader. */
-export async function retried(step: () => Promise<unknown>): Promise<void> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return void (await step());
-    } catch (error) {
-      if (!(error instanceof FsError && error.code === 'EAGAIN') || tries === STEP_TRIES_MAX) throw error;
-    }
-  }
-}
+export const retried = <T>(step: () => Promise<T>): Promise<T> =>
+  retrying(STEP_TRIES_MAX, hasCode('EAGAIN'), step);
 
 /** Runs `work` with a frozen cluster. After a failure it takes writes again, if it did before. */
 export async function frozenUnlessFailed<T>(

@@ -1,11 +1,11 @@
-import { FsError } from '../../base/errno.ts';
+import { retrying } from '../../base/async.ts';
+import { hasCode } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { OpenFile } from '../../client/files/open-file.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../ports/http.ts';
 import type { ContentReply } from './content-reply.ts';
 import type { GatewayContext } from './context.ts';
-import { FileStream } from './file-stream.ts';
 import { GATEWAY_LOOKUPS_MAX } from './limits.ts';
 
 /**
@@ -26,7 +26,12 @@ export async function sendFile(
       const { reply, range } = await answer(await file.hold());
       if (range === undefined) return reply;
       streamed = true;
-      return { ...reply, body: new FileStream(file, range, release) };
+      // The client has the full length in its headers, so an error tells it that bytes are missing.
+      const body = {
+        [Symbol.asyncIterator]: () => file.stream(range.first, range.last + 1),
+        close: () => file.close().finally(release),
+      };
+      return { ...reply, body };
     } finally {
       if (!streamed) await file.close().finally(release);
     }
@@ -40,13 +45,5 @@ export async function sendFile(
  * Repeats a request if the file was removed between its lookup and its use. Its name may lead to
  * another file by then.
  */
-export async function repeatingStale<T>(work: () => Promise<T>): Promise<T> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      return await work();
-    } catch (thrown) {
-      const removed = thrown instanceof FsError && thrown.code === 'ESTALE';
-      if (!removed || attempt === GATEWAY_LOOKUPS_MAX) throw thrown;
-    }
-  }
-}
+export const repeatingStale = <T>(work: () => Promise<T>): Promise<T> =>
+  retrying(GATEWAY_LOOKUPS_MAX, hasCode('ESTALE'), work);

@@ -40,4 +40,9 @@ export class Slots {
       releaseWhole?.();
     };
   }
+
+  /** Takes a slot until the end of a block, with `using`. Throws BUSY. */
+  hold(): Disposable {
+    return { [Symbol.dispose]: this.take() };
+  }
 }

@@ -13,17 +13,6 @@ import { GATEWAY_FOUND_MAX } from '../limits.ts';
 import { atOf } from '../past.ts';
 import { decodeName, encodeName, encodePath, parsePath, parseRooted } from '../path.ts';
 import { flagOf, json, numberOf } from '../replies.ts';
-import type { Slots } from '../slots.ts';
-
-/** Throws BUSY. */
-async function inSlot<T>(slots: Slots, work: () => Promise<T>): Promise<T> {
-  const release = slots.take();
-  try {
-    return await work();
-  } finally {
-    release();
-  }
-}
 
 /** The first `limit` items that fit, and whether these are all. */
 async function firstOf<T>(
@@ -59,7 +48,8 @@ function describeVersion(name: Uint8Array, version: FileVersion): object {
 export async function listVersions(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { names } = parsePath(request.rest);
   const all = context.history.versions(bytesOfNames(names), request);
-  const { first, complete } = await inSlot(context.downloads, () => firstOf(all, request));
+  using _slot = context.downloads.hold();
+  const { first, complete } = await firstOf(all, request);
   const versions = first.map((version) => describeVersion(names.at(-1) ?? EMPTY_BYTES, version));
   return json(200, { path: encodePath(names), versions, complete });
 }
@@ -70,9 +60,8 @@ export async function listDeleted(context: GatewayContext, request: HttpRequest)
   const after = request.query['after'] === undefined ? EMPTY_BYTES : decodeName(request.query['after']);
   const nameOf = ({ path }: { readonly path: Uint8Array }): Uint8Array => splitNames(path).at(-1)!;
   const all = context.history.deleted(bytesOfNames(names), request);
-  const { first, complete } = await inSlot(context.downloads, () =>
-    firstOf(all, request, (file) => compareBytes(nameOf(file), after) > 0),
-  );
+  using _slot = context.downloads.hold();
+  const { first, complete } = await firstOf(all, request, (file) => compareBytes(nameOf(file), after) > 0);
   const deleted = first.map((file) => {
     const name = nameOf(file);
     return { name: textOf(name), encoded: encodeName(name), ...describeVersion(name, file) };
@@ -106,8 +95,8 @@ export async function restorePath(context: GatewayContext, request: HttpRequest)
     skipMissing: flagOf(query['skipMissing'], 'skipMissing'),
     signal,
   };
-  const work = (): Promise<Restored> => context.history.restore(bytesOfNames(names), options);
-  return restoredReply(to ?? names, await inSlot(context.uploads, work));
+  using _slot = context.uploads.hold();
+  return restoredReply(to ?? names, await context.history.restore(bytesOfNames(names), options));
 }
 
 /** POST /v1/undelete/PATH: brings back what was deleted, and replaces nothing. */
@@ -120,8 +109,8 @@ export async function undeletePath(context: GatewayContext, request: HttpRequest
     skipMissing: flagOf(query['skipMissing'], 'skipMissing'),
     signal,
   };
-  const work = (): Promise<Restored> => context.history.undelete(bytesOfNames(names), options);
-  return restoredReply(names, await inSlot(context.uploads, work));
+  using _slot = context.uploads.hold();
+  return restoredReply(names, await context.history.undelete(bytesOfNames(names), options));
 }
 
 function restoredReply(names: readonly Uint8Array[], restored: Restored): HttpReply {

@@ -29,24 +29,20 @@ export async function putFile(context: GatewayContext, request: HttpRequest): Pr
   const digest = new DigestCheck(headers['content-digest']);
   const conditions = conditionsOf(headers);
   const prepare = preparationOf(context, request);
-  const release = context.uploads.take();
-  try {
-    const uploaded = await writeFileAt(context.tree, path, {
-      parents: flagOf(query['parents'], 'parents'),
-      content: checkedBody(request, digest),
-      caller: await newOwner(context, path, request),
-      check: isConditional(conditions) ? (old) => checkFile(conditions, old) : undefined,
-      prepare,
-      signal,
-    }).catch((thrown: unknown) => {
-      throw thrown instanceof FsError && thrown.code === 'EBUSY' ? new FsError('EISDIR') : thrown;
-    });
-    // The file is complete. If its parts cannot be removed now, they are removed after a week.
-    if (query['upload'] !== undefined) await dropUpload(context, query['upload']).catch(() => undefined);
-    return empty(uploaded.created ? 201 : 204, { etag: etagOf(uploaded.attr) });
-  } finally {
-    release();
-  }
+  using _slot = context.uploads.hold();
+  const uploaded = await writeFileAt(context.tree, path, {
+    parents: flagOf(query['parents'], 'parents'),
+    content: checkedBody(request, digest),
+    caller: await newOwner(context, path, request),
+    check: isConditional(conditions) ? (old) => checkFile(conditions, old) : undefined,
+    prepare,
+    signal,
+  }).catch((thrown: unknown) => {
+    throw thrown instanceof FsError && thrown.code === 'EBUSY' ? new FsError('EISDIR') : thrown;
+  });
+  // The file is complete. If its parts cannot be removed now, they are removed after a week.
+  if (query['upload'] !== undefined) await dropUpload(context, query['upload']).catch(() => undefined);
+  return empty(uploaded.created ? 201 : 204, { etag: etagOf(uploaded.attr) });
 }
 
 /** Gives a new file the parts of an upload and a modification time, before it has a name. */

@@ -62,32 +62,26 @@ export async function sortedPage(
   const { meta } = context.tree;
   let first: (Rank & Listed)[] = [];
   let total = 0;
-  const release = context.downloads.take();
-  try {
-    for await (const part of partsOf(meta, ino, signal)) {
-      total += part.length;
-      // One entry more than the page shows whether there is a next page.
-      const bound = first[limit];
-      for (const { name, type, attr, usage } of byUsage
-        ? await withUsage(context.tree, part, signal)
-        : part) {
-        const group = type === S_IFDIR ? 0 : 1;
-        const entry = {
-          group,
-          value: usage?.apparentBytes ?? (attr === undefined ? 0 : columnOf(attr)),
-          name,
-          text: textOf(name),
-          type,
-          attr,
-          usage,
-        };
-        if (after !== undefined && compare(entry, after) <= 0) continue;
-        if (bound === undefined || compare(entry, bound) < 0) first.push(entry);
-      }
-      first = first.sort(compare).slice(0, limit + 1);
+  using _slot = context.downloads.hold();
+  for await (const part of partsOf(meta, ino, signal)) {
+    total += part.length;
+    // One entry more than the page shows whether there is a next page.
+    const bound = first[limit];
+    for (const { name, type, attr, usage } of byUsage ? await withUsage(context.tree, part, signal) : part) {
+      const group = type === S_IFDIR ? 0 : 1;
+      const entry = {
+        group,
+        value: usage?.apparentBytes ?? (attr === undefined ? 0 : columnOf(attr)),
+        name,
+        text: textOf(name),
+        type,
+        attr,
+        usage,
+      };
+      if (after !== undefined && compare(entry, after) <= 0) continue;
+      if (bound === undefined || compare(entry, bound) < 0) first.push(entry);
     }
-  } finally {
-    release();
+    first = first.sort(compare).slice(0, limit + 1);
   }
   const last = first.length > limit ? first[limit - 1] : undefined;
   const next = last === undefined ? null : `${encodeName(last.name)}/${last.group}/${last.value}`;

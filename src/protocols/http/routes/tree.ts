@@ -5,7 +5,7 @@ import type { Ino } from '../../../base/ids.ts';
 import { dateOf } from '../../../base/instant.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { modeWithoutListAt } from '../../../client/files/access-list.ts';
-import { type FileInfo, infoOf, nameTest } from '../../../client/files/file-info.ts';
+import { type FileInfo, infoOf, nameTest, textOf } from '../../../client/files/file-info.ts';
 import { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { requireAccess } from '../../../client/files/person/tree-rights.ts';
@@ -18,10 +18,9 @@ import type { HttpReply, HttpRequest, HttpStream } from '../../../ports/http.ts'
 import type { GatewayContext } from '../context.ts';
 import { describeInfo } from '../describe.ts';
 import { GatewayError } from '../errors.ts';
-import { GATEWAY_FOUND_MAX, GATEWAY_SEARCH_PROGRESS_ENTRIES } from '../limits.ts';
+import { GATEWAY_DENIED_PATHS_MAX, GATEWAY_FOUND_MAX, GATEWAY_SEARCH_PROGRESS_ENTRIES } from '../limits.ts';
 import { encodePath, parsePath } from '../path.ts';
 import { disposition, numberOf } from '../replies.ts';
-import { LackingPaths } from './lacking-paths.ts';
 
 const SLASH = Uint8Array.of(0x2f);
 const encoder = new TextEncoder();
@@ -221,5 +220,39 @@ class Archive {
       size,
       input: file.stream(0, size),
     };
+  }
+}
+
+const NOTE = 'NOT-INCLUDED';
+
+/** What a ZIP file lacks because its reader may not read it. */
+class LackingPaths {
+  readonly #paths: string[] = [];
+  #count = 0;
+  /** The names of members that the note could collide with. */
+  readonly #taken = new Set<string>();
+
+  add(path: Uint8Array): void {
+    if (++this.#count <= GATEWAY_DENIED_PATHS_MAX) this.#paths.push(textOf(path));
+  }
+
+  avoid(member: Uint8Array): void {
+    const name = textOf(member);
+    if (name.startsWith(NOTE) && !name.includes('/')) this.#taken.add(name);
+  }
+
+  /** The member that lists the paths. Undefined if nothing is lacking. */
+  note(): { readonly name: string; readonly input: string } | undefined {
+    if (this.#count === 0) return undefined;
+    let name = `${NOTE}.txt`;
+    for (let number = 2; this.#taken.has(name); number++) name = `${NOTE}-${number}.txt`;
+    const more = this.#count - this.#paths.length;
+    const lines = [
+      'This archive lacks these files and folders, because permission to read them was denied:',
+      '',
+      ...this.#paths,
+      ...(more === 0 ? [] : [`and ${more} more`]),
+    ];
+    return { name, input: `${lines.join('\n')}\n` };
   }
 }

@@ -1,4 +1,5 @@
-import { asFsError, FsError, unless } from '../../../base/errno.ts';
+import { retrying } from '../../../base/async.ts';
+import { FsError, hasCode, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
@@ -94,18 +95,13 @@ async function findUpload(
 }
 
 /** The directory of an upload. The end of another upload may remove its parent meanwhile. */
-async function ensureUpload(work: UploadWork, id: string): Promise<Ino> {
-  for (let attempt = 1; ; attempt++) {
-    try {
-      const all = await ensureUploadsFolder(work, usualPlace(work.tree));
-      const upload = await privateDirectory(work, all.ino as Ino, Buffer.from(id));
-      if (!work.owns(upload)) throw new FsError('EACCES', 'this is the upload of another person');
-      return upload.ino as Ino;
-    } catch (thrown) {
-      const { code } = asFsError(thrown);
-      if ((code !== 'ENOENT' && code !== 'ESTALE') || attempt === GATEWAY_LOOKUPS_MAX) throw thrown;
-    }
-  }
+function ensureUpload(work: UploadWork, id: string): Promise<Ino> {
+  return retrying(GATEWAY_LOOKUPS_MAX, hasCode('ENOENT', 'ESTALE'), async () => {
+    const all = await ensureUploadsFolder(work, usualPlace(work.tree));
+    const upload = await privateDirectory(work, all.ino as Ino, Buffer.from(id));
+    if (!work.owns(upload)) throw new FsError('EACCES', 'this is the upload of another person');
+    return upload.ino as Ino;
+  });
 }
 
 async function partsOf(
@@ -131,19 +127,15 @@ export async function putPart(context: GatewayContext, request: HttpRequest): Pr
   const work = workOf(context, request.signal);
   const name = Buffer.from(offset.padStart(OFFSET_DIGITS, '0'));
   const place = async (): Promise<Entry> => ({ parent: await ensureUpload(work, id), name });
-  const release = context.uploads.take();
-  try {
-    await replaceFile(work.tree, await place(), undefined, {
-      content: checkedBody(request, digest),
-      caller: work.ctx.caller,
-      mode: 0o600,
-      place,
-      signal: request.signal,
-    });
-    return empty(204);
-  } finally {
-    release();
-  }
+  using _slot = context.uploads.hold();
+  await replaceFile(work.tree, await place(), undefined, {
+    content: checkedBody(request, digest),
+    caller: work.ctx.caller,
+    mode: 0o600,
+    place,
+    signal: request.signal,
+  });
+  return empty(204);
 }
 
 /** GET /v1/uploads/ID: the parts that have arrived. */

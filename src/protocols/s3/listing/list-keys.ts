@@ -1,5 +1,5 @@
 import { compareBytes, concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
-import { asFsError, unless } from '../../../base/errno.ts';
+import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { NAME_BYTES_MAX } from '../../../base/limits.ts';
 import { isDirectory } from '../../../base/posix.ts';
@@ -154,12 +154,6 @@ async function directoryAt(
     (name) => name.length <= NAME_BYTES_MAX && !name.includes(0) && !isDots(name, 1) && !isDots(name, 2),
   );
   if (!possible || lengths !== base.length) return undefined;
-  try {
-    const { attr } = await resolveBelow(meta, bucket, names, signal);
-    return attr !== undefined && isDirectory(attr) ? attr : undefined;
-  } catch (thrown) {
-    const { code } = asFsError(thrown);
-    if (code === 'ENOENT' || code === 'ENOTDIR' || code === 'ESTALE') return undefined;
-    throw thrown;
-  }
+  const found = await resolveBelow(meta, bucket, names, signal).catch(unless('ENOENT', 'ENOTDIR', 'ESTALE'));
+  return found?.attr !== undefined && isDirectory(found.attr) ? found.attr : undefined;
 }

@@ -1,4 +1,5 @@
-import { asFsError, FsError } from '../../../base/errno.ts';
+import { retrying } from '../../../base/async.ts';
+import { FsError, hasCode } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { LIST_ENTRIES, REPLACE_TRIES_MAX } from '../../../client/files/limits.ts';
@@ -34,21 +35,11 @@ export async function isFolderObject(meta: TreeMeta, attr: Attr, signal?: AbortS
 }
 
 /** Whether another client has removed a directory on the way. */
-function isRemoved(thrown: unknown): boolean {
-  const { code } = asFsError(thrown);
-  return code === 'ENOENT' || code === 'ESTALE';
-}
+const isRemoved = hasCode('ENOENT', 'ESTALE');
 
 /** Repeats `work` if another client has removed one of its directories meanwhile. */
-export async function repeatingRemoved<T>(work: () => Promise<T>): Promise<T> {
-  for (let tries = 1; ; tries++) {
-    try {
-      return await work();
-    } catch (thrown) {
-      if (!isRemoved(thrown) || tries === REPLACE_TRIES_MAX) throw thrown;
-    }
-  }
-}
+export const repeatingRemoved = <T>(work: () => Promise<T>): Promise<T> =>
+  retrying(REPLACE_TRIES_MAX, isRemoved, work);
 
 /** What exists of a path. The last entry may be no directory. */
 export async function existingPath(
@@ -135,9 +126,7 @@ export async function removeImplicit(work: Work, bucket: Attr, names: readonly U
   } catch (thrown) {
     // Another client has used or removed one of the directories. It goes on from there. A directory
     // that this person may not remove stays.
-    if (!['ENOTEMPTY', 'EACCES', 'EPERM'].includes(asFsError(thrown).code) && !isRemoved(thrown)) {
-      throw thrown;
-    }
+    if (!hasCode('ENOTEMPTY', 'EACCES', 'EPERM')(thrown) && !isRemoved(thrown)) throw thrown;
   }
 }
 

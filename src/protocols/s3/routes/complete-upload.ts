@@ -45,23 +45,19 @@ type WantedPart = z.infer<typeof partSchema>;
 /** CompleteMultipartUpload: the object consists of the parts by reference. */
 export async function completeMultipart(call: S3Call): Promise<HttpReply> {
   const { http } = call;
-  const release = call.context.xmlRequests.take();
-  try {
-    // The checksums in the headers are those of the object, and not of this body.
-    const others = Object.entries(http.headers).filter(([name]) => !name.startsWith(CHECKSUM_PREFIX));
-    const request = { ...http, headers: Object.fromEntries(others) };
-    const { Part } = await readXml(request, call.signer, 'CompleteMultipartUpload', completeSchema);
-    const { etag, checksums = {} } = (await completedBefore(call, Part)) ?? (await completeOnce(call, Part));
-    return xml(200, 'CompleteMultipartUploadResult', {
-      Location: `/${call.bucketName}/${call.key}`,
-      Bucket: call.bucketName,
-      Key: call.keyText,
-      ETag: `"${etag}"`,
-      ...checksumElements(checksums, checksumType(checksums)),
-    });
-  } finally {
-    release();
-  }
+  using _slot = call.context.xmlRequests.hold();
+  // The checksums in the headers are those of the object, and not of this body.
+  const others = Object.entries(http.headers).filter(([name]) => !name.startsWith(CHECKSUM_PREFIX));
+  const request = { ...http, headers: Object.fromEntries(others) };
+  const { Part } = await readXml(request, call.signer, 'CompleteMultipartUpload', completeSchema);
+  const { etag, checksums = {} } = (await completedBefore(call, Part)) ?? (await completeOnce(call, Part));
+  return xml(200, 'CompleteMultipartUploadResult', {
+    Location: `/${call.bucketName}/${call.key}`,
+    Bucket: call.bucketName,
+    Key: call.keyText,
+    ETag: `"${etag}"`,
+    ...checksumElements(checksums, checksumType(checksums)),
+  });
 }
 
 const etagOfPart = ({ ETag }: WantedPart): string => ETag.trim().replaceAll('"', '');

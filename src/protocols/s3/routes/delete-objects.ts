@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { forEachLimited } from '../../../base/async.ts';
-import { asFsError } from '../../../base/errno.ts';
+import { asFsError, hasCode } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { DELETES_IN_FLIGHT_MAX } from '../../../client/files/limits.ts';
 import { removeChecked } from '../../../client/files/remove-file.ts';
@@ -43,8 +43,7 @@ async function remove(
     } else if (check === undefined) await tree.files.unlink(ctx, entry.parent, entry.name);
     else await removeChecked(ctx, tree, entry, attr, check);
   } catch (thrown) {
-    const { code } = asFsError(thrown);
-    if (code !== 'ENOENT' && code !== 'ESTALE') throw thrown;
+    if (!hasCode('ENOENT', 'ESTALE')(thrown)) throw thrown;
   }
   // The last entry of a directory may have gone while the directory was still an object.
   const directories = path.directory ? path.names : path.names.slice(0, -1);
@@ -89,28 +88,24 @@ function checkDeleted({ VersionId = 'null', LastModifiedTime, Size }: DeletedObj
 
 /** DeleteObjects: up to 1,000 keys. Each has its own outcome. */
 export async function deleteObjects(call: S3Call): Promise<HttpReply> {
-  const release = call.context.xmlRequests.take();
-  try {
-    const bucket = await call.bucket();
-    const { Quiet, Object: objects } = await readXml(call.http, call.signer, 'Delete', deleteSchema);
-    const errors: object[] = [];
-    const deleted: object[] = [];
-    const one = async (object: DeletedObject): Promise<void> => {
-      const { Key, ETag } = object;
-      try {
-        checkDeleted(object);
-        await remove(call, bucket, call.path(encodedKey(Key)), changeCheck(call, { 'if-match': ETag }));
-        deleted.push({ Key, VersionId: object.VersionId });
-      } catch (thrown) {
-        const { code, message } = s3FailureOf(thrown);
-        errors.push({ Key, Code: code, Message: message });
-      }
-    };
-    await forEachLimited(objects, DELETES_IN_FLIGHT_MAX, one);
-    return xml(200, 'DeleteResult', { Deleted: Quiet?.trim() === 'true' ? [] : deleted, Error: errors });
-  } finally {
-    release();
-  }
+  using _slot = call.context.xmlRequests.hold();
+  const bucket = await call.bucket();
+  const { Quiet, Object: objects } = await readXml(call.http, call.signer, 'Delete', deleteSchema);
+  const errors: object[] = [];
+  const deleted: object[] = [];
+  const one = async (object: DeletedObject): Promise<void> => {
+    const { Key, ETag } = object;
+    try {
+      checkDeleted(object);
+      await remove(call, bucket, call.path(encodedKey(Key)), changeCheck(call, { 'if-match': ETag }));
+      deleted.push({ Key, VersionId: object.VersionId });
+    } catch (thrown) {
+      const { code, message } = s3FailureOf(thrown);
+      errors.push({ Key, Code: code, Message: message });
+    }
+  };
+  await forEachLimited(objects, DELETES_IN_FLIGHT_MAX, one);
+  return xml(200, 'DeleteResult', { Deleted: Quiet?.trim() === 'true' ? [] : deleted, Error: errors });
 }
 
 const encodedKey = (key: string): string =>

@@ -23,11 +23,9 @@ export async function listObjectsV2(call: S3Call): Promise<HttpReply> {
   return xml(200, 'ListBucketResult', {
     ...(await resultOf(call, asked, page, call.http.query['fetch-owner'] === 'true')),
     KeyCount: page.items.length,
-    ...(token === undefined ? {} : { ContinuationToken: token }),
-    ...(startAfter === undefined ? {} : { StartAfter: asked.write(startAfter) }),
-    ...(page.next === undefined
-      ? {}
-      : { NextContinuationToken: Buffer.from(page.next).toString('base64url') }),
+    ContinuationToken: token,
+    StartAfter: startAfter && asked.write(startAfter),
+    NextContinuationToken: page.next && Buffer.from(page.next).toString('base64url'),
   });
 }
 
@@ -37,35 +35,38 @@ function positionOf(token: string): Uint8Array {
   throw new S3Error('InvalidArgument', 'the continuation token is not one of this gateway');
 }
 
+/** The page after the key in `parameter`. `next` is its last key, if more follow. */
+async function pageAfter(
+  call: S3Call,
+  parameter: string,
+): Promise<{ result: ListResult; marker: string; next: string | undefined }> {
+  const asked = askedListing(call.http, 'max-keys');
+  const marker = asked.values.get(parameter) ?? EMPTY_BYTES;
+  const page = await pageOf(call, asked, marker.length === 0 ? EMPTY_BYTES : keyAfter(marker));
+  const last = page.next && page.items.at(-1);
+  const result = await resultOf(call, asked, page);
+  return { result, marker: asked.write(marker), next: last && asked.write(last.key) };
+}
+
 /** ListObjects, the first version. */
 export async function listObjects(call: S3Call): Promise<HttpReply> {
-  const asked = askedListing(call.http, 'max-keys');
-  const marker = asked.values.get('marker') ?? EMPTY_BYTES;
-  const page = await pageOf(call, asked, marker.length === 0 ? EMPTY_BYTES : keyAfter(marker));
-  const last = page.items.at(-1);
-  return xml(200, 'ListBucketResult', {
-    ...(await resultOf(call, asked, page)),
-    Marker: asked.write(marker),
-    ...(page.next === undefined || last === undefined ? {} : { NextMarker: asked.write(last.key) }),
-  });
+  const { result, marker, next } = await pageAfter(call, 'marker');
+  return xml(200, 'ListBucketResult', { ...result, Marker: marker, NextMarker: next });
 }
 
 /** ListObjectVersions. Each object has one version, which is called null as in AWS. */
 export async function listVersions(call: S3Call): Promise<HttpReply> {
-  const asked = askedListing(call.http, 'max-keys');
-  const marker = asked.values.get('key-marker') ?? EMPTY_BYTES;
-  const page = await pageOf(call, asked, marker.length === 0 ? EMPTY_BYTES : keyAfter(marker));
-  const last = page.items.at(-1);
-  const { Contents, ...result } = await resultOf(call, asked, page);
+  const { result, marker, next } = await pageAfter(call, 'key-marker');
   return xml(200, 'ListVersionsResult', {
     ...result,
-    Version: Contents.map((content) => ({ ...content, VersionId: 'null', IsLatest: true })),
-    KeyMarker: asked.write(marker),
-    ...(page.next === undefined || last === undefined
-      ? {}
-      : { NextKeyMarker: asked.write(last.key), NextVersionIdMarker: 'null' }),
+    Contents: undefined,
+    Version: result.Contents.map((content) => ({ ...content, VersionId: 'null', IsLatest: true })),
+    KeyMarker: marker,
+    ...(next !== undefined && { NextKeyMarker: next, NextVersionIdMarker: 'null' }),
   });
 }
+
+type ListResult = { readonly Contents: readonly object[]; readonly [element: string]: unknown };
 
 const pageOf = async (
   call: S3Call,
@@ -84,7 +85,7 @@ async function resultOf(
   asked: AskedListing,
   { items, next }: KeyPage,
   withOwner = true,
-): Promise<{ readonly Contents: readonly object[]; readonly [element: string]: unknown }> {
+): Promise<ListResult> {
   const { query } = call.http;
   const objects = items.flatMap(({ key, attr }) => (attr === undefined ? [] : [{ key, attr }]));
   const attrs = objects.map(({ attr }) => attr);

@@ -71,17 +71,13 @@ export async function uploadPart(call: S3Call): Promise<HttpReply> {
     return await repeatingReplaced(() => copyPart(call, upload, number));
   }
   const body = new ObjectBody(http, call.signer, (await checksumOfUpload(call, upload))?.algorithm);
-  const release = context.gateway.uploads.take();
-  try {
-    await storePart(call, upload, number, {
-      content: body,
-      prepare: (file) => describeFile(file, {}, body.found),
-    });
-    const { etag, checksums } = body.found;
-    return { status: 200, headers: { etag: `"${etag}"`, ...checksumHeaders(checksums) } };
-  } finally {
-    release();
-  }
+  using _slot = context.gateway.uploads.hold();
+  await storePart(call, upload, number, {
+    content: body,
+    prepare: (file) => describeFile(file, {}, body.found),
+  });
+  const { etag, checksums } = body.found;
+  return { status: 200, headers: { etag: `"${etag}"`, ...checksumHeaders(checksums) } };
 }
 
 async function storePart(

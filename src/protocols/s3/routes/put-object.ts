@@ -22,19 +22,15 @@ export async function putObject(call: S3Call): Promise<HttpReply> {
     const headers = { etag: `"${etag}"`, ...more, ...checksumHeaders(checksums, checksumType(checksums)) };
     return { status: 200, headers };
   };
-  const release = context.gateway.uploads.take();
-  try {
-    if (path.directory) {
-      for await (const data of body) if (data.length > 0) throw contentOfDirectory();
-      await storeDirectory(call, path, described);
-      return stored({});
-    }
-    const { attr } = await storeObject(call, path, {
-      content: body,
-      prepare: (file) => describeFile(file, described, body.found),
-    });
-    return stored({ 'x-ringfs-version': versionOf(attr) });
-  } finally {
-    release();
+  using _slot = context.gateway.uploads.hold();
+  if (path.directory) {
+    for await (const data of body) if (data.length > 0) throw contentOfDirectory();
+    await storeDirectory(call, path, described);
+    return stored({});
   }
+  const { attr } = await storeObject(call, path, {
+    content: body,
+    prepare: (file) => describeFile(file, described, body.found),
+  });
+  return stored({ 'x-ringfs-version': versionOf(attr) });
 }

@@ -62,18 +62,14 @@ export async function put(call: Call): Promise<HttpReply> {
     }
     if (modified !== undefined) await file.setAttributes({ mtime: { sec: modified, nsec: 0 } });
   };
-  const release = context.uploads.take();
-  try {
-    const { attr, created } = await save(call, resource, {
-      content: checkedBody(request, digest),
-      prepare,
-      check: (current) => permit(call, current, [{ resource: current, kind: 'write' }]),
-    });
-    const accepted = modified === undefined ? {} : { 'x-oc-mtime': 'accepted' };
-    return empty(created ? 201 : 204, { etag: etagOf(attr), ...accepted });
-  } finally {
-    release();
-  }
+  using _slot = context.uploads.hold();
+  const { attr, created } = await save(call, resource, {
+    content: checkedBody(request, digest),
+    prepare,
+    check: (current) => permit(call, current, [{ resource: current, kind: 'write' }]),
+  });
+  const accepted = modified === undefined ? {} : { 'x-oc-mtime': 'accepted' };
+  return empty(created ? 201 : 204, { etag: etagOf(attr), ...accepted });
 }
 
 function wholeNumber(text: string | undefined, header: string): number | undefined {

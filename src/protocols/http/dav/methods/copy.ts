@@ -45,19 +45,15 @@ export async function copy(call: Call): Promise<HttpReply> {
     throw new FsError('EOPNOTSUPP', 'only files and folders can be copied');
   }
   const destination = await destinationOf(call, source);
-  const release = call.context.uploads.take();
-  try {
-    if (isRegular(source.attr) && (destination.attr === undefined || isRegular(destination.attr))) {
-      const check = async (current: Resource): Promise<void> => {
-        checkOverwrite(call, current);
-        await permit(call, source, [{ resource: current, kind: 'write' }]);
-      };
-      await save(call, destination, { ...contentOf(call, source.attr), check });
-    } else {
-      await copyBeside(call, source, destination, deep);
-    }
-  } finally {
-    release();
+  using _slot = call.context.uploads.hold();
+  if (isRegular(source.attr) && (destination.attr === undefined || isRegular(destination.attr))) {
+    const check = async (current: Resource): Promise<void> => {
+      checkOverwrite(call, current);
+      await permit(call, source, [{ resource: current, kind: 'write' }]);
+    };
+    await save(call, destination, { ...contentOf(call, source.attr), check });
+  } else {
+    await copyBeside(call, source, destination, deep);
   }
   return empty(destination.attr === undefined ? 201 : 204);
 }

@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { retrying } from '../../../../base/async.ts';
 import { FsError, unless } from '../../../../base/errno.ts';
 import type { Ino } from '../../../../base/ids.ts';
 import { XATTR_VALUE_BYTES_MAX } from '../../../../base/limits.ts';
@@ -86,16 +87,12 @@ export async function updateProperties(
   change: (old: readonly XmlElement[]) => readonly XmlElement[],
 ): Promise<void> {
   const { tree, ctx } = work;
-  for (let tries = 1; ; tries++) {
+  const isChanged = (thrown: unknown): boolean => thrown instanceof FileChanged;
+  await retrying(REPLACE_TRIES_MAX, isChanged, async () => {
     const { version: ifVersion } = await tree.meta.getattr(ino, ctx.signal);
     const changed = change(await readProperties({ tree: unchecked(tree), ctx }, ino));
     const value = valueOfProperties(changed);
-    try {
-      if (changed.length > 0) await tree.files.setxattr(ctx, ino, NAME, value, { flags: 0, ifVersion });
-      else await tree.files.removexattr(ctx, ino, NAME, ifVersion).catch(unless('ENODATA'));
-      return;
-    } catch (thrown) {
-      if (!(thrown instanceof FileChanged) || tries === REPLACE_TRIES_MAX) throw thrown;
-    }
-  }
+    if (changed.length > 0) await tree.files.setxattr(ctx, ino, NAME, value, { flags: 0, ifVersion });
+    else await tree.files.removexattr(ctx, ino, NAME, ifVersion).catch(unless('ENODATA'));
+  });
 }
