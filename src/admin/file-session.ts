@@ -12,17 +12,12 @@ import type { TransportKeys } from '../ports/transport-keys.ts';
 import { CliError } from '../text/cli-error.ts';
 import { numbered } from '../text/output.ts';
 import { printable } from '../text/terminal-text.ts';
-import type { ClusterChoice } from './discovery/cluster-choice.ts';
-import { findAddresses } from './discovery/find-servers.ts';
+import { type ClusterFlags, findAddresses } from './discovery/find-servers.ts';
 import { contactAdvice, noServersError, refusedKeyError } from './no-servers.ts';
 import { askServers, leaderAmong, membersKnownTo } from './server-statuses.ts';
 
 /** Flags of all commands that work with files of the cluster. */
-export interface FileFlags extends ClusterChoice {
-  /** Seconds. */
-  readonly timeout: number;
-  readonly json?: boolean;
-  readonly dryRun?: boolean;
+export interface FileFlags extends ClusterFlags {
   /** The name of a snapshot. */
   readonly at?: string;
 }
@@ -37,14 +32,14 @@ export interface Session {
 }
 
 /** Connects to the user's cluster for the duration of `work`. Throws CliError. */
-export async function withFiles(flags: FileFlags, work: (session: Session) => Promise<void>): Promise<void> {
+export async function withFiles<T>(flags: FileFlags, work: (session: Session) => Promise<T>): Promise<T> {
   const addresses = findAddresses(flags);
   const timeoutMs = flags.timeout * 1000;
   const client = await connect(addresses, timeoutMs, flags.at);
   const owner = { uid: process.getuid?.() ?? 0, gid: process.getgid?.() ?? 0 };
   try {
     await requireEntrance(client, owner, flags.at);
-    await work({ files: new Files(client.treeOf(owner), owner), client, owner });
+    return await work({ files: new Files(client.treeOf(owner), owner), client, owner });
   } catch (error) {
     throw await explained(error, addresses);
   } finally {
@@ -141,14 +136,14 @@ export const messageOf = ({ path, reason }: FsError): string =>
   printable(path === undefined ? reason : `${path}: ${reason}`);
 
 /** `withFiles` for a command that knows remedies. Throws CliError. */
-export function withHints(
+export function withHints<T>(
   flags: FileFlags,
   hints: Hints,
-  work: (session: Session) => Promise<void>,
-): Promise<void> {
+  work: (session: Session) => Promise<T>,
+): Promise<T> {
   return withFiles(flags, async (session) => {
     try {
-      await work(session);
+      return await work(session);
     } catch (error) {
       if (!(error instanceof FsError) || hints[error.code] === undefined) throw error;
       throw new CliError(messageOf(error), hints[error.code]);

@@ -1,16 +1,9 @@
 import { CliError } from '../text/cli-error.ts';
 import { askLeader, type ClusterClient, find } from './cluster-client.ts';
-import { checkRemoval, removeBlockNode, removeServer } from './members.ts';
+import { checkRemoval, type RemoveFlags, removeBlockNode, removeServer } from './members.ts';
 import { NodeClient, type NodeReport, reportsOf } from './node-client.ts';
 
 /** The cluster's side of `ringfs leave`. Each function can be repeated, and throws CliError. */
-
-export interface RetireFlags {
-  /** Only lets the last server go. */
-  readonly force?: boolean;
-  readonly dryRun?: boolean;
-  readonly json?: boolean;
-}
 
 export interface Retirement {
   readonly line: string;
@@ -20,11 +13,14 @@ export interface Retirement {
   readonly others: readonly string[];
 }
 
-/** Takes the blocks and the vote of a server away, and removes it. It must run meanwhile. */
+/**
+ * Takes the blocks and the vote of a server away, and removes it. It must run meanwhile.
+ * `force` only lets the last server go.
+ */
 export async function retireServer(
   cluster: ClusterClient,
   id: string,
-  flags: RetireFlags,
+  flags: RemoveFlags,
 ): Promise<Retirement> {
   const client = new NodeClient(cluster);
   const members = await cluster.members();

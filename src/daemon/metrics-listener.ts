@@ -2,8 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { MetricsServer } from '../io/metrics/metrics-server.ts';
 import type { Logger } from '../ports/logger.ts';
 import type { MetricsSource } from '../ports/metrics.ts';
-import { CliError } from '../text/cli-error.ts';
-import { listenReason } from './listen-reasons.ts';
+import { listenOn, listenReason } from './listen-on.ts';
 
 /** Serves metrics at `address`, if there is one. Throws CliError. */
 export async function listenForMetrics(
@@ -12,14 +11,7 @@ export async function listenForMetrics(
 ): Promise<MetricsServer | undefined> {
   if (address === undefined) return undefined;
   const server = new MetricsServer({ logger });
-  try {
-    await server.listen(address);
-  } catch (error) {
-    throw new CliError(
-      `cannot listen on ${address} for metrics: ${listenReason(error)}`,
-      'choose another address with --metrics-listen',
-    );
-  }
+  await listenOn(server, address, 'metrics', '--metrics-listen');
   logger.info({ address }, 'serving /metrics and /healthz');
   return server;
 }

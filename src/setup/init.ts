@@ -81,14 +81,12 @@ async function newCluster(machine: MachineView, flags: SetupFlags): Promise<Mach
  */
 async function openTop(record: MachineRecord): Promise<boolean> {
   const flags = { servers: clusterOf(record), timeout: CLUSTER_TIMEOUT_MS / 1000 };
-  let isOpen = false;
-  await withFiles(flags, async ({ files }) => {
+  return await withFiles(flags, async ({ files }) => {
     const { size, mode } = await files.stat('/');
     // A directory with entries is in use, and its mode is the administrator's.
     if (size === 0) await files.setAttributes('/', { mode: TOP_MODE });
-    isOpen = size === 0 || mode === TOP_MODE;
+    return size === 0 || mode === TOP_MODE;
   });
-  return isOpen;
 }
 
 async function printInvitations(record: MachineRecord): Promise<void> {

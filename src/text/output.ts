@@ -131,8 +131,6 @@ export function printSecret(text: string): void {
   process.stdout.write(text);
 }
 
-/** The output of commands that have --dry-run. */
-
 export interface DryRunFlags {
   readonly dryRun?: boolean;
 }

@@ -2,8 +2,8 @@ import assert from 'node:assert/strict';
 import { mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { describe, it } from 'node:test';
+import { processesOfUp } from '../../src/admin/discovery/processes.ts';
 import { readRun } from '../../src/admin/discovery/run-state.ts';
-import { processesOfUp } from '../../src/admin/discovery/up-processes.ts';
 import { isAlive, TestCluster, until } from '../support/processes/test-cluster.ts';
 
 describe('ringfs up', () => {

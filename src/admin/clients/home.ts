@@ -63,16 +63,16 @@ export async function provideHome(name: string, flags: HomeFlags): Promise<Provi
     throw usageError('the login of a home with the uid 0 would be root', 'name another --owner');
   }
   const home = { name, path, owner };
-  let quota: number | null = null;
-  await withHints(flags, { EDQUOT: 'choose a higher --quota' }, async (session) => {
+  const quota = await withHints(flags, { EDQUOT: 'choose a higher --quota' }, async (session) => {
     const found = await directoryAt(session, home);
     checkClaims(home, found, clients);
     if (found === undefined) await makeHome(session, home);
     else warn(`${path} exists, and belongs to ${ownerText(found)}`);
     const quotas = new Quotas(session.client.meta);
     if (flags.quota !== undefined) await quotas.set({ path }, { bytes: flags.quota });
-    quota = (await quotas.get({ path }))[0].bytes;
-    warn(quota === null ? `${path} has no quota of its own` : `${path} may hold ${formatBytes(quota)}`);
+    const { bytes } = (await quotas.get({ path }))[0];
+    warn(bytes === null ? `${path} has no quota of its own` : `${path} may hold ${formatBytes(bytes)}`);
+    return bytes;
   });
   const token = await loginOf(home, named(clients, name), flags);
   return { name, path, owner: ownerText(owner), quota, token };

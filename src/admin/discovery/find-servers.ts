@@ -132,9 +132,8 @@ const surroundingsNow = (): Surroundings => ({
   config: configDirectory(),
 });
 
-export interface ClusterFlags {
-  readonly data?: string;
-  readonly servers?: readonly string[];
+/** Flags of all commands that ask a running cluster. */
+export interface ClusterFlags extends ClusterChoice {
   /** Seconds. */
   readonly timeout: number;
   readonly json?: boolean;
@@ -142,6 +141,6 @@ export interface ClusterFlags {
 }
 
 /** Throws CliError if no cluster is found. */
-export function clientOf(flags: Pick<ClusterFlags, 'data' | 'servers' | 'timeout'>): ClusterClient {
+export function clientOf(flags: ClusterFlags): ClusterClient {
   return new ClusterClient(findAddresses(flags), flags.timeout * 1000);
 }

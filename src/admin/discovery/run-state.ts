@@ -10,8 +10,7 @@ import { writeStateFileSync } from '../../io/os/state-file.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { refuseVersion } from '../../text/versions.ts';
 import { clusterRefusal, migrationRefusal } from '../old-release.ts';
-import { isRingfsProcess } from './processes.ts';
-import { otherDataOf } from './up-processes.ts';
+import { isRingfsProcess, otherDataOf } from './processes.ts';
 
 /**
  * Files of `ringfs up` in its data directory. cluster.json has the cluster, run.json its processes.

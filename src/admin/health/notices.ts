@@ -1,5 +1,5 @@
-import { formatDuration } from '../../text/duration.ts';
 import { printable } from '../../text/terminal-text.ts';
+import { formatDuration } from '../../text/values.ts';
 import { ageText } from './faults.ts';
 import { type Finding, ok, warning } from './finding.ts';
 import type { ServerReport } from './server-report.ts';

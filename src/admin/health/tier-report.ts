@@ -2,8 +2,8 @@ import { marginOf } from '../../core/tiers/members.ts';
 import { bucketUrl } from '../../core/tiers/names.ts';
 import type { TierStatus } from '../../gen/ringfs/v1/admin.ts';
 import { TierMode, type TierWork } from '../../gen/ringfs/v1/tiers.ts';
-import { formatDuration } from '../../text/duration.ts';
 import { formatBytes, numbered } from '../../text/output.ts';
+import { formatDuration } from '../../text/values.ts';
 import { type Finding, failure, warning } from './finding.ts';
 
 /** A tier, as `ringfs status`, `ringfs tier list` and the page show it. */

@@ -7,9 +7,9 @@ import { allDownError, deniedError } from '../../admin/no-servers.ts';
 import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { formatDuration } from '../../text/duration.ts';
 import { didOrWould, formatBytes, numbered, report, table } from '../../text/output.ts';
 import { warn } from '../../text/terminal-text.ts';
+import { formatDuration } from '../../text/values.ts';
 import type { GcFlags } from '../definitions/administration.ts';
 
 /** Long, because a pass reads and writes whole segments. */

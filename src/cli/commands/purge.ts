@@ -2,10 +2,8 @@ import { createInterface } from 'node:readline';
 import { findServers } from '../../admin/discovery/find-servers.ts';
 import { erase } from '../../admin/erase.ts';
 import { type Hints, messageOf, withHints } from '../../admin/file-session.ts';
-import { defined } from '../../base/assert.ts';
 import { FsError } from '../../base/errno.ts';
-import { type AskPurge, askingAs, purgeOwn } from '../../library/own-purge.ts';
-import { type PurgeInfo, purge } from '../../library/purge.ts';
+import { type AskPurge, askingAs, type PurgeInfo, purge, purgeOwn } from '../../library/purge.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson, printLines } from '../../text/output.ts';
 import type { PurgeFlags } from '../definitions/history.ts';
@@ -79,16 +77,13 @@ async function purgeWith(typed: string, flags: PurgeFlags, confirm: Confirm): Pr
       mount.close();
     }
   }
-  let done: Purged | undefined;
-  await withHints(flags, HINTS, async (session) => {
+  return await withHints(flags, HINTS, async (session) => {
     const { meta } = session.client;
     const [path, person] = [await treePathOf(session, typed), session.client.identityOf(session.owner)];
-    done =
-      person === undefined
-        ? { purged: await purge(meta.snapshots, path, { confirm, lenient: flags.lenient }), isOwn: false }
-        : await asOwner(askingAs(meta.snapshots, person.uid), path, flags, confirm);
+    return person === undefined
+      ? { purged: await purge(meta.snapshots, path, { confirm, lenient: flags.lenient }), isOwn: false }
+      : await asOwner(askingAs(meta.snapshots, person.uid), path, flags, confirm);
   });
-  return defined(done, 'the outcome of a purge');
 }
 
 async function asOwner(ask: AskPurge, path: string, flags: PurgeFlags, confirm: Confirm): Promise<Purged> {

@@ -3,8 +3,8 @@ import { type FileFlags, type Hints, type Session, withHints } from '../../admin
 import { historyLine } from '../../admin/health/history-line.ts';
 import { FsError } from '../../base/errno.ts';
 import { type HistoryInfo, historyInfo, Retentions } from '../../library/retentions.ts';
-import { formatDuration } from '../../text/duration.ts';
 import { didOrWould, report, table } from '../../text/output.ts';
+import { formatDuration } from '../../text/values.ts';
 import type { ChangeFlags } from '../definitions/history.ts';
 import { treePathOf } from './files/path-argument.ts';
 import { NEEDS_KEY, PATHS } from './files/paths.ts';

@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import { DAY } from '../../base/duration.ts';
-import { duration } from '../../text/duration.ts';
-import { integer, parseOwner, parseServerId, parseTreeFolder, space } from '../../text/values.ts';
+import { duration, integer, parseOwner, parseServerId, parseTreeFolder, space } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 import { dryRun } from './guards.ts';
 import { pathOption, takingTreePaths } from './mount-path.ts';

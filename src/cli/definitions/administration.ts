@@ -1,6 +1,5 @@
 import { type Command, Option } from 'commander';
-import { parseDuration } from '../../text/duration.ts';
-import { oneOf, parseAddresses, parsePeer, parseServerId } from '../../text/values.ts';
+import { oneOf, parseAddresses, parseDuration, parsePeer, parseServerId } from '../../text/values.ts';
 import {
   askingLeader,
   type Flags,

@@ -1,8 +1,7 @@
 import { type Command, InvalidArgumentError, Option } from 'commander';
 import { DAY } from '../../base/duration.ts';
 import { READABLE_CLASSES } from '../../io/objects/s3-warnings.ts';
-import { duration } from '../../text/duration.ts';
-import { integer } from '../../text/values.ts';
+import { duration, integer } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 import { dryRun, guarded } from './guards.ts';
 import { pathOption, takingTreePaths } from './mount-path.ts';

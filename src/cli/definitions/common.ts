@@ -1,8 +1,7 @@
 import { type Command, Option, type OptionValues } from 'commander';
 import { DEFAULT_DATA, SERVERS_VARIABLE } from '../../admin/discovery/cluster-choice.ts';
 import type { FileFlags } from '../../admin/file-session.ts';
-import { duration } from '../../text/duration.ts';
-import { parseAddresses } from '../../text/values.ts';
+import { duration, parseAddresses } from '../../text/values.ts';
 
 /** The flags of one of the commands that a function defines and returns. */
 export type Flags<

@@ -2,9 +2,8 @@ import { Argument, type Command } from 'commander';
 import { MIB } from '../../base/limits.ts';
 import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { parseUser } from '../../daemon/gateway/local-users.ts';
-import { duration } from '../../text/duration.ts';
 import { report } from '../../text/output.ts';
-import { integer, parseSize, SHELLS } from '../../text/values.ts';
+import { duration, integer, parseSize, SHELLS } from '../../text/values.ts';
 import { askingLeader, type Flags, json, lazily, ofCluster, servers } from './common.ts';
 
 const INTERVAL_SECONDS_MAX = 3_600;

@@ -1,7 +1,6 @@
 import { type Command, Option } from 'commander';
 import { KEEP_SECONDS_MAX } from '../../core/namespace/limits.ts';
-import { duration } from '../../text/duration.ts';
-import { integer } from '../../text/values.ts';
+import { duration, integer } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily } from './common.ts';
 import { dryRun, guarded } from './guards.ts';
 import { takingMountPath } from './mount-path.ts';

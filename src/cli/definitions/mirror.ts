@@ -1,7 +1,6 @@
 import { type Command, InvalidArgumentError } from 'commander';
 import { DAY } from '../../base/duration.ts';
-import { duration } from '../../text/duration.ts';
-import { parseSize } from '../../text/values.ts';
+import { duration, parseSize } from '../../text/values.ts';
 import { DEFAULT_SUBCOMMAND } from './cluster-options.ts';
 import { askingLeader, type Flags, lazily } from './common.ts';
 

@@ -1,7 +1,6 @@
 import { type Command, Help, Option } from 'commander';
 import { METRICS_VARIABLE } from '../../daemon/local-cluster/ringfs-child.ts';
 import { MOUNT_OPTIONS } from '../../daemon/mount/options/table.ts';
-import { stopSignal } from '../../text/until-signal.ts';
 import { parseAddress } from '../../text/values.ts';
 import { type Flags, json, lazily, mountOptions, ofCluster, servers } from './common.ts';
 
@@ -65,11 +64,7 @@ export function addMount(root: Command) {
         return await (await import('../../daemon/mount/start/replace.ts')).replaceAll(flags);
       }
       if (first === undefined) return mount.error("missing required argument 'dir'");
-      await (await import('../../daemon/mount/start/run-mount.ts')).runMount(
-        [first, second],
-        flags,
-        stopSignal,
-      );
+      await (await import('../../daemon/mount/start/run-mount.ts')).runMount([first, second], flags);
     });
   root
     .command('umount')

@@ -2,8 +2,7 @@ import { type Command, InvalidArgumentError, Option } from 'commander';
 import { DAY } from '../../base/duration.ts';
 import type { Code } from '../../gen/ringfs/v1/tiers.ts';
 import { parseEndpoint } from '../../text/bucket-url.ts';
-import { duration } from '../../text/duration.ts';
-import { parseServerId } from '../../text/values.ts';
+import { duration, parseServerId } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily, sharedOptions } from './common.ts';
 
 const TIER_HELP = `

@@ -105,9 +105,5 @@ async function runUp(flags: UpFlags): Promise<void> {
     return;
   }
   const stopped = stopSignal();
-  const [module, { createLogger }] = await Promise.all([
-    import('../../daemon/local-cluster/up.ts'),
-    import('../../io/log/pino-logger.ts'),
-  ]);
-  await module.runUp(flags, createLogger({ level: flags.logLevel, format: 'auto' }), stopped);
+  await (await import('../../daemon/local-cluster/up.ts')).runUp(flags, stopped);
 }

@@ -1,8 +1,7 @@
 import { hostname } from 'node:os';
 import { type Command, InvalidArgumentError, Option } from 'commander';
-import { parseDuration } from '../../text/duration.ts';
 import { stopSignal } from '../../text/until-signal.ts';
-import { parseAddresses, parseTreeFolder } from '../../text/values.ts';
+import { parseAddresses, parseDuration, parseTreeFolder } from '../../text/values.ts';
 import { askingLeader, type Flags, lazily, mountOptions, ofCluster, servers } from './common.ts';
 import { dryRun } from './guards.ts';
 

@@ -38,7 +38,7 @@ import {
   GATEWAY_UPLOADS_MAX,
   TOKEN_CLIENTS_TIMEOUT_MS,
 } from '../limits.ts';
-import { listenReason } from '../listen-reasons.ts';
+import { listenOn } from '../listen-on.ts';
 import { StartStoppedError } from '../server/first-start.ts';
 import { ClientTokens } from './client-tokens.ts';
 import { ClusterLinks } from './cluster-links.ts';
@@ -386,16 +386,5 @@ export class GatewayProcess implements MetricsSource {
     await this.#client?.close();
     this.#client = undefined;
     this.#audit.close();
-  }
-}
-
-async function listenOn(server: HttpServer, address: string, what: string, flag: string): Promise<void> {
-  try {
-    await server.listen(address);
-  } catch (error) {
-    throw new CliError(
-      `cannot listen on ${address} for ${what}: ${listenReason(error)}`,
-      `choose another address with ${flag}`,
-    );
   }
 }

@@ -21,7 +21,7 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { mcpOverHttp } from '../../protocols/mcp/mcp-http.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
-import { listenReason } from '../listen-reasons.ts';
+import { listenReason } from '../listen-on.ts';
 import { type CertificateFiles, HttpCertificate } from './http-certificate.ts';
 import type { LocalUsers } from './local-users.ts';
 import { sameSecret } from './same-secret.ts';

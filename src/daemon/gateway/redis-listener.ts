@@ -20,7 +20,7 @@ import type { Owner } from '../../protocols/redis/store/databases.ts';
 import { Sweep } from '../../protocols/redis/sweep.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { warn } from '../../text/terminal-text.ts';
-import { listenReason } from '../listen-reasons.ts';
+import { listenOn } from '../listen-on.ts';
 import { sameSecret } from './same-secret.ts';
 
 /** The first line of these documents is the same in all of their kind, so others can guess it. */
@@ -79,14 +79,7 @@ export class RedisListener {
   async listen(): Promise<void> {
     const { listen, passwordFile } = this.#options;
     if (passwordFile !== undefined) this.#authenticator = passwordFrom(passwordFile);
-    try {
-      await this.#server.listen(listen);
-    } catch (error) {
-      throw new CliError(
-        `cannot listen on ${listen} for Redis clients: ${listenReason(error)}`,
-        'choose another address with --redis-listen',
-      );
-    }
+    await listenOn(this.#server, listen, 'Redis clients', '--redis-listen');
   }
 
   /** The cluster was found. */

@@ -1,7 +1,7 @@
 import path from 'node:path';
 import { unmountDead } from '../../../mount/mount-point.ts';
 import { servesOnlyOthers } from '../../../mount/shared-mount.ts';
-import { maySignal, signalAll, waitForExit } from '../../admin/discovery/processes.ts';
+import { maySignal, processesOfUp, signalAll, waitForExit } from '../../admin/discovery/processes.ts';
 import {
   type RunFile,
   readCluster,
@@ -9,7 +9,6 @@ import {
   removeRun,
   runningProcesses,
 } from '../../admin/discovery/run-state.ts';
-import { processesOfUp } from '../../admin/discovery/up-processes.ts';
 import { clusterRefusal } from '../../admin/old-release.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { numbered } from '../../text/output.ts';

@@ -1,4 +1,5 @@
-import { existsSync } from 'node:fs';
+import { randomBytes } from 'node:crypto';
+import { existsSync, mkdirSync } from 'node:fs';
 import path from 'node:path';
 import { readMachineFiles } from '../../admin/discovery/machine-clusters.ts';
 import { isPortFree } from '../../admin/discovery/processes.ts';
@@ -10,12 +11,14 @@ import { splitAddress } from '../../io/http/split-address.ts';
 import type { LogLevel } from '../../io/log/pino-logger.ts';
 import { configDirectory } from '../../io/os/config-directory.ts';
 import { ownKeyFile } from '../../io/os/own-clusters.ts';
+import { writeStateFileSync } from '../../io/os/state-file.ts';
+import type { Logger } from '../../ports/logger.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered } from '../../text/output.ts';
 import type { DriverChoice } from '../../text/values.ts';
 import type { LocalUsers } from '../gateway/local-users.ts';
+import { S3KeysFile } from '../gateway/s3-keys-file.ts';
 import { grown, inMode, type Mode, serversFor } from './up-mode.ts';
-import { ownS3KeysFile } from './up-s3-keys.ts';
 
 const PORT_FIRST = 8080;
 const PORTS_TRIED_MAX = 100;
@@ -261,4 +264,23 @@ export async function withHttpPort(flags: UpFlags): Promise<UpFlags> {
     if (!used.has(port) && (await isPortFree('127.0.0.1', port))) return { ...flags, httpPort: port };
   }
   throw new CliError(`no port from ${PORT_FIRST} on is free for the web page`, 'choose one with --http-port');
+}
+
+/** The file of `ringfs up --s3-keys`. */
+const ownS3KeysFile = (data: string): string => path.join(data, 'keys', 's3-keys.yaml');
+
+/**
+ * Gives the cluster in `data` a random key if `file` is its own one and is missing. Throws CliError
+ * if the file cannot be used.
+ */
+export async function prepareS3Keys(data: string, file: string, logger: Logger): Promise<void> {
+  if (file === ownS3KeysFile(data) && !existsSync(file)) {
+    // As long as the keys of AWS, and without characters that a shell or a URL would mind.
+    const [accessKey, secretKey] = [randomBytes(7), randomBytes(20)].map((bytes) => bytes.toString('hex'));
+    const text = `keys:\n  - accessKey: RINGFS${accessKey?.toUpperCase()}\n    secretKey: ${secretKey}\n`;
+    mkdirSync(path.dirname(file), { recursive: true, mode: 0o700 });
+    // A full disk must not leave half a file under the final name.
+    writeStateFileSync(file, text, 0o600);
+  }
+  await S3KeysFile.open(file, logger);
 }

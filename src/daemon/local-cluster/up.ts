@@ -19,6 +19,7 @@ import {
 import { addVoter, upgradeCluster } from '../../admin/members.ts';
 import { makeOwnKey } from '../../admin/new-keys.ts';
 import { splitAddress } from '../../io/http/split-address.ts';
+import { createLogger } from '../../io/log/pino-logger.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -34,9 +35,15 @@ import { modeText } from '../mount/write-mode.ts';
 import { type ChildSpec, LocalProcess } from './local-process.ts';
 import { reportToParent } from './ringfs-child.ts';
 import { metaServers } from './up-mode.ts';
-import { saveCluster, type UpFlags, type UpOptions, upOptions, withHttpPort } from './up-options.ts';
+import {
+  prepareS3Keys,
+  saveCluster,
+  type UpFlags,
+  type UpOptions,
+  upOptions,
+  withHttpPort,
+} from './up-options.ts';
 import { isUsable } from './up-readiness.ts';
-import { prepareS3Keys } from './up-s3-keys.ts';
 
 const SERVER_READY_TIMEOUT_MS = 60_000;
 /** A new member first copies all metadata. */
@@ -361,7 +368,8 @@ async function prepare(
 }
 
 /** Runs until `stopSignal` resolves. */
-export async function runUp(flags: UpFlags, logger: Logger, stopSignal: Promise<string>): Promise<void> {
+export async function runUp(flags: UpFlags, stopSignal: Promise<string>): Promise<void> {
+  const logger = createLogger({ level: flags.logLevel, format: 'auto' });
   const { options, cluster } = await prepare(await withHttpPort(flags), logger);
   let report: StoreReport;
   try {

@@ -16,6 +16,7 @@ import { signalAll, waitForExit } from '../../admin/discovery/processes.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { warn } from '../../text/terminal-text.ts';
+import { stopSignal } from '../../text/until-signal.ts';
 import { type MountLink, storeAndUnmount, type UnmountPlan } from './mount-link.ts';
 import { DETACHED_WAIT_MS_MAX, SESSION_END_MS_MAX } from './stop-mount.ts';
 import { isStopping, notifyReady, type StopCause, stopCause } from './systemd.ts';
@@ -38,7 +39,6 @@ export interface MountService {
   readonly background: boolean;
   /** Starts the mount process, and resolves once the directory is ready. */
   readonly mount: (signal?: AbortSignal) => Promise<void>;
-  readonly stopSignal: () => Promise<string>;
 }
 
 /**
@@ -52,7 +52,7 @@ export async function runService(service: MountService): Promise<void> {
   const mounted = await resolveMount(mountPoint);
   if (mounted === undefined) throw new CliError(`${mountPoint} was unmounted at once`);
   const { mountPoint: directory, device } = mounted;
-  const stopped = service.stopSignal();
+  const stopped = stopSignal();
   await notifyReady();
   const signal = await Promise.race([stopped, untilSharedEnds({ directory, device }, new SystemTimers())]);
   if ((await findMount(directory)) === undefined || (await isStopping(unit))) return;
@@ -81,7 +81,7 @@ async function mountOrAdopt(service: MountService): Promise<boolean> {
 }
 
 /** Returns false if the service stops, or its placeholder is unmounted. Throws CliError. */
-async function keepTrying({ unit, mountPoint, mount, stopSignal }: MountService): Promise<boolean> {
+async function keepTrying({ unit, mountPoint, mount }: MountService): Promise<boolean> {
   const [timers, stopping] = [new SystemTimers(), new AbortController()];
   const stopped = stopSignal().finally(() => stopping.abort());
   const bootWait = timers.after(BOOT_WAIT_MS_MAX, () => void notifyReady(WAITING).catch(() => {}));

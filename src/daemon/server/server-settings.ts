@@ -11,15 +11,16 @@ import {
   VIRTUAL_NODES_DEFAULT,
   VIRTUAL_NODES_MAX,
 } from '../../base/limits.ts';
-import { duration, parseDuration } from '../../text/duration.ts';
 import { parseLocalPath } from '../../text/local-path.ts';
 import { KEY_VARIABLE, setting, type Values, withDefault } from '../../text/settings.ts';
 import {
+  duration,
   integer,
   oneOf,
   parseAddress,
   parseAddresses,
   parseDomain,
+  parseDuration,
   parseHosts,
   parseLogFormat,
   parseLogLevel,

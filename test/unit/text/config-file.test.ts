@@ -6,7 +6,7 @@ import { afterEach, beforeEach, describe, it, type TestContext } from 'node:test
 import { withDashes } from '../../../src/cli/definitions/lenient.ts';
 import { program } from '../../../src/cli/program.ts';
 import type { ServerValues } from '../../../src/daemon/server/server-settings.ts';
-import { parseDuration } from '../../../src/text/duration.ts';
+import { parseDuration } from '../../../src/text/values.ts';
 import { cliError } from '../../support/cli/cli-errors.ts';
 import { flagsOf, serverValues } from '../../support/cli/command-line.ts';
 import { savedForms } from '../../support/cli/saved-forms.ts';

@@ -7,8 +7,8 @@ import { type ChosenCluster, chosenCluster } from '../../../admin/discovery/chos
 import { DEFAULT_DATA } from '../../../admin/discovery/cluster-choice.ts';
 import { findAddresses, findServers, namesServers } from '../../../admin/discovery/find-servers.ts';
 import { useAdministratorKeys } from '../../../admin/discovery/keys.ts';
+import { processesOfUp } from '../../../admin/discovery/processes.ts';
 import { readCluster, readRun } from '../../../admin/discovery/run-state.ts';
-import { processesOfUp } from '../../../admin/discovery/up-processes.ts';
 import { clusterFindings } from '../../../admin/health/cluster-findings.ts';
 import { clusterReport } from '../../../admin/health/cluster-report.ts';
 import { allDownError } from '../../../admin/no-servers.ts';

@@ -1,9 +1,9 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { clusterKeyInUse } from '../../../admin/clients/credentials.ts';
-import { askForClients, ClusterClient } from '../../../admin/cluster-client.ts';
+import { askForClients, type ClusterClient } from '../../../admin/cluster-client.ts';
 import { DEFAULT_DATA } from '../../../admin/discovery/cluster-choice.ts';
-import { findServers } from '../../../admin/discovery/find-servers.ts';
+import { clientOf, findServers } from '../../../admin/discovery/find-servers.ts';
 import { readCluster } from '../../../admin/discovery/run-state.ts';
 import { type FileFlags, withFiles } from '../../../admin/file-session.ts';
 import { clusterFindings } from '../../../admin/health/cluster-findings.ts';
@@ -54,11 +54,7 @@ async function checkCluster(flags: FileFlags, data: string, version: string): Pr
   const report = await clusterReport(targets);
   const findings = clusterFindings(report, version);
   if (report.leader !== null) {
-    const cluster = new ClusterClient(
-      targets.map(({ address }) => address),
-      flags.timeout * 1000,
-    );
-    return [...findings, await clockCheck(flags), ...(await nameFindings(cluster))];
+    return [...findings, await clockCheck(flags), ...(await nameFindings(clientOf(flags)))];
   }
   const local = report.servers.every(({ health }) => health === 'down') ? readCluster(data) : undefined;
   return local === undefined ? findings : [...findings, ...(await portFindings(local.servers))];
@@ -66,18 +62,16 @@ async function checkCluster(flags: FileFlags, data: string, version: string): Pr
 
 /** Also shows that a client can use the cluster. */
 async function clockCheck(flags: FileFlags): Promise<Finding> {
-  let finding: Finding | undefined;
   try {
-    await withFiles(flags, async ({ files, client }) => {
+    return await withFiles(flags, async ({ files, client }) => {
       await files.stat('/');
       const [theirs, ours] = [client.meta.now(), timers.wallTime()];
-      finding = clockFinding((theirs.sec - ours.sec) * 1000 + (theirs.nsec - ours.nsec) / 1e6);
+      return clockFinding((theirs.sec - ours.sec) * 1000 + (theirs.nsec - ours.nsec) / 1e6);
     });
   } catch (error) {
     const { message, hint = 'see: ringfs status' } = error as Error & { readonly hint?: string };
     return failure(`files cannot be read: ${message}`, hint);
   }
-  return finding!;
 }
 
 /** The names that are root. Only the key of the cluster may list them. */

@@ -6,7 +6,7 @@ import { KeyRefused } from '../../../ports/key-refused.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { printable, warn } from '../../../text/terminal-text.ts';
 
-/** Paths of commands that copy and move. */
+/** The paths that commands take, and their failures. */
 
 export const PATHS = 'paths begin at the root of the RingFS tree; see: ringfs ls /';
 

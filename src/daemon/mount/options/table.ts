@@ -3,9 +3,9 @@ import path from 'node:path';
 import { InvalidArgumentError } from 'commander';
 import { ownUid } from '../../../../mount/user-folder.ts';
 import { BLOCK_THREADS_MAX, NAME_BYTES_MAX } from '../../../base/limits.ts';
-import { duration } from '../../../text/duration.ts';
 import { parseLocalPath } from '../../../text/local-path.ts';
 import * as values from '../../../text/values.ts';
+import { duration } from '../../../text/values.ts';
 
 interface Syntax<T> {
   /** The form with a value, as `name=PLACEHOLDER`, and the parser of that value. */

@@ -15,6 +15,7 @@ import { NoServersError } from '../../../library/tree-client.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { TakeoverError } from '../../../ports/shared-memory.ts';
 import { CliError } from '../../../text/cli-error.ts';
+import { stopSignal } from '../../../text/until-signal.ts';
 import { reportToParent } from '../../local-cluster/ringfs-child.ts';
 import { listenForMetrics, listenOnceFree } from '../../metrics-listener.ts';
 import { leaveAbandoned, leaveDeadMounts } from '../dead-mounts.ts';
@@ -36,7 +37,6 @@ const PAUSE_MS = 500;
 export interface Foreground {
   readonly link: KeeperLink | undefined;
   readonly json?: boolean | undefined;
-  readonly stopSignal: () => Promise<string>;
 }
 
 /** Mounts, and serves until the end. Throws CliError. */
@@ -44,7 +44,7 @@ export async function runForeground(wanted: MountSettings, foreground: Foregroun
   const { link } = foreground;
   const settings = withEnvironment(wanted, leaveOwnMount(futureDirectories(wanted.mountPoint)));
   const options = optionsOf(settings);
-  const stopped = foreground.stopSignal();
+  const stopped = stopSignal();
   const letGo = link?.letGo ?? new Promise<void>((resolve) => process.once('disconnect', resolve));
   const logger = loggerOf(settings);
   useKeys(options.key, 'admin', administratorName())?.watch(new SystemTimers(), logger);
@@ -78,7 +78,6 @@ export async function runForeground(wanted: MountSettings, foreground: Foregroun
 export async function runAssigned(
   link: KeeperLink,
   assignment: Exclude<Assignment, { role: 'first' }>,
-  stopSignal: () => Promise<string>,
   json?: boolean,
 ): Promise<void> {
   const { folder } = assignment;
@@ -125,7 +124,7 @@ export async function runAssigned(
   const stopped = stopSignal();
   const mounted = await takeOver(folder, options, { link, logger, succession }).catch(explain);
   if (settings.metricsListen !== undefined) void listenOnceFree(settings.metricsListen, mounted, logger);
-  announce(mounted, settings, { link, json, stopSignal });
+  announce(mounted, settings, { link, json });
   await untilEnd(mounted, settings, stopped, logger);
 }
 

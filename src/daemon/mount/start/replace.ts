@@ -2,8 +2,7 @@
 import path from 'node:path';
 import { isConnected } from '../../../../mount/keeper/holder.ts';
 import { askKeeper, connectToKeeper } from '../../../../mount/keeper/keeper-socket.ts';
-import type { KeptMount, Program } from '../../../../mount/keeper/kept-mount.ts';
-import { isAlive } from '../../../../mount/keeper/kept-mount.ts';
+import { isAlive, type KeptMount, type Program } from '../../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../../mount/keeper/kept-program.ts';
 import { describeMount, fileSystemMounts, isOwnMount } from '../../../../mount/local-mounts.ts';
 import { isRingfs, type MountEntry, resolveMount } from '../../../../mount/mount-point.ts';
@@ -94,18 +93,14 @@ async function startKeeper(
 }
 
 /** With --foreground: the keeper of this process replaces the old keeper too. Throws CliError. */
-export async function adoptMount(
-  words: Words,
-  flags: MountFlags,
-  { link, json, stopSignal }: Foreground,
-): Promise<void> {
+export async function adoptMount(words: Words, flags: MountFlags, { link, json }: Foreground): Promise<void> {
   const { kept, settings: planned } = await plan(words, flags);
   if (link === undefined) throw new CliError('--replace needs the npm package koffi');
   const directories = await directoriesOf(kept);
   refuseOwnPaths(['/proc/self/fd/1', '/proc/self/fd/2'], directories);
   // A new keeper has the environment of its own command.
   const settings = withEnvironment({ ...planned, environment: {} }, leaveOwnMount(directories));
-  await runAssigned(link, { role: 'candidate', folder: kept.folder, settings }, stopSignal, json);
+  await runAssigned(link, { role: 'candidate', folder: kept.folder, settings }, json);
 }
 
 /** Replaces each file system once, or names it as skipped. Throws CliError after trying all. */

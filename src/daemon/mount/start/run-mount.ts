@@ -24,13 +24,12 @@ import {
 export async function runMount(
   words: readonly [string, string | undefined],
   flags: MountFlags,
-  stopSignal: () => Promise<string>,
 ): Promise<void> {
   const link = KeeperLink.open();
   if (link !== undefined && link.assignment.role !== 'first') {
-    return await runAssigned(link, link.assignment, stopSignal);
+    return await runAssigned(link, link.assignment);
   }
-  const foreground = { link, json: flags.json, stopSignal };
+  const foreground = { link, json: flags.json };
   if (flags.replace === true) {
     return await (flags.foreground === true
       ? adoptMount(words, flags, foreground)
@@ -63,7 +62,7 @@ export async function runMount(
   if (unit === undefined) return await mount();
   const following = followServers(unit, mountPoint);
   try {
-    await runService({ unit, mountPoint, args, background: options.background, mount, stopSignal });
+    await runService({ unit, mountPoint, args, background: options.background, mount });
   } finally {
     following.abort();
   }

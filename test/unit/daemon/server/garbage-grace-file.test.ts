@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it } from 'node:test';
 import { readGrace, writeGrace } from '../../../../src/daemon/server/garbage-grace.ts';
-import { formatDuration, parseDuration } from '../../../../src/text/duration.ts';
+import { formatDuration, parseDuration } from '../../../../src/text/values.ts';
 import { RecordingLogger } from '../../../support/output/recording-logger.ts';
 
 describe('the stored ages of deleted data', () => {

@@ -1,3 +1,5 @@
+import { CliError } from '../text/cli-error.ts';
+
 const REASONS: Readonly<Record<string, string>> = {
   EADDRINUSE: 'another process uses the port',
   EADDRNOTAVAIL: 'this machine does not have the address',
@@ -10,4 +12,21 @@ const REASONS: Readonly<Record<string, string>> = {
 export function listenReason(error: unknown): string {
   const { code = '', message } = error as NodeJS.ErrnoException;
   return REASONS[code] ?? message;
+}
+
+/** `flag` has set the address. Throws CliError. */
+export async function listenOn(
+  server: { listen(address: string): Promise<unknown> },
+  address: string,
+  what: string,
+  flag: string,
+): Promise<void> {
+  try {
+    await server.listen(address);
+  } catch (error) {
+    throw new CliError(
+      `cannot listen on ${address} for ${what}: ${listenReason(error)}`,
+      `choose another address with ${flag}`,
+    );
+  }
 }
