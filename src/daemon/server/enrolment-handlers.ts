@@ -15,7 +15,7 @@ import { manageLinks } from '../../server/meta/admin/manage-links.ts';
 import { manageInvitations } from '../../server/meta/invitations/manage-invitations.ts';
 import { askForAnother, redeem, refusal } from '../../server/meta/invitations/redeem.ts';
 import { proposeOrFail } from '../../server/meta/replica/propose.ts';
-import { isTransient } from '../../server/meta/replica/replica.ts';
+import { isTransient, notLeader } from '../../server/meta/replica/replica.ts';
 import type { MetaRole } from './meta-role.ts';
 
 /** The requests with which machines join and leave a cluster, and with which people share links. */
@@ -103,8 +103,7 @@ async function atLeader<Result>(
   } catch (error) {
     if (!isTransient(error)) throw error;
   }
-  const { id = '', address = '' } = meta?.replica.leader() ?? {};
-  return { result: { $case: 'notLeader', value: { id, address } } };
+  return { result: notLeader(meta?.replica.leader()) };
 }
 
 /** Redeems an invitation, and adds the key to the welcome. */

@@ -39,8 +39,7 @@ import { CoherenceCounters } from './leader/coherence/counters.ts';
 import { flushHolders } from './leader/coherence/flush-holders.ts';
 import { LeaderState, type LeaderStateOptions, servingNodes } from './leader/leader-state.ts';
 import { eraseGarbage } from './leader/purge/erase-garbage.ts';
-import { NotLeaderError } from './replica/replica.ts';
-import { WrongClusterError } from './replica/wrong-cluster-error.ts';
+import { NotLeaderError, notLeader, WrongClusterError } from './replica/replica.ts';
 import { ClientRegistry } from './requests/client-registry.ts';
 import type { MetaServerComponents, ServerContext } from './requests/context.ts';
 import { evictSession } from './requests/evict.ts';
@@ -287,8 +286,7 @@ export class MetaServer {
     const { replica, hasCopies } = this.#c;
     const cluster = await this.#readCluster();
     if (lead === undefined || hasCopies === undefined || cluster === undefined) {
-      const { id = '', address = '' } = replica.leader() ?? {};
-      return { result: { $case: 'notLeader', value: { id, address } } };
+      return { result: notLeader(replica.leader()) };
     }
     const { registry, signal } = lead;
     const components = { replica, registry, hasCopies, replicas: cluster.replicas, signal };
@@ -337,8 +335,7 @@ export class MetaServer {
   async clients(request: ClientsRequest): Promise<ClientsReply> {
     const { replica, timers } = this.#c;
     if (this.#leadership === undefined) {
-      const { id = '', address = '' } = replica.leader() ?? {};
-      return { result: { $case: 'notLeader', value: { id, address } } };
+      return { result: notLeader(replica.leader()) };
     }
     const streamsOf = (name: string): { remote: string; keyId: string }[] =>
       [...this.#streams]

@@ -17,7 +17,7 @@ import { PeerGate } from '../../../src/server/meta/raft/peer-gate.ts';
 import { RaftReplica } from '../../../src/server/meta/raft/raft-replica.ts';
 import { StateInstall } from '../../../src/server/meta/raft/state-store.ts';
 import { StorageFaults } from '../../../src/server/meta/raft/storage-faults.ts';
-import { WrongClusterError } from '../../../src/server/meta/replica/wrong-cluster-error.ts';
+import { WrongClusterError } from '../../../src/server/meta/replica/replica.ts';
 import { Bootstrap } from '../../../src/server/meta/voters/bootstrap.ts';
 import type { StepKind } from './options.ts';
 

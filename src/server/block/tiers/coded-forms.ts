@@ -1,4 +1,5 @@
 import { defined } from '../../../base/assert.ts';
+import { settlesWithin } from '../../../base/async.ts';
 import { concatBytes, fromHex } from '../../../base/bytes.ts';
 import type { BlockId } from '../../../base/ids.ts';
 import { fragmentsOf, joinPieces, parseFragment } from '../../../content/erasure/fragments.ts';
@@ -140,11 +141,8 @@ export class CodedForms implements FormStore {
       return bytes?.length === range.length ? bytes : undefined;
     };
     const direct = view.isPresent(form.fragments[position]!.node) ? fetch(position) : undefined;
-    if (direct !== undefined) {
-      const prompt = await new Promise<Uint8Array | undefined>((resolve) => {
-        const late = timers.after(FRAGMENT_HEDGE_MS, () => resolve(undefined));
-        void direct.then(resolve, () => resolve(undefined)).finally(() => late.cancel());
-      });
+    if (direct !== undefined && (await settlesWithin(direct, FRAGMENT_HEDGE_MS, timers))) {
+      const prompt = await direct.catch(() => undefined);
       if (prompt !== undefined) return prompt;
     }
     const others = [...form.fragments.keys()].filter((at) => at !== position);

@@ -12,7 +12,7 @@ import type { BlockNodeState } from '../../../gen/ringfs/v1/meta.ts';
 import { BlockNodeMode } from '../../../gen/ringfs/v1/namespace.ts';
 import type { BlockNodeRegistry } from '../leader/block-nodes/block-node-registry.ts';
 import { type HasCopies, removalCost } from '../leader/block-nodes/removal-cost.ts';
-import { isTransient, type Replica } from '../replica/replica.ts';
+import { isTransient, notLeader, type Replica } from '../replica/replica.ts';
 
 export interface ManageBlockNodesComponents {
   readonly replica: Pick<Replica, 'state' | 'readBarrier' | 'leader'>;
@@ -61,8 +61,7 @@ export async function manageBlockNodes(
     }
     if (error instanceof RetryLater) return { $case: 'retry', value: error.message };
     if (!isTransient(error)) throw error;
-    const leader = replica.leader();
-    return { $case: 'notLeader', value: { id: leader?.id ?? '', address: leader?.address ?? '' } };
+    return notLeader(replica.leader());
   }
 }
 

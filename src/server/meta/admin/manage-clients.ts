@@ -11,7 +11,7 @@ import type { Timers } from '../../../ports/clock.ts';
 import { checkGrant, checkLevel } from '../replica/check-level.ts';
 import { directoryAt } from '../replica/directory-at.ts';
 import { proposeCommand } from '../replica/propose.ts';
-import { isTransient, type Replica } from '../replica/replica.ts';
+import { isTransient, notLeader, type Replica } from '../replica/replica.ts';
 import type { ClientRegistry } from '../requests/client-registry.ts';
 import { clusterTime } from '../requests/context.ts';
 
@@ -66,8 +66,7 @@ export async function manageClients(
       return { $case: 'refused', value: change.$case === 'credentials' ? error.reason : error.message };
     }
     if (!isTransient(error)) throw error;
-    const { id = '', address = '' } = replica.leader() ?? {};
-    return { $case: 'notLeader', value: { id, address } };
+    return notLeader(replica.leader());
   }
 }
 

@@ -2,7 +2,7 @@ import { LEVEL_MAX, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { ServerLevel, UpgradeReply, UpgradeRequest } from '../../../gen/ringfs/v1/admin.ts';
 import { proposeCommand } from '../replica/propose.ts';
-import { isTransient, type Replica } from '../replica/replica.ts';
+import { isTransient, notLeader, type Replica } from '../replica/replica.ts';
 
 export interface RaiseLevelComponents {
   readonly replica: Replica;
@@ -42,8 +42,7 @@ export async function raiseLevel(
     return { $case: 'levels', value: { before, level: levelOf(await readCluster(replica.state)), servers } };
   } catch (error) {
     if (!isTransient(error)) throw error;
-    const { id = '', address = '' } = replica.leader() ?? {};
-    return { $case: 'notLeader', value: { id, address } };
+    return notLeader(replica.leader());
   }
 }
 

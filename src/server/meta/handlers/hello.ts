@@ -1,5 +1,5 @@
 import { equalBytes } from '../../../base/bytes.ts';
-import { errnoName, FsError } from '../../../base/errno.ts';
+import { FsError } from '../../../base/errno.ts';
 import { SESSION_NONCE_BYTES, SESSION_TTL_MS } from '../../../base/limits.ts';
 import { type Mismatch, relationOf, stampOf } from '../../../core/namespace/identity.ts';
 import { LEVEL, releaseRefusal } from '../../../core/namespace/level.ts';
@@ -7,9 +7,9 @@ import type { Principal } from '../../../core/rules/access.ts';
 import type { Hello, HelloReply } from '../../../gen/ringfs/v1/meta.ts';
 import type { ClusterRow } from '../../../gen/ringfs/v1/rows.ts';
 import { LEASE_TTL_MS } from '../limits.ts';
-import { proposeCommand } from '../replica/propose.ts';
+import { proposeOrFail } from '../replica/propose.ts';
+import { WrongClusterError } from '../replica/replica.ts';
 import { readSession, sessionExists } from '../replica/session-rows.ts';
-import { WrongClusterError } from '../replica/wrong-cluster-error.ts';
 import { clusterTime, type LeaderContext, type ServerContext } from '../requests/context.ts';
 
 /** Throws FsError EINVAL if the client expects another cluster. */
@@ -118,13 +118,10 @@ async function openSession(
   }
   const key = principal?.role === 'client' && { keyName: principal.name };
   ctx.lead.sessions.checkRoom(principal);
-  const { outcome } = await proposeCommand(ctx.replica, {
+  return await proposeOrFail(ctx.replica, {
     $case: 'openSession',
     value: { nonce: hello.nonce, client: hello.client, time: clusterTime(ctx.timers), ...key },
   });
-  const body = outcome.result.body;
-  if (body?.$case === 'rejected') throw new FsError(errnoName(body.value.errno), body.value.detail);
-  return outcome.value;
 }
 
 function unknownSession(id: number): FsError {

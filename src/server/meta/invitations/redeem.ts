@@ -7,6 +7,7 @@ import type { Invitation, InvitationUse } from '../../../gen/ringfs/v1/namespace
 import type { Timers } from '../../../ports/clock.ts';
 import { proposeCommand } from '../replica/propose.ts';
 import type { Replica } from '../replica/replica.ts';
+import { notLeader } from '../replica/replica.ts';
 import { clusterTime } from '../requests/context.ts';
 import { type KeyWraps, sealedKeyOf, wrapsKeys } from './content-keys.ts';
 import { votersFirst } from './manage-invitations.ts';
@@ -62,7 +63,7 @@ export async function redeem(components: RedeemComponents, newcomer: Newcomer): 
   if (outcome.result.body?.$case !== 'rejected') return result;
   // Another command came first. The rows now say why.
   const again = (await judge(components, newcomer)).result;
-  return again.$case === 'refused' ? again : { $case: 'notLeader', value: { id: '', address: '' } };
+  return again.$case === 'refused' ? again : notLeader(undefined);
 }
 
 async function judge(

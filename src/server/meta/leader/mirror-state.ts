@@ -1,4 +1,4 @@
-import { deferred } from '../../../base/async.ts';
+import { deferred, settlesWithin } from '../../../base/async.ts';
 import { FsError } from '../../../base/errno.ts';
 import { isUnfinished, readMirror, takesWrites, UNFINISHED } from '../../../core/namespace/mirror/row.ts';
 import type { MirrorRow } from '../../../gen/ringfs/v1/mirror.ts';
@@ -57,9 +57,7 @@ export class MirrorState {
   /** Resolves when no delta is under way. Throws FsError EBUSY if that takes long. */
   async untilFinished(): Promise<void> {
     if (!this.isUnfinished) return;
-    const late = deferred();
-    const timer = this.#c.timers.after(FINISH_WAIT_MS, () => late.reject(new FsError('EBUSY', UNFINISHED)));
-    await Promise.race([this.#finished.promise, late.promise]);
-    timer.cancel();
+    const hasFinished = await settlesWithin(this.#finished.promise, FINISH_WAIT_MS, this.#c.timers);
+    if (!hasFinished) throw new FsError('EBUSY', UNFINISHED);
   }
 }

@@ -3,11 +3,13 @@ import { equalBytes } from '../../../base/bytes.ts';
 import { versionRefusal } from '../../../base/format-version.ts';
 import type { ServerId } from '../../../base/ids.ts';
 import { suspendedList } from '../../../core/namespace/clients.ts';
-import { CLIENTS_KEY, CLUSTER_KEY, TABLE } from '../../../core/namespace/keys.ts';
+import { authorRow } from '../../../core/namespace/journal/upkeep.ts';
+import { CLIENTS_KEY, CLUSTER_KEY, HISTORY_KEY, numberOfKey, TABLE } from '../../../core/namespace/keys.ts';
 import { LEVEL, levelOf, NAMESPACE_VERSIONS, rowsVersionOf } from '../../../core/namespace/level.ts';
-import { CLIENTS, CLUSTER } from '../../../core/namespace/rows.ts';
+import { CLIENTS, CLUSTER, HISTORY, SESSION } from '../../../core/namespace/rows.ts';
 import { NO_MEMBERS } from '../../../core/raft/conf-change.ts';
 import type { RaftSnapshotMeta, SnapshotHeader, SnapshotPart } from '../../../gen/ringfs/v1/raft.ts';
+import type { HistoryRow } from '../../../gen/ringfs/v1/rows.ts';
 import type { KvStore } from '../../../ports/kv-store.ts';
 import type { MetaStorage } from '../../../ports/meta-storage.ts';
 import { RESTORE_INDEX_GAP } from '../limits.ts';
@@ -17,7 +19,6 @@ import { META_FORMAT_VERSION, META_VERSIONS } from '../raft/recovery.ts';
 import { type Row, readHeader, readRows } from '../raft/snapshot-stream.ts';
 import { StateInstall } from '../raft/state-store.ts';
 import { damagedDump, MaintenanceError } from './errors.ts';
-import { SessionAuthors } from './session-authors.ts';
 
 export interface LoadOptions {
   readonly id: ServerId;
@@ -194,5 +195,33 @@ async function asDumpErrors<T>(work: Promise<T>): Promise<T> {
   } catch (error) {
     if (error instanceof SnapshotRefusedError) throw damagedDump(error.message, error);
     throw error;
+  }
+}
+
+/**
+ * The load of a dump ends all sessions, and the journal needs their names. The history row comes
+ * before them in a dump, and counts their bytes. So it is written last.
+ */
+class SessionAuthors {
+  #history: HistoryRow | undefined;
+
+  holdsBack([key, value]: Row): boolean {
+    if (key[0] === TABLE.history) this.#history = HISTORY.decode(value);
+    return key[0] === TABLE.history;
+  }
+
+  /** The author rows for the sessions among `rows`. */
+  of(rows: readonly Row[]): Row[] {
+    return rows.flatMap(([key, value]) => {
+      const history = key[0] === TABLE.session ? this.#history : undefined;
+      const author = history && authorRow(history, numberOfKey(key), SESSION.decode(value));
+      if (history === undefined || author === undefined) return [];
+      history.journalBytes = (history.journalBytes ?? 0) + author[0].length + author[1].length;
+      return [author];
+    });
+  }
+
+  heldBack(): Row[] {
+    return this.#history === undefined ? [] : [[HISTORY_KEY, HISTORY.encode(this.#history)]];
   }
 }

@@ -5,6 +5,7 @@ import {
   directoriesAlong,
   type Names,
   namesBelow,
+  namesOfPath,
   pathOfNames,
 } from '../../../core/namespace/paths/names.ts';
 import { lastVersionOf, Places } from '../../../core/namespace/paths/places.ts';
@@ -14,11 +15,11 @@ import { END } from '../../../core/namespace/versions/path-spans.ts';
 import { type MoveSetting, SettingKind } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HandedSetting, HandOver } from '../../../gen/ringfs/v1/paths.ts';
 import { onlyInside } from '../access/key-rights.ts';
+import { InodePaths } from '../replica/inode-paths.ts';
 import { proposeOrFail } from '../replica/propose.ts';
 import type { SessionContext } from '../requests/context.ts';
 import { recallForQuota } from '../usage/recall.ts';
 import { listMounts } from './mounts.ts';
-import { movedAway } from './moved-away.ts';
 
 /** Settings in a reply. With their paths, they fit into one message. */
 const REPORTED_MAX = 200;
@@ -163,4 +164,45 @@ async function move({ replica, lead, clients, noteDone }: SessionContext, value:
     target: path,
     details: { kind: SETTING_NAMES[kind], name, from, to },
   });
+}
+
+/**
+ * The settings of directories that were renamed, and of which the restore has made a copy at the
+ * old path. Both directories exist, so only an administrator can say which one is meant.
+ */
+async function movedAway(
+  ctx: SessionContext,
+  { top, original, moment }: HandOver,
+  made: ReadonlySet<number>,
+): Promise<HandedSetting[]> {
+  if (original === undefined || made.size === 0) return [];
+  const { state } = ctx.replica;
+  const settings = await listSettings(state);
+  const attrs = await onlyInside(
+    ctx,
+    await findAttrs(
+      state,
+      settings.map(({ root }) => root),
+    ),
+  );
+  const living = attrs.flatMap(({ ino, nlink }) => (nlink > 0 ? [ino] : []));
+  const view = new View(state, moment);
+  const paths = new InodePaths(view, original);
+  const found: HandedSetting[] = [];
+  for (const attr of await findAttrs(view, [...new Set(living)])) {
+    // Many quotas share a parent, whose place is remembered.
+    const place = attr.ino === original ? original : attr.parent;
+    const path = (await ctx.lead.past.scopes.hasDirectory({ moment, root: original }, place, false))
+      ? await paths.of(attr.ino)
+      : undefined;
+    if (path === undefined) continue;
+    const names = namesOfPath(path);
+    const along = (await directoriesAlong(state, top, names)) ?? [];
+    if (!along.some((ino) => made.has(ino))) continue;
+    for (const { kind, name } of settings.filter(({ root }) => root === attr.ino)) {
+      const problem = 'it has followed its directory to another path';
+      found.push({ kind, name: ctx.rights === undefined ? name : '', path: pathOfNames(names), problem });
+    }
+  }
+  return found;
 }

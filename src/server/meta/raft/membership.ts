@@ -5,6 +5,7 @@ import type { ChangeMembersRequest, ReadmitRequest, RemoveMember } from '../../.
 import type { RaftConfState } from '../../../gen/ringfs/v1/raft.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { PROMOTE_INTERVAL_TICKS, PROMOTE_LAG_ENTRIES_MAX } from '../limits.ts';
+import { NotLeaderError, notLeader } from '../replica/replica.ts';
 import type { MemberAddress } from './members.ts';
 
 /** `demote` makes a voter a learner. Only the leader itself asks for that. */
@@ -23,6 +24,17 @@ export class MemberChangeRefusedError extends Error {
 /** The change is not possible now. The message says why. Nothing was changed. */
 export class MemberChangeLaterError extends Error {
   override readonly name = 'MemberChangeLaterError';
+}
+
+/** The answer to a change that has thrown `error`. Throws it again if it is unexpected. */
+export function refusalOfChange(
+  error: unknown,
+  leader: NotLeaderError['leader'],
+): { $case: 'refused'; value: string } | { $case: 'retry'; value: string } | ReturnType<typeof notLeader> {
+  if (error instanceof MemberChangeRefusedError) return { $case: 'refused', value: error.message };
+  if (error instanceof MemberChangeLaterError) return { $case: 'retry', value: error.message };
+  if (error instanceof NotLeaderError) return notLeader(error.leader ?? leader);
+  throw error;
 }
 
 export interface MembershipCore {

@@ -65,11 +65,7 @@ export class StateStore {
   readonly #storage: MetaStorage;
   #name: string;
   #kv: KvStore;
-  #applied: AppliedMark;
-  #installed: RaftSnapshotMeta | undefined;
-  #divergedReason: string | undefined;
-  #sentinels: Sentinels;
-  #audit: AuditCursor;
+  #own: PrivateRows;
   /** The batch under way. */
   #writing: Promise<void> | undefined;
 
@@ -87,11 +83,7 @@ export class StateStore {
     this.#storage = storage;
     this.#name = name;
     this.#kv = kv;
-    this.#applied = rows.applied;
-    this.#installed = rows.installed;
-    this.#divergedReason = rows.divergedReason;
-    this.#sentinels = rows.sentinels;
-    this.#audit = rows.audit;
+    this.#own = rows;
   }
 
   /** Opens the live state. Without one, it creates an empty one with the mark `initial`. */
@@ -144,24 +136,24 @@ export class StateStore {
   }
 
   get applied(): AppliedMark {
-    return this.#applied;
+    return this.#own.applied;
   }
 
   /** The snapshot from which this state was installed. Undefined if there was none. */
   get installed(): RaftSnapshotMeta | undefined {
-    return this.#installed;
+    return this.#own.installed;
   }
 
   /** The reason why this state must not be used. Undefined if it may be used. */
   get divergedReason(): string | undefined {
-    return this.#divergedReason;
+    return this.#own.divergedReason;
   }
 
   /** Records durably that this state must not be used, and the reason. */
   async markDiverged(reason: string): Promise<void> {
     const value = new TextEncoder().encode(reason);
     await this.#kv.write([{ type: 'put', key: DIVERGED_KEY, value }], { sync: true });
-    this.#divergedReason = reason;
+    this.#own.divergedReason = reason;
   }
 
   /**
@@ -170,9 +162,9 @@ export class StateStore {
    */
   async computeHash(): Promise<void> {
     const stateHash = (await this.hashRows(async () => undefined)).actualHash;
-    const applied = { ...this.#applied, stateHash };
+    const applied = { ...this.#own.applied, stateHash };
     await this.#kv.write([putApplied(applied)], { sync: false });
-    this.#applied = applied;
+    this.#own.applied = applied;
   }
 
   /**
@@ -193,11 +185,11 @@ export class StateStore {
 
   /** The number of recent sentinels that this state lacks. Each is proof of a lost batch. */
   missingSentinels(): Promise<number> {
-    return this.#sentinels.missing(this.#kv);
+    return this.#own.sentinels.missing(this.#kv);
   }
 
   get audit(): Pick<AuditCursor, 'isUnderWay' | 'endedMs' | 'end'> {
-    return this.#audit;
+    return this.#own.audit;
   }
 
   /**
@@ -205,14 +197,14 @@ export class StateStore {
    * result. Does nothing if a snapshot replaces the state meanwhile.
    */
   async auditPage(rowsMax: number, nowMs: () => number): Promise<Omit<StateAudit, 'rows'> | undefined> {
-    const [kv, audit] = [this.#kv, this.#audit];
+    const [kv, audit] = [this.#kv, this.#own.audit];
     try {
       while (this.#isWriting()) await this.#writing?.catch(() => undefined);
       const page = await audit.read(kv, rowsMax);
       while (this.#isWriting()) await this.#writing?.catch(() => undefined);
       if (kv !== this.#kv) return undefined;
       const actualHash = audit.pass(page);
-      const { index, stateHash: expectedHash } = this.#applied;
+      const { index, stateHash: expectedHash } = this.#own.applied;
       if (actualHash !== undefined && actualHash !== expectedHash) return { index, actualHash, expectedHash };
       if (actualHash !== undefined) audit.end(nowMs());
       // Without this row, a restart only repeats a page.
@@ -234,9 +226,12 @@ export class StateStore {
     applied: AppliedMark,
     changes: readonly RowHashChange[],
   ): Promise<void> {
-    assert(applied.index > this.#applied.index, 'the applied index grows');
+    assert(applied.index > this.#own.applied.index, 'the applied index grows');
     const batch = [...rows, putApplied(applied)];
-    const [sentinels, audit] = [this.#sentinels.rowsFor(batch), this.#audit.rowsFor(changes, applied.index)];
+    const [sentinels, audit] = [
+      this.#own.sentinels.rowsFor(batch),
+      this.#own.audit.rowsFor(changes, applied.index),
+    ];
     batch.push(...sentinels.rows, ...audit.rows);
     this.#writing = this.#kv.write(batch, { sync: false });
     try {
@@ -244,7 +239,7 @@ export class StateStore {
     } finally {
       this.#writing = undefined;
     }
-    this.#applied = applied;
+    this.#own.applied = applied;
     sentinels.written();
     audit.written();
   }
@@ -254,9 +249,9 @@ export class StateStore {
    * other changes of the configuration come through the log.
    */
   async replaceConfState(confState: RaftConfState): Promise<void> {
-    const applied = { ...this.#applied, confState };
+    const applied = { ...this.#own.applied, confState };
     await this.#kv.write([putApplied(applied)], { sync: true });
-    this.#applied = applied;
+    this.#own.applied = applied;
   }
 
   /**
@@ -298,11 +293,7 @@ export class StateStore {
     const old = { name: this.#name, kv: this.#kv };
     this.#name = name;
     this.#kv = kv;
-    this.#applied = rows.applied;
-    this.#installed = rows.installed;
-    this.#divergedReason = rows.divergedReason;
-    this.#sentinels = rows.sentinels;
-    this.#audit = rows.audit;
+    this.#own = rows;
     await old.kv.close();
     await this.#storage.removeState(old.name);
   }
@@ -372,9 +363,9 @@ export class StateInstall {
 }
 
 interface PrivateRows {
-  readonly applied: AppliedMark;
+  applied: AppliedMark;
   readonly installed: RaftSnapshotMeta | undefined;
-  readonly divergedReason: string | undefined;
+  divergedReason: string | undefined;
   readonly sentinels: Sentinels;
   readonly audit: AuditCursor;
 }

@@ -1,9 +1,7 @@
 import type { ReadmitReply, ReadmitRequest } from '../../../gen/ringfs/v1/admin.ts';
-import { MemberChangeLaterError, MemberChangeRefusedError } from '../raft/membership.ts';
+import { refusalOfChange } from '../raft/membership.ts';
 import type { RaftReplica } from '../raft/raft-replica.ts';
-import { NotLeaderError } from '../replica/replica.ts';
 
-type Result = NonNullable<ReadmitReply['result']>;
 type Asked = Pick<RaftReplica, 'readmit' | 'leader' | 'members'>;
 
 /**
@@ -34,17 +32,9 @@ export async function answerReadmit(
     // It starts, fetches or waits for its disk, so it may soon be part of a sound majority.
     return { id, voters, result: undefined };
   }
-  return { id, voters, result: await resultOf(replica, request) };
-}
-
-async function resultOf(replica: Asked, request: ReadmitRequest): Promise<Result> {
   try {
-    return { $case: 'admitted', value: await replica.readmit(request) };
+    return { id, voters, result: { $case: 'admitted', value: await replica.readmit(request) } };
   } catch (error) {
-    if (error instanceof MemberChangeRefusedError) return { $case: 'refused', value: error.message };
-    if (error instanceof MemberChangeLaterError) return { $case: 'retry', value: error.message };
-    if (!(error instanceof NotLeaderError)) throw error;
-    const { id = '', address = '' } = replica.leader() ?? {};
-    return { $case: 'notLeader', value: { id, address } };
+    return { id, voters, result: refusalOfChange(error, replica.leader()) };
   }
 }

@@ -1,4 +1,5 @@
 import { TransientError } from '../../../base/backoff.ts';
+import { FsError } from '../../../base/errno.ts';
 import type { ServerId } from '../../../base/ids.ts';
 import type { ApplyOutcome, RowSource } from '../../../core/namespace/types.ts';
 import type { RaftStatus } from '../../../gen/ringfs/v1/admin.ts';
@@ -35,6 +36,14 @@ export class ProposalLostError extends TransientError {
  */
 export function isTransient(error: unknown): boolean {
   return error instanceof TransientError;
+}
+
+/** Sends an operator's call on to the leader. The fields are empty if no leader is known. */
+export function notLeader(leader: NotLeaderError['leader']): {
+  $case: 'notLeader';
+  value: { id: string; address: string };
+} {
+  return { $case: 'notLeader', value: { id: leader?.id ?? '', address: leader?.address ?? '' } };
 }
 
 /** One applied command of the log. */
@@ -110,4 +119,11 @@ export interface Replica {
    */
   knownSilentSessions(): readonly SilentSession[];
   status(): RaftStatus;
+}
+
+/** The peer belongs to another cluster or history than this metadata. Its errno is EXDEV. */
+export class WrongClusterError extends FsError {
+  constructor(detail: string) {
+    super('EXDEV', detail);
+  }
 }

@@ -1,3 +1,4 @@
+import { settlesWithin } from '../../../base/async.ts';
 import { FsError } from '../../../base/errno.ts';
 import { outcomeOf, unwrap } from '../../../base/outcome.ts';
 import type { ReadPoint } from '../../../gen/ringfs/v1/meta.ts';
@@ -85,19 +86,14 @@ export class UnleasedReads {
     } catch (cause) {
       throw new FsError('EAGAIN', `the leader ${leader.id} does not answer this replica`, { cause });
     }
-    const over = new AbortController();
-    const late = timers.sleep(FOLLOWER_READ_MS_MAX, over.signal).then(() => {
+    const applied = replica.waitApplied(point.index);
+    if (!(await settlesWithin(applied, FOLLOWER_READ_MS_MAX, timers))) {
       throw new FsError(
         'EAGAIN',
         `this replica has not received entry ${point.index} from the leader in time`,
       );
-    });
-    late.catch(() => undefined);
-    try {
-      await Promise.race([replica.waitApplied(point.index), late]);
-    } finally {
-      over.abort(new Error('over'));
     }
+    await applied;
     return point;
   }
 }

@@ -3,8 +3,13 @@ import { KvDamagedError } from '../../../ports/kv-store.ts';
 import { AccessError, RevokedError } from '../access/access-error.ts';
 import { NoRoomError } from '../leader/block-nodes/space-admission.ts';
 import { ReplicaStoppedError } from '../raft/errors.ts';
-import { NotLeaderError, OverloadedError, ProposalLostError, type Replica } from '../replica/replica.ts';
-import { WrongClusterError } from '../replica/wrong-cluster-error.ts';
+import {
+  NotLeaderError,
+  OverloadedError,
+  ProposalLostError,
+  type Replica,
+  WrongClusterError,
+} from '../replica/replica.ts';
 import type { ReplyBody } from '../requests/context.ts';
 
 /** The reply to a failed request, and the level of its log line. */

@@ -1,16 +1,27 @@
 import { FsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
+import { applyCommit } from '../../../core/namespace/commit.ts';
+import {
+  CLUSTER_KEY,
+  delegationKey,
+  inodeKey,
+  type RowId,
+  rowId,
+  TABLE,
+} from '../../../core/namespace/keys.ts';
 import { rejectedResult } from '../../../core/namespace/outcome.ts';
+import { prefetchKeys } from '../../../core/namespace/prefetch.ts';
 import { chargedBytes } from '../../../core/namespace/reservations.ts';
-import type { ApplyOutcome, ChangeSet } from '../../../core/namespace/types.ts';
+import { RowView } from '../../../core/namespace/row-view.ts';
+import { DENTRY } from '../../../core/namespace/rows.ts';
+import { type ApplyOutcome, type ChangeSet, RowNotLoaded } from '../../../core/namespace/types.ts';
 import { Charges, chargedDirectory, guestsOf } from '../../../core/namespace/usage/charge.ts';
 import type { Commit, CommitResult } from '../../../gen/ringfs/v1/namespace.ts';
 import { type Account, type Amount, amountOf, type Needs, NOTHING, sum } from '../leader/usage/account.ts';
 import { type ChangedFiles, changedFiles } from '../leader/usage/overlaps.ts';
 import { proposeCommand } from '../replica/propose.ts';
-import type { Applied } from '../replica/replica.ts';
+import type { Applied, Replica } from '../replica/replica.ts';
 import type { LeaderContext } from '../requests/context.ts';
-import { dryRun } from './dry-run.ts';
 
 /** A commit waits so often for the batch before it. Then its client sends it again. */
 const BATCH_WAITS_MAX = 250;
@@ -170,4 +181,38 @@ async function needsOf(
     if (bytes > 0 || files > 0) needs.set(account, { bytes: Math.max(0, bytes), files: Math.max(0, files) });
   }
   return needs;
+}
+
+/** Rows that are thrown away need no reference counts. */
+class ScratchRows extends RowView {
+  readonly countsReferences = false;
+}
+
+/** The outcome that a commit would have now. It changes nothing. */
+async function dryRun(replica: Replica, commit: Commit): Promise<ApplyOutcome> {
+  const wanted = new Map<RowId, Uint8Array>();
+  const want = (keys: readonly Uint8Array[]): void => {
+    for (const key of keys) wanted.set(rowId(key), key);
+  };
+  want([CLUSTER_KEY, ...prefetchKeys({ body: { $case: 'commit', value: commit } })]);
+  for (;;) {
+    // All rows anew, because the state machine asserts that they are of one moment.
+    const keys = [...wanted.values()];
+    const values = await replica.state.getMany(keys);
+    const rows = new ScratchRows({ cacheBytesMax: Number.POSITIVE_INFINITY });
+    for (const [i, key] of keys.entries()) {
+      const value = values[i];
+      rows.load(key, value);
+      if (key[0] !== TABLE.dentry || value === undefined) continue;
+      // Otherwise each removed entry would cost one more round.
+      const { ino } = DENTRY.decode(value);
+      want([inodeKey(ino), delegationKey(ino)]);
+    }
+    try {
+      return applyCommit(rows, replica.appliedIndex() + 1, commit);
+    } catch (error) {
+      if (!(error instanceof RowNotLoaded)) throw error;
+      want(error.keys);
+    }
+  }
 }

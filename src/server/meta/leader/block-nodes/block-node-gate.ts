@@ -9,7 +9,7 @@ import type { Timers } from '../../../../ports/clock.ts';
 import type { Logger } from '../../../../ports/logger.ts';
 import { BLOCK_NODE_ALIVE_MS } from '../../limits.ts';
 import type { Replica } from '../../replica/replica.ts';
-import { WrongClusterError } from '../../replica/wrong-cluster-error.ts';
+import { WrongClusterError } from '../../replica/replica.ts';
 import type { BlockNodeRegistry } from './block-node-registry.ts';
 
 /** One entry is not enough: two histories may have the same comparison of replicas at one index. */

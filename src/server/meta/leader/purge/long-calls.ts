@@ -1,4 +1,4 @@
-import { deferred } from '../../../../base/async.ts';
+import { settlesWithin } from '../../../../base/async.ts';
 import { toHex } from '../../../../base/bytes.ts';
 import { FsError } from '../../../../base/errno.ts';
 import type { Timers } from '../../../../ports/clock.ts';
@@ -26,9 +26,7 @@ export class LongCalls<T> {
    */
   async ask(request: Uint8Array, work: () => Promise<T>): Promise<T | undefined> {
     const call = this.#calls.get(toHex(request)) ?? this.#start(toHex(request), work);
-    const late = deferred<undefined>();
-    const timer = this.#timers.after(ANSWER_MS, () => late.resolve(undefined));
-    return await Promise.race([call, late.promise]).finally(() => timer.cancel());
+    return (await settlesWithin(call, ANSWER_MS, this.#timers)) ? await call : undefined;
   }
 
   #start(id: string, work: () => Promise<T>): Promise<T> {
