@@ -193,6 +193,7 @@ export class Tiers {
   /** Deletes the objects that no row names. Throws ObjectStoreError if some may be left. */
   async sweep(): Promise<void> {
     await this.#sweep.wake();
+    if (this.#abort.signal.aborted) throw new ObjectStoreError('this node stops');
     const { problem } = this.#sweep;
     if (problem !== undefined) throw new ObjectStoreError(problem);
   }

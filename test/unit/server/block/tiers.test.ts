@@ -308,3 +308,11 @@ describe('fragments that get into one failure domain', () => {
     assert.ok(await site.reads(ONE));
   });
 });
+
+describe('an erasure', () => {
+  it('fails if the node stops before its sweep has ended', async () => {
+    const { tiers, ring } = await siteWith({ writeThrough: true });
+    const refused = assert.rejects(tiers.erase(), ObjectStoreError);
+    await ring.timers.resolve(Promise.all([tiers.stop(), refused]));
+  });
+});
