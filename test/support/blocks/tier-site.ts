@@ -1,5 +1,6 @@
 import assert from 'node:assert/strict';
 import { EMPTY_BYTES, fromHex } from '../../../src/base/bytes.ts';
+import { decompressed, receivedContent } from '../../../src/content/compressed-block.ts';
 import { stampOf } from '../../../src/core/namespace/identity.ts';
 import { listBlockNodes, readCluster } from '../../../src/core/namespace/read.ts';
 import { readTiers } from '../../../src/core/namespace/tiers/read.ts';
@@ -155,7 +156,8 @@ export class TierSite {
 
   async reads(block: TestBlock): Promise<boolean> {
     const reply = await this.ring.get(this.#first, block);
-    return reply.$case === 'get' && Buffer.from(block.data).equals(reply.value.data);
+    const data = reply.$case === 'get' ? decompressed(receivedContent(reply.value)) : undefined;
+    return data !== undefined && Buffer.from(block.data).equals(data);
   }
 
   call(body: TierCall['body']): Promise<TierCallReply> {
