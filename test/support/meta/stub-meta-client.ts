@@ -71,6 +71,12 @@ export class StubMetaClient implements RpcPeer<MetaReply> {
     if (!this.open) return;
     this.log.push({ push: true, body: structuredClone(body) });
     if (body.$case === 'recall' && this.autoAck) this.ack(body.value);
+    if (body.$case === 'recallCredit') {
+      void this.handler.onRequest({
+        $case: 'returnCredit',
+        value: { round: body.value.round, committed: true },
+      });
+    }
     if (body.$case === 'openInodesQuery' && this.openInodes !== undefined) {
       const open = body.value.inos.filter((ino) => this.openInodes?.has(ino));
       this.send({ $case: 'openInodesReply', value: { queryId: body.value.queryId, open } });
