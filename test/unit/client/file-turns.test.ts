@@ -7,7 +7,7 @@ import { LockOutcome } from '../../../src/gen/ringfs/v1/namespace.ts';
 import {
   ROUND_MS,
   SLICE_STRETCH_MAX,
-} from '../../../src/server/meta/leader/coherence/policy/slice-length.ts';
+} from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
 import { WRITER_MS } from '../../../src/server/meta/leader/coherence/policy/units.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import { recordingSlices } from '../../support/meta/policies.ts';

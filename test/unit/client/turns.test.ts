@@ -12,7 +12,7 @@ import {
 import {
   ROUND_MS,
   SLICE_STRETCH_MAX,
-} from '../../../src/server/meta/leader/coherence/policy/slice-length.ts';
+} from '../../../src/server/meta/leader/coherence/policy/default-policy.ts';
 import { WRITER_MS } from '../../../src/server/meta/leader/coherence/policy/units.ts';
 import { scene } from '../../support/meta/busy-mounts.ts';
 import { MetaCluster } from '../../support/meta/meta-cluster.ts';

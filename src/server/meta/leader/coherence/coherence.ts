@@ -19,8 +19,7 @@ import { DirectoryRecalls } from './leases/directory-recalls.ts';
 import type { GracePeriod } from './leases/grace-period.ts';
 import type { LeaseTable } from './leases/leases.ts';
 import { defaultPolicy } from './policy/default-policy.ts';
-import type { CoherencePolicy, GrantOccasion, PolicyFactory } from './policy/policy.ts';
-import { policyView } from './policy-view.ts';
+import type { CoherencePolicy, GrantOccasion, LeaderView, PolicyFactory } from './policy/policy.ts';
 import { Reach } from './reach.ts';
 import { ReservedInos } from './reserved-inos.ts';
 import { Returns } from './returns.ts';
@@ -84,10 +83,18 @@ export class Coherence {
   #closed = false;
 
   constructor(components: CoherenceComponents, options: CoherenceOptions = {}) {
-    const { replica, leases } = components;
+    const { replica, leases, timers, sessions } = components;
     const { counters, returns } = this;
     const parts = { ...PARTS, ...options.parts };
-    const view = policyView({ ...components, coherence: this });
+    const view: LeaderView = {
+      timers,
+      takesDelegations: (session) => this.admission.accepts(session),
+      takesSlices: (session) => sessions.get(session)?.takesTurns === true,
+      holderOf: (ino) => this.delegations.holderOf(ino),
+      isFree: (ino) => this.delegations.isFree(ino),
+      isAwaited: (unit) => this.slices.isAwaited(unit),
+      sharedFiles: (directory, session, most) => this.recalls.sharedFiles(directory, session, most).length,
+    };
     const policy = (options.policy ?? defaultPolicy)(view);
     const onTransition = (transition: Transition): void => countTransition(counters, transition);
     this.#c = components;
@@ -96,8 +103,7 @@ export class Coherence {
     const base = { ...components, policy, onTransition, counters, delegations: this.delegations };
     this.implicit = new parts.ImplicitDelegations(replica.state, this.#reserved);
     this.admission = new parts.GrantAdmission({ ...base, implicit: this.implicit });
-    const holderOf = (file: number): number | undefined => this.delegations.holderOf(file);
-    this.recalls = new parts.DirectoryRecalls({ ...base, holderOf }, options.recalledFilesMax);
+    this.recalls = new parts.DirectoryRecalls({ ...base, holderOf: view.holderOf }, options.recalledFilesMax);
     this.#files = new parts.SharedFiles({ ...base, recalls: this.recalls });
     const newAccess: DowngradesComponents['newAccess'] = (stream) =>
       new parts.HolderAccess(
