@@ -281,8 +281,9 @@ export function askLeader<Name extends UnaryName>(
     })) as { readonly result?: Declined };
     if (result === undefined || result.$case === 'notLeader') return { retry: 'the leader has changed' };
     if (result.$case === 'retry') return { retry: result.value };
-    if (result.$case === 'refused' && typeof result.value === 'string')
+    if (result.$case === 'refused' && typeof result.value === 'string') {
       throw new CliError(result.value, hint);
+    }
     return { done: result as unknown as Answer<Name> };
   });
 }

@@ -110,8 +110,9 @@ async function hasMetadata(address: string): Promise<boolean> {
 async function takesPart(cluster: ClusterClient, { id, address }: Peer): Promise<boolean> {
   const answer = await askLeader(cluster, 'manageBlockNodes', {});
   const node = answer.$case === 'nodes' ? answer.value.nodes.find(({ info }) => info?.id === id) : undefined;
-  if (node === undefined || node.mode === BlockNodeMode.UNSPECIFIED)
+  if (node === undefined || node.mode === BlockNodeMode.UNSPECIFIED) {
     return node?.alive === true && node.info?.address === address;
+  }
   await askLeader(cluster, 'manageBlockNodes', {
     change: { id, mode: BlockNodeMode.UNSPECIFIED, force: false },
   });
