@@ -190,7 +190,7 @@ export class Keeper {
     const [dead, { state }] = [this.#worker, this.#kept];
     assert(dead.exit !== undefined, 'a worker takes over only after the end of the last one');
     this.#worker = worker;
-    // Programs wait for the start of this process. See mount-priority.ts.
+    // Programs wait for the start of this process. See serve-mount.ts.
     if (getPriority() === 0) ifReadable(() => setPriority(worker.id.pid, constants.priority.PRIORITY_HIGH));
     const restarts = state.restarts + Number(!isUpgrade);
     // An adopting keeper must find each worker that may serve, so the record precedes `go`.
