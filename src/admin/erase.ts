@@ -56,7 +56,6 @@ async function eraseGarbage(known: Servers): Promise<ErasedGarbage> {
     const reply = leader && (await ask(leader.address, { eraseGarbage: true }));
     if (typeof reply === 'string') problem = reply;
     else if (reply?.erasedGarbage !== undefined) return reply.erasedGarbage;
-    else if (reply?.cluster !== undefined) throw new CliError('the leader cannot erase', 'upgrade it');
     await sleep(LEADER_PAUSE_MS);
   }
   throw new CliError(`nothing was erased: ${problem}`, 'see: ringfs status; then run the command again');
@@ -66,10 +65,10 @@ async function eraseGarbage(known: Servers): Promise<ErasedGarbage> {
 async function eraseFiles(address: string, index: number): Promise<string | undefined> {
   const reply = await ask(address, { eraseFilesUpTo: index });
   if (typeof reply === 'string') return reply;
-  return reply.erasedFiles === true ? undefined : 'it is of an earlier release; upgrade it';
+  return reply.erasedFiles === true ? undefined : 'it has not confirmed that';
 }
 
-/** A text says what went wrong. A server of an earlier release only collects garbage. */
+/** A text says what went wrong. */
 async function ask(address: string, step: Partial<GarbageRequest>): Promise<GarbageReply | string> {
   try {
     const reply = await callAdmin(address, 'garbage', { dryRun: false, ...step }, STEP_TIMEOUT_MS);

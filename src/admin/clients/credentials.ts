@@ -183,7 +183,7 @@ export async function admitClient(name: string, credential: Credential, flags: C
     credentials: { all: [credential] },
   };
   const granted = named(await change(flags, { $case: 'add', value }), name)?.rights;
-  warn(rightsNotice(name, { before, wanted, granted }));
+  warn(rightsNotice(name, { before, granted }));
   if (wanted.rootSquash === true && before?.rootSquash !== true) {
     warn(`${name} is a machine: ${machineAdvice(`ringfs client set ${name}`)}`);
   }

@@ -31,7 +31,6 @@ export function wantedRights(before: Grant | undefined, flags: RightsFlags, nami
 interface RightsChange {
   /** Undefined: the client is new. */
   readonly before: (Grant & Pick<ClientRights, 'credentials'>) | undefined;
-  readonly wanted: Grant;
   /** As the leader has stored them. Undefined: the client was revoked meanwhile. */
   readonly granted: Grant | undefined;
   /** The keys and tokens of the client stay. */
@@ -39,16 +38,8 @@ interface RightsChange {
 }
 
 /** One line for the administrator. Throws CliError if the new key must not be handed out. */
-export function rightsNotice(name: string, { before, wanted, granted, keepsKeys }: RightsChange): string {
+export function rightsNotice(name: string, { before, granted, keepsKeys }: RightsChange): string {
   if (granted === undefined) throw new CliError(`${name} was revoked meanwhile`, 'see: ringfs client list');
-  const keptIno = wanted.subtree?.ino ?? 0;
-  // A leader of release 0.1 looks the path up again.
-  if (keptIno !== 0 && keptIno !== granted.subtree?.ino) {
-    throw new CliError(
-      `${name} has no valid key now: its directory was moved or removed, and another one has its path`,
-      'add the client again, and name its directory with --path',
-    );
-  }
   const now = `${name} may ${describeRights(granted)}`;
   if (before === undefined) return now;
   const ended =

@@ -38,7 +38,7 @@ export interface ServerReport {
   readonly version?: string;
   /** The highest cluster level that the server knows. Absent if it is down. */
   readonly levelMax?: number;
-  /** As this server has applied it. Absent without metadata, and for version 0.1. */
+  /** As this server has applied it. Absent without metadata. */
   readonly cluster?: Omit<ClusterStamp, 'index'> | undefined;
   readonly uptimeMs?: number;
   readonly rssBytes?: number;
@@ -75,7 +75,7 @@ export interface ServerReport {
   readonly ownHealth?: ServerHealth | undefined;
   /** Only of the leader. */
   readonly findings?: HealthFindings | undefined;
-  /** Absent if the server is down, or of version 0.1. */
+  /** Absent if the server is down. */
   readonly choices?: ServerChoices | undefined;
   /** null: everybody who reaches the port may do everything. Absent if the server is down. */
   readonly keys?: KeyReport | null;

@@ -5,16 +5,12 @@ import { numbered } from '../../text/output.ts';
 
 /** A follower that keeps up stores a committed entry within some 20 ms. */
 const LAG_MS_MAX = 3_000;
-/** For leaders of version 0.1, which do not measure the lag. */
-const LAG_ENTRIES_MAX = 10_000;
 
 /** Why a commit could not count on this follower. Undefined if it keeps up. */
 export function followerProblem(leader: RaftStatus, peer: RaftPeerProgress): string | undefined {
   const behind = Math.max(0, leader.commitIndex - peer.matchIndex);
-  const late =
-    peer.lagMs === undefined ? !peer.recentlyActive || behind > LAG_ENTRIES_MAX : peer.lagMs > LAG_MS_MAX;
   if (peer.state === 'snapshot') return 'is receiving a snapshot';
-  if (!late) return undefined;
+  if ((peer.lagMs ?? 0) <= LAG_MS_MAX) return undefined;
   return peer.recentlyActive
     ? `is ${numbered(behind, 'entry', 'entries')} behind`
     : 'does not answer the leader';

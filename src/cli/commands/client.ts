@@ -41,7 +41,7 @@ export async function runClientSet(name: string, flags: SetFlags): Promise<void>
   }
   const wanted = await grantFor(name, before, flags);
   const after = named(await changeRights(clientOf(flags), 'set', before, wanted), name);
-  const notice = rightsNotice(name, { before, wanted, granted: after?.rights, keepsKeys: true });
+  const notice = rightsNotice(name, { before, granted: after?.rights, keepsKeys: true });
   report(flags, { clients: after === undefined ? [] : [rowOf(after)] }, notice);
   if (after?.connectedFrom.length) {
     warn(`the servers apply this at once, and the mounts of ${name} within ten seconds`);
@@ -109,8 +109,7 @@ function rowOf({ rights, connectedFrom, connectedKeys }: Client) {
     kind: each.isToken === undefined ? null : kindOf(each),
     id: each.keyId,
     addedAt: isoTime(each.added?.sec ?? 0),
-    // A leader of release 0.3 tells no key ids, and knows only one key.
-    connectedFrom: connectedFrom.filter((_, at) => (connectedKeys[at] ?? each.keyId) === each.keyId),
+    connectedFrom: connectedFrom.filter((_, at) => connectedKeys[at] === each.keyId),
   }));
   const path = subtree?.path ?? '/';
   return {

@@ -22,7 +22,7 @@ export const WHOLE_PAGE = { limit: READDIR_ENTRIES_MAX, withAttrs: true, sparesF
 /** So many missing attributes of a small listing are read one by one. */
 const FEW_ATTRS_MAX = 3;
 
-/** If a page still lacks more attributes, it is read anew. An old leader brings none in advance. */
+/** If a page still lacks more attributes, it is read anew. */
 const BUSY_ENTRIES_MAX = 16;
 
 /** Lookups wait this long for the request of another entry. Its holder may be silent. */

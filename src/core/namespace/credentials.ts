@@ -16,7 +16,7 @@ export const credentialsOf = ({ keyId, added, credentials }: Holder): readonly C
 export const holds = (client: Holder, keyId: string): boolean =>
   client.credentials?.all.some((each) => each.keyId === keyId) ?? client.keyId === keyId;
 
-/** A gateway of release 0.3 reads only `keyId`, so that never names a revoked credential. */
+/** `keyId` never names a revoked credential. It stays in the row, so that old logs replay alike. */
 export const withCredentials = (client: ClientRights, all: readonly Credential[]): ClientRights => ({
   ...client,
   keyId: all[0]?.keyId ?? '',

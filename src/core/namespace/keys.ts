@@ -178,14 +178,16 @@ export const sessionKey = numberKeys(TABLE.session);
 export const nonceKey = (nonce: Uint8Array): Uint8Array => bytesKey(TABLE.nonce, nonce);
 export const orphanKey = numberKeys(TABLE.orphan);
 
-export function answerKey(session: number, sequence: number): Uint8Array {
+function twoNumbersKey(table: number, first: number, second: number): Uint8Array {
   const key = new Uint8Array(17);
-  key[0] = TABLE.answer;
-  putU64(key, 1, session);
-  putU64(key, 9, sequence);
+  key[0] = table;
+  putU64(key, 1, first);
+  putU64(key, 9, second);
   return key;
 }
 
+export const answerKey = (session: number, sequence: number): Uint8Array =>
+  twoNumbersKey(TABLE.answer, session, sequence);
 export const lockKey = (ino: number): Uint8Array => numberKey(TABLE.lock, ino);
 export const lockedInodesKey = (session: number, bucket: number): Uint8Array =>
   numberU32Key(TABLE.lockedInodes, session, bucket);
@@ -194,13 +196,8 @@ export const lockedInodesKey = (session: number, bucket: number): Uint8Array =>
 export const delegationKey = numberKeys(TABLE.delegation);
 export const sessionGrantsKey = numberKeys(TABLE.sessionGrants);
 
-export function lockWaiterKey(session: number, owner: number): Uint8Array {
-  const key = new Uint8Array(17);
-  key[0] = TABLE.lockWaiter;
-  putU64(key, 1, session);
-  putU64(key, 9, owner);
-  return key;
-}
+export const lockWaiterKey = (session: number, owner: number): Uint8Array =>
+  twoNumbersKey(TABLE.lockWaiter, session, owner);
 
 /** These names must be printable ASCII. The commands that write the rows check this. */
 export const blockNodeKey = (id: string): Uint8Array => bytesKey(TABLE.blockNode, fromBinary(id));

@@ -39,7 +39,6 @@ import type {
   ProposeConfChangeResult,
   ProposeResult,
   RaftConfig,
-  RaftCore,
   RaftCoreStatus,
   RaftInitialState,
   Ready,
@@ -52,7 +51,7 @@ import type {
  * Entries may be replaced meanwhile: advance() compares index and term before it counts them as
  * persisted.
  */
-export class RawNode implements RaftCore {
+export class RawNode {
   readonly #s: RaftState;
   #outstanding: Ready | undefined = undefined;
   #softState: NonNullable<Ready['softState']>;
@@ -74,6 +73,10 @@ export class RawNode implements RaftCore {
     tick(this.#s);
   }
 
+  /**
+   * Handles a message of another replica. Messages that no correct replica sends are dropped; they
+   * never make it throw.
+   */
   step(message: RaftMessage): void {
     step(this.#s, message);
   }
@@ -83,6 +86,7 @@ export class RawNode implements RaftCore {
     return refusal ?? this.#append(EntryType.NORMAL, data);
   }
 
+  /** `data` is an encoded ConfChange. Only one change can be pending at a time. */
   proposeConfChange(data: Uint8Array): ProposeConfChangeResult {
     const refusal = this.#refusal(data.length);
     if (refusal !== undefined) return refusal;
@@ -93,14 +97,27 @@ export class RawNode implements RaftCore {
     return result;
   }
 
+  /**
+   * To be called for each CONF_CHANGE entry that is applied. Returns the new configuration, which
+   * must be persisted with the state.
+   */
   applyConfChange(data: Uint8Array): RaftConfState {
     return applyConfChange(this.#s, data);
   }
 
+  /**
+   * Asks for an index at which a read is linearizable (ReadIndex). A later Ready answers in
+   * `readStates`. A follower forwards the request to its leader.
+   */
   readIndex(context: number): void {
     readIndex(this.#s, context);
   }
 
+  /**
+   * True if this node leads, no other leader can exist, and the commit index is current. The lease
+   * counts ticks, and ticks stop while the process is stalled. So the driver must check real time
+   * as well.
+   */
   leaseValid(): boolean {
     return leaseValid(this.#s);
   }
@@ -137,14 +154,25 @@ export class RawNode implements RaftCore {
     reportSnapshot(this.#s, id, ok);
   }
 
+  /** The member begins again with an empty log, so its acknowledgements count no longer. */
   reportEmptied(id: ServerId): void {
     reportEmptied(this.#s, id);
   }
 
+  /**
+   * Whether restoreSnapshot(meta) would return true. To be asked before the state machine is
+   * replaced. No message may be stepped in between.
+   */
   wantsSnapshot(meta: RaftSnapshotMeta): boolean {
     return wantsSnapshot(this.#s, meta);
   }
 
+  /**
+   * Restarts the log after an installed snapshot, which has replaced the state machine. Before the
+   * next Ready's messages are sent, the driver must replace its whole stored log by (meta.index,
+   * meta.term). Returns false for a stale snapshot, which must be ignored. Must not be called
+   * between ready() and advance(): the entries of that Ready would be stored into the new log.
+   */
   restoreSnapshot(meta: RaftSnapshotMeta): boolean {
     assert(this.#outstanding === undefined, 'restoreSnapshot() between ready() and advance()');
     const s = this.#s;
@@ -157,6 +185,10 @@ export class RawNode implements RaftCore {
     return restored;
   }
 
+  /**
+   * To be called after the stored log was compacted up to and including `index`. That entry must
+   * have been applied.
+   */
   compact(index: number): void {
     this.#s.log.compact(index);
   }
@@ -202,6 +234,10 @@ export class RawNode implements RaftCore {
     return ready;
   }
 
+  /**
+   * Takes heartbeats and their answers out of the next Ready. They may be sent at once, also while
+   * a Ready is being persisted. Returns none while the term or the vote is not persisted.
+   */
   takeHeartbeats(): RaftMessage[] {
     const s = this.#s;
     if (s.outbox.length === 0 || s.term !== s.persisted.term || s.votedFor !== s.persisted.votedFor) {
@@ -226,10 +262,12 @@ export class RawNode implements RaftCore {
     leaveJointWhenDue(s);
   }
 
+  /** Bytes of the uncompacted entries, with an allowance for the overhead of each. */
   logBytes(): number {
     return this.#s.log.bytes;
   }
 
+  /** The term of an entry in memory, or of the last compacted one. Undefined for all others. */
   term(index: number): number | undefined {
     return this.#s.log.term(index);
   }
@@ -240,6 +278,10 @@ export class RawNode implements RaftCore {
     return index < log.firstIndex || index > log.lastIndex ? undefined : log.entry(index);
   }
 
+  /**
+   * Describes a snapshot of the state machine at `index`. That entry must be in the log, or be the
+   * last compacted one.
+   */
   snapshotMetaAt(index: number, confState: RaftConfState): RaftSnapshotMeta {
     return { index, term: defined(this.term(index), 'the last entry of the snapshot'), confState };
   }

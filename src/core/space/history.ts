@@ -57,8 +57,7 @@ export function claimsOf(node: NodeSpace, nowMs: number): Claim[] {
   if (sinceMs !== undefined) {
     claims.push(claim(Math.min(veryShortBytes, expectedBytes), nowMs - sinceMs + REPORT_DELAY_MS));
   }
-  const { refusedMs } = demand;
-  const refuses = refusedMs === undefined ? leftBytes <= putBytes : nowMs - refusedMs < WRITER_PATIENCE_MS;
+  const refuses = nowMs - demand.refusedMs < WRITER_PATIENCE_MS;
   if (refuses) claims.push(claim(Math.max(veryShortBytes, leftBytes + putBytes), 0));
   return claims.filter(({ bytes }) => bytes > lackingBytes);
 }

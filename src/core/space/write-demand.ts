@@ -7,7 +7,7 @@ const SAMPLE_MS = 1_000;
 
 interface NodeReport {
   readonly usedBytes: number;
-  /** Since the start of the node. A node of version 0.2 does not count them. */
+  /** Since the start of the node. */
   readonly refusedPuts: number | undefined;
 }
 
@@ -20,9 +20,9 @@ export class WriteDemand {
   #last: NodeReport | undefined;
   #refusedMs = Number.NEGATIVE_INFINITY;
 
-  /** The time of the last put that lacked room. Undefined if the node does not tell. */
-  get refusedMs(): number | undefined {
-    return this.#last?.refusedPuts === undefined ? undefined : this.#refusedMs;
+  /** The time of the last put that lacked room. */
+  get refusedMs(): number {
+    return this.#refusedMs;
   }
 
   note(report: NodeReport, nowMs: number): void {

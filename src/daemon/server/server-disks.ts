@@ -6,7 +6,6 @@ import { defined } from '../../base/assert.ts';
 import { type DiskHealth, DiskUse } from '../../gen/ringfs/v1/health.ts';
 import { ThreadProbe } from '../../io/disk-probe/thread-probe.ts';
 import { ReserveFile, type ReserveFileComponents } from '../../io/os/reserve-file.ts';
-import type { DiskWatch } from '../../ports/disk-watch.ts';
 import type { OwnDisk } from '../../ports/own-disk.ts';
 import { WatchedDisk } from '../../server/disks/watched-disk.ts';
 import { StartStoppedError } from './first-start.ts';
@@ -16,7 +15,7 @@ type StoringRole = 'meta' | 'block';
 const USES = { meta: DiskUse.METADATA, block: DiskUse.BLOCKS } as const;
 
 /** The disks of the roles of a server. Each disk has one reserve file and one watch. */
-export class ServerDisks implements DiskWatch {
+export class ServerDisks {
   readonly #components: ReserveFileComponents;
   readonly #reserves: ReserveFile[] = [];
   readonly #abort = new AbortController();

@@ -1,6 +1,9 @@
 import type { BinaryWriter } from '@bufbuild/protobuf/wire';
 import type { Codec } from '../../core/encode.ts';
 
+/** A client sends this header with a stream if it understands reports of progress. */
+export const PROGRESS_HEADER = 'ringfs-progress';
+
 /** A generated message type, with what a stream needs to know of it. */
 export interface MessageCodec<T> extends Codec<T> {
   /**

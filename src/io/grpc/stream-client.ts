@@ -13,6 +13,7 @@ import type { TlsKeys } from '../../ports/transport-keys.ts';
 import { SystemTimers } from '../os/system-timers.ts';
 import { frameClientCall } from '../unstable/grpc-framing.ts';
 import type { MessageCodec } from './codec.ts';
+import { PROGRESS_HEADER } from './codec.ts';
 import type { CallStatus } from './connection-problem.ts';
 import { FrameWriter } from './frame-writer.ts';
 import { frameOf } from './frames.ts';
@@ -21,7 +22,6 @@ import { CallStream, type MessageStream } from './message-stream.ts';
 import { openCall } from './open-call.ts';
 import { type OpenClient, openClient } from './open-client.ts';
 import { PendingCalls } from './pending-calls.ts';
-import { PROGRESS_HEADER } from './progress-header.ts';
 import { type Endpoints, endpointsOf, targetOf } from './resolved-target.ts';
 
 const CONNECT_TIMEOUT_MS = 2_000;

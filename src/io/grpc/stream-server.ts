@@ -8,13 +8,13 @@ import { GivenUpError } from '../../ports/rpc.ts';
 import { STREAM_RESERVED_BYTES_MAX, STREAM_UNSENT_BYTES_MAX, STREAM_UNSENT_BYTES_PAUSE } from '../limits.ts';
 import { memoryBudget } from '../os/memory-budget.ts';
 import type { MessageCodec } from './codec.ts';
+import { PROGRESS_HEADER } from './codec.ts';
 import { FrameWriter } from './frame-writer.ts';
 import { frameOf } from './frames.ts';
 import type { MessageReader } from './message-reader.ts';
 import { acceptCall, type ServedCall } from './open-call.ts';
 import { type Identify, peerPrincipal } from './peer-principal.ts';
 import { PendingReply } from './pending-reply.ts';
-import { PROGRESS_HEADER } from './progress-header.ts';
 import { REQUEST_OVERHEAD_BYTES, RequestBudget, StreamShare } from './request-budget.ts';
 
 export type StreamMessage = RpcMessage & { body?: unknown };

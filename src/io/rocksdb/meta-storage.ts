@@ -10,6 +10,7 @@ import { fileError, fileSystemSpace, folderBytes } from '../os/disk-usage.ts';
 import { openScratchFile } from '../os/scratch-file.ts';
 import { writeStateFile } from '../os/state-file.ts';
 import { syncDirectory } from '../os/sync-directory.ts';
+import { ifGone } from '../os/system-errors.ts';
 import { LogFolder } from '../wal/log-folder.ts';
 import { finishInterruptedCloses } from './interrupted-close.ts';
 import { openLogIn } from './log-in-files.ts';
@@ -160,17 +161,11 @@ class RocksMetaStorage implements MetaStorage {
   }
 
   async current(): Promise<string | undefined> {
-    let text: string;
-    try {
-      text = await readFile(join(this.location, 'CURRENT'), 'utf8');
-    } catch (error) {
-      if ((error as NodeJS.ErrnoException).code === 'ENOENT') return undefined;
-      throw fileError(error);
-    }
+    const file = join(this.location, 'CURRENT');
+    const text = await this.#files(() => readFile(file, 'utf8').catch(ifGone(undefined)));
+    if (text === undefined) return undefined;
     const folder = text.trim();
-    if (!FOLDER_NAME.test(folder)) {
-      throw new KvDamagedError(`${join(this.location, 'CURRENT')} does not name a state`);
-    }
+    if (!FOLDER_NAME.test(folder)) throw new KvDamagedError(`${file} does not name a state`);
     return nameOf(folder);
   }
 

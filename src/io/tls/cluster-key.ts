@@ -7,15 +7,13 @@ import {
   sign,
 } from 'node:crypto';
 import { type Principal, uriOf } from '../../core/rules/access.ts';
-import type { KeyWrap } from '../../ports/key-wrap.ts';
-import type { TlsIdentity } from '../../ports/transport-keys.ts';
+import type { KeyWrap, TlsIdentity } from '../../ports/transport-keys.ts';
+import { formatClientToken, formatLinkSecret, parseClientToken, parseLinkSecret } from './bearer-secrets.ts';
 import { type Authority, type CertificateDraft, fingerprintOf, issueCertificate } from './certificate.ts';
-import { formatClientToken, parseClientToken } from './client-token.ts';
 import { isContentKey } from './content-key.ts';
 import { KeyError } from './key-error.ts';
 import { whyNoKey } from './key-text.ts';
 import { keyWrapOf } from './key-wrap.ts';
-import { formatLinkSecret, parseLinkSecret } from './link-secret.ts';
 
 /**
  * The key of a cluster: `rfs1.` and 32 random bytes in base64url. Every server derives the same

@@ -1,6 +1,5 @@
 import { createPublicKey, type KeyObject, randomBytes, verify, X509Certificate } from 'node:crypto';
-import type { KeyWrap } from '../../ports/key-wrap.ts';
-import type { TlsKeys } from '../../ports/transport-keys.ts';
+import type { KeyWrap, TlsKeys } from '../../ports/transport-keys.ts';
 import { type CertificateDraft, draftCertificate, fingerprintOf } from './certificate.ts';
 import {
   AUTHORITY_FROM,

@@ -22,7 +22,7 @@ const KNOWN: Naming = { name: 'guest', account: { uid: 1, groups: [2, 30], isOrd
 const SERVICE: Naming = { name: 'guest', account: { uid: 1, groups: [2, 30], isOrdinary: false } };
 
 const notice = (before: Grant | undefined, granted: Grant): string =>
-  rightsNotice('guest', { before, wanted: granted, granted });
+  rightsNotice('guest', { before, granted });
 const wanted = (before: Grant | undefined, flags: RightsFlags, naming = KNOWN): Grant =>
   grantOf(wantedRights(before, flags, naming));
 
@@ -101,12 +101,8 @@ describe('the rights of a new key', () => {
     assert.match(notice(PERSON, wanted(PERSON, { groups: [] })), /^guest may read and write as 1:2; before/);
   });
 
-  it('are not handed out if the leader has chosen another directory than the one to keep', () => {
+  it('count as more if another directory has the same path', () => {
     const granted = { ...LIMITED, subtree: { path: '/public', ino: 8 } };
-    assert.throws(
-      () => rightsNotice('guest', { before: LIMITED, wanted: LIMITED, granted }),
-      cliError(/--path/),
-    );
     assert.match(notice(LIMITED, granted), /^MORE RIGHTS: .*another directory of that name/);
   });
 });

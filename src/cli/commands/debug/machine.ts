@@ -73,7 +73,7 @@ export async function addMounts(bundle: Bundle, mounts: readonly MountEntry[]): 
 async function inspected(bundle: Bundle, mount: MountEntry): Promise<object> {
   const inspector = await MountInspector.connect(mount, timers);
   if (inspector === undefined) {
-    throw new Error('its process has died, is of RingFS 0.1, or is of another user');
+    throw new Error('its process has died, or is of another user');
   }
   try {
     const description = await inspector.describe();

@@ -70,7 +70,7 @@ async function inspectorOf(mount: MountEntry): Promise<MountInspector> {
   if (inspector !== undefined) return inspector;
   throw new CliError(
     `the process of ${mountPoint} cannot be reached`,
-    'it is of RingFS 0.1, runs in another container, or has died; mount again',
+    'it runs in another container, or has died; mount again',
   );
 }
 

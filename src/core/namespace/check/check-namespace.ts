@@ -1,16 +1,17 @@
 import { versionRefusal } from '../../../base/format-version.ts';
 import { ROOT_INO } from '../../../base/ids.ts';
+import { readSnapshot } from '../history/read.ts';
 import { inodeKey, TABLE } from '../keys.ts';
 import { NAMESPACE_VERSIONS } from '../level.ts';
+import { SHOWN_SNAPSHOT } from '../mirror/row.ts';
 import { readCluster, readCounters } from '../read.ts';
-import { BLOCK_NODE, CLIENTS, DESCENT, LAST_BACKUPS, RECLAIM } from '../rows.ts';
+import { BLOCK_NODE, CLIENTS, DESCENT, LAST_BACKUPS, MIRROR, RECLAIM } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { checkBlocks, checkChunkIndex } from './content.ts';
-import type { OnFinding } from './finding.ts';
+import type { CheckContext, OnFinding } from './finding.ts';
 import { checkGrants } from './grants.ts';
 import { checkPast, checkSnapshots } from './history.ts';
 import { checkJournal } from './journal.ts';
-import { checkMirror } from './mirror.ts';
 import { type Scratch, ScratchWriter } from './scratch.ts';
 import { checkSessions } from './sessions.ts';
 import { rowsOf } from './streams.ts';
@@ -37,40 +38,40 @@ export async function checkNamespace(
   scratch: Scratch,
   onFinding: OnFinding,
 ): Promise<NamespaceSums> {
-  const writer = new ScratchWriter(scratch);
+  const ctx = { source, scratch, writer: new ScratchWriter(scratch), onFinding };
   let treeFindings = 0;
   const onTreeFinding: OnFinding = (finding) => {
     treeFindings++;
     onFinding(finding);
   };
-  await sortLinks(source, writer, onTreeFinding);
-  const sums = await checkInodes(source, scratch, writer, onTreeFinding);
-  await checkReachable(scratch, writer, onTreeFinding);
-  await checkChunkIndex(source, scratch, onFinding);
-  const pastRows = await checkPast(source, writer, onFinding);
-  const { blocks, blockBytes, heldBytes } = await checkBlocks(source, scratch, writer, onFinding);
-  await checkSnapshots(source, { pastRows, heldBytes }, onFinding);
-  const sessions = await checkSessions(source, scratch, writer, onFinding);
-  await checkGrants(source, onFinding);
-  await checkJournal(source, onFinding);
-  await checkTiers(source, onFinding);
-  await checkMirror(source, onFinding);
+  const ofTree = { ...ctx, onFinding: onTreeFinding };
+  await sortLinks(ofTree);
+  const sums = await checkInodes(ofTree);
+  await checkReachable(ofTree);
+  await checkChunkIndex(ctx);
+  const pastRows = await checkPast(ctx);
+  const { blocks, blockBytes, heldBytes } = await checkBlocks(ctx);
+  await checkSnapshots(ctx, { pastRows, heldBytes });
+  const sessions = await checkSessions(ctx);
+  await checkGrants(ctx);
+  await checkJournal(ctx);
+  await checkTiers(ctx);
+  await checkMirror(ctx);
   // A recount of damaged inodes would only repeat their findings.
-  if (treeFindings === 0) await checkUsage(source, scratch, writer, onFinding);
+  if (treeFindings === 0) await checkUsage(ctx);
   // These rows only have to be decodable.
   for await (const _ of rowsOf(source, TABLE.blockNode, BLOCK_NODE, onFinding));
   for await (const _ of rowsOf(source, TABLE.clients, CLIENTS, onFinding));
   for await (const _ of rowsOf(source, TABLE.descent, DESCENT, onFinding));
   for await (const _ of rowsOf(source, TABLE.lastBackups, LAST_BACKUPS, onFinding));
   for await (const _ of rowsOf(source, TABLE.reclaim, RECLAIM, onFinding));
-  await checkCluster(source, { ...sums, blockBytes }, onFinding);
+  await checkCluster(ctx, { ...sums, blockBytes });
   return { ...sums, blocks, sessions, unknownTables: await unknownTables(source) };
 }
 
 async function checkCluster(
-  source: RowSource,
+  { source, onFinding }: CheckContext,
   sums: TreeSums & { readonly blockBytes: number },
-  onFinding: OnFinding,
 ): Promise<void> {
   const cluster = await readCluster(source);
   if (cluster === undefined) {
@@ -110,4 +111,16 @@ async function unknownTables(source: RowSource): Promise<number[]> {
     for await (const _ of source.scan(range)) found.push(table);
   }
   return found;
+}
+
+/** A standby must have the snapshot that it shows. */
+async function checkMirror({ source, onFinding }: CheckContext): Promise<void> {
+  for await (const { value } of rowsOf(source, TABLE.mirror, MIRROR, onFinding)) {
+    const moment = (await readSnapshot(source, SHOWN_SNAPSHOT))?.moment ?? 0;
+    if (moment === value.shown) continue;
+    onFinding({
+      check: 'mirror',
+      detail: `it shows the moment ${value.shown}, and has a snapshot of ${moment}`,
+    });
+  }
 }

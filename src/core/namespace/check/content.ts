@@ -8,8 +8,7 @@ import { readU32, readU64, TABLE } from '../keys.ts';
 import { EXTENTS_PER_LONG_CHUNK_MAX } from '../limits.ts';
 import { isSparse } from '../packs.ts';
 import { BITMAP, BLOCK, CHUNK, CONDEMNED, SPARSE_PACK } from '../rows.ts';
-import type { RowSource } from '../types.ts';
-import type { OnFinding } from './finding.ts';
+import type { CheckContext, OnFinding } from './finding.ts';
 import { type Scratch, type ScratchWriter, scratchKey, TAG, tagRange, u32s } from './scratch.ts';
 import { fold, join, type Keyed, rowsOf, taggedRows } from './streams.ts';
 
@@ -29,11 +28,11 @@ const INO_BYTES = 8;
  * The total content of each inode that has any. Also writes to scratch what the block rows and the
  * index rows must contain.
  */
-export async function* contentByInode(
-  source: RowSource,
-  writer: ScratchWriter,
-  onFinding: OnFinding,
-): AsyncIterableIterator<Keyed<ContentSum>> {
+export async function* contentByInode({
+  source,
+  writer,
+  onFinding,
+}: CheckContext): AsyncIterableIterator<Keyed<ContentSum>> {
   const index = new IndexBuilder(writer);
   const checked = async function* (): AsyncIterableIterator<Keyed<Chunk>> {
     for await (const row of rowsOf(source, TABLE.chunk, CHUNK, onFinding)) {
@@ -163,11 +162,7 @@ class IndexBuilder {
 /**
  * Compares the index rows with the chunks. Call it after contentByInode has streamed to its end.
  */
-export async function checkChunkIndex(
-  source: RowSource,
-  scratch: Scratch,
-  onFinding: OnFinding,
-): Promise<void> {
+export async function checkChunkIndex({ source, scratch, onFinding }: CheckContext): Promise<void> {
   const tables = [
     { table: TABLE.chunkPage, tag: TAG.chunkPage },
     { table: TABLE.chunkPages, tag: TAG.chunkPages },
@@ -209,11 +204,9 @@ interface BlockUse {
  * blocks that have only holds.
  */
 export async function checkBlocks(
-  source: RowSource,
-  scratch: Scratch,
-  writer: ScratchWriter,
-  onFinding: OnFinding,
+  ctx: CheckContext,
 ): Promise<{ readonly blocks: number; readonly blockBytes: number; readonly heldBytes: number }> {
+  const { source, scratch, writer, onFinding } = ctx;
   const uses = fold(
     taggedRows(scratch, tagRange(TAG.blockUse)),
     BLOCK_ID_BYTES,
@@ -253,7 +246,7 @@ export async function checkBlocks(
     }
   }
   await writer.flush();
-  await checkCondemned(source, scratch, onFinding);
+  await checkCondemned(ctx);
   return { blocks, blockBytes, heldBytes };
 }
 
@@ -308,7 +301,7 @@ function packProblem({ pack, length }: BlockRow, packedBytes: number, isListed: 
   return `${counted} of ${length} bytes are used, and it is ${isListed ? '' : 'not '}listed as sparse`;
 }
 
-async function checkCondemned(source: RowSource, scratch: Scratch, onFinding: OnFinding): Promise<void> {
+async function checkCondemned({ source, scratch, onFinding }: CheckContext): Promise<void> {
   const rows = join({
     stored: rowsOf(source, TABLE.condemned, CONDEMNED, onFinding),
     wanted: taggedRows(scratch, tagRange(TAG.condemned)),

@@ -1,3 +1,6 @@
+import type { RowSource } from '../types.ts';
+import type { Scratch, ScratchWriter } from './scratch.ts';
+
 /**
  * One contradiction in the rows of a state. `check` names the broken rule. The other fields say
  * where.
@@ -15,3 +18,11 @@ export interface Finding {
 }
 
 export type OnFinding = (finding: Finding) => void;
+
+/** The rows under check, the store in which checks sort, and where they report. */
+export interface CheckContext {
+  readonly source: RowSource;
+  readonly scratch: Scratch;
+  readonly writer: ScratchWriter;
+  readonly onFinding: OnFinding;
+}

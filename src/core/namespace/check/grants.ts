@@ -1,25 +1,24 @@
 import type { DelegationRow, SessionGrantsRow } from '../../../gen/ringfs/v1/rows.ts';
 import { delegationKey, readU64, sessionGrantsKey, sessionKey, TABLE } from '../keys.ts';
 import { DELEGATION, SESSION_GRANTS } from '../rows.ts';
-import type { RowSource } from '../types.ts';
-import type { OnFinding } from './finding.ts';
+import type { CheckContext } from './finding.ts';
 import { rowsOf } from './streams.ts';
 
 /** Checks that the delegation rows and the lists of the sessions agree. */
-export async function checkGrants(source: RowSource, onFinding: OnFinding): Promise<void> {
+export async function checkGrants(ctx: CheckContext): Promise<void> {
+  const { source, onFinding } = ctx;
   for await (const { key, value } of rowsOf(source, TABLE.sessionGrants, SESSION_GRANTS, onFinding)) {
-    await checkSessionGrants(source, readU64(key, 0), value, onFinding);
+    await checkSessionGrants(ctx, readU64(key, 0), value);
   }
   for await (const { key, value } of rowsOf(source, TABLE.delegation, DELEGATION, onFinding)) {
-    await checkDelegation(source, readU64(key, 0), value, onFinding);
+    await checkDelegation(ctx, readU64(key, 0), value);
   }
 }
 
 async function checkSessionGrants(
-  source: RowSource,
+  { source, onFinding }: CheckContext,
   session: number,
   { delegated }: SessionGrantsRow,
-  onFinding: OnFinding,
 ): Promise<void> {
   if ((await source.get(sessionKey(session))) === undefined) {
     onFinding({ check: 'delegations', session, detail: 'a session that does not exist has delegations' });
@@ -32,10 +31,9 @@ async function checkSessionGrants(
 }
 
 async function checkDelegation(
-  source: RowSource,
+  { source, onFinding }: CheckContext,
   ino: number,
   { session }: DelegationRow,
-  onFinding: OnFinding,
 ): Promise<void> {
   const grants = await source.get(sessionGrantsKey(session));
   if (grants !== undefined && SESSION_GRANTS.decode(grants).delegated.includes(ino)) return;

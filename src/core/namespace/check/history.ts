@@ -15,18 +15,15 @@ import { findAttrs, knownBlocks } from '../read.ts';
 import { ATTR, BLOCK, CHUNK, DENTRY, MOMENT, RETENTIONS, SCHEDULE, SNAPSHOT } from '../rows.ts';
 import type { RowSource } from '../types.ts';
 import { checkChunk } from './content.ts';
-import type { OnFinding } from './finding.ts';
-import { type ScratchWriter, TAG, u32s } from './scratch.ts';
+import type { CheckContext } from './finding.ts';
+import { TAG, u32s } from './scratch.ts';
 import { rowsOf } from './streams.ts';
 
 /** Checks the rows of snapshots and of the past. */
 
 /** Returns the number of rows of the past. Also writes to scratch which holds the blocks have. */
-export async function checkPast(
-  source: RowSource,
-  writer: ScratchWriter,
-  onFinding: OnFinding,
-): Promise<number> {
+export async function checkPast(ctx: CheckContext): Promise<number> {
+  const { source, writer, onFinding } = ctx;
   // `checkSnapshots` reports a row that cannot be read.
   const snapshots = await listSnapshots(source).catch(() => []);
   const scopes = new Scopes(source);
@@ -37,18 +34,18 @@ export async function checkPast(
       count++;
       try {
         const lifetime = lifetimeOf(key, value);
-        if (table === TABLE.hold) await noteHold(source, writer, key);
+        if (table === TABLE.hold) await noteHold(ctx, key);
         if (table !== TABLE.pastInode) continue;
         const snapshot = await firstThatHas(snapshots, scopes, lifetime);
         const attr = ATTR.decode(value);
-        if (snapshot !== undefined) await checkVersion(source, snapshot, attr, onFinding);
+        if (snapshot !== undefined) await checkVersion(ctx, snapshot, attr);
         // A directory can have a version for each second, and each check reads all its old entries.
         const moment =
           snapshot || checkedDirectory === attr.ino ? undefined : await momentAfter(source, lifetime.born);
         if (moment === undefined || !covers(lifetime, moment.index)) continue;
         if (isDirectory(attr)) checkedDirectory = attr.ino;
         // A moment may have gaps, as a snapshot may after a purge.
-        await checkVersion(source, { ...snapshotOfMoment(moment), purged: true }, attr, onFinding);
+        await checkVersion(ctx, { ...snapshotOfMoment(moment), purged: true }, attr);
       } catch (error) {
         const why = error instanceof Error ? error.message : String(error);
         onFinding({ check: 'unreadable-row', detail: `row ${toHex(key)} cannot be checked: ${why}` });
@@ -59,7 +56,7 @@ export async function checkPast(
   return count;
 }
 
-async function noteHold(source: RowSource, writer: ScratchWriter, key: Uint8Array): Promise<void> {
+async function noteHold({ source, writer }: CheckContext, key: Uint8Array): Promise<void> {
   const id = blockIdOfHoldKey(key);
   const row = await source.get(blockKey(id));
   const byBlock = concatBytes([Uint8Array.of(TAG.hold), id, key.subarray(1, 9)]);
@@ -84,10 +81,9 @@ async function firstThatHas(
  * present.
  */
 async function checkVersion(
-  source: RowSource,
+  { source, onFinding }: CheckContext,
   { name, moment, purged }: Snapshot,
   attr: Attr,
-  onFinding: OnFinding,
 ): Promise<void> {
   const { ino } = attr;
   const view = new View(source, moment);
@@ -142,9 +138,8 @@ async function blocksNotKept(source: RowSource, { extents }: Chunk): Promise<Set
 
 /** Checks the directory of each snapshot, the moments, and the totals. */
 export async function checkSnapshots(
-  source: RowSource,
+  { source, onFinding }: CheckContext,
   found: { readonly pastRows: number; readonly heldBytes: number },
-  onFinding: OnFinding,
 ): Promise<void> {
   const totals = await readHistory(source);
   const sums = { ...found, snapshots: 0, schedules: 0, moments: 0, keepSeconds: 0 };

@@ -6,14 +6,13 @@ import { readHistory } from '../history/read.ts';
 import { clientOf } from '../journal/read.ts';
 import { numberOfKey, TABLE, tableRange } from '../keys.ts';
 import { AUTHOR, JOURNAL } from '../rows.ts';
-import type { RowSource } from '../types.ts';
-import type { OnFinding } from './finding.ts';
+import type { CheckContext } from './finding.ts';
 
 /** Sessions that were found, so that each is looked up about once. */
 const SESSIONS_REMEMBERED_MAX = 4_096;
 
 /** Checks the rows of the journal, the names of their sessions, and the total. */
-export async function checkJournal(source: RowSource, onFinding: OnFinding): Promise<void> {
+export async function checkJournal({ source, onFinding }: CheckContext): Promise<void> {
   const sessions = new LruMap<number, true>(SESSIONS_REMEMBERED_MAX);
   // Older rows only wait for their deletion.
   const horizon = (await momentAfter(source, 0).catch(() => undefined))?.index ?? Number.POSITIVE_INFINITY;

@@ -6,9 +6,8 @@ import { lockOf } from '../locks/inode-locks.ts';
 import { conflicts, type Lock } from '../locks/ranges.ts';
 import { lockBucket } from '../locks/session-locks.ts';
 import { ANSWER, LOCK, LOCK_WAITER, LOCKED_INODES, NONCE, SESSION } from '../rows.ts';
-import type { RowSource } from '../types.ts';
-import type { OnFinding } from './finding.ts';
-import { type Scratch, type ScratchWriter, scratchKey, TAG, tagRange, u32s } from './scratch.ts';
+import type { CheckContext, OnFinding } from './finding.ts';
+import { scratchKey, TAG, tagRange, u32s } from './scratch.ts';
 import { fold, join, type Keyed, rowsOf, taggedRows } from './streams.ts';
 
 /** Checks sessions, their answers and nonces, and locks with their three indexes. */
@@ -22,18 +21,14 @@ interface Answers {
 }
 
 /** Returns the number of sessions. */
-export async function checkSessions(
-  source: RowSource,
-  scratch: Scratch,
-  writer: ScratchWriter,
-  onFinding: OnFinding,
-): Promise<number> {
-  await sortLocks(source, writer, onFinding);
+export async function checkSessions(ctx: CheckContext): Promise<number> {
+  const { source, scratch, writer, onFinding } = ctx;
+  await sortLocks(ctx);
   let sessions = 0;
   const rows = join({
     row: rowsOf(source, TABLE.session, SESSION, onFinding),
-    answers: answersBySession(source, onFinding),
-    buckets: bucketsBySession(source, onFinding),
+    answers: answersBySession(ctx),
+    buckets: bucketsBySession(ctx),
     locks: foldPresence(taggedRows(scratch, tagRange(TAG.lockOfSession))),
     waits: foldPresence(taggedRows(scratch, tagRange(TAG.waiterRow))),
   });
@@ -63,9 +58,9 @@ export async function checkSessions(
     }
   }
   await writer.flush();
-  await checkNonces(source, scratch, onFinding);
-  await checkLockIndex(scratch, TAG.lockOfSession, TAG.lockedInode, onFinding);
-  await checkLockIndex(scratch, TAG.waiter, TAG.waiterRow, onFinding);
+  await checkNonces(ctx);
+  await checkLockIndex(ctx, TAG.lockOfSession, TAG.lockedInode);
+  await checkLockIndex(ctx, TAG.waiter, TAG.waiterRow);
   return sessions;
 }
 
@@ -87,10 +82,7 @@ function checkAnswers(
   if (answers.count > SESSION_WINDOW_MAX) report('session-answers', `${answers.count} answers are stored`);
 }
 
-async function* answersBySession(
-  source: RowSource,
-  onFinding: OnFinding,
-): AsyncIterableIterator<Keyed<Answers>> {
+async function* answersBySession({ source, onFinding }: CheckContext): AsyncIterableIterator<Keyed<Answers>> {
   yield* fold(
     rowsOf(source, TABLE.answer, ANSWER, onFinding),
     NUMBER_BYTES,
@@ -102,10 +94,10 @@ async function* answersBySession(
   );
 }
 
-async function* bucketsBySession(
-  source: RowSource,
-  onFinding: OnFinding,
-): AsyncIterableIterator<Keyed<{ bits: number }>> {
+async function* bucketsBySession({
+  source,
+  onFinding,
+}: CheckContext): AsyncIterableIterator<Keyed<{ bits: number }>> {
   yield* fold(
     rowsOf(source, TABLE.lockedInodes, LOCKED_INODES, onFinding),
     NUMBER_BYTES,
@@ -128,7 +120,7 @@ async function* foldPresence(rows: AsyncIterable<Keyed<unknown>>): AsyncIterable
 /**
  * Writes the locks to scratch, sorted by session: once from the lock rows, once from the indexes.
  */
-async function sortLocks(source: RowSource, writer: ScratchWriter, onFinding: OnFinding): Promise<void> {
+async function sortLocks({ source, writer, onFinding }: CheckContext): Promise<void> {
   for await (const { key, value } of rowsOf(source, TABLE.lock, LOCK, onFinding)) {
     const ino = readU64(key, 0);
     let held: Lock[];
@@ -190,7 +182,7 @@ function checkLocks(ino: number, held: Lock[], waiting: readonly Lock[], onFindi
   }
 }
 
-async function checkNonces(source: RowSource, scratch: Scratch, onFinding: OnFinding): Promise<void> {
+async function checkNonces({ source, scratch, onFinding }: CheckContext): Promise<void> {
   const rows = join({
     stored: rowsOf(source, TABLE.nonce, NONCE, onFinding),
     wanted: taggedRows(scratch, tagRange(TAG.nonce)),
@@ -204,10 +196,9 @@ async function checkNonces(source: RowSource, scratch: Scratch, onFinding: OnFin
 }
 
 async function checkLockIndex(
-  scratch: Scratch,
+  { scratch, onFinding }: CheckContext,
   byLocks: number,
   byIndex: number,
-  onFinding: OnFinding,
 ): Promise<void> {
   const rows = join({
     lock: taggedRows(scratch, tagRange(byLocks)),

@@ -5,13 +5,13 @@ import { blockKey, condemnedKey, TABLE } from '../keys.ts';
 import { BLOCK, CONDEMNED, FORM, TIERS } from '../rows.ts';
 import { UseSum } from '../tiers/use.ts';
 import type { RowSource } from '../types.ts';
-import type { OnFinding } from './finding.ts';
+import type { CheckContext } from './finding.ts';
 import { rowsOf } from './streams.ts';
 
 /**
  * Checks the forms against the rows of their blocks, and the totals of the tiers against the forms.
  */
-export async function checkTiers(source: RowSource, onFinding: OnFinding): Promise<void> {
+export async function checkTiers({ source, onFinding }: CheckContext): Promise<void> {
   let { tiers } = NO_TIERS;
   for await (const { value } of rowsOf(source, TABLE.tiers, TIERS, onFinding)) tiers = value.tiers;
   const sums = new Map(tiers.map(({ id }) => [id, new UseSum(undefined)]));

@@ -7,18 +7,9 @@ import { readU32, readU64, TABLE } from '../keys.ts';
 import { ACL_ACCESS_NAME, ACL_DEFAULT_NAME } from '../posix-acl.ts';
 import { lengthOf } from '../reservations.ts';
 import { ATTR, DENTRY, ORPHAN, XATTR, XATTR_NAMES } from '../rows.ts';
-import type { RowSource } from '../types.ts';
 import { type ContentSum, contentByInode } from './content.ts';
-import type { Finding, OnFinding } from './finding.ts';
-import {
-  type Scratch,
-  type ScratchWriter,
-  scratchKey,
-  TAG,
-  tagNumberRange,
-  tagRange,
-  u32s,
-} from './scratch.ts';
+import type { CheckContext, Finding, OnFinding } from './finding.ts';
+import { type Scratch, scratchKey, TAG, tagNumberRange, tagRange, u32s } from './scratch.ts';
 import { fold, join, type Keyed, rowsOf, taggedRows } from './streams.ts';
 
 /**
@@ -62,11 +53,7 @@ const NO_CONTENT: ContentSum = { allocatedBytes: 0, end: 0 };
 /**
  * Writes all entries to scratch, sorted by the inode to which they point. Must be the first step.
  */
-export async function sortLinks(
-  source: RowSource,
-  writer: ScratchWriter,
-  onFinding: OnFinding,
-): Promise<void> {
+export async function sortLinks({ source, writer, onFinding }: CheckContext): Promise<void> {
   for await (const { key, value } of rowsOf(source, TABLE.dentry, DENTRY, onFinding)) {
     const parent = readU64(key, 0);
     await writer.put(scratchKey(TAG.link, [value.ino, parent], key.subarray(INO_BYTES)), u32s(value.type));
@@ -76,12 +63,8 @@ export async function sortLinks(
 }
 
 /** Compares each inode with all other rows about it. */
-export async function checkInodes(
-  source: RowSource,
-  scratch: Scratch,
-  writer: ScratchWriter,
-  onFinding: OnFinding,
-): Promise<TreeSums> {
+export async function checkInodes(ctx: CheckContext): Promise<TreeSums> {
+  const { source, scratch, writer, onFinding } = ctx;
   const sums: TreeSums = {
     inodes: 0,
     directories: 0,
@@ -93,12 +76,12 @@ export async function checkInodes(
   };
   const rows = join({
     attr: rowsOf(source, TABLE.inode, ATTR, onFinding),
-    listing: listings(source, onFinding),
+    listing: listings(ctx),
     links: linksByInode(scratch),
     orphan: rowsOf(source, TABLE.orphan, ORPHAN, onFinding),
     xattrNames: rowsOf(source, TABLE.xattrNames, XATTR_NAMES, onFinding),
-    xattrs: xattrsByInode(source, onFinding),
-    content: contentByInode(source, writer, onFinding),
+    xattrs: xattrsByInode(ctx),
+    content: contentByInode(ctx),
   });
   for await (const { key, attr, ...rest } of rows) {
     const ino = readU64(key, 0);
@@ -121,7 +104,7 @@ export async function checkInodes(
   return sums;
 }
 
-async function* listings(source: RowSource, onFinding: OnFinding): AsyncIterableIterator<Keyed<Listing>> {
+async function* listings({ source, onFinding }: CheckContext): AsyncIterableIterator<Keyed<Listing>> {
   yield* fold(
     rowsOf(source, TABLE.dentry, DENTRY, onFinding),
     INO_BYTES,
@@ -160,10 +143,10 @@ async function* linksByInode(scratch: Scratch): AsyncIterableIterator<Keyed<Link
   );
 }
 
-async function* xattrsByInode(
-  source: RowSource,
-  onFinding: OnFinding,
-): AsyncIterableIterator<Keyed<Uint8Array[]>> {
+async function* xattrsByInode({
+  source,
+  onFinding,
+}: CheckContext): AsyncIterableIterator<Keyed<Uint8Array[]>> {
   yield* fold(
     rowsOf(source, TABLE.xattr, XATTR, onFinding),
     INO_BYTES,
@@ -303,11 +286,7 @@ function xattrProblems(attr: Attr, { xattrNames, xattrs = [] }: AboutInode, expe
  * Reports directories that cannot be reached from the root. The search is breadth-first, and keeps
  * each level in scratch. Call it after checkInodes.
  */
-export async function checkReachable(
-  scratch: Scratch,
-  writer: ScratchWriter,
-  onFinding: OnFinding,
-): Promise<void> {
+export async function checkReachable({ scratch, writer, onFinding }: CheckContext): Promise<void> {
   await writer.put(scratchKey(TAG.depth, [0, ROOT_INO]), u32s());
   await writer.put(scratchKey(TAG.reached, [ROOT_INO]), u32s());
   await writer.flush();

@@ -3,28 +3,23 @@ import { isDirectory } from '../../../base/posix.ts';
 import { QuotaKind, type Usage, type UsageStateRow } from '../../../gen/ringfs/v1/usage.ts';
 import { readU64, TABLE } from '../keys.ts';
 import { ATTR, DIRECTORY_USAGE, OWNER_USAGE, QUOTA, USAGE_QUEUE, USAGE_STATE } from '../rows.ts';
-import type { RowSource } from '../types.ts';
 import { Charges, isZero, noUsage, plus } from '../usage/charge.ts';
 import { isCounted, queueLength } from '../usage/tables.ts';
-import type { OnFinding } from './finding.ts';
-import { type Scratch, type ScratchWriter, scratchKey, TAG, tagRange } from './scratch.ts';
+import type { CheckContext } from './finding.ts';
+import { type Scratch, scratchKey, TAG, tagRange } from './scratch.ts';
 import { fold, join, type Keyed, rowsOf, taggedRows } from './streams.ts';
 
 /** Partial sums that are kept in memory before they go to the scratch store. */
 const PARTS_IN_MEMORY_MAX = 4096;
 
 /** Compares the rows of usage with a recount. */
-export async function checkUsage(
-  source: RowSource,
-  scratch: Scratch,
-  writer: ScratchWriter,
-  onFinding: OnFinding,
-): Promise<void> {
+export async function checkUsage(ctx: CheckContext): Promise<void> {
+  const { source, scratch, writer, onFinding } = ctx;
   let state: UsageStateRow | undefined;
   for await (const { value } of rowsOf(source, TABLE.usageState, USAGE_STATE, onFinding)) state = value;
-  if (state !== undefined) await recount(source, writer, state);
-  await sortQueue(source, writer, state, onFinding);
-  await sortQuotas(source, writer, state, onFinding);
+  if (state !== undefined) await recount(ctx, state);
+  await sortQueue(ctx, state);
+  await sortQuotas(ctx, state);
   await writer.flush();
   const directories = join({
     row: rowsOf(source, TABLE.directoryUsage, DIRECTORY_USAGE, onFinding),
@@ -56,7 +51,7 @@ export async function checkUsage(
 }
 
 /** Writes the parts of each sum to the scratch store. Other checks report unreadable rows. */
-async function recount(source: RowSource, writer: ScratchWriter, state: UsageStateRow): Promise<void> {
+async function recount({ source, writer }: CheckContext, state: UsageStateRow): Promise<void> {
   let charges = new Charges();
   let part = 0;
   const spill = async (): Promise<void> => {
@@ -84,10 +79,8 @@ async function recount(source: RowSource, writer: ScratchWriter, state: UsageSta
 }
 
 async function sortQueue(
-  source: RowSource,
-  writer: ScratchWriter,
+  { source, writer, onFinding }: CheckContext,
   state: UsageStateRow | undefined,
-  onFinding: OnFinding,
 ): Promise<void> {
   let inside = 0;
   let all = 0;
@@ -106,10 +99,8 @@ async function sortQueue(
 }
 
 async function sortQuotas(
-  source: RowSource,
-  writer: ScratchWriter,
+  { source, writer, onFinding }: CheckContext,
   state: UsageStateRow | undefined,
-  onFinding: OnFinding,
 ): Promise<void> {
   let count = 0;
   for await (const { value } of rowsOf(source, TABLE.quota, QUOTA, onFinding)) {

@@ -1,8 +1,8 @@
 import { checkName, isDirectory } from '../../../base/posix.ts';
 import type { OpResult, RemoveDir } from '../../../gen/ringfs/v1/namespace.ts';
 import { type CommitContext, fail } from '../context.ts';
-import { dentryKey, inodeKey } from '../keys.ts';
 import type { NameOperation } from '../operation.ts';
+import { unlink } from './unlink.ts';
 
 /** rmdir(2). */
 function apply(ctx: CommitContext, op: RemoveDir): OpResult {
@@ -20,12 +20,4 @@ function apply(ctx: CommitContext, op: RemoveDir): OpResult {
   return { ino: attr.ino, offset: 0 };
 }
 
-export const removeDir: NameOperation<RemoveDir> = {
-  subject: 'names',
-  apply,
-  rows: ({ parent, name }) => [inodeKey(parent), dentryKey(parent, name)],
-  changes: ({ parent }) => [parent],
-  entries: (op) => [op],
-  changesTargets: true,
-  makes: () => undefined,
-};
+export const removeDir: NameOperation<RemoveDir> = { ...unlink, apply };

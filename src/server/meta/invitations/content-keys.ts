@@ -3,7 +3,7 @@ import { LEVEL, levelOf } from '../../../core/namespace/level.ts';
 import { readCluster } from '../../../core/namespace/read.ts';
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
 import { Chore, type ChoreComponents } from '../../../ports/chore.ts';
-import type { KeyWrap } from '../../../ports/key-wrap.ts';
+import type { KeyWrap } from '../../../ports/transport-keys.ts';
 import { proposeCommand } from '../replica/propose.ts';
 import type { Replica } from '../replica/replica.ts';
 import { clusterTime } from '../requests/context.ts';

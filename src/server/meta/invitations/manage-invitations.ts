@@ -4,7 +4,7 @@ import { readCluster } from '../../../core/namespace/read.ts';
 import type { Invitations, InvitationsRequest } from '../../../gen/ringfs/v1/admin.ts';
 import type { Invitation } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
-import type { KeyWrap } from '../../../ports/key-wrap.ts';
+import type { KeyWrap } from '../../../ports/transport-keys.ts';
 import { checkGrant } from '../replica/check-level.ts';
 import { directoryAt } from '../replica/directory-at.ts';
 import { proposeOrFail } from '../replica/propose.ts';

@@ -101,7 +101,6 @@ describe('the risks of a cluster', () => {
   const weak: readonly (readonly [Layout, RegExp, number])[] = [
     [{ voters: 3, s2: { lagMs: 4_000 } }, /s2 is 1 entry behind.*\none more failure/, 0],
     [{ voters: 5, s2: { lagMs: 4_000, recentlyActive: false } }, /^s2 does not answer the leader[^\n]*$/, 1],
-    [{ voters: 3, s2: { lagMs: undefined, recentlyActive: false } }, /s2 does not answer/, 0],
     [{ voters: 3, s2: { state: 'snapshot' } }, /s2 is receiving a snapshot/, 0],
     [{ voters: 3, down: ['s3'] }, /one more failure.*\nthe copies on block node s3 are out of reach/, 0],
     [

@@ -3,9 +3,8 @@ import { cpSync, mkdirSync, mkdtempSync, readdirSync, renameSync, rmSync, writeF
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { describe, it, type TestContext } from 'node:test';
-import { deviceWrites } from '../../../../src/io/disk-probe/device-writes.ts';
 import { PROBE_FILE, ProbeFile } from '../../../../src/io/disk-probe/probe-file.ts';
-import { ThreadProbe } from '../../../../src/io/disk-probe/thread-probe.ts';
+import { deviceWrites, ThreadProbe } from '../../../../src/io/disk-probe/thread-probe.ts';
 import type { ProbeResult } from '../../../../src/ports/disk-probe.ts';
 
 function folders(t: TestContext): { readonly disk: string; readonly other: string; readonly away: string } {

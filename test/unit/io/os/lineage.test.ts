@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { readdirSync } from 'node:fs';
 import { it } from 'node:test';
-import { lineageOf } from '../../../../src/io/os/lineage.ts';
+import { lineageOf } from '../../../../src/io/os/thread-status.ts';
 
 it('the lineage of a thread begins with its process and the parent of that', () => {
   const threads = readdirSync('/proc/self/task').map(Number);

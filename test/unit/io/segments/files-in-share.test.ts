@@ -3,7 +3,7 @@ import { describe, it } from 'node:test';
 import { setImmediate } from 'node:timers/promises';
 import { PoolShare } from '../../../../src/io/os/pool-share.ts';
 import type { SegmentFile, SegmentFiles } from '../../../../src/io/segments/files.ts';
-import { filesInShare } from '../../../../src/io/segments/files-in-share.ts';
+import { filesInShare } from '../../../../src/io/segments/open-block-store.ts';
 
 describe('the files of a hung disk', () => {
   it('leave threads of the pool to the rest of the process', async () => {

@@ -22,8 +22,6 @@ class Scene {
   readonly hashedBy: string[] = [];
   /** A put has arrived at a node. The function may change it. */
   onPut: (node: string, put: PutBlock) => void = () => undefined;
-  /** These nodes know neither leaf hashes in a put nor reports of a check, as those of 0.3.0. */
-  readonly old = new Set<string>();
 
   private constructor(replicas: number) {
     this.cluster = new BlockCluster({
@@ -41,8 +39,7 @@ class Scene {
           onClose: () => handler.onClose(),
           onRequest: (body, progress, memory) => {
             if (body.$case === 'put') this.onPut(name, body.value);
-            if (body.$case === 'put' && this.old.has(name)) body.value.leafHashes = undefined;
-            return handler.onRequest(body, this.old.has(name) ? undefined : progress, memory);
+            return handler.onRequest(body, progress, memory);
           },
         };
       },
@@ -165,18 +162,6 @@ describe('the check of a large block', () => {
       assert.equal(await scene.put(BLOCK), BlockErrorCode.NO_QUORUM);
       assert.deepEqual([scene.hashedBy, await scene.copies(BLOCK)], [['b', 'a'], { a: true }]);
     }));
-
-  for (const old of ['a', 'b']) {
-    it(`works if ${old} is a node of 0.3.0`, () =>
-      Scene.run('ab', async (scene) => {
-        scene.old.add(old);
-        const { data } = testBlock(2, BLOCK.data.length);
-        assert.equal(await scene.put(BLOCK, { data }), BlockErrorCode.INVALID);
-        assert.deepEqual(await scene.copies(BLOCK), {});
-        assert.equal(await scene.put(BLOCK), undefined);
-        assert.deepEqual(await scene.copies(BLOCK), { a: true, b: true });
-      }));
-  }
 });
 
 describe('a bit that flips in the first owner', () => {

@@ -331,17 +331,6 @@ describe('history, when space is short,', () => {
     return Site.run(test, undefined, { ring });
   });
 
-  it('gives way to a full node that does not count its refused puts', () =>
-    Site.run(async (site) => {
-      const file = await site.made(op.mkfile(ROOT_INO, 'f'));
-      await site.made(op.write(file, [op.block(0, MIB, 'content')]));
-      const time = await site.later(2_000);
-      await site.made(op.unlink(ROOT_INO, 'f'));
-      Object.assign(site.cluster.addBlockNode(), { capacityBytes: 10 * MIB, usedBytes: 10 * MIB });
-      await site.later(MINUTE_MS);
-      await assert.rejects(site.at(time), { code: 'ENOENT' });
-    }));
-
   it('keeps a removal whose rows exceed the room of the metadata, until a write needs that', () =>
     Site.run(async (site) => {
       const file = await site.made(op.mkfile(ROOT_INO, 'f'));

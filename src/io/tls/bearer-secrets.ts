@@ -22,3 +22,22 @@ export function parseClientToken(secrets: readonly Uint8Array[], token: string):
   const principal: Principal = { role: 'client', name, keyId };
   return secrets.some((secret) => timingSafeEqual(macOf(secret, principal), given)) ? principal : undefined;
 }
+
+/**
+ * The secret of a link: its id, and 24 bytes of an HMAC-SHA256 of the id in base64url.
+ * The key is derived from the key of the cluster, so neither a record nor a dump opens a link.
+ */
+
+const LINK_FORMAT = /^([0-9a-f]{16})[\w-]{32}$/;
+const MAC_BYTES = 24;
+
+export const formatLinkSecret = (key: Uint8Array, id: string): string =>
+  `${id}${createHmac('sha256', key).update(id).digest().toString('base64url', 0, MAC_BYTES)}`;
+
+/** The id of the link. Undefined if none of `keys` has made the secret. */
+export function parseLinkSecret(keys: readonly Uint8Array[], secret: string): string | undefined {
+  const id = LINK_FORMAT.exec(secret)?.[1];
+  if (id === undefined) return undefined;
+  const given = Buffer.from(secret);
+  return keys.some((key) => timingSafeEqual(Buffer.from(formatLinkSecret(key, id)), given)) ? id : undefined;
+}
