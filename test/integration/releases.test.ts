@@ -29,6 +29,7 @@ import {
   ReleaseData,
   recordedInterface,
   type Tree,
+  WITHDRAWN,
 } from '../support/releases/fixtures.ts';
 import {
   fieldsOf,
@@ -39,10 +40,6 @@ import {
 
 useDefaultRing();
 useCommandThread();
-
-/** The changelog says what to do about these. */
-const WITHDRAWN =
-  /^metric ringfs_(surplus_|meta_contention_groups_)|^mount-option handoff=|\.ring\.repair\.surplusBlocks:/;
 
 function dataOf(release: Release, t: TestContext): ReleaseData {
   const old = new ReleaseData(release);

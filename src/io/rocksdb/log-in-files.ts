@@ -3,7 +3,7 @@ import type { LogDamage, LogKv } from '../../ports/meta-storage.ts';
 import { FileLog } from '../wal/file-log.ts';
 import type { LogFiles } from '../wal/files.ts';
 
-/** This row of the database says that the log is in the files. Before it, they count for nothing. */
+/** This row of the database says that the log is in the files. Without it, they do not count. */
 const MOVED_KEY = Uint8Array.of(0xff);
 const MOVED: KvWrite = { type: 'put', key: MOVED_KEY, value: Uint8Array.of(1) };
 const ALL_ROWS: KvRange = { gte: Uint8Array.of(0), lt: MOVED_KEY };

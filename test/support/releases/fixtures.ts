@@ -61,3 +61,7 @@ export function recordedInterface(release: Release, kinds: readonly string[]): s
     .split('\n')
     .filter((line) => kinds.includes(line.split(' ')[0]!));
 }
+
+/** The changelog says what to do about these. */
+export const WITHDRAWN =
+  /^metric ringfs_(surplus_|meta_contention_groups_)|^mount-option handoff=|\.ring\.repair\.surplusBlocks:/;

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { describe, it } from 'node:test';
 import { DECLARED_KINDS, declaredInterface } from '../../support/releases/declared-interface.ts';
-import { RELEASES, REPOSITORY, recordedInterface } from '../../support/releases/fixtures.ts';
+import { RELEASES, REPOSITORY, recordedInterface, WITHDRAWN } from '../../support/releases/fixtures.ts';
 
 describe('commands, flags, settings, mount options and exports', () => {
   for (const release of RELEASES) {
@@ -11,7 +11,7 @@ describe('commands, flags, settings, mount options and exports', () => {
       const mountOptions = recordedInterface(release, ['mount-option']).map((line) => line.split(' ')[1]!);
       const today = new Set(await declaredInterface(REPOSITORY, mountOptions));
       assert.deepEqual(
-        recorded.filter((line) => !today.has(line)),
+        recorded.filter((line) => !today.has(line) && !WITHDRAWN.test(line)),
         [],
       );
     });

@@ -9,8 +9,8 @@ export const mayBeOutdated = ({ clusterId, cluster }: HelloReply): boolean =>
   clusterId !== '' && knownLevel(cluster) < LEVEL_MIN;
 
 /**
- * Why the server is too old for this release, or undefined. RingFS 0.4.0 tells no highest level, but
- * it is the first release that knows this request, which has no effect here. Throws RpcError.
+ * Why the server is too old for this release, or undefined. RingFS 0.4.0 tells no highest level,
+ * but it is the first release that knows this request, which has no effect here. Throws RpcError.
  */
 export async function serverRefusal(
   connection: RpcConnection<MetaRequest, MetaReply>,
