@@ -1,6 +1,7 @@
 import { fourDigitDateOf } from '../../base/instant.ts';
 import { versionOf } from '../../client/files/file-info.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
+import type { HttpRequest } from '../../ports/http.ts';
 import { GatewayError } from './errors.ts';
 
 /** A strong tag: the version of the content. */
@@ -18,23 +19,7 @@ export interface FileState {
 
 export const stateOf = (attr: Attr): FileState => ({ etag: etagOf(attr), mtimeSec: attr.mtimeSec });
 
-export interface Conditions {
-  readonly ifMatch?: string | undefined;
-  readonly ifNoneMatch?: string | undefined;
-  readonly ifModifiedSince?: string | undefined;
-  readonly ifUnmodifiedSince?: string | undefined;
-  readonly ifRange?: string | undefined;
-}
-
-type Headers = Readonly<Record<string, string | undefined>>;
-
-export const conditionsOf = (headers: Headers): Conditions => ({
-  ifMatch: headers['if-match'],
-  ifNoneMatch: headers['if-none-match'],
-  ifModifiedSince: headers['if-modified-since'],
-  ifUnmodifiedSince: headers['if-unmodified-since'],
-  ifRange: headers['if-range'],
-});
+type Headers = HttpRequest['headers'];
 
 /**
  * True if a list of tags, or `*`, matches this tag. `weak`: tags with W/ match, too (RFC 9110,
@@ -61,16 +46,16 @@ const failed = (message: string): never => {
  * For a read: true if the client already has this version (RFC 9110, 13.2.2). Throws
  * PRECONDITION_FAILED.
  */
-export function isNotModified(conditions: Conditions, file: FileState): boolean {
-  const { ifMatch, ifNoneMatch, ifModifiedSince, ifUnmodifiedSince } = conditions;
+export function isNotModified(headers: Headers, file: FileState): boolean {
+  const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = headers;
   if (ifMatch !== undefined) {
     if (!names(ifMatch, file.etag, false)) failed('the file does not match If-Match');
   } else {
-    const limit = secondsOf(ifUnmodifiedSince);
+    const limit = secondsOf(headers['if-unmodified-since']);
     if (limit !== undefined && file.mtimeSec > limit) failed('the file was modified since');
   }
   if (ifNoneMatch !== undefined) return names(ifNoneMatch, file.etag, true);
-  const since = secondsOf(ifModifiedSince);
+  const since = secondsOf(headers['if-modified-since']);
   return since !== undefined && file.mtimeSec <= since;
 }
 
@@ -78,27 +63,31 @@ export function isNotModified(conditions: Conditions, file: FileState): boolean 
  * True if `Range` applies. With `If-Range`, the file must be unchanged. A date in `If-Range` is no
  * strong validator: two changes in one second look the same (RFC 9110, 13.1.5).
  */
-export const rangeApplies = ({ ifRange }: Conditions, file: FileState): boolean =>
+export const rangeApplies = ({ 'if-range': ifRange }: Headers, file: FileState): boolean =>
   ifRange === undefined || ifRange === file.etag;
 
 /**
  * Checks the conditions of a change. `file` is undefined if there is none. Throws
  * PRECONDITION_FAILED.
  */
-export function checkChange(conditions: Conditions, file: FileState | undefined): void {
-  const { ifMatch, ifNoneMatch, ifUnmodifiedSince } = conditions;
+export function checkChange(headers: Headers, file: FileState | undefined): void {
+  const { 'if-match': ifMatch, 'if-none-match': ifNoneMatch } = headers;
   if (ifMatch !== undefined && (file === undefined || !names(ifMatch, file.etag, false))) {
     failed(file === undefined ? 'there is no file' : 'the file does not match If-Match');
   }
   if (ifNoneMatch !== undefined && file !== undefined && names(ifNoneMatch, file.etag, true)) {
     failed('the file exists already');
   }
-  const limit = ifMatch === undefined ? secondsOf(ifUnmodifiedSince) : undefined;
+  const limit = ifMatch === undefined ? secondsOf(headers['if-unmodified-since']) : undefined;
   if (limit !== undefined && file !== undefined && file.mtimeSec > limit) {
     failed('the file was modified since');
   }
 }
 
 /** True if a change depends on the current state of the file. */
-export const isConditional = ({ ifMatch, ifNoneMatch, ifUnmodifiedSince }: Conditions): boolean =>
-  ifMatch !== undefined || ifNoneMatch !== undefined || ifUnmodifiedSince !== undefined;
+export const isConditional = (headers: Headers): boolean =>
+  (headers['if-match'] ?? headers['if-none-match'] ?? headers['if-unmodified-since']) !== undefined;
+
+/** `checkChange` for a file whose tag is its version. */
+export const checkFile = (headers: Headers, attr: Attr | undefined): void =>
+  checkChange(headers, attr && stateOf(attr));

@@ -1,5 +1,5 @@
 import type { HttpReply, HttpRequest } from '../../ports/http.ts';
-import { conditionsOf, type FileState, isNotModified, lastModified, rangeApplies } from './conditions.ts';
+import { type FileState, isNotModified, lastModified, rangeApplies } from './conditions.ts';
 import { GatewayError } from './errors.ts';
 import { type ByteRange, rangeOf } from './range.ts';
 
@@ -21,11 +21,10 @@ export function contentReply(
   common: Readonly<Record<string, string>>,
   described: Readonly<Record<string, string>>,
 ): ContentReply {
-  const conditions = conditionsOf(headers);
   const always = { ...common, etag: file.etag, 'last-modified': lastModified(file) };
-  if (isNotModified(conditions, file)) return { reply: { status: 304, headers: always }, range: undefined };
+  if (isNotModified(headers, file)) return { reply: { status: 304, headers: always }, range: undefined };
   const { size } = file;
-  const wanted = rangeApplies(conditions, file) ? rangeOf(headers['range'], size) : 'all';
+  const wanted = rangeApplies(headers, file) ? rangeOf(headers['range'], size) : 'all';
   if (wanted === 'none') {
     throw new GatewayError('BAD_RANGE', `the file has ${size} bytes`, { 'content-range': `bytes */${size}` });
   }

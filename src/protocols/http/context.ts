@@ -62,39 +62,24 @@ export class GatewayContext {
   readonly login: TokenRights | undefined;
   /** The path of the top directory of `tree`. It has names only for a snapshot. */
   readonly top: Names;
-  readonly #root: Ino | undefined;
-  readonly #squash: GatewayClient['squash'];
-  readonly #identity: Identity | undefined;
+  readonly #client: GatewayClient;
   readonly #shared: SharedState;
   /** A request asks for its tree many times, and the checked one takes a while to build. */
   #built: { served: ServedTree; identity: Identity | undefined; tree: Tree } | undefined;
 
-  constructor(
-    { owner: { uid, gid }, root, added, squash, name, login, identity }: GatewayClient,
-    shared: SharedState,
-    top: Names = [],
-  ) {
+  constructor(client: GatewayClient, shared: SharedState, top: Names = []) {
+    const { owner, name } = client;
+    this.caller = { uid: owner.uid, gid: owner.gid, pid: 0, ...(name !== undefined && { login: name }) };
+    this.added = client.added;
+    this.login = client.login;
     this.top = top;
-    this.#squash = squash;
-    this.#identity = identity;
-    this.added = added;
-    this.login = login;
-    this.caller = { uid, gid, pid: 0, ...(name !== undefined && { login: name }) };
-    this.#root = root;
+    this.#client = client;
     this.#shared = shared;
   }
 
-  /** The context of the requests of a client. */
-  of({
-    owner = this.caller,
-    root = this.#root,
-    added = this.added,
-    squash = this.#squash,
-    login = this.login,
-    name = login?.name ?? this.caller.login,
-    identity = login?.identity ?? this.#identity,
-  }: Partial<GatewayClient>): GatewayContext {
-    return new GatewayContext({ owner, root, added, squash, name, login, identity }, this.#shared);
+  /** The context of the requests of a client. It takes only the default owner from this one. */
+  of({ owner = this.caller, ...client }: Partial<GatewayClient>): GatewayContext {
+    return new GatewayContext({ ...client, owner }, this.#shared);
   }
 
   /**
@@ -111,11 +96,8 @@ export class GatewayContext {
   /** The context of a read of the past. `top` is the path of its directory. */
   within({ meta, root }: Past, top: Names): GatewayContext {
     const tree = { meta, files: this.#past.serve(meta) };
-    return new GatewayContext(
-      { owner: this.caller, root, login: this.login, identity: this.identity },
-      { ...this.#shared, tree },
-      top,
-    );
+    const client = { owner: this.caller, root, login: this.login, identity: this.identity };
+    return new GatewayContext(client, { ...this.#shared, tree }, top);
   }
 
   /** The past as the client may see it. Throws EAGAIN, EOPNOTSUPP. */
@@ -126,10 +108,9 @@ export class GatewayContext {
 
   get #historyOfPath(): History {
     const { history } = this.#past;
-    const { login } = this.caller;
-    if (this.#root === undefined && this.#squash === undefined && login === undefined) return history;
-    const root = this.#root ?? clientRoot(this.tree.meta);
-    return history.forVisitor({ root, added: this.added }, this.#squash, login);
+    const { root, added, squash, name } = this.#client;
+    if (root === undefined && squash === undefined && name === undefined) return history;
+    return history.forVisitor({ root: root ?? clientRoot(this.tree.meta), added }, squash, name);
   }
 
   get #past(): GatewayPast {
@@ -140,7 +121,7 @@ export class GatewayContext {
 
   /** The user whose permissions the request has. Undefined: root. */
   get identity(): Identity | undefined {
-    return this.#identity ?? this.#shared.tree?.identity;
+    return this.#client.identity ?? this.#shared.tree?.identity;
   }
 
   get uploads(): Slots {
@@ -170,7 +151,8 @@ export class GatewayContext {
     const { identity } = this;
     const served = this.#served;
     if (this.#built?.served === served && this.#built.identity === identity) return this.#built.tree;
-    const plain = { ...served, user: this.caller, ...(this.#root !== undefined && { root: this.#root }) };
+    const { root } = this.#client;
+    const plain = { ...served, user: this.caller, ...(root !== undefined && { root }) };
     const tree = identity === undefined ? plain : asPerson(plain, identity);
     this.#built = { served, identity, tree };
     return tree;

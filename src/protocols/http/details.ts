@@ -80,9 +80,9 @@ async function walkedUsage(
     if (entries > entriesMax) return undefined;
     try {
       for await (const page of listAll(meta, directory.ino as Ino, { limit: READDIR_ENTRIES_MAX, signal })) {
-        for (const { attr } of page.filter(
-          (entry) => !seen.has(entry.attr.ino) && seen.add(entry.attr.ino),
-        )) {
+        for (const { attr } of page) {
+          if (seen.has(attr.ino)) continue;
+          seen.add(attr.ino);
           if (isDirectory(attr)) {
             sums.directories++;
             todo.push(attr);

@@ -1,5 +1,7 @@
 import { createHash, type Hash } from 'node:crypto';
+import type { HttpRequest } from '../../ports/http.ts';
 import { GatewayError } from './errors.ts';
+import { checkedBody } from './upload.ts';
 
 /** The secure algorithms of RFC 9530. */
 const ALGORITHMS: ReadonlyMap<string, string> = new Map([
@@ -7,31 +9,33 @@ const ALGORITHMS: ReadonlyMap<string, string> = new Map([
   ['sha-512', 'sha512'],
 ]);
 
-/** Compares a body with its Content-Digest. */
-export class DigestCheck {
-  readonly #wanted: readonly { readonly name: string; readonly hash: Hash; readonly digest: Buffer }[];
+interface Wanted {
+  readonly name: string;
+  readonly hash: Hash;
+  readonly digest: Buffer;
+}
 
-  /** `header` is Content-Digest. Throws BAD_DIGEST if it has no known algorithm. */
-  constructor(header: string | undefined) {
-    this.#wanted = header === undefined ? [] : parse(header);
-  }
+/**
+ * `checkedBody`, which throws BAD_DIGEST after its end if it does not match its Content-Digest.
+ * Throws BAD_DIGEST at once if that header has no known algorithm.
+ */
+export function digestedBody(request: HttpRequest): AsyncIterable<Uint8Array> {
+  const header = request.headers['content-digest'];
+  return header === undefined ? checkedBody(request) : compared(checkedBody(request), parse(header));
+}
 
-  update(data: Uint8Array): void {
-    for (const { hash } of this.#wanted) hash.update(data);
+async function* compared(body: AsyncIterable<Uint8Array>, wanted: Wanted[]): AsyncIterable<Uint8Array> {
+  for await (const data of body) {
+    for (const { hash } of wanted) hash.update(data);
+    yield data;
   }
-
-  /** Called after the body. Throws BAD_DIGEST. */
-  check(): void {
-    for (const { name, hash, digest } of this.#wanted) {
-      if (!hash.digest().equals(digest)) {
-        throw new GatewayError('BAD_DIGEST', `the ${name} of the body differs from Content-Digest`);
-      }
-    }
-  }
+  const wrong = wanted.find(({ hash, digest }) => !hash.digest().equals(digest));
+  if (wrong === undefined) return;
+  throw new GatewayError('BAD_DIGEST', `the ${wrong.name} of the body differs from Content-Digest`);
 }
 
 /** `sha-256=:BASE64:, sha-512=:BASE64:` (a dictionary of RFC 8941). */
-function parse(header: string): { name: string; hash: Hash; digest: Buffer }[] {
+function parse(header: string): Wanted[] {
   const found = header.split(',').flatMap((part) => {
     const match = /^\s*([a-z0-9-]+)=:([A-Za-z0-9+/]+={0,2}):\s*$/.exec(part);
     if (match === null) throw new GatewayError('BAD_DIGEST', 'write Content-Digest as sha-256=:BASE64:');

@@ -24,7 +24,7 @@ export interface GatewayMetricsInput {
 /** All metrics of a gateway. docs/reference/metrics.md explains each name. */
 export function gatewayMetrics(input: GatewayMetricsInput): MetricFamily[] {
   const { id, version, listen, http, s3, uploads, downloads, tree } = input;
-  const both = (count: (served: ServedRequests) => number): number => count(http) + (s3 ? count(s3) : 0);
+  const both = (count: Exclude<keyof ServedRequests, 'requests'>): number => http[count] + (s3?.[count] ?? 0);
   return [
     gauge('ringfs_gateway_info', 'Identity of this gateway; always 1', [
       { labels: { id, version, listen }, value: 1 },
@@ -41,21 +41,9 @@ export function gatewayMetrics(input: GatewayMetricsInput): MetricFamily[] {
       { kind: 'method', outcome: 'status' },
       s3?.requests ?? [],
     ),
-    counter(
-      'ringfs_gateway_received_bytes_total',
-      'Bodies of requests',
-      both(({ receivedBytes }) => receivedBytes),
-    ),
-    counter(
-      'ringfs_gateway_sent_bytes_total',
-      'Bodies of answers',
-      both(({ sentBytes }) => sentBytes),
-    ),
-    gauge(
-      'ringfs_gateway_requests_in_flight',
-      'Requests in progress',
-      both(({ inFlight }) => inFlight),
-    ),
+    counter('ringfs_gateway_received_bytes_total', 'Bodies of requests', both('receivedBytes')),
+    counter('ringfs_gateway_sent_bytes_total', 'Bodies of answers', both('sentBytes')),
+    gauge('ringfs_gateway_requests_in_flight', 'Requests in progress', both('inFlight')),
     gauge('ringfs_gateway_uploads_in_flight', 'Uploads in progress', uploads),
     gauge('ringfs_gateway_downloads_in_flight', 'Downloads in progress', downloads),
     gauge(

@@ -125,18 +125,12 @@ export class Gateway implements HttpService {
         tree: undefined,
       },
     );
+    const { timers, tokens } = components;
     this.routes = [
       ...this.#routes(),
       ...this.#login(options.encrypted === true),
       ...this.#links(options.downloadsMax),
-      ...davRoutes(
-        {
-          timers: components.timers,
-          tokens: components.tokens,
-          contextOf: (request) => this.#contextOf(request),
-        },
-        this.#hosts,
-      ),
+      ...davRoutes({ timers, tokens, contextOf: (request) => this.#contextOf(request) }, this.#hosts),
       ...options.assets.map(assetRoute),
     ];
   }
@@ -200,16 +194,13 @@ export class Gateway implements HttpService {
       const login = defined(context.login, 'a gateway with tokens has logins');
       return json(200, describeLogin(login, links !== undefined, await homeOf(context, request.signal)));
     };
+    const begin = async (request: HttpRequest): Promise<HttpReply> => {
+      await this.#rightsOf(tokens, { ...request, method: 'GET' });
+      return logIn(request, encrypted);
+    };
     return [
       { path, methods: ['GET'], handle: show },
-      {
-        path,
-        methods: ['POST'],
-        handle: async (request) => {
-          await this.#rightsOf(tokens, { ...request, method: 'GET' });
-          return logIn(request, encrypted);
-        },
-      },
+      { path, methods: ['POST'], handle: begin },
       { path, methods: ['DELETE'], handle: () => Promise.resolve(logOut()) },
     ];
   }
@@ -234,9 +225,9 @@ export class Gateway implements HttpService {
     const { tokens } = this.#components;
     if (tokens === undefined) return this.context;
     const login = await this.#rightsOf(tokens, request);
-    const { identity, root, added } = login;
+    const { name, identity, root, added } = login;
     const owner = identity === undefined ? login.owner : { uid: identity.uid, gid: identity.gid };
-    return this.context.of({ ...(owner && { owner }), root, added, squash: owner, login });
+    return this.context.of({ ...(owner && { owner }), root, added, squash: owner, name, login, identity });
   }
 
   /** Notes a token that is refused. A browser without one is only asked to log in. */

@@ -3,16 +3,12 @@ import { unless } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../base/limits.ts';
 import { isDirectory } from '../../base/posix.ts';
-import { resolve } from '../../client/files/resolve.ts';
+import { directoryAt } from '../../client/files/resolve.ts';
 import type { Tree } from '../../client/files/tree.ts';
+import type { ListedEntry } from '../../client/vfs/listing.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
 import type { GatewayContext } from './context.ts';
 import { encodePath } from './path.ts';
-
-interface Found {
-  readonly name: Uint8Array;
-  readonly attr: Attr;
-}
 
 const HOMES = Buffer.from('home');
 const ifAbsent = unless('ENOENT', 'ENOTDIR', 'EACCES', 'ELOOP', 'ESTALE');
@@ -27,15 +23,20 @@ export async function homeOf(context: GatewayContext, signal: AbortSignal): Prom
   const { tree } = context;
   const name = Buffer.from(login.name);
   for (const names of [[HOMES, name], [name]]) {
-    if ((await directoryAt(tree, names, signal))?.uid === identity.uid) return encodePath(names);
+    const attr = await directoryAt(tree, names, signal).catch(ifAbsent);
+    if (attr?.uid === identity.uid) return encodePath(names);
   }
   const found = await firstHome(tree, identity.uid, signal);
   return found && encodePath([HOMES, found.name]);
 }
 
 /** The first directory in /home that a user owns. */
-export async function firstHome(tree: Tree, uid: number, signal?: AbortSignal): Promise<Found | undefined> {
-  const homes = await directoryAt(tree, [HOMES], signal);
+export async function firstHome(
+  tree: Tree,
+  uid: number,
+  signal?: AbortSignal,
+): Promise<ListedEntry | undefined> {
+  const homes = await directoryAt(tree, [HOMES], signal).catch(ifAbsent);
   return homes && (await firstDirectory(tree, homes, (attr) => attr.uid === uid, signal));
 }
 
@@ -45,7 +46,7 @@ export async function firstDirectory(
   parent: Attr,
   fits: (attr: Attr) => boolean | Promise<boolean>,
   signal?: AbortSignal,
-): Promise<Found | undefined> {
+): Promise<ListedEntry | undefined> {
   const page = await meta
     .readdir(parent.ino as Ino, EMPTY_BYTES, READDIR_ENTRIES_MAX, true, signal)
     .catch(ifAbsent);
@@ -54,10 +55,3 @@ export async function firstDirectory(
   }
   return undefined;
 }
-
-const directoryAt = async (
-  tree: Tree,
-  names: Uint8Array[],
-  signal?: AbortSignal,
-): Promise<Attr | undefined> =>
-  (await resolve(tree, { names, directory: true }, { followLast: true }, signal).catch(ifAbsent))?.attr;

@@ -1,5 +1,5 @@
 import { unless } from '../../base/errno.ts';
-import { find } from '../../client/files/resolve.ts';
+import { directoryAt } from '../../client/files/resolve.ts';
 import type { TreePath } from '../../client/files/tree-path.ts';
 import type { Caller } from '../../ports/file-system.ts';
 import type { HttpRequest } from '../../ports/http.ts';
@@ -24,11 +24,8 @@ export async function newOwner(
     return caller;
   }
   for (let length = names.length - 1; length >= 0; length--) {
-    const above = { names: names.slice(0, length), directory: true };
-    const found = await find(tree, above, { followLast: true }, signal).catch(unless('ENOENT'));
-    if (found === undefined) continue;
-    const { uid, gid } = found.attr;
-    return uid === 0 ? caller : { ...caller, uid, gid };
+    const above = await directoryAt(tree, names.slice(0, length), signal).catch(unless('ENOENT'));
+    if (above !== undefined) return above.uid === 0 ? caller : { ...caller, uid: above.uid, gid: above.gid };
   }
   return caller;
 }

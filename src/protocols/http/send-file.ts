@@ -3,7 +3,7 @@ import { hasCode } from '../../base/errno.ts';
 import type { Ino } from '../../base/ids.ts';
 import { OpenFile } from '../../client/files/open-file.ts';
 import type { Attr } from '../../gen/ringfs/v1/namespace.ts';
-import type { HttpReply } from '../../ports/http.ts';
+import type { HttpReply, HttpStream } from '../../ports/http.ts';
 import type { ContentReply } from './content-reply.ts';
 import type { GatewayContext } from './context.ts';
 import { GATEWAY_LOOKUPS_MAX } from './limits.ts';
@@ -19,25 +19,19 @@ export async function sendFile(
   answer: (attr: Attr) => ContentReply | Promise<ContentReply>,
 ): Promise<HttpReply> {
   const release = downloads.take();
+  let file: OpenFile | undefined;
+  let body: HttpStream | undefined;
+  const close = (): Promise<void> => Promise.resolve(file?.close()).finally(release);
   try {
-    const file = await OpenFile.open(tree, { caller, signal }, ino);
-    let streamed = false;
-    try {
-      const { reply, range } = await answer(await file.hold());
-      if (range === undefined) return reply;
-      streamed = true;
-      // The client has the full length in its headers, so an error tells it that bytes are missing.
-      const body = {
-        [Symbol.asyncIterator]: () => file.stream(range.first, range.last + 1),
-        close: () => file.close().finally(release),
-      };
-      return { ...reply, body };
-    } finally {
-      if (!streamed) await file.close().finally(release);
-    }
-  } catch (thrown) {
-    release();
-    throw thrown;
+    const opened = await OpenFile.open(tree, { caller, signal }, ino);
+    file = opened;
+    const { reply, range } = await answer(await opened.hold());
+    if (range === undefined) return reply;
+    // The client has the full length in its headers, so an error tells it that bytes are missing.
+    body = { [Symbol.asyncIterator]: () => opened.stream(range.first, range.last + 1), close };
+    return { ...reply, body };
+  } finally {
+    if (body === undefined) await close();
   }
 }
 

@@ -3,15 +3,15 @@ import { FsError } from '../../base/errno.ts';
 import type { FileInfo } from '../../client/files/file-info.ts';
 import { VersionMismatch } from '../../client/files/files.ts';
 
-/** The answer of a tool: JSON as text, which every client shows to its model. */
-export const answer = (value: unknown): CallToolResult => ({
-  content: [{ type: 'text', text: JSON.stringify(value, null, 1) }],
-});
+export const READS = { readOnlyHint: true, openWorldHint: false };
+export const ADDS = { readOnlyHint: false, destructiveHint: false, openWorldHint: false };
+export const DESTROYS = { readOnlyHint: false, destructiveHint: true, openWorldHint: false };
 
 /** Failures that the model can correct become answers. All others are errors of the protocol. */
 export async function answering(work: () => Promise<unknown>): Promise<CallToolResult> {
   try {
-    return answer(await work());
+    // JSON as text, which every client shows to its model.
+    return { content: [{ type: 'text', text: JSON.stringify(await work(), null, 1) }] };
   } catch (thrown) {
     if (!(thrown instanceof FsError || thrown instanceof VersionMismatch)) throw thrown;
     return { content: [{ type: 'text', text: thrown.message }], isError: true };

@@ -4,7 +4,7 @@ import * as z from 'zod';
 import { FsError } from '../../base/errno.ts';
 import { infoOf } from '../../client/files/file-info.ts';
 import type { Files, NamedFile } from '../../client/files/files.ts';
-import { answering, described } from './answers.ts';
+import { ADDS, answering, DESTROYS, described, READS } from './answers.ts';
 import {
   LIST_ENTRIES_MAX,
   PATH_CHARACTERS_MAX,
@@ -21,10 +21,6 @@ const folder = path.default('/').describe('Folder; / is the top');
 const pattern = z.string().min(1).max(SEARCH_PATTERN_CHARACTERS_MAX).optional();
 const encoding = z.enum(['text', 'base64']);
 
-const READS = { readOnlyHint: true, openWorldHint: false };
-const ADDS = { readOnlyHint: false, destructiveHint: false, openWorldHint: false };
-const DESTROYS = { readOnlyHint: false, destructiveHint: true, openWorldHint: false };
-
 export function addReadingTools(server: McpServer, files: Files): void {
   server.registerTool(
     'list_files',
@@ -38,8 +34,7 @@ export function addReadingTools(server: McpServer, files: Files): void {
       },
       annotations: READS,
     },
-    ({ path, after, limit }, { mcpReq: { signal } }) =>
-      answering(() => listPage(files, path, after, limit, signal)),
+    (page, { mcpReq: { signal } }) => answering(() => listPage(files, page, signal)),
   );
   server.registerTool(
     'read_file',
@@ -158,9 +153,7 @@ export function addWritingTools(server: McpServer, files: Files): void {
 
 async function listPage(
   files: Files,
-  path: string,
-  after: string | undefined,
-  limit: number,
+  { path, after, limit }: { path: string; after?: string | undefined; limit: number },
   signal: AbortSignal,
 ): Promise<object> {
   const entries: object[] = [];
@@ -207,7 +200,7 @@ async function readRange(
     offset,
     ...(read < size ? { next: read } : {}),
     ...(text === undefined
-      ? { encoding: 'base64', content: Buffer.from(bytes).toString('base64') }
+      ? { encoding: 'base64', content: bytes.toString('base64') }
       : { encoding: 'text', content: text }),
   };
 }

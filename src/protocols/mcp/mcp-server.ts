@@ -1,6 +1,6 @@
 import { McpServer } from '@modelcontextprotocol/server';
 import type { Files } from '../../client/files/files.ts';
-import { answering } from './answers.ts';
+import { answering, READS } from './answers.ts';
 import { addReadingTools, addWritingTools } from './file-tools.ts';
 import { addScenarioTools, type LocalCluster } from './scenario-tools.ts';
 
@@ -16,9 +16,8 @@ export interface McpComponents {
 /** A server for one connection. */
 export function mcpServer(
   { files, cluster, local }: McpComponents,
-  options: { readonly version: string; readonly readOnly: boolean },
+  { version, readOnly }: { readonly version: string; readonly readOnly: boolean },
 ): McpServer {
-  const { version, readOnly } = options;
   const server = new McpServer(
     { name: 'ringfs', title: 'RingFS', version },
     { instructions: 'Files of a RingFS cluster. Paths begin at the top folder, /.' },
@@ -30,7 +29,7 @@ export function mcpServer(
     {
       title: 'Show the cluster',
       description: 'Health, leader, and for each server its Raft role, term, indexes, blocks and capacity.',
-      annotations: { readOnlyHint: true, openWorldHint: false },
+      annotations: READS,
     },
     () => answering(cluster),
   );

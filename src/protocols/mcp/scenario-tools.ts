@@ -1,6 +1,6 @@
 import type { McpServer } from '@modelcontextprotocol/server';
 import * as z from 'zod';
-import { answering } from './answers.ts';
+import { answering, DESTROYS, READS } from './answers.ts';
 
 /** Servers of this machine that may be broken. Methods throw FsError. */
 export interface LocalCluster {
@@ -13,7 +13,6 @@ export interface LocalCluster {
 }
 
 const PAUSE_SECONDS_MAX = 120;
-const BREAKS = { readOnlyHint: false, destructiveHint: true, openWorldHint: false };
 
 export function addScenarioTools(server: McpServer, local: LocalCluster): void {
   server.registerTool(
@@ -22,7 +21,7 @@ export function addScenarioTools(server: McpServer, local: LocalCluster): void {
       title: 'Who leads?',
       description:
         'The server that leads the metadata cluster now, and its term. A new leader has a higher term.',
-      annotations: { readOnlyHint: true, openWorldHint: false },
+      annotations: READS,
     },
     () => answering(() => local.leader()),
   );
@@ -32,7 +31,7 @@ export function addScenarioTools(server: McpServer, local: LocalCluster): void {
       title: 'Kill the leader',
       description:
         'Kills the process of the leader. The others elect a new one within about a second. The server starts again after some seconds. No acknowledged write is lost.',
-      annotations: BREAKS,
+      annotations: DESTROYS,
     },
     () =>
       answering(async () => {
@@ -52,7 +51,7 @@ export function addScenarioTools(server: McpServer, local: LocalCluster): void {
         id: z.string().min(1).max(63).describe('Name of the server, such as s1'),
         seconds: z.int().min(1).max(PAUSE_SECONDS_MAX).default(10),
       },
-      annotations: BREAKS,
+      annotations: DESTROYS,
     },
     ({ id, seconds }) =>
       answering(async () => {

@@ -1,4 +1,4 @@
-import { asFsError } from '../../base/errno.ts';
+import { unless } from '../../base/errno.ts';
 import { isDirectory, isRegular } from '../../base/posix.ts';
 import type { Random } from '../../base/random.ts';
 import { textOf } from '../../client/files/file-info.ts';
@@ -41,12 +41,7 @@ export class S3Call {
   /** Percent-encoded. Empty for a request about a bucket. */
   readonly key: string;
 
-  constructor(
-    context: S3Context,
-    http: HttpRequest,
-    access: Pick<S3Access, 'mayRead' | 'mayWrite'>,
-    signer: ChunkSigner | undefined,
-  ) {
+  constructor(context: S3Context, http: HttpRequest, access: S3Call['access'], signer?: ChunkSigner) {
     this.context = context;
     this.http = http;
     this.access = access;
@@ -76,9 +71,9 @@ export class S3Call {
    * is none.
    */
   async object(bucket: Attr, path: TreePath): Promise<(Place & { readonly attr: Attr }) | undefined> {
-    const { entry, attr } = await resolveBelow(this.tree.meta, bucket, path.names, this.http.signal).catch(
-      noObject,
-    );
+    // A key through something that is no directory, or is removed meanwhile, has no object.
+    const resolving = resolveBelow(this.tree.meta, bucket, path.names, this.http.signal);
+    const { entry, attr } = (await resolving.catch(unless('ENOENT', 'ENOTDIR', 'ESTALE'))) ?? {};
     countRead(this.tree, entry?.parent ?? bucket.ino);
     if (attr === undefined || isDirectory(attr) !== path.directory) return undefined;
     return isDirectory(attr) || isRegular(attr) ? { entry, attr } : undefined;
@@ -97,14 +92,7 @@ export class S3Call {
     return this.path().names.map(textOf).join('/');
   }
 
-  path(key: string = this.key): TreePath {
-    return parsePath(key);
+  path(): TreePath {
+    return parsePath(this.key);
   }
-}
-
-/** A key through something that is no directory, or is removed meanwhile, has no object. */
-function noObject(thrown: unknown): Place {
-  const { code } = asFsError(thrown);
-  if (code !== 'ENOENT' && code !== 'ENOTDIR' && code !== 'ESTALE') throw thrown;
-  return { entry: undefined, attr: undefined };
 }

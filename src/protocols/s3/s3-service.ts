@@ -98,7 +98,7 @@ export class S3Service implements HttpService {
   ): Promise<{ readonly call: S3Call; readonly verifyAgain?: () => Promise<unknown> }> {
     const { keys, timers } = this.#components;
     const whole = await withLinkHeaders(request);
-    if (keys === undefined) return { call: new S3Call(this.#context, whole, EVERYTHING, undefined) };
+    if (keys === undefined) return { call: new S3Call(this.#context, whole, EVERYTHING) };
     if (!isSigned(request)) throw new S3Error('AccessDenied', 'the request is not signed');
     const nowMs = timers.wallTime().sec * 1000;
     const verify = async (): Promise<{ access: S3Access; signer: ChunkSigner | undefined }> =>

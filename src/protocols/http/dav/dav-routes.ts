@@ -14,10 +14,10 @@ import { lock, unlock } from './methods/lock.ts';
 import { move } from './methods/move.ts';
 import { propfind } from './methods/propfind.ts';
 import { proppatch } from './methods/proppatch.ts';
-import { ConditionError, documentEnd, documentStart, response, XML_HEADERS, xmlReply } from './replies.ts';
+import { ConditionError, response, xmlReply } from './replies.ts';
 import { DAV_ROOT } from './resource.ts';
 import { VacatedNames } from './vacated-names.ts';
-import { dav, xmlText } from './xml.ts';
+import { dav } from './xml.ts';
 
 type Method = (call: Call) => Promise<HttpReply>;
 
@@ -80,10 +80,8 @@ export function davRoutes(
     const login = context.login?.name ?? '';
     const call = { ...shared, request, context, tree: context.tree, ctx, login, isRevoked };
     const reply = await method(call).catch((thrown: unknown) => {
-      if (thrown instanceof ConditionError) {
-        return xmlReply(failureOf(thrown).status, 'error', thrown.condition);
-      }
-      throw thrown;
+      if (!(thrown instanceof ConditionError)) throw thrown;
+      return xmlReply(failureOf(thrown).status, 'error', thrown.condition);
     });
     return sentWhileAllowed(reply, timers, admit);
   };
@@ -112,8 +110,7 @@ export function davRoutes(
 /** The top of the server, as a folder whose only entry is DAV_ROOT. */
 function describeTop({ request }: Call): Promise<HttpReply> {
   const folders = (request.headers['depth'] === '0' ? ['/'] : ['/', `${DAV_ROOT}/`]).map((href) =>
-    xmlText(response(href, [[200, [dav('resourcetype', dav('collection'))]]])),
+    response(href, [[200, [dav('resourcetype', dav('collection'))]]]),
   );
-  const body = `${documentStart('multistatus')}${folders.join('')}${documentEnd('multistatus')}`;
-  return Promise.resolve({ status: 207, headers: XML_HEADERS, body });
+  return Promise.resolve(xmlReply(207, 'multistatus', ...folders));
 }

@@ -17,14 +17,9 @@ export const documentStart = (root: string): string =>
 export const documentEnd = (root: string): string => `</D:${root}>\n`;
 
 /** An answer whose root is an element of WebDAV. */
-export function xmlReply(
-  status: number,
-  root: string,
-  content: XmlElement,
-  headers: Readonly<Record<string, string>> = {},
-): HttpReply {
-  const body = `${documentStart(root)}${xmlText(content)}${documentEnd(root)}`;
-  return { status, headers: { ...XML_HEADERS, ...headers }, body };
+export function xmlReply(status: number, root: string, ...content: XmlElement[]): HttpReply {
+  const body = `${documentStart(root)}${content.map((each) => xmlText(each)).join('')}${documentEnd(root)}`;
+  return { status, headers: XML_HEADERS, body };
 }
 
 /** What a multi-status answer says of one file or folder. `groups` has properties by status. */

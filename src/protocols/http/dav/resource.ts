@@ -7,7 +7,7 @@ import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { isSymlink } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import type { Names } from '../../../client/files/history/past.ts';
-import { type Entry, type Place, resolve } from '../../../client/files/resolve.ts';
+import { directoryAt, type Entry, type Place, resolve } from '../../../client/files/resolve.ts';
 import type { Work } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import { GatewayError } from '../errors.ts';
@@ -109,15 +109,12 @@ async function spelledAsStored({ tree, ctx }: Work, asked: Names): Promise<Names
       names.push(name);
       continue;
     }
-    const above = { names, directory: true };
-    const place = await resolve(tree, above, { followLast: true }, ctx.signal).catch(
-      unless('ENOENT', 'ENOTDIR'),
-    );
-    if (place?.attr === undefined) return [...names, ...asked.slice(index)];
+    const above = await directoryAt(tree, names, ctx.signal).catch(unless('ENOENT', 'ENOTDIR'));
+    if (above === undefined) return [...names, ...asked.slice(index)];
     const forms = [text, composed, decomposed].map((form) => Buffer.from(form));
     let found: Uint8Array | undefined;
     for (const form of forms.filter(({ length }) => length <= NAME_BYTES_MAX)) {
-      if (found === undefined && (await tree.meta.lookup(place.attr.ino as Ino, form, ctx.signal))) {
+      if (found === undefined && (await tree.meta.lookup(above.ino as Ino, form, ctx.signal))) {
         found = form;
       }
     }

@@ -37,15 +37,8 @@ export async function save(call: Call, resource: Resource, options: Save): Promi
   };
   let replaced: Replaced | undefined;
   try {
-    const { signal } = call.ctx;
-    const caller = await ownerAt(call, resource);
-    replaced = await replaceFile(call.tree, entry, resource.attr, {
-      ...options,
-      caller,
-      signal,
-      prepare,
-      check,
-    });
+    const content = { ...options, ...call.ctx, caller: await ownerAt(call, resource), prepare, check };
+    replaced = await replaceFile(call.tree, entry, resource.attr, content);
     return replaced;
   } finally {
     await settleLocks?.(replaced?.created === false && replaced.attr.ino === complete);

@@ -1,5 +1,4 @@
 import type { HttpRequest } from '../../../ports/http.ts';
-import { DigestCheck } from '../digest.ts';
 import { GatewayError } from '../errors.ts';
 import { bytesUpTo, checkedBody } from '../upload.ts';
 import {
@@ -76,11 +75,7 @@ export async function readXml(request: HttpRequest, root: string): Promise<XmlEl
   const tooLarge = (): GatewayError =>
     new GatewayError('TOO_LARGE', `a request in XML has at most ${DAV_XML_BYTES_MAX} bytes`);
   if (Number(request.headers['content-length']) > DAV_XML_BYTES_MAX) throw tooLarge();
-  const bytes = await bytesUpTo(
-    checkedBody(request, new DigestCheck(undefined)),
-    DAV_XML_BYTES_MAX,
-    tooLarge,
-  );
+  const bytes = await bytesUpTo(checkedBody(request), DAV_XML_BYTES_MAX, tooLarge);
   if (bytes.length === 0) return undefined;
   let element: XmlElement;
   try {

@@ -1,5 +1,5 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
-import { FsError, unless } from '../../../base/errno.ts';
+import { FsError, hasCode, unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../base/posix.ts';
 import { requireAccess, rightsOfTree } from '../../../client/files/person/tree-rights.ts';
@@ -13,15 +13,13 @@ import type { Attr, SharedLink } from '../../../gen/ringfs/v1/namespace.ts';
 import type { Timers } from '../../../ports/clock.ts';
 import type { HttpReply, HttpRequest, HttpRoute } from '../../../ports/http.ts';
 import type { Logger } from '../../../ports/logger.ts';
-import { stateOf } from '../conditions.ts';
-import { type ContentReply, contentReply } from '../content-reply.ts';
 import type { GatewayContext } from '../context.ts';
 import { failureOf, GatewayError } from '../errors.ts';
 import { encodeName, parsePath } from '../path.ts';
-import { CONTENT_HEADERS, disposition, flagOf } from '../replies.ts';
-import { typeOf } from '../routes/read.ts';
+import { disposition, flagOf } from '../replies.ts';
+import { fileReply, typeOf } from '../routes/read.ts';
 import { archiveTree } from '../routes/tree.ts';
-import { repeatingStale, sendFile } from '../send-file.ts';
+import { repeatingStale } from '../send-file.ts';
 import type { Slots } from '../slots.ts';
 import { sentWhileAllowed } from '../while-allowed.ts';
 import type { LinkRecords } from './link-records.ts';
@@ -106,9 +104,8 @@ async function serve(
     // The name in the address only serves programs that save the file.
     if (path.names.length > 1) throw new FsError('ENOTDIR');
     const alone = context.ofLink(undefined, title, downloads);
-    return whileReadable(await fileReply(alone, request, top, title[0] ?? EMPTY_BYTES), () =>
-      requireAccess(alone.tree, top.ino, R_OK, signal),
-    );
+    const reply = await fileReply(alone, request, top, contentHeaders(request, title[0] ?? EMPTY_BYTES));
+    return whileReadable(reply, () => requireAccess(alone.tree, top.ino, R_OK, signal));
   }
   if (below.length === 0) return withSlash(secret, request);
   const inside = context.ofLink(top.ino as Ino, title, downloads);
@@ -118,7 +115,9 @@ async function serve(
     await find(inside.tree, path, { followLast: false }, signal).catch(unless('ENOENT', 'ENOTDIR'));
     await requireAccess(inside.tree, attr.ino, R_OK, signal);
   };
-  if (isRegular(attr)) return whileReadable(await fileReply(inside, request, attr, name), checkPath);
+  if (isRegular(attr)) {
+    return whileReadable(await fileReply(inside, request, attr, contentHeaders(request, name)), checkPath);
+  }
   if (!isDirectory(attr)) throw new FsError('ENOENT');
   if (!path.directory) return withSlash(encodeName(name), request);
   if (!flagOf(query['zip'], 'zip')) {
@@ -143,7 +142,7 @@ async function requireReadable(
   signal: AbortSignal,
 ): Promise<void> {
   await check().catch((thrown: unknown) => {
-    throw thrown instanceof FsError && thrown.code === 'EACCES' ? ended() : thrown;
+    throw hasCode('EACCES')(thrown) ? ended() : thrown;
   });
   if (state.link === undefined || (await targetOf(tree, state, signal)) !== undefined) return;
   const attr = await tree.meta.getattr(state.link.ino as Ino, signal).catch(unless('ESTALE', 'ENOENT'));
@@ -189,25 +188,9 @@ async function targetOf(
   }
 }
 
-async function fileReply(
-  context: GatewayContext,
-  { method, headers, query, signal }: HttpRequest,
-  attr: Attr,
-  name: Uint8Array,
-): Promise<HttpReply> {
+function contentHeaders({ query }: HttpRequest, name: Uint8Array): Record<string, string> {
   const type = typeOf(name);
   const isShown = SHOWN.test(type) && !flagOf(query['download'], 'download');
-  const described = {
-    'content-type': type,
-    ...(isShown
-      ? /^(audio|video)\//.test(type) && MEDIA_HEADERS
-      : { 'content-disposition': disposition(name) }),
-  };
-  // `Range` applies only to GET (RFC 9110, 14.2).
-  const asked = method === 'HEAD' ? { ...headers, range: undefined } : headers;
-  const answer = (file: Attr): ContentReply =>
-    contentReply(asked, { ...stateOf(file), size: file.size }, CONTENT_HEADERS, described);
-  if (method !== 'HEAD') return await sendFile(context, attr.ino as Ino, signal, answer);
-  await requireAccess(context.tree, attr.ino, R_OK, signal);
-  return answer(attr).reply;
+  if (!isShown) return { 'content-type': type, 'content-disposition': disposition(name) };
+  return { 'content-type': type, ...(/^(audio|video)\//.test(type) && MEDIA_HEADERS) };
 }

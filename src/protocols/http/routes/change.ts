@@ -7,19 +7,16 @@ import { makeDirectoryAt } from '../../../client/files/make-directory.ts';
 import { removeChecked } from '../../../client/files/remove-file.ts';
 import { removeTree } from '../../../client/files/remove-tree.ts';
 import { type Entry, type Place, resolveName } from '../../../client/files/resolve.ts';
-import type { TreePath } from '../../../client/files/tree-path.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
-import { conditionsOf, isConditional } from '../conditions.ts';
+import { checkFile, isConditional } from '../conditions.ts';
 import type { GatewayContext } from '../context.ts';
-import { describe } from '../describe.ts';
+import { describePath } from '../describe.ts';
 import { GatewayError } from '../errors.ts';
 import { GATEWAY_DELETE_ENTRIES_MAX, GATEWAY_JSON_BYTES_MAX } from '../limits.ts';
 import { newOwner } from '../new-owner.ts';
-import { encodePath, parsePath, parseRooted } from '../path.ts';
+import { parsePath, parseRooted } from '../path.ts';
 import { empty, flagOf, json } from '../replies.ts';
 import { bytesUpTo } from '../upload.ts';
-import { checkFile } from './put-file.ts';
 
 /** POST /v1/mkdir/PATH. */
 export async function makeDirectory(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
@@ -28,21 +25,7 @@ export async function makeDirectory(context: GatewayContext, request: HttpReques
   const parents = flagOf(request.query['parents'], 'parents');
   const caller = await newOwner(context, path, request);
   const { attr, created } = await makeDirectoryAt({ caller, signal }, context.tree, path, { parents });
-  return described(created ? 201 : 200, path, attr);
-}
-
-const described = (status: number, { names }: TreePath, attr: Attr): HttpReply =>
-  json(status, { path: encodePath(names), ...describe(names.at(-1) ?? new Uint8Array(0), attr) });
-
-/** The name to remove or to move. Throws ENOENT. */
-async function findName(
-  { tree }: GatewayContext,
-  path: TreePath,
-  signal: AbortSignal,
-): Promise<Place & { readonly attr: Attr }> {
-  const { entry, attr } = await resolveName(tree, path, signal);
-  if (attr === undefined) throw new FsError('ENOENT');
-  return { entry, attr };
+  return json(created ? 201 : 200, describePath(path.names, attr));
 }
 
 /**
@@ -50,19 +33,19 @@ async function findName(
  * directory tree.
  */
 export async function deleteFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
-  const { query, signal } = request;
+  const { headers, query, signal } = request;
   const { tree, caller } = context;
   const ctx = { caller, signal };
   const path = parsePath(request.rest);
-  const conditions = conditionsOf(request.headers);
-  const { entry, attr } = await findName(context, path, signal);
+  const { entry, attr } = await resolveName(tree, path, signal);
+  if (attr === undefined) throw new FsError('ENOENT');
   if (entry === undefined) throw new FsError('EBUSY');
   if (!isDirectory(attr)) {
-    if (!isConditional(conditions)) await tree.files.unlink(ctx, entry.parent, entry.name);
-    else await removeChecked(ctx, tree, entry, attr, (found) => checkFile(conditions, found));
+    if (!isConditional(headers)) await tree.files.unlink(ctx, entry.parent, entry.name);
+    else await removeChecked(ctx, tree, entry, attr, (found) => checkFile(headers, found));
     return empty(204);
   }
-  if (isConditional(conditions)) throw new GatewayError('BAD_REQUEST', 'conditions apply only to files');
+  if (isConditional(headers)) throw new GatewayError('BAD_REQUEST', 'conditions apply only to files');
   if (!flagOf(query['recursive'], 'recursive')) {
     await tree.files.rmdir(ctx, entry.parent, entry.name);
     return empty(204);
@@ -85,30 +68,20 @@ export async function renameFile(context: GatewayContext, request: HttpRequest):
     );
   }
   const { from, to, noReplace } = wanted.data;
-  const source = await findName(context, parseRooted(from), signal);
-  const [old, target] = [entryOf(source), entryOf(await newPlace(context, to, source.attr, signal))];
+  const source = await resolveName(context.tree, parseRooted(from), signal);
+  if (source.attr === undefined) throw new FsError('ENOENT');
+  const old = entryOf(source);
+  const path = parseRooted(to);
+  // A slash at the end requires that a directory is moved. The new name need not exist (rename(2)).
+  if (path.directory && !isDirectory(source.attr)) throw new FsError('ENOTDIR');
+  const target = entryOf(await resolveName(context.tree, path, signal));
   const flags = noReplace === true ? RENAME_NOREPLACE : 0;
   const ctx = { caller: context.caller, signal };
   await context.tree.files.rename(ctx, old.parent, old.name, target.parent, target.name, flags);
   return empty(204);
 }
 
-/**
- * A slash at the end of `to` requires that a directory is moved. The new name need not exist
- * (rename(2)).
- */
-async function newPlace(
-  context: GatewayContext,
-  to: string,
-  moved: Attr,
-  signal: AbortSignal,
-): Promise<Place> {
-  const path = parseRooted(to);
-  if (path.directory && !isDirectory(moved)) throw new FsError('ENOTDIR');
-  return await resolveName(context.tree, path, signal);
-}
-
-function entryOf({ entry }: Pick<Place, 'entry'>): Entry {
+function entryOf({ entry }: Place): Entry {
   if (entry === undefined) throw new FsError('EBUSY');
   return entry;
 }

@@ -4,7 +4,7 @@ import { DIRECTORY_WALK_MAX } from '../../../base/limits.ts';
 import { bytesOfNames } from '../../../base/path-bytes.ts';
 import { Changes, type FileChange } from '../../../client/files/changes.ts';
 import { requireAccess } from '../../../client/files/person/tree-rights.ts';
-import { find } from '../../../client/files/resolve.ts';
+import { directoryAt } from '../../../client/files/resolve.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import { R_OK, X_OK } from '../../../core/access/permission.ts';
 import { ChangesUpTo } from '../../../gen/ringfs/v1/journal.ts';
@@ -28,7 +28,7 @@ export async function listChanges(context: GatewayContext, request: HttpRequest)
   let since = request.query['since'];
   if (since === '') throw new GatewayError('BAD_REQUEST', 'since must be a cursor');
   if (since === undefined) {
-    const { attr } = await find(tree, { names, directory: true }, { followLast: true }, request.signal);
+    const attr = await directoryAt(tree, names, request.signal);
     await requireAccess(tree, attr.ino, R_OK | X_OK, request.signal);
   }
   const path = bytesOfNames(names);

@@ -114,19 +114,8 @@ export async function undeletePath(context: GatewayContext, request: HttpRequest
 }
 
 function restoredReply(names: readonly Uint8Array[], restored: Restored): HttpReply {
-  const {
-    at,
-    time,
-    files,
-    directories,
-    bytes,
-    skipped,
-    replaced,
-    former,
-    earlier = former,
-    paths,
-    omitted,
-  } = restored;
+  const { at, time, files, directories, bytes, skipped, replaced, paths, omitted } = restored;
+  const earlier = restored.earlier ?? restored.former;
   return json(201, {
     path: encodePath(names),
     ...{ at, time: time.toISOString(), files, directories, bytes, skipped, earlier, paths, omitted },

@@ -2,20 +2,15 @@ import { FsError } from '../../../base/errno.ts';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { OpenFile } from '../../../client/files/open-file.ts';
 import { writeFileAt } from '../../../client/files/replace-file.ts';
-import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
-import { type Conditions, checkChange, conditionsOf, etagOf, isConditional, stateOf } from '../conditions.ts';
+import { checkFile, etagOf, isConditional } from '../conditions.ts';
 import type { GatewayContext } from '../context.ts';
-import { DigestCheck } from '../digest.ts';
+import { digestedBody } from '../digest.ts';
 import { GatewayError } from '../errors.ts';
 import { newOwner } from '../new-owner.ts';
 import { parsePath } from '../path.ts';
 import { empty, flagOf, numberOf } from '../replies.ts';
-import { checkedBody } from '../upload.ts';
 import { checkId, dropUpload, joinParts } from './uploads.ts';
-
-export const checkFile = (conditions: Conditions, attr: Attr | undefined): void =>
-  checkChange(conditions, attr && stateOf(attr));
 
 /** PUT /v1/files/PATH: the content is the body, or the parts of the upload that `upload` names. */
 export async function putFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
@@ -26,15 +21,14 @@ export async function putFile(context: GatewayContext, request: HttpRequest): Pr
     throw new GatewayError('BAD_REQUEST', 'upload the whole file, without Content-Range');
   }
   if (Number(headers['content-length'] ?? 0) > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
-  const digest = new DigestCheck(headers['content-digest']);
-  const conditions = conditionsOf(headers);
+  const content = digestedBody(request);
   const prepare = preparationOf(context, request);
   using _slot = context.uploads.hold();
   const uploaded = await writeFileAt(context.tree, path, {
     parents: flagOf(query['parents'], 'parents'),
-    content: checkedBody(request, digest),
+    content,
     caller: await newOwner(context, path, request),
-    check: isConditional(conditions) ? (old) => checkFile(conditions, old) : undefined,
+    check: isConditional(headers) ? (old) => checkFile(headers, old) : undefined,
     prepare,
     signal,
   }).catch((thrown: unknown) => {

@@ -14,7 +14,7 @@ import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import { stateOf } from '../conditions.ts';
 import { type ContentReply, contentReply } from '../content-reply.ts';
 import type { GatewayContext } from '../context.ts';
-import { describe, describeListed, type Listed } from '../describe.ts';
+import { describeListed, describePath, type Listed } from '../describe.ts';
 import { withOwners, withUsage } from '../details.ts';
 import { decodeName, encodeName, encodePath, parsePath } from '../path.ts';
 import { CONTENT_HEADERS, disposition, flagOf, json, numberOf } from '../replies.ts';
@@ -34,30 +34,26 @@ export async function getFile(context: GatewayContext, request: HttpRequest): Pr
   if (!isRegular(attr)) throw new FsError('EOPNOTSUPP', 'only regular files can be read');
   const name = path.names.at(-1) ?? EMPTY_BYTES;
   const download = flagOf(request.query['download'], 'download');
-  if (request.method === 'HEAD') {
-    await requireAccess(context.tree, attr.ino, R_OK, signal);
-    return headerReply(request, attr, name, download);
-  }
-  return await sendFile(context, attr.ino as Ino, signal, (opened) =>
-    answer(request, opened, name, download),
-  );
-}
-
-function headerReply(request: HttpRequest, attr: Attr, name: Uint8Array, download: boolean): HttpReply {
-  // `Range` applies only to GET (RFC 9110, 14.2).
-  return answer({ headers: { ...request.headers, range: undefined } }, attr, name, download).reply;
-}
-
-function answer(
-  { headers }: Pick<HttpRequest, 'headers'>,
-  attr: Attr,
-  name: Uint8Array,
-  download: boolean,
-): ContentReply {
-  return contentReply(headers, { ...stateOf(attr), size: attr.size }, CONTENT_HEADERS, {
+  return await fileReply(context, request, attr, {
     'content-type': typeOf(name),
-    ...(download ? { 'content-disposition': disposition(name) } : {}),
+    ...(download && { 'content-disposition': disposition(name) }),
   });
+}
+
+/** The answer to GET or HEAD of a regular file. `described` are the headers about its content. */
+export async function fileReply(
+  context: GatewayContext,
+  { method, headers, signal }: HttpRequest,
+  attr: Attr,
+  described: Readonly<Record<string, string>>,
+): Promise<HttpReply> {
+  // `Range` applies only to GET (RFC 9110, 14.2).
+  const asked = method === 'HEAD' ? { ...headers, range: undefined } : headers;
+  const answer = (file: Attr): ContentReply =>
+    contentReply(asked, { ...stateOf(file), size: file.size }, CONTENT_HEADERS, described);
+  if (method !== 'HEAD') return await sendFile(context, attr.ino as Ino, signal, answer);
+  await requireAccess(context.tree, attr.ino, R_OK, signal);
+  return answer(attr).reply;
 }
 
 /** The type that the extension of a name stands for. */
@@ -69,22 +65,18 @@ export function typeOf(name: Uint8Array): string {
 /** GET /v1/list/PATH: a page of entries, in the byte order of their names or by `sort`. */
 export async function listDirectory(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const { query, signal } = request;
-  const { meta } = context.tree;
+  const { tree } = context;
+  const { meta } = tree;
   const path = parsePath(request.rest);
   const limit = numberOf(query['limit'], 'limit', READDIR_ENTRIES_MAX, READDIR_ENTRIES_MAX);
   const from = query['sort'] === undefined ? positionOf(query['after']) : undefined;
   const names: Uint8Array[] = [];
-  const { attr } = await find(
-    context.tree,
-    { ...path, directory: true },
-    { followLast: true, names },
-    signal,
-  );
+  const { attr } = await find(tree, { ...path, directory: true }, { followLast: true, names }, signal);
   const [asked, real] = [path.names, names].map((each) => encodePath([...context.top, ...each]));
   const shown = { path: asked, ...(real !== asked && { realPath: real }) };
   const details = flagOf(query['details'], 'details');
   const described = async (found: readonly Listed[]): Promise<object[]> =>
-    (details ? await withOwners(context.overview, await withUsage(context.tree, found, signal)) : found).map(
+    (details ? await withOwners(context.overview, await withUsage(tree, found, signal)) : found).map(
       describeListed,
     );
   if (from === undefined) {
@@ -113,6 +105,5 @@ function positionOf(after: string | undefined): ListingPosition {
 export async function statFile(context: GatewayContext, request: HttpRequest): Promise<HttpReply> {
   const path = parsePath(request.rest);
   const { attr } = await find(context.tree, path, { followLast: false }, request.signal);
-  const names = [...context.top, ...path.names];
-  return json(200, { path: encodePath(names), ...describe(names.at(-1) ?? EMPTY_BYTES, attr) });
+  return json(200, describePath([...context.top, ...path.names], attr));
 }

@@ -2,7 +2,6 @@ import type { Ino } from '../../../base/ids.ts';
 import { READDIR_ENTRIES_MAX } from '../../../base/limits.ts';
 import { S_IFDIR } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
-import type { TreeMeta } from '../../../client/files/tree.ts';
 import { completeEntries, listParts } from '../../../client/vfs/listing.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
@@ -63,21 +62,15 @@ export async function sortedPage(
   let first: (Rank & Listed)[] = [];
   let total = 0;
   using _slot = context.downloads.hold();
-  for await (const part of partsOf(meta, ino, signal)) {
+  for await (const entries of listParts(meta, ino, true, { limit: READDIR_ENTRIES_MAX, signal })) {
+    const part: readonly Listed[] = await completeEntries(meta, ino, entries, signal);
     total += part.length;
     // One entry more than the page shows whether there is a next page.
     const bound = first[limit];
     for (const { name, type, attr, usage } of byUsage ? await withUsage(context.tree, part, signal) : part) {
       const group = type === S_IFDIR ? 0 : 1;
-      const entry = {
-        group,
-        value: usage?.apparentBytes ?? (attr === undefined ? 0 : columnOf(attr)),
-        name,
-        text: textOf(name),
-        type,
-        attr,
-        usage,
-      };
+      const value = usage?.apparentBytes ?? (attr === undefined ? 0 : columnOf(attr));
+      const entry = { group, value, name, text: textOf(name), type, attr, usage };
       if (after !== undefined && compare(entry, after) <= 0) continue;
       if (bound === undefined || compare(entry, bound) < 0) first.push(entry);
     }
@@ -86,12 +79,6 @@ export async function sortedPage(
   const last = first.length > limit ? first[limit - 1] : undefined;
   const next = last === undefined ? null : `${encodeName(last.name)}/${last.group}/${last.value}`;
   return { entries: first.slice(0, limit), next, total };
-}
-
-async function* partsOf(meta: TreeMeta, ino: Ino, signal: AbortSignal): AsyncIterable<readonly Listed[]> {
-  for await (const entries of listParts(meta, ino, true, { limit: READDIR_ENTRIES_MAX, signal })) {
-    yield await completeEntries(meta, ino, entries, signal);
-  }
 }
 
 /** Two names can be equal for the collator. Their bytes decide then, so that pages lose none. */

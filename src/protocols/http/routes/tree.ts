@@ -9,7 +9,7 @@ import { type FileInfo, infoOf, nameTest, textOf } from '../../../client/files/f
 import { Files } from '../../../client/files/files.ts';
 import { DIRECTORIES_AHEAD } from '../../../client/files/limits.ts';
 import { requireAccess } from '../../../client/files/person/tree-rights.ts';
-import { find } from '../../../client/files/resolve.ts';
+import { directoryAt } from '../../../client/files/resolve.ts';
 import type { Tree } from '../../../client/files/tree.ts';
 import { splitNames } from '../../../client/files/tree-path.ts';
 import type { WalkedFile } from '../../../client/files/walk-tree.ts';
@@ -51,8 +51,8 @@ export async function searchTree(context: GatewayContext, request: HttpRequest):
   const limit = numberOf(query['limit'], 'limit', GATEWAY_FOUND_MAX, GATEWAY_FOUND_MAX);
   const { names } = parsePath(request.rest);
   const { tree } = context;
-  const { attr } = await find(tree, { names, directory: true }, { followLast: true }, signal);
-  await requireAccess(tree, attr.ino, R_OK | X_OK, signal);
+  const { ino } = await directoryAt(tree, names, signal);
+  await requireAccess(tree, ino, R_OK | X_OK, signal);
   const closed: { denied?: number } = {};
   const files = new Files(tree, context.caller).walk(bytesOfNames(names), {
     signal,
@@ -97,8 +97,8 @@ export async function archiveTree(context: GatewayContext, request: HttpRequest)
   const { names } = parsePath(request.rest);
   const { tree } = context;
   const asked = new URLSearchParams(search).getAll('path').map((path) => parsePath(path).names);
-  const { attr } = await find(tree, { names, directory: true }, { followLast: true }, signal);
-  await requireAccess(tree, attr.ino, asked.length === 0 ? R_OK | X_OK : X_OK, signal);
+  const { ino } = await directoryAt(tree, names, signal);
+  await requireAccess(tree, ino, asked.length === 0 ? R_OK | X_OK : X_OK, signal);
   const title = [names.at(-1) ?? context.top.at(-1) ?? encoder.encode('files'), encoder.encode('.zip')];
   const headers = {
     'content-type': 'application/zip',
@@ -161,13 +161,8 @@ class Archive {
         const info = await files.stat(path, { signal, followLinks: names.length === 0 });
         if (names.length > 0) yield* this.#member(path, info);
         if (info.type !== 'directory') continue;
-        for await (const file of files.walk(path, {
-          signal,
-          directoriesAhead: DIRECTORIES_AHEAD,
-          onDenied,
-        })) {
-          yield* this.#member(file.path, file);
-        }
+        const walk = files.walk(path, { signal, directoriesAhead: DIRECTORIES_AHEAD, onDenied });
+        for await (const file of walk) yield* this.#member(file.path, file);
       } catch (thrown) {
         if (names.length === 0 || asFsError(thrown).code !== 'EACCES') throw thrown;
         this.#lacking.add(this.#nameOf(path));
@@ -213,13 +208,8 @@ class Archive {
     if (file === undefined) return;
     const held = infoOf(await file.hold());
     const { size, modified } = held;
-    yield {
-      name,
-      lastModified: zipTime(modified),
-      mode: await this.#modeOf(path, held),
-      size,
-      input: file.stream(0, size),
-    };
+    const mode = await this.#modeOf(path, held);
+    yield { name, lastModified: zipTime(modified), mode, size, input: file.stream(0, size) };
   }
 }
 

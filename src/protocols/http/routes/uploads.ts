@@ -13,7 +13,7 @@ import { clientRoot } from '../../../client/files/tree.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
 import type { GatewayContext } from '../context.ts';
-import { DigestCheck } from '../digest.ts';
+import { digestedBody } from '../digest.ts';
 import { GatewayError } from '../errors.ts';
 import { GATEWAY_LOOKUPS_MAX, UPLOAD_PARTS_MAX } from '../limits.ts';
 import {
@@ -25,7 +25,6 @@ import {
   removeUpload,
 } from '../parts.ts';
 import { empty, json } from '../replies.ts';
-import { checkedBody } from '../upload.ts';
 import { ensureUploadsFolder, findUploadsFolder } from '../uploads-folder.ts';
 
 /** Has the directories of all uploads in parts. It is closed to other users of a mount. */
@@ -123,13 +122,13 @@ export async function putPart(context: GatewayContext, request: HttpRequest): Pr
   if (!/^\d{1,16}$/.test(offset) || Number(offset) > FILE_SIZE_BYTES_MAX || rest.length > 0) {
     throw new GatewayError('BAD_REQUEST', 'send a part to /v1/uploads/ID/OFFSET');
   }
-  const digest = new DigestCheck(request.headers['content-digest']);
+  const content = digestedBody(request);
   const work = workOf(context, request.signal);
   const name = Buffer.from(offset.padStart(OFFSET_DIGITS, '0'));
   const place = async (): Promise<Entry> => ({ parent: await ensureUpload(work, id), name });
   using _slot = context.uploads.hold();
   await replaceFile(work.tree, await place(), undefined, {
-    content: checkedBody(request, digest),
+    content,
     caller: work.ctx.caller,
     mode: 0o600,
     place,

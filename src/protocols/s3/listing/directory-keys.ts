@@ -36,11 +36,7 @@ export async function* directoryKeys(
   // Each waiting directory has a name that begins with the one before it, so the last comes first.
   const waiting: KeyPart[] = [];
   for await (const part of entriesFrom(meta, ino, from, pageEntries, signal)) {
-    for (let last = waiting.at(-1); last !== undefined; last = waiting.at(-1)) {
-      if (compareBytes(last.key, part.key) > 0) break;
-      waiting.pop();
-      yield last;
-    }
+    while (waiting.length > 0 && compareBytes(waiting.at(-1)!.key, part.key) <= 0) yield waiting.pop()!;
     if (part.key.at(-1) === SLASH) waiting.push(part);
     else yield part;
   }

@@ -71,9 +71,6 @@ export const etagFrom = (attr: Attr, { etag }: StoredContent): string => {
   return etag === undefined ? etagOf(attr) : `"${etag}"`;
 };
 
-export const objectEtag = async (meta: TreeMeta, attr: Attr, signal?: AbortSignal): Promise<string> =>
-  etagFrom(attr, await storedContent(meta, attr, signal));
-
 /** Stores what S3 knows of a new file, after its content and before it gets its name. */
 export async function describeFile(
   file: OpenFile,

@@ -35,7 +35,7 @@ export async function isFolderObject(meta: TreeMeta, attr: Attr, signal?: AbortS
 }
 
 /** Whether another client has removed a directory on the way. */
-const isRemoved = hasCode('ENOENT', 'ESTALE');
+export const isRemoved = hasCode('ENOENT', 'ESTALE');
 
 /** Repeats `work` if another client has removed one of its directories meanwhile. */
 export const repeatingRemoved = <T>(work: () => Promise<T>): Promise<T> =>

@@ -21,7 +21,7 @@ export async function readChecksum(
   algorithm: Algorithm,
   { start, end } = { start: 0, end: attr.size },
 ): Promise<string | undefined> {
-  using _slot = { [Symbol.dispose]: context.gateway.downloads.take() };
+  using _slot = context.gateway.downloads.hold();
   await using file = await OpenFile.open(tree, ctx, attr.ino as Ino);
   const isSame = async (): Promise<boolean> => (await file.attributes()).dataVersion === attr.dataVersion;
   const checksum = newChecksum(algorithm);

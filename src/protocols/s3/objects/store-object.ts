@@ -48,11 +48,10 @@ export async function storeObject(
   return await withoutRests(call, bucket, parents, () =>
     replaceFile(tree, { parent: nearest.ino as Ino, name }, old, {
       ...content,
-      caller: ctx.caller,
+      ...ctx,
       check: changeCheck(call),
       place,
       placeLate: true,
-      signal: ctx.signal,
     }),
   );
 }

@@ -1,6 +1,8 @@
 import { createHash } from 'node:crypto';
 import { EMPTY_BYTES, toHex } from '../../../base/bytes.ts';
+import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
+import { msOfInstant } from '../../../base/instant.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { textOf } from '../../../client/files/file-info.ts';
 import { makeDirectory } from '../../../client/files/make-directory.ts';
@@ -18,7 +20,6 @@ import { S3_KEYS_PER_PAGE_MAX, UPLOAD_RANDOM_BYTES } from '../limits.ts';
 import { percentDecoded } from '../request/query-bytes.ts';
 import { bucketsRoot } from './bucket.ts';
 import { type StoredContent, storedContents } from './content.ts';
-import { ifRemoved } from './removed.ts';
 import { readXattr, type TextXattrs, writeXattrs } from './text-xattrs.ts';
 import { checksumIn, UPLOAD_CHECKSUM, type UploadChecksum } from './upload-checksum.ts';
 
@@ -53,7 +54,7 @@ async function uploadsDirectory(tree: Tree, root: string, signal?: AbortSignal):
 }
 
 /** A person has only the uploads that she has begun. */
-const isOwn = ({ person }: Tree, upload: Attr): boolean =>
+export const isOwn = ({ person }: Tree, upload: Attr): boolean =>
   person === undefined || person.user.uid === upload.uid;
 
 /** Begins an upload. Its ID begins with the time, because S3 lists the oldest upload first. */
@@ -63,8 +64,7 @@ export async function createUpload(call: S3Call, xattrs: TextXattrs): Promise<st
   const parent = (await ensureUploadsFolder(call, { parent: root.ino as Ino, name: UPLOADS })).ino as Ino;
   const { uid, gid } = tree.person?.user ?? ctx.caller;
   const work = { tree: unchecked(tree), ctx: { ...ctx, caller: { ...ctx.caller, uid, gid } } };
-  const { sec, nsec } = tree.meta.now();
-  const time = (sec * 1000 + Math.floor(nsec / 1e6)).toString(16).padStart(12, '0');
+  const time = msOfInstant(tree.meta.now()).toString(16).padStart(12, '0');
   const id = time + toHex(context.random.bytes(UPLOAD_RANDOM_BYTES));
   const attr = await makeDirectory(work.ctx, work.tree, { parent, name: Buffer.from(id) }, 0o700);
   await writeXattrs(work, attr, { ...xattrs, [TARGET]: `${call.bucketName}/${call.key}` });
@@ -80,7 +80,7 @@ export async function findUpload(call: S3Call): Promise<Upload> {
   const { entry, attr } = await resolveBelow(unchecked(tree).meta, all, [Buffer.from(id)], ctx.signal);
   if (entry === undefined || attr === undefined || !isDirectory(attr) || !isOwn(tree, attr)) throw noUpload();
   // Clients differ in which characters they encode, and several clients may share an upload.
-  const key = keyIn(call, await readXattr(tree.meta, attr, TARGET, ctx.signal).catch(ifRemoved(undefined)));
+  const key = keyIn(call, await readXattr(tree.meta, attr, TARGET, ctx.signal).catch(unless('ESTALE')));
   if (key === undefined || !key.equals(percentDecoded(call.key))) throw noUpload();
   return { id, key, entry, attr };
 }
@@ -91,11 +91,7 @@ const keyIn = ({ bucketName }: S3Call, target: string | undefined): Buffer | und
     ? percentDecoded(target.slice(bucketName.length + 1))
     : undefined;
 
-/** The uploads of the client to the bucket of the request, in the order of their IDs. */
-export const ownUploads = async (call: S3Call): Promise<Upload[]> =>
-  (await bucketUploads(call)).filter(({ attr }) => isOwn(call.tree, attr));
-
-/** The same of all clients. */
+/** The uploads of all clients to the bucket of the request, in the order of their IDs. */
 export async function bucketUploads(call: S3Call): Promise<Upload[]> {
   const { ctx, context } = call;
   const tree = unchecked(call.tree);
@@ -117,7 +113,7 @@ export const checksumOfUpload = async (
   { tree, ctx }: S3Call,
   { attr }: Upload,
 ): Promise<UploadChecksum | undefined> =>
-  checksumIn(await readXattr(tree.meta, attr, UPLOAD_CHECKSUM, ctx.signal).catch(ifRemoved(undefined)));
+  checksumIn(await readXattr(tree.meta, attr, UPLOAD_CHECKSUM, ctx.signal).catch(unless('ESTALE')));
 
 /** Names sort like numbers. */
 export const partName = (number: number): Uint8Array => Buffer.from(String(number).padStart(5, '0'));

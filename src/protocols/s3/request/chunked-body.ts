@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { GatewayError } from '../../http/errors.ts';
 import { S3Error } from '../errors.ts';
 import { S3_CHUNK_LINE_BYTES_MAX, S3_TRAILER_LINES_MAX } from '../limits.ts';
@@ -26,7 +26,7 @@ export async function* decodeChunks(
   const reader = new BodyReader(source);
   let previous = signer?.signature ?? '';
   for (let last = false; !last; ) {
-    const line = await reader.line(S3_CHUNK_LINE_BYTES_MAX);
+    const line = await reader.line();
     const [, digits = '', signature] =
       /^([0-9a-fA-F]{1,12})(?:;chunk-signature=([0-9a-f]{64}))?$/.exec(line) ?? [];
     if (digits === '') malformed('a chunk of the body has no length');
@@ -43,10 +43,11 @@ export async function* decodeChunks(
     }
     last = length === 0;
     if (last && trailer !== undefined) break;
-    if ((await reader.line(S3_CHUNK_LINE_BYTES_MAX)) !== '') malformed('a chunk of the body is too long');
+    if ((await reader.line()) !== '') malformed('a chunk of the body is too long');
   }
   if (trailer !== undefined) await readTrailer(reader, signer, previous, trailer);
-  await reader.end();
+  if (!(await reader.hasEnded()))
+    throw new GatewayError('BAD_REQUEST', 'the body goes on after its last chunk');
 }
 
 async function readTrailer(
@@ -60,7 +61,7 @@ async function readTrailer(
   // An empty line need not be the end: a checksum may have a line feed before its CR LF.
   for (let lines = 0; !(await reader.hasEnded()); lines++) {
     if (lines === S3_TRAILER_LINES_MAX) malformed('the trailer of the body is too long');
-    const line = await reader.line(S3_CHUNK_LINE_BYTES_MAX);
+    const line = await reader.line();
     if (line === '') continue;
     const at = line.indexOf(':');
     if (at < 0) malformed('the trailer of the body is malformed');
@@ -102,18 +103,18 @@ class BodyReader {
     if (await this.hasEnded()) throw new GatewayError('INCOMPLETE', 'the body ends before its last chunk');
   }
 
-  /** A line without its CR LF. Throws BAD_REQUEST if it is longer than `bytesMax`. */
-  async line(bytesMax: number): Promise<string> {
+  /** A line without its CR LF. Throws BAD_REQUEST if it is too long. */
+  async line(): Promise<string> {
     const parts: Uint8Array[] = [];
-    for (let length = 0; length <= bytesMax; ) {
+    for (let length = 0; length <= S3_CHUNK_LINE_BYTES_MAX; ) {
       await this.#fill();
       const end = this.#rest.indexOf(NEWLINE);
       const part = this.#rest.subarray(0, end < 0 ? undefined : end);
       this.#rest = this.#rest.subarray(end < 0 ? this.#rest.length : end + 1);
       parts.push(part);
       length += part.length;
-      if (end >= 0 && length <= bytesMax) {
-        return Buffer.from(concatBytes(parts)).toString('latin1').replace(/\r$/, '');
+      if (end >= 0 && length <= S3_CHUNK_LINE_BYTES_MAX) {
+        return Buffer.concat(parts).toString('latin1').replace(/\r$/, '');
       }
     }
     throw new GatewayError('BAD_REQUEST', 'a line between the chunks of the body is too long');
@@ -127,13 +128,6 @@ class BodyReader {
       this.#rest = this.#rest.subarray(piece.length);
       left -= piece.length;
       yield piece;
-    }
-  }
-
-  /** Throws BAD_REQUEST if the stream has not ended. */
-  async end(): Promise<void> {
-    if (!(await this.hasEnded())) {
-      throw new GatewayError('BAD_REQUEST', 'the body goes on after its last chunk');
     }
   }
 }

@@ -1,10 +1,10 @@
+import { unless } from '../../../base/errno.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
-import { type Conditions, checkChange, conditionsOf, isConditional } from '../../http/conditions.ts';
+import { checkChange, isConditional } from '../../http/conditions.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
-import { etagFrom, objectEtag } from '../objects/content.ts';
-import { ifRemoved } from '../objects/removed.ts';
+import { etagFrom, storedContent } from '../objects/content.ts';
 
 type Headers = HttpRequest['headers'];
 
@@ -26,17 +26,17 @@ export function changeCheck(
   call: S3Call,
   headers: Headers = call.http.headers,
 ): ((old: Attr | undefined) => Promise<void>) | undefined {
-  const conditions: Conditions = conditionsOf(quotedConditions(headers));
+  const conditions = quotedConditions(headers);
   if (!isConditional(conditions)) return undefined;
   return async (old) => {
     if (old === undefined) {
-      if (conditions.ifMatch !== undefined) {
+      if (conditions['if-match'] !== undefined) {
         throw new S3Error('NoSuchKey', 'there is no object that could match If-Match');
       }
       return;
     }
     // If the file was replaced meanwhile, the commit notices that and checks again.
-    const etag = await objectEtag(call.tree.meta, old, call.http.signal).catch(ifRemoved(etagFrom(old, {})));
-    checkChange(conditions, { etag, mtimeSec: old.mtimeSec });
+    const stored = await storedContent(call.tree.meta, old, call.http.signal).catch(unless('ESTALE'));
+    checkChange(conditions, { etag: etagFrom(old, stored ?? {}), mtimeSec: old.mtimeSec });
   };
 }

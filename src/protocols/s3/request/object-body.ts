@@ -1,8 +1,7 @@
 import { createHash } from 'node:crypto';
 import { FILE_SIZE_BYTES_MAX } from '../../../base/limits.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
-import { DigestCheck } from '../../http/digest.ts';
-import { checkedBody } from '../../http/upload.ts';
+import { digestedBody } from '../../http/digest.ts';
 import { S3Error } from '../errors.ts';
 import { type Algorithm, ChecksumCheck, type Checksums } from './checksums.ts';
 import { decodeChunks } from './chunked-body.ts';
@@ -87,7 +86,7 @@ export class ObjectBody implements AsyncIterable<Uint8Array> {
   }
 
   #decoded(payload: string, trailer: Map<string, string>): AsyncIterable<Uint8Array> {
-    const raw = checkedBody(this.#request, new DigestCheck(this.#request.headers['content-digest']));
+    const raw = digestedBody(this.#request);
     if (!payload.startsWith('STREAMING-')) return raw;
     const kind = payload.replace(TRAILER, '');
     const expected = payload.endsWith(TRAILER) ? trailer : undefined;

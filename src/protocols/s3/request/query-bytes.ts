@@ -1,3 +1,5 @@
+import { encodeName } from '../../http/path.ts';
+
 /** Decodes percent signs to bytes, which need not be UTF-8. Anything else stays as it is. */
 export const percentDecoded = (text: string): Buffer =>
   Buffer.from(
@@ -19,3 +21,6 @@ export const queryBytes = (search: string): (readonly [Buffer, Buffer])[] =>
         ? [decode(field), Buffer.alloc(0)]
         : [decode(field.slice(0, at)), decode(field.slice(at + 1))];
     });
+
+/** Percent-encoded, but for slashes. */
+export const encodeKey = (key: Uint8Array): string => encodeName(key).replaceAll('%2F', '/');

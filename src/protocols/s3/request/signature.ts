@@ -38,9 +38,9 @@ export const UNSIGNED_PAYLOAD = 'UNSIGNED-PAYLOAD';
 
 export const sha256Hex = (text: string): string => createHash('sha256').update(text).digest('hex');
 
-const malformed = (message: string): never => {
+function malformed(message: string): never {
   throw new S3Error('AuthorizationHeaderMalformed', message);
-};
+}
 
 /** Whether the request has a signature of any kind. */
 export const isSigned = ({ headers, query }: Pick<HttpRequest, 'headers' | 'query'>): boolean =>
@@ -109,13 +109,8 @@ function claimOf({ headers, query }: HttpRequest): Claim {
   const { authorization } = headers;
   if (authorization === undefined) {
     if (query['X-Amz-Algorithm'] !== ALGORITHM) malformed(`only ${ALGORITHM} is supported`);
-    return claimFrom(
-      query['X-Amz-Credential'],
-      query['X-Amz-SignedHeaders'],
-      query['X-Amz-Signature'],
-      query['X-Amz-Date'],
-      lifetimeOf(query['X-Amz-Expires']),
-    );
+    const lifetime = lifetimeOf(query['X-Amz-Expires']);
+    return claimFrom((name) => query[`X-Amz-${name}`], query['X-Amz-Date'], lifetime);
   }
   const [algorithm, ...rest] = authorization.trim().split(/\s+/);
   if (algorithm !== ALGORITHM) malformed(`sign with ${ALGORITHM}, which is Signature Version 4`);
@@ -128,41 +123,21 @@ function claimOf({ headers, query }: HttpRequest): Claim {
         return [field.slice(0, at), field.slice(at + 1)];
       }),
   );
-  const date = headers['x-amz-date'];
-  return claimFrom(
-    fields.get('Credential'),
-    fields.get('SignedHeaders'),
-    fields.get('Signature'),
-    date,
-    undefined,
-  );
+  return claimFrom((name) => fields.get(name), headers['x-amz-date']);
 }
 
-function claimFrom(
-  credential: string | undefined,
-  signedHeaders: string | undefined,
-  signature: string | undefined,
-  date: string | undefined,
-  lifetime: number | undefined,
-): Claim {
-  const parsed = /^(.+)\/(\d{8}\/[^/]+\/s3\/aws4_request)$/.exec(credential ?? '');
+function claimFrom(field: (name: string) => string | undefined, date = '', lifetime?: number): Claim {
+  const parsed = /^(.+)\/(\d{8}\/[^/]+\/s3\/aws4_request)$/.exec(field('Credential') ?? '');
   if (parsed === null) malformed('write the credential as KEY/YYYYMMDD/REGION/s3/aws4_request');
-  const [, accessKey = '', scope = ''] = parsed ?? [];
+  const [, accessKey = '', scope = ''] = parsed;
+  const signedHeaders = field('SignedHeaders')?.split(';');
+  const signature = field('Signature');
   if (signedHeaders === undefined || signature === undefined) {
     malformed('SignedHeaders or Signature is missing');
   }
-  if (date === undefined || !/^\d{8}T\d{6}Z$/.test(date)) malformed('X-Amz-Date must be YYYYMMDDTHHMMSSZ');
-  if (date?.slice(0, 8) !== scope.slice(0, 8)) {
-    malformed('the date of the credential differs from X-Amz-Date');
-  }
-  return {
-    accessKey,
-    scope,
-    signedHeaders: signedHeaders?.split(';') ?? [],
-    signature: signature ?? '',
-    date: date ?? '',
-    lifetime,
-  };
+  if (!/^\d{8}T\d{6}Z$/.test(date)) malformed('X-Amz-Date must be YYYYMMDDTHHMMSSZ');
+  if (date.slice(0, 8) !== scope.slice(0, 8)) malformed('the date of the credential differs from X-Amz-Date');
+  return { accessKey, scope, signedHeaders, signature, date, lifetime };
 }
 
 function lifetimeOf(text: string | undefined): number {

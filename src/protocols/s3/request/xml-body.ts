@@ -1,4 +1,5 @@
 import type { z } from 'zod';
+import { getOrInsert } from '../../../base/get-or-insert.ts';
 import type { HttpRequest } from '../../../ports/http.ts';
 import { bytesUpTo } from '../../http/upload.ts';
 import { elementsOf, parseXml, textIn, type XmlElement } from '../../http/xml.ts';
@@ -38,10 +39,7 @@ export async function readXml<T>(
 /** The text of an element, or its children by name. A name that is repeated gives an array. */
 function contentOf(element: XmlElement): unknown {
   const groups = new Map<string, unknown[]>();
-  for (const child of elementsOf(element)) {
-    if (!groups.has(child.name)) groups.set(child.name, []);
-    groups.get(child.name)!.push(contentOf(child));
-  }
+  for (const child of elementsOf(element)) getOrInsert(groups, child.name, () => []).push(contentOf(child));
   if (groups.size === 0) return textIn(element);
   return Object.fromEntries(
     [...groups].map(([name, all]) => [name, LISTS.has(name) || all.length > 1 ? all : all[0]]),

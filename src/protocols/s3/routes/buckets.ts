@@ -75,10 +75,8 @@ export async function bucketVersioning(call: S3Call): Promise<HttpReply> {
 export async function createBucket(call: S3Call): Promise<HttpReply> {
   const { tree, ctx, context, bucketName } = call;
   const { entry, attr } = await findBucket(tree, context.root, bucketName, ctx.signal);
-  const exists = (): never => {
-    throw new S3Error('BucketAlreadyOwnedByYou', `the bucket ${bucketName} exists already`);
-  };
-  if (attr !== undefined || entry === undefined) return exists();
+  const exists = new S3Error('BucketAlreadyOwnedByYou', `the bucket ${bucketName} exists already`);
+  if (attr !== undefined || entry === undefined) throw exists;
   if (!isNewBucketName(bucketName)) {
     throw new S3Error(
       'InvalidBucketName',
@@ -86,8 +84,7 @@ export async function createBucket(call: S3Call): Promise<HttpReply> {
     );
   }
   await makeDirectory(ctx, tree, entry).catch((thrown: unknown) => {
-    if (asFsError(thrown).code === 'EEXIST') exists();
-    throw thrown;
+    throw asFsError(thrown).code === 'EEXIST' ? exists : thrown;
   });
   return { status: 200, headers: { location: `/${bucketName}` } };
 }

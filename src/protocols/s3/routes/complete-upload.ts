@@ -1,4 +1,5 @@
 import * as z from 'zod';
+import { unless } from '../../../base/errno.ts';
 import type { Ino } from '../../../base/ids.ts';
 import { unchecked } from '../../../client/files/person/as-person.ts';
 import type { HttpReply, HttpRequest } from '../../../ports/http.ts';
@@ -11,7 +12,7 @@ import { describeFile, type StoredContent, storedContent } from '../objects/cont
 import { readDescribed } from '../objects/description.ts';
 import { layoutXattrs } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
-import { ifRemoved, repeatingReplaced } from '../objects/removed.ts';
+import { repeatingReplaced } from '../objects/removed.ts';
 import { storeObject } from '../objects/store-object.ts';
 import { objectChecksum, type UploadChecksum, uploadChecksum } from '../objects/upload-checksum.ts';
 import {
@@ -73,8 +74,7 @@ async function completedBefore(
   const found = await call.object(await call.bucket(), call.path());
   // She may replace a file that she cannot read. The answer has only what she has sent.
   const { meta } = unchecked(call.tree);
-  const stored =
-    found && (await storedContent(meta, found.attr, call.http.signal).catch(ifRemoved(undefined)));
+  const stored = found && (await storedContent(meta, found.attr, call.http.signal).catch(unless('ESTALE')));
   if (stored?.upload !== (call.http.query['uploadId'] ?? '')) return undefined;
   return stored.etag === multipartEtag(wanted.map(etagOfPart)) ? stored : undefined;
 }

@@ -4,10 +4,10 @@ import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { isNotModified } from '../../http/conditions.ts';
 import { copyRange } from '../../http/parts.ts';
-import { encodeName } from '../../http/path.ts';
+import { encodeName, parsePath } from '../../http/path.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error } from '../errors.ts';
-import { describeFile, etagFrom, objectEtag, type StoredContent, storedContent } from '../objects/content.ts';
+import { describeFile, etagFrom, type StoredContent, storedContent } from '../objects/content.ts';
 import { describedBy, readDescribed } from '../objects/description.ts';
 import { isLayout } from '../objects/part-layout.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
@@ -21,6 +21,7 @@ import { isoTime, xml } from '../xml.ts';
 import { contentOfDirectory } from './put-object.ts';
 
 const SOURCE = 'x-amz-copy-source';
+const SOURCE_CONDITIONS = ['if-match', 'if-none-match', 'if-modified-since', 'if-unmodified-since'];
 
 /**
  * The object that `x-amz-copy-source` names. Throws AccessDenied, NoSuchKey, PreconditionFailed.
@@ -35,21 +36,14 @@ export async function copySource(call: S3Call): Promise<{ readonly attr: Attr; r
     throw new S3Error('NotImplemented', 'objects have no versions');
   }
   if (!access.mayRead(name)) throw new S3Error('AccessDenied', `the key may not read the bucket ${name}`);
-  const path = call.path(key.replaceAll(/[^\x21-\x7e]+/g, (raw) => encodeName(Buffer.from(raw, 'latin1'))));
+  const path = parsePath(key.replaceAll(/[^\x21-\x7e]+/g, (raw) => encodeName(Buffer.from(raw, 'latin1'))));
   const found = await call.object(await call.bucket(name), path);
   if (found === undefined) throw new S3Error('NoSuchKey', 'there is no such source object');
   const { attr } = found;
-  const headers = quotedConditions({
-    'if-match': http.headers[`${SOURCE}-if-match`],
-    'if-none-match': http.headers[`${SOURCE}-if-none-match`],
-  });
-  const conditions = {
-    ifMatch: headers['if-match'],
-    ifNoneMatch: headers['if-none-match'],
-    ifModifiedSince: http.headers[`${SOURCE}-if-modified-since`],
-    ifUnmodifiedSince: http.headers[`${SOURCE}-if-unmodified-since`],
-  };
-  const etag = await objectEtag(tree.meta, attr, http.signal);
+  const conditions = quotedConditions(
+    Object.fromEntries(SOURCE_CONDITIONS.map((header) => [header, http.headers[`${SOURCE}-${header}`]])),
+  );
+  const etag = etagFrom(attr, await storedContent(tree.meta, attr, http.signal));
   if (isNotModified(conditions, { etag, mtimeSec: attr.mtimeSec })) {
     throw new S3Error('PreconditionFailed', 'the source object does not meet the conditions');
   }

@@ -1,6 +1,6 @@
 import * as z from 'zod';
 import { forEachLimited } from '../../../base/async.ts';
-import { asFsError, hasCode } from '../../../base/errno.ts';
+import { asFsError } from '../../../base/errno.ts';
 import { isDirectory } from '../../../base/posix.ts';
 import { DELETES_IN_FLIGHT_MAX } from '../../../client/files/limits.ts';
 import { removeChecked } from '../../../client/files/remove-file.ts';
@@ -8,12 +8,13 @@ import type { Entry } from '../../../client/files/resolve.ts';
 import type { TreePath } from '../../../client/files/tree-path.ts';
 import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
-import { encodeName } from '../../http/path.ts';
+import { parsePath } from '../../http/path.ts';
 import type { S3Call } from '../call.ts';
 import { S3Error, s3FailureOf } from '../errors.ts';
 import { S3_KEYS_PER_PAGE_MAX } from '../limits.ts';
-import { removeImplicit, unmarkFolder } from '../objects/directories.ts';
+import { isRemoved, removeImplicit, unmarkFolder } from '../objects/directories.ts';
 import { changeCheck } from '../request/conditions.ts';
+import { encodeKey } from '../request/query-bytes.ts';
 import { readXml } from '../request/xml-body.ts';
 import { xml } from '../xml.ts';
 
@@ -43,7 +44,7 @@ async function remove(
     } else if (check === undefined) await tree.files.unlink(ctx, entry.parent, entry.name);
     else await removeChecked(ctx, tree, entry, attr, check);
   } catch (thrown) {
-    if (!hasCode('ENOENT', 'ESTALE')(thrown)) throw thrown;
+    if (!isRemoved(thrown)) throw thrown;
   }
   // The last entry of a directory may have gone while the directory was still an object.
   const directories = path.directory ? path.names : path.names.slice(0, -1);
@@ -54,12 +55,10 @@ async function removeFolder(call: S3Call, { parent, name }: Entry, attr: Attr): 
   if ((await call.tree.meta.settings?.has(attr.ino, call.ctx.signal)) === true) {
     return await unmarkFolder(call, attr);
   }
-  try {
-    await call.tree.files.rmdir(call.ctx, parent, name);
-  } catch (thrown) {
+  await call.tree.files.rmdir(call.ctx, parent, name).catch((thrown: unknown) => {
     if (asFsError(thrown).code !== 'ENOTEMPTY') throw thrown;
-    await unmarkFolder(call, attr);
-  }
+    return unmarkFolder(call, attr);
+  });
 }
 
 const deleteSchema = z.object({
@@ -97,7 +96,8 @@ export async function deleteObjects(call: S3Call): Promise<HttpReply> {
     const { Key, ETag } = object;
     try {
       checkDeleted(object);
-      await remove(call, bucket, call.path(encodedKey(Key)), changeCheck(call, { 'if-match': ETag }));
+      const path = parsePath(encodeKey(Buffer.from(Key)));
+      await remove(call, bucket, path, changeCheck(call, { 'if-match': ETag }));
       deleted.push({ Key, VersionId: object.VersionId });
     } catch (thrown) {
       const { code, message } = s3FailureOf(thrown);
@@ -107,9 +107,3 @@ export async function deleteObjects(call: S3Call): Promise<HttpReply> {
   await forEachLimited(objects, DELETES_IN_FLIGHT_MAX, one);
   return xml(200, 'DeleteResult', { Deleted: Quiet?.trim() === 'true' ? [] : deleted, Error: errors });
 }
-
-const encodedKey = (key: string): string =>
-  key
-    .split('/')
-    .map((part) => encodeName(Buffer.from(part)))
-    .join('/');

@@ -68,17 +68,8 @@ export async function listVersions(call: S3Call): Promise<HttpReply> {
 
 type ListResult = { readonly Contents: readonly object[]; readonly [element: string]: unknown };
 
-const pageOf = async (
-  call: S3Call,
-  { prefix, delimiter, itemsMax }: AskedListing,
-  from: Uint8Array,
-): Promise<KeyPage> =>
-  await listKeys(
-    call.tree.meta,
-    await call.bucket(),
-    { prefix, delimiter, from, itemsMax },
-    call.http.signal,
-  );
+const pageOf = async (call: S3Call, asked: AskedListing, from: Uint8Array): Promise<KeyPage> =>
+  await listKeys(call.tree.meta, await call.bucket(), { ...asked, from }, call.http.signal);
 
 async function resultOf(
   call: S3Call,

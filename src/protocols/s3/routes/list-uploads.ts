@@ -6,7 +6,14 @@ import { commonPrefix } from '../listing/list-keys.ts';
 import { askedListing } from '../listing/listing-request.ts';
 import { OWNER } from '../objects/bucket.ts';
 import { uploadChecksumElements } from '../objects/upload-checksum.ts';
-import { checksumOfUpload, findUpload, listParts, ownUploads, type Upload } from '../objects/uploads.ts';
+import {
+  bucketUploads,
+  checksumOfUpload,
+  findUpload,
+  isOwn,
+  listParts,
+  type Upload,
+} from '../objects/uploads.ts';
 import { checksumElements } from '../request/checksums.ts';
 import { pageSize, wholeNumber } from '../request/query-number.ts';
 import { isoTime, xml } from '../xml.ts';
@@ -49,8 +56,8 @@ export async function listUploads(call: S3Call): Promise<HttpReply> {
   const keyMarker = asked.values.get('key-marker') ?? EMPTY_BYTES;
   const idMarker = http.query['upload-id-marker'] ?? '';
   await call.bucket();
-  const uploads = (await ownUploads(call))
-    .filter(({ key }) => startsWith(key, prefix))
+  const uploads = (await bucketUploads(call))
+    .filter(({ key, attr }) => isOwn(call.tree, attr) && startsWith(key, prefix))
     .sort((a, b) => compareBytes(a.key, b.key));
   // An item without an upload is a common prefix.
   const items: { readonly key: Uint8Array; readonly upload: Upload | undefined }[] = [];
@@ -67,6 +74,12 @@ export async function listUploads(call: S3Call): Promise<HttpReply> {
   }
   const page = items.slice(0, itemsMax);
   const last = page.at(-1);
+  const describe = ({ key, id, attr }: Upload): object => ({
+    Key: write(key),
+    UploadId: id,
+    ...OF_EVERY_UPLOAD,
+    Initiated: isoTime(attr.btimeSec),
+  });
   return xml(200, 'ListMultipartUploadsResult', {
     Bucket: call.bucketName,
     KeyMarker: write(keyMarker),
@@ -78,18 +91,7 @@ export async function listUploads(call: S3Call): Promise<HttpReply> {
     ...(http.query['encoding-type'] !== undefined && { EncodingType: 'url' }),
     MaxUploads: itemsMax,
     IsTruncated: last !== undefined && page.length < items.length,
-    Upload: page.flatMap(({ key, upload }) =>
-      upload === undefined
-        ? []
-        : [
-            {
-              Key: write(key),
-              UploadId: upload.id,
-              ...OF_EVERY_UPLOAD,
-              Initiated: isoTime(upload.attr.btimeSec),
-            },
-          ],
-    ),
+    Upload: page.flatMap(({ upload }) => (upload === undefined ? [] : describe(upload))),
     CommonPrefixes: page.flatMap(({ key, upload }) => (upload === undefined ? [{ Prefix: write(key) }] : [])),
   });
 }

@@ -6,6 +6,7 @@ import { requireAccess } from '../../../client/files/person/tree-rights.ts';
 import { type NewContent, replaceFile } from '../../../client/files/replace-file.ts';
 import { sourceModeOf } from '../../../client/files/traits.ts';
 import { W_OK, X_OK } from '../../../core/access/permission.ts';
+import type { Attr } from '../../../gen/ringfs/v1/namespace.ts';
 import type { HttpReply } from '../../../ports/http.ts';
 import { copyRange, removeUpload } from '../../http/parts.ts';
 import type { S3Call } from '../call.ts';
@@ -13,7 +14,7 @@ import { S3Error } from '../errors.ts';
 import { S3_PARTS_MAX } from '../limits.ts';
 import { describeFile } from '../objects/content.ts';
 import { describedBy } from '../objects/description.ts';
-import { existingPath, repeatingRemoved } from '../objects/directories.ts';
+import { existingPath, isRemoved, repeatingRemoved } from '../objects/directories.ts';
 import { checkPartsFit } from '../objects/part-quota.ts';
 import { changedMeanwhile, readChecksum } from '../objects/read-checksum.ts';
 import { repeatingReplaced } from '../objects/removed.ts';
@@ -57,8 +58,7 @@ export async function createMultipart(call: S3Call): Promise<HttpReply> {
 async function checkWritable(call: S3Call): Promise<void> {
   const bucket = await call.bucket();
   if (call.tree.person === undefined) return;
-  const found = await repeatingRemoved(() => existingPath(call, bucket, call.path().names));
-  const nearest = found.at(-1)?.attr ?? bucket;
+  const nearest = await nearestOf(call, bucket, call.path().names);
   await requireAccess(call.tree, nearest.ino, isDirectory(nearest) ? W_OK | X_OK : W_OK, call.ctx.signal);
 }
 
@@ -96,13 +96,7 @@ async function storePart(
       growth = (await file.attributes()).size - (old?.size ?? 0);
       if (growth > 0) await checkPartsFit(call, growth);
     };
-    await replaceFile(tree, entry, old, {
-      ...content,
-      prepare,
-      caller: ctx.caller,
-      mode: PART_MODE,
-      signal: ctx.signal,
-    });
+    await replaceFile(tree, entry, old, { ...content, ...ctx, prepare, mode: PART_MODE });
     if (growth <= 0) return;
     // Parts that arrive together have not seen each other.
     await checkPartsFit(call, 0).catch(async (thrown: unknown) => {
@@ -112,9 +106,8 @@ async function storePart(
       throw thrown;
     });
   } catch (thrown) {
-    const { code } = asFsError(thrown);
     // Throws NoSuchUpload if the upload was aborted meanwhile.
-    if (code === 'ENOENT' || code === 'ESTALE') await findUpload(call);
+    if (isRemoved(thrown)) await findUpload(call);
     throw thrown;
   }
 }
@@ -131,12 +124,9 @@ function sourceRange(header: string | undefined, size: number): { start: number;
   throw new S3Error('InvalidRange', `the source object has ${size} bytes`);
 }
 
-/** The directory whose default list the object of the request will get. */
-async function nearestDirectory(call: S3Call): Promise<Ino> {
-  const bucket = await call.bucket();
-  const found = await repeatingRemoved(() => existingPath(call, bucket, call.path().names.slice(0, -1)));
-  return (found.at(-1)?.attr ?? bucket).ino as Ino;
-}
+/** The last inode of a path that exists. */
+const nearestOf = async (call: S3Call, bucket: Attr, names: readonly Uint8Array[]): Promise<Attr> =>
+  (await repeatingRemoved(() => existingPath(call, bucket, names))).at(-1)?.attr ?? bucket;
 
 async function copyPart(call: S3Call, upload: Upload, number: number): Promise<HttpReply> {
   const { attr: source } = await copySource(call);
@@ -151,7 +141,9 @@ async function copyPart(call: S3Call, upload: Upload, number: number): Promise<H
     algorithm === undefined
       ? {}
       : { [algorithm]: (await readChecksum(call, source, algorithm, range)) ?? changedMeanwhile() };
-  const mode = ((await sourceModeOf(call, source)(await nearestDirectory(call))) | 0o600) & PART_MODE;
+  // The object will get the default list of this directory.
+  const directory = await nearestOf(call, await call.bucket(), call.path().names.slice(0, -1));
+  const mode = ((await sourceModeOf(call, source)(directory.ino as Ino)) | 0o600) & PART_MODE;
   await storePart(call, upload, number, {
     content: [],
     prepare: async (file) => {
@@ -171,8 +163,7 @@ async function copyPart(call: S3Call, upload: Upload, number: number): Promise<H
 export async function abortMultipart(call: S3Call): Promise<HttpReply> {
   const { entry, attr } = await findUpload(call);
   await removeUpload(call, entry, attr.ino as Ino).catch((thrown: unknown) => {
-    const { code } = asFsError(thrown);
-    throw code === 'ENOENT' || code === 'ESTALE' ? noUpload() : thrown;
+    throw isRemoved(thrown) ? noUpload() : thrown;
   });
   return { status: 204 };
 }

@@ -56,11 +56,7 @@ export class ClusterLock {
   /** Whether a mount or another gateway has a lock in the file. Throws ESTALE. */
   static async isHeldElsewhere(work: Work, ino: Ino): Promise<boolean> {
     const probe = await ClusterLock.#open(work, ino, O_RDONLY);
-    try {
-      return await probe.#hasRival();
-    } finally {
-      await probe.release();
-    }
+    return await probe.#hasRival().finally(() => probe.release());
   }
 
   async #hasRival(): Promise<boolean> {

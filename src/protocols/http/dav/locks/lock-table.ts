@@ -41,7 +41,7 @@ export interface DavLock extends WantedLock {
   /** One inode, or two during a save. A folder has no lock in the cluster. */
   readonly inodes: Map<Ino, ClusterLock | undefined>;
   endMs: number;
-  timer: TimerHandle | undefined;
+  timer?: TimerHandle;
 }
 
 /** A lock that covers a resource, from `levels` folders above it. 0: it is on the resource. */
@@ -193,15 +193,7 @@ export class LockTable {
   #add(wanted: WantedLock, attr: Attr, parent: number): DavLock {
     const token = `opaquelocktoken:${randomUUID()}`;
     const isFolder = isDirectory(attr);
-    const lock: DavLock = {
-      ...wanted,
-      token,
-      isFolder,
-      parent,
-      inodes: new Map(),
-      endMs: 0,
-      timer: undefined,
-    };
+    const lock: DavLock = { ...wanted, token, isFolder, parent, inodes: new Map(), endMs: 0 };
     this.#byToken.set(token, lock);
     this.#watchLogins();
     if (isFolder && lock.deep) this.#deepFolders++;

@@ -1,6 +1,6 @@
 import type { Ino } from '../../../../base/ids.ts';
 import { isDirectory, isRegular } from '../../../../base/posix.ts';
-import { checkChange, conditionsOf, etagOf, stateOf } from '../../conditions.ts';
+import { checkFile, etagOf } from '../../conditions.ts';
 import { GatewayError } from '../../errors.ts';
 import { askForLogin } from '../basic-login.ts';
 import type { Call } from '../call.ts';
@@ -30,7 +30,7 @@ export async function permit(call: Call, target: Resource, changes: readonly Cha
   // An upload or a copy may take long.
   if (await call.isRevoked()) throw askForLogin('this token was revoked');
   const lists = parseIf(request.headers['if']);
-  checkChange(conditionsOf(request.headers), target.attr && stateOf(target.attr));
+  checkFile(request.headers, target.attr);
   for (const { resource } of changes) await locks.dropLost(resource.attr?.ino);
   const guards = await Promise.all(changes.map((change) => guardsOf(call, change)));
   if (lists.length > 0 && !(await someHolds(call, lists, target, guards.flat(2)))) {

@@ -9,7 +9,7 @@ import { removeChecked } from '../../../../client/files/remove-file.ts';
 import { removeTree } from '../../../../client/files/remove-tree.ts';
 import type { HttpReply } from '../../../../ports/http.ts';
 import { etagOf } from '../../conditions.ts';
-import { DigestCheck } from '../../digest.ts';
+import { digestedBody } from '../../digest.ts';
 import { GatewayError } from '../../errors.ts';
 import { encodePath } from '../../path.ts';
 import { CONTENT_HEADERS, empty } from '../../replies.ts';
@@ -51,7 +51,7 @@ export async function put(call: Call): Promise<HttpReply> {
   if ((expected ?? Number(headers['content-length'] ?? 0)) > FILE_SIZE_BYTES_MAX) throw new FsError('EFBIG');
   // The header of ownCloud, with which rclone and apps of phones keep the time of a file.
   const modified = wholeNumber(headers['x-oc-mtime']?.replace(/\.\d*$/, ''), 'X-OC-Mtime');
-  const digest = new DigestCheck(headers['content-digest']);
+  const content = digestedBody(request);
   const resource = await locateTarget(call);
   if (resource.attr !== undefined && isDirectory(resource.attr)) throw notAllowed('this is a folder');
   if (request.rest.endsWith('/')) throw notAllowed('the path of a file must not end with a slash');
@@ -64,7 +64,7 @@ export async function put(call: Call): Promise<HttpReply> {
   };
   using _slot = context.uploads.hold();
   const { attr, created } = await save(call, resource, {
-    content: checkedBody(request, digest),
+    content,
     prepare,
     check: (current) => permit(call, current, [{ resource: current, kind: 'write' }]),
   });
@@ -80,7 +80,7 @@ function wholeNumber(text: string | undefined, header: string): number | undefin
 
 /** MKCOL: makes a folder. */
 export async function mkcol(call: Call): Promise<HttpReply> {
-  for await (const { length } of checkedBody(call.request, new DigestCheck(undefined))) {
+  for await (const { length } of checkedBody(call.request)) {
     if (length > 0) throw new GatewayError('UNSUPPORTED_BODY', 'MKCOL takes no body');
   }
   const resource = await locateTarget(call, false);

@@ -74,10 +74,8 @@ async function copyBeside(call: Call, source: Existing, destination: Resource, d
   const { tree, ctx } = call;
   await permit(call, source, [{ resource: destination, kind: 'remove' }]);
   if (deep && isDirectory(source.attr)) {
-    checkSize(
-      (await tree.meta.usage?.([source.attr.ino as Ino], false, ctx.signal))?.usages[0]?.entries ?? 0,
-      0,
-    );
+    const reply = await tree.meta.usage?.([source.attr.ino as Ino], false, ctx.signal);
+    checkSize(reply?.usages[0]?.entries ?? 0, 0);
   }
   const hidden = { parent: entryOf(destination).parent, name: Buffer.from(`.ringfs-copy-${randomUUID()}`) };
   const work = { tree, ctx: { ...ctx, caller: await ownerAt(call, destination) } };

@@ -15,10 +15,12 @@ import { activeLocks, mayUnlock } from '../locks/discovery.ts';
 import { parseIf, tokensIn } from '../locks/if-header.ts';
 import type { Covering, WantedLock } from '../locks/lock-table.ts';
 import { permit } from '../locks/permit.ts';
-import { ConditionError, xmlReply } from '../replies.ts';
+import { ConditionError, XML_HEADERS, xmlReply } from '../replies.ts';
 import { depthOf, type Existing, hrefOf, locateTarget, type Resource } from '../resource.ts';
 import { save } from '../save.ts';
 import { childOf, dav, readXml, xmlText } from '../xml.ts';
+
+const NO_SUCH_LOCK = dav('lock-token-matches-request-uri');
 
 /** LOCK: takes a lock, or without a body refreshes one. */
 export async function lock(call: Call): Promise<HttpReply> {
@@ -105,11 +107,7 @@ async function refresh(call: Call): Promise<HttpReply> {
   const covering = await call.locks.covering(call, resource);
   const own = covering.find(({ lock }) => tokens.has(lock.token) && lock.login === call.login);
   if (own === undefined) {
-    throw new ConditionError(
-      'PRECONDITION_FAILED',
-      'the lock has ended',
-      dav('lock-token-matches-request-uri'),
-    );
+    throw new ConditionError('PRECONDITION_FAILED', 'the lock has ended', NO_SUCH_LOCK);
   }
   call.locks.refresh(own.lock, secondsOf(call));
   return lockReply(call, 200, resource, own);
@@ -118,7 +116,8 @@ async function refresh(call: Call): Promise<HttpReply> {
 /** Only this lock is in the answer, because the Finder takes the first token that it finds. */
 function lockReply(call: Call, status: number, { asked }: Resource, covering: Covering): HttpReply {
   const discovery = dav('lockdiscovery', ...activeLocks(call, asked, [covering]));
-  return xmlReply(status, 'prop', discovery, { 'lock-token': `<${covering.lock.token}>` });
+  const headers = { ...XML_HEADERS, 'lock-token': `<${covering.lock.token}>` };
+  return { ...xmlReply(status, 'prop', discovery), headers };
 }
 
 /** UNLOCK. The path does not count, because a mount may have moved the file. */
@@ -127,7 +126,7 @@ export async function unlock(call: Call): Promise<HttpReply> {
   if (token === undefined) throw new GatewayError('BAD_REQUEST', 'the header Lock-Token is missing');
   const found = call.locks.find(token);
   if (found === undefined) {
-    throw new ConditionError('CONFLICT', 'there is no such lock', dav('lock-token-matches-request-uri'));
+    throw new ConditionError('CONFLICT', 'there is no such lock', NO_SUCH_LOCK);
   }
   if (!mayUnlock(call, found)) throw new GatewayError('FORBIDDEN', 'this is the lock of another person');
   await call.locks.end([found]);

@@ -15,7 +15,14 @@ import { DAV_LIST_ENTRIES, DAV_PROPERTIES_MAX } from '../limits.ts';
 import { activeLocks } from '../locks/discovery.ts';
 import type { Covering } from '../locks/lock-table.ts';
 import { readAllProperties } from '../properties/dead.ts';
-import { bare, type Facts, LIVE_PROPERTIES, liveElement, QUOTA_PROPERTIES } from '../properties/live.ts';
+import {
+  bare,
+  type Facts,
+  LISTED_PROPERTIES,
+  LIVE_PROPERTIES,
+  liveElement,
+  QUOTA_PROPERTIES,
+} from '../properties/live.ts';
 import { ConditionError, documentEnd, documentStart, response, XML_HEADERS, xmlReply } from '../replies.ts';
 import { depthOf, type Existing, existing, hrefOf, locate, locateTarget } from '../resource.ts';
 import { childOf, dav, keyOf, readXml, xmlText } from '../xml.ts';
@@ -39,7 +46,7 @@ export async function propfind(call: Call): Promise<HttpReply> {
   const space = wantsSpace ? await call.tree.files.statfs(call.ctx, attr.ino as Ino) : undefined;
   const covering = await call.locks.covering(call, resource);
   const facts = { names: asked, attr, space, locks: activeLocks(call, asked, covering) };
-  const own = describe(query, facts, (await deadOf(call, query, [attr])).get(attr.ino));
+  const own = describe(query, facts, (await deadOf(call, query, [facts])).get(attr.ino));
   if (depth === '0' || !isDirectory(attr)) return xmlReply(207, 'multistatus', own);
   // A refusal must come before the status.
   await requireAccess(call.tree, attr.ino, attr.size === 0 ? R_OK : R_OK | X_OK, call.ctx.signal);
@@ -65,16 +72,17 @@ function queryOf(body: XmlElement | undefined): Query {
 async function deadOf(
   call: Call,
   { kind, named }: Query,
-  all: readonly Attr[],
+  all: readonly Facts[],
 ): Promise<Map<number, XmlElement[]>> {
   const isWanted = kind !== 'prop' || [...named.keys()].some((key) => !LIVE_PROPERTIES.has(key));
-  return isWanted ? await readAllProperties(call, all) : new Map();
+  const attrs = all.map(({ attr }) => attr);
+  return isWanted ? await readAllProperties(call, attrs) : new Map();
 }
 
 function describe({ kind, named }: Query, facts: Facts, dead: readonly XmlElement[] = []): XmlElement {
   const found = new Map<string, XmlElement>();
   for (const [key, property] of LIVE_PROPERTIES) {
-    const isWanted = named.has(key) || (kind !== 'prop' && property.onlyByName !== true);
+    const isWanted = named.has(key) || (kind !== 'prop' && LISTED_PROPERTIES.includes(property));
     const element = isWanted ? liveElement(property, facts) : undefined;
     if (element !== undefined) found.set(key, element);
   }
@@ -125,11 +133,7 @@ async function* members(
       const own = call.locks.on(attr.ino).map((lock) => ({ lock, levels: 0 }));
       shown.push({ names, attr, locks: activeLocks(call, names, [...own, ...inherited]) });
     }
-    const dead = await deadOf(
-      call,
-      query,
-      shown.map(({ attr }) => attr),
-    );
+    const dead = await deadOf(call, query, shown);
     yield shown.map((facts) => describe(query, facts, dead.get(facts.attr.ino)));
   }
 }

@@ -93,23 +93,14 @@ async function apply(call: Call, ino: Ino, updates: readonly Update[]): Promise<
     return sets === undefined;
   });
   try {
-    if (dead.length > 0) await updateDead(call, ino, dead);
+    const update = (): Promise<void> => updateProperties(call, ino, (old) => dead.reduce(updated, old));
+    if (dead.length > 0) await TURNS[ino % TURNS.length]!.run(update);
   } catch (thrown) {
     if (asFsError(thrown).code === 'ENOSPC') return 507;
     throw thrown;
   }
   if (dead.length < updates.length) await call.tree.files.setattr(call.ctx, ino, times);
   return 200;
-}
-
-async function updateDead(call: Call, ino: Ino, updates: readonly Update[]): Promise<void> {
-  const turn = TURNS[ino % TURNS.length]!;
-  await turn.acquire();
-  try {
-    await updateProperties(call, ino, (old) => updates.reduce(updated, old));
-  } finally {
-    turn.release();
-  }
 }
 
 const updated = (old: readonly XmlElement[], { property, removes }: Update): readonly XmlElement[] =>

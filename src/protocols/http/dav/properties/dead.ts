@@ -44,12 +44,10 @@ export function decodeProperties(value: Uint8Array | undefined): XmlElement[] {
   }
 }
 
-export const encodeProperties = (properties: readonly XmlElement[]): Uint8Array =>
-  Buffer.from(JSON.stringify(properties));
-
 /** The last property of a name counts. Throws ENOSPC if they are too large. */
 export function valueOfProperties(properties: readonly XmlElement[]): Uint8Array {
-  const value = encodeProperties([...new Map(properties.map((one) => [keyOf(one), one])).values()]);
+  const byName = new Map(properties.map((one) => [keyOf(one), one]));
+  const value = Buffer.from(JSON.stringify([...byName.values()]));
   if (value.length > XATTR_VALUE_BYTES_MAX) throw new FsError('ENOSPC', 'the properties are too large');
   return value;
 }

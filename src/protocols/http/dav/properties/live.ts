@@ -25,8 +25,6 @@ export interface Facts {
 export interface LiveProperty extends XmlName {
   /** Undefined: the resource does not have it. */
   readonly value: (facts: Facts) => string | readonly XmlElement[] | undefined;
-  /** `allprop` leaves it out. */
-  readonly onlyByName?: boolean;
   /** The time that PROPPATCH sets through it. The other live properties are protected. */
   readonly sets?: 'mtime' | 'atime';
 }
@@ -44,21 +42,16 @@ const SUPPORTED_LOCKS = ['exclusive', 'shared'].map((scope) =>
 
 /** RFC 4331. */
 export const QUOTA_PROPERTIES: readonly LiveProperty[] = [
-  {
-    ns: DAV,
-    name: 'quota-available-bytes',
-    onlyByName: true,
-    value: ({ space }) => space && String(space.availableBytes),
-  },
+  { ns: DAV, name: 'quota-available-bytes', value: ({ space }) => space && String(space.availableBytes) },
   {
     ns: DAV,
     name: 'quota-used-bytes',
-    onlyByName: true,
     value: ({ space }) => space && String(space.totalBytes - space.availableBytes),
   },
 ];
 
-const ALL: readonly LiveProperty[] = [
+/** The properties that `allprop` shows. A client gets the others only by their names. */
+export const LISTED_PROPERTIES: readonly LiveProperty[] = [
   { ns: DAV, name: 'resourcetype', value: ({ attr }) => (isDirectory(attr) ? [dav('collection')] : []) },
   { ns: DAV, name: 'displayname', value: (facts) => textOf(lastName(facts)) },
   { ns: DAV, name: 'getcontentlength', value: ofFile(({ attr }) => String(attr.size)) },
@@ -72,26 +65,17 @@ const ALL: readonly LiveProperty[] = [
   },
   { ns: DAV, name: 'supportedlock', value: () => SUPPORTED_LOCKS },
   { ns: DAV, name: 'lockdiscovery', value: ({ locks }) => locks },
+];
+
+const ALL: readonly LiveProperty[] = [
+  ...LISTED_PROPERTIES,
   ...QUOTA_PROPERTIES,
   // The property of ownCloud, with which rclone sets a time. It has Unix seconds.
-  {
-    ns: DAV,
-    name: 'lastmodified',
-    onlyByName: true,
-    sets: 'mtime',
-    value: ({ attr }) => String(attr.mtimeSec),
-  },
-  {
-    ns: WINDOWS,
-    name: 'Win32LastModifiedTime',
-    onlyByName: true,
-    sets: 'mtime',
-    value: ({ attr }) => lastModified(attr),
-  },
+  { ns: DAV, name: 'lastmodified', sets: 'mtime', value: ({ attr }) => String(attr.mtimeSec) },
+  { ns: WINDOWS, name: 'Win32LastModifiedTime', sets: 'mtime', value: ({ attr }) => lastModified(attr) },
   {
     ns: WINDOWS,
     name: 'Win32LastAccessTime',
-    onlyByName: true,
     sets: 'atime',
     value: ({ attr }) => fourDigitDateOf(attr.atimeSec).toUTCString(),
   },
