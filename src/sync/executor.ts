@@ -8,13 +8,7 @@ import { type FileInfo, versionOf } from '../client/files/file-info.ts';
 import type { Files } from '../client/files/files.ts';
 import type { OpenFile } from '../client/files/open-file.ts';
 import type { Clock } from '../ports/clock.ts';
-import {
-  LocalChanged,
-  type LocalEntry,
-  type LocalFolder,
-  type Replaced,
-  type StagedFile,
-} from '../ports/local-folder.ts';
+import { LocalChanged, type LocalEntry, type LocalFolder, type StagedFile } from '../ports/local-folder.ts';
 import type { ExaminedEntry, RemoteEntry, SyncedEntry } from './entries.ts';
 import { copyName } from './git.ts';
 import { CONFLICT_NAMES_MAX } from './limits.ts';
@@ -117,13 +111,8 @@ export class Executor {
       if (remote !== undefined) await files.remove(path, { ifVersion: remote.version });
       await files.symlink(local.target ?? '', path);
     }
-    index.set(
-      path,
-      syncedEntry(
-        { ...local, mode },
-        await this.#remoteState(path, await files.stat(path, { followLinks: false })),
-      ),
-    );
+    const state = await this.#remoteState(path, await files.stat(path, { followLinks: false }));
+    index.set(path, syncedEntry({ ...local, mode }, state));
   }
 
   async #uploadFile(path: string, local: ExaminedEntry, remote: RemoteEntry | undefined): Promise<void> {
@@ -161,8 +150,8 @@ export class Executor {
       const wanted = keepsMode ? { ...remote, mode: here.mode } : remote;
       const { staged, content, startHash } = await this.#receive(path, wanted, here?.size);
       // A log that grows would fill the trash with its own beginnings.
-      const contained = startHash === known?.hash;
-      const placed = await this.#place(staged, path, here && { stamp: here.stamp, contained });
+      const old = here && { stamp: here.stamp, contained: startHash === known?.hash };
+      const placed = await local.place(staged, path, old).catch(this.#discarding(staged));
       // The next comparison must still see a local chmod.
       const mode = keepsMode && here.mode !== known.local.mode ? known.local.mode : placed.mode;
       return index.set(path, syncedEntry({ ...placed, mode }, remote, content));
@@ -204,31 +193,22 @@ export class Executor {
       }
     };
     const staged = await local.stage(path, content(), remote);
-    try {
-      // Programs may write to the file in place. Then the bytes that were read belong to no
-      // version.
-      await check();
-    } catch (thrown) {
-      await local.discard(staged);
-      throw thrown;
-    }
+    // Programs may write to the file in place. Then the bytes that were read belong to no version.
+    await check().catch(this.#discarding(staged));
     return { staged, content: digester.result(), startHash: start.digest('hex') };
   }
 
-  async #place(staged: StagedFile, path: string, old: Replaced | undefined): Promise<LocalEntry> {
-    const { local } = this.#c;
-    try {
-      return await local.place(staged, path, old);
-    } catch (thrown) {
-      await local.discard(staged);
+  /** For `catch`: a staged file must not stay after a failure. */
+  #discarding(staged: StagedFile): (thrown: unknown) => Promise<never> {
+    return async (thrown) => {
+      await this.#c.local.discard(staged);
       throw thrown;
-    }
+    };
   }
 
   // Both sides ------------------------------------------------------------------------------------
 
-  async #reconcile(step: StepOf<'reconcile'>): Promise<void> {
-    const { path, local: here, remote } = step;
+  async #reconcile({ path, local: here, remote }: StepOf<'reconcile'>): Promise<void> {
     const { local, index } = this.#c;
     if (here.type === 'symlink') {
       if (here.target === remote.target) return index.set(path, syncedEntry(here, remote));
@@ -236,18 +216,15 @@ export class Executor {
       return index.delete(path);
     }
     const { staged, content } = await this.#receive(path, remote);
-    try {
-      if (here.size === remote.size && (await hashOf(local.read(path, here.stamp))) === content.hash) {
-        await local.discard(staged);
-        // As if the cluster had changed the local attributes. So the next comparison takes its own.
-        return index.set(path, syncedEntry(here, { ...here, version: remote.version }, content));
-      }
-      await this.#stepAside(path);
-    } catch (thrown) {
+    const discard = this.#discarding(staged);
+    const hash = here.size === remote.size && (await hashOf(local.read(path, here.stamp)).catch(discard));
+    if (hash === content.hash) {
       await local.discard(staged);
-      throw thrown;
+      // As if the cluster had changed the local attributes. So the next comparison takes its own.
+      return index.set(path, syncedEntry(here, { ...here, version: remote.version }, content));
     }
-    const placed = await this.#place(staged, path, undefined);
+    await this.#stepAside(path).catch(discard);
+    const placed = await local.place(staged, path, undefined).catch(discard);
     index.set(path, syncedEntry(placed, remote, content));
   }
 

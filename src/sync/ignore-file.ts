@@ -79,12 +79,8 @@ export async function patternsIn(
   const { path } = above;
   const rules = above.rules.inside(path, texts);
   const same = former.length === 0 && above.formerRules === above.rules;
-  return {
-    path,
-    texts,
-    rules,
-    formerRules: same ? rules : above.formerRules.inside(path, former.length > 0 ? former : texts),
-  };
+  const formerRules = same ? rules : above.formerRules.inside(path, former.length > 0 ? former : texts);
+  return { path, texts, rules, formerRules };
 }
 
 /** Reads both sides, so patterns hold before their file has been synced. */

@@ -1,3 +1,4 @@
+import { getOrInsert } from '../base/get-or-insert.ts';
 import {
   type ExaminedEntry,
   type LocalTree,
@@ -87,10 +88,7 @@ export function rowsOfTornMoves(local: LocalTree, remote: RemoteTree, synced: Sy
     const isHere = here !== undefined && localUnchanged(here, row);
     if (isHere === (there !== undefined && remoteUnchanged(there, row))) continue;
     if (isHere) onlyHere.push([path, here, row]);
-    else {
-      const mark = markOf(row, row.local);
-      if (onlyThere.get(mark)?.push(row) === undefined) onlyThere.set(mark, [row]);
-    }
+    else getOrInsert(onlyThere, markOf(row, row.local), () => []).push(row);
   }
   // A copy that has stayed in its place has the stamp of its own row, and an inode of its own.
   return onlyHere.flatMap(([path, here, row]) => {

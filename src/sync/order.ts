@@ -26,10 +26,7 @@ const rankIn = (phase: (typeof PHASES)[number], within = 0): number =>
 /** Steps of one group do not depend on each other. The groups run one after another. */
 export function inOrder(steps: Iterable<Step>, repositories: ReadonlySet<string>): Step[][] {
   const groups = new Map<number, Step[]>();
-  for (const step of steps) {
-    const rank = rankOf(step, repositories);
-    getOrInsert(groups, rank, () => []).push(step);
-  }
+  for (const step of steps) getOrInsert(groups, rankOf(step, repositories), () => []).push(step);
   return [...groups].sort(([a], [b]) => a - b).map(([, group]) => group);
 }
 

@@ -22,7 +22,7 @@ export class PendingRows implements Rows {
   /** Paths whose rows were dropped, because their directory could not be synced to its disk. */
   readonly problems: SkippedName[] = [];
   readonly #c: Components;
-  #changes: (readonly [path: string, row: SyncedEntry | undefined])[] = [];
+  readonly #changes: (readonly [path: string, row: SyncedEntry | undefined])[] = [];
   #committedSec: number;
   #committing: Promise<void> = Promise.resolve();
 
@@ -52,8 +52,7 @@ export class PendingRows implements Rows {
   /** Passes the pending changes to the index, in their order. */
   async commit(): Promise<void> {
     this.#committedSec = this.#c.clock.wallTime().sec;
-    const changes = this.#changes;
-    this.#changes = [];
+    const changes = this.#changes.splice(0);
     this.#committing = this.#committing.then(async () => {
       const failed = await this.#persist(new Set(changes.map(([path]) => parentOf(path))));
       for (const [path, row] of changes) {

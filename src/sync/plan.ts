@@ -28,48 +28,32 @@ export interface Trees {
  * One change that brings the two sides together. It holds the entries that the comparison has seen.
  * A step that finds another state changes nothing.
  */
-export type Step =
-  | {
-      readonly action: 'upload';
-      readonly path: string;
-      readonly local: ExaminedEntry;
-      readonly remote: RemoteEntry | undefined;
-    }
-  | {
-      readonly action: 'download';
-      readonly path: string;
-      readonly local: ExaminedEntry | undefined;
-      readonly remote: RemoteEntry;
-    }
+export type Step = { readonly path: string } & (
+  | { readonly action: 'upload'; readonly local: ExaminedEntry; readonly remote: RemoteEntry | undefined }
+  | { readonly action: 'download'; readonly local: ExaminedEntry | undefined; readonly remote: RemoteEntry }
   /** Both sides have new content. If it differs, the local file gets another name. */
-  | {
-      readonly action: 'reconcile';
-      readonly path: string;
-      readonly local: ExaminedEntry;
-      readonly remote: RemoteEntry;
-    }
+  | { readonly action: 'reconcile'; readonly local: ExaminedEntry; readonly remote: RemoteEntry }
   /** A local entry gets a conflict name, because the cluster has an entry of another type. */
-  | { readonly action: 'step-aside'; readonly path: string; readonly local: ExaminedEntry }
-  | { readonly action: 'remove-local'; readonly path: string; readonly local: ExaminedEntry }
-  | { readonly action: 'remove-remote'; readonly path: string; readonly remote: RemoteEntry }
+  | { readonly action: 'step-aside'; readonly local: ExaminedEntry }
+  | { readonly action: 'remove-local'; readonly local: ExaminedEntry }
+  | { readonly action: 'remove-remote'; readonly remote: RemoteEntry }
+  /** The local file is on `disk` afterwards. */
   | {
       readonly action: 'move-local' | 'move-remote';
-      readonly path: string;
       readonly to: string;
-      /** The local file is on this disk afterwards. */
       readonly disk: InnerDisk | undefined;
     }
   /** The content is equal. `setLocal` and `setRemote` have the attributes that must change. */
   | {
       readonly action: 'record';
-      readonly path: string;
       readonly local: ExaminedEntry;
       readonly remote: RemoteEntry;
       readonly setLocal: Partial<EntryAttributes>;
       readonly setRemote: Partial<EntryAttributes>;
     }
   /** Neither side has the entry any more. */
-  | { readonly action: 'forget'; readonly path: string };
+  | { readonly action: 'forget' }
+);
 
 export interface Plan {
   /** At most one for each path. See `inOrder`. */
@@ -114,7 +98,7 @@ class Planner {
       moved.add(from).add(to);
       const disk = local.get(side === 'local' ? from : to)?.disk;
       this.#add({ action: `move-${side}`, path: from, to, disk });
-      need(side === 'local' ? this.#neededLocally : this.#neededRemotely, to);
+      (side === 'local' ? this.#neededLocally : this.#neededRemotely).add(parentOf(to));
       this.again = true;
     }
     const paths = [...new Set([...local.keys(), ...remote.keys(), ...synced.keys()])].sort();
@@ -139,7 +123,7 @@ class Planner {
         if (!occupied.local.has(path)) this.#add({ action: 'remove-local', path, local });
       } else {
         this.#add({ action: 'upload', path, local, remote });
-        need(this.#neededRemotely, path);
+        this.#neededRemotely.add(parentOf(path));
         this.again ||= local.type === 'directory' && local.mode !== modeToFill(local.mode);
       }
     } else if (remote !== undefined) {
@@ -147,13 +131,13 @@ class Planner {
         if (!occupied.remote.has(path)) this.#add({ action: 'remove-remote', path, remote });
       } else {
         this.#add({ action: 'download', path, local, remote });
-        need(this.#neededLocally, path);
+        this.#neededLocally.add(parentOf(path));
         this.again ||= remote.type === 'directory' && remote.mode !== modeToFill(remote.mode);
       }
     } else this.#add({ action: 'forget', path });
   }
 
-  #both(path: string, local: ExaminedEntry, remote: RemoteEntry, synced: SyncedEntry | undefined): void {
+  #both(path: string, local: ExaminedEntry, remote: RemoteEntry, synced?: SyncedEntry): void {
     const sameHere = localUnchanged(local, synced);
     const sameThere = remoteUnchanged(remote, synced);
     if (sameHere !== sameThere) {
@@ -167,12 +151,7 @@ class Planner {
     }
   }
 
-  #attributes(
-    path: string,
-    local: ExaminedEntry,
-    remote: RemoteEntry,
-    synced: SyncedEntry | undefined,
-  ): void {
+  #attributes(path: string, local: ExaminedEntry, remote: RemoteEntry, synced?: SyncedEntry): void {
     const setLocal: { mode?: number; mtimeMs?: number } = {};
     const setRemote: { mode?: number; mtimeMs?: number } = {};
     const names = { file: ['mode', 'mtimeMs'], directory: ['mode'], symlink: [] } as const;
@@ -188,12 +167,7 @@ class Planner {
   }
 
   /** One of the two has to go before the other can be copied, which the next comparison does. */
-  #typesDiffer(
-    path: string,
-    local: ExaminedEntry,
-    remote: RemoteEntry,
-    synced: SyncedEntry | undefined,
-  ): void {
+  #typesDiffer(path: string, local: ExaminedEntry, remote: RemoteEntry, synced?: SyncedEntry): void {
     const keepLocal = !localUnchanged(local, synced) || this.#neededRemotely.has(path);
     const { occupied } = this.#trees;
     const keepRemote =
@@ -215,10 +189,6 @@ class Planner {
     else this.#add({ action: 'remove-local', path, local });
     this.again = true;
   }
-}
-
-function need(directories: Set<string>, path: string): void {
-  directories.add(parentOf(path));
 }
 
 /** A new directory has this mode until its entries are in it. The next round sets its own. */

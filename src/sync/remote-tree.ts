@@ -1,5 +1,5 @@
 import { raceAbort } from '../base/async.ts';
-import { FsError } from '../base/errno.ts';
+import { FsError, unless } from '../base/errno.ts';
 import { ChangeSignal } from '../client/files/change-signal.ts';
 import type { ChangesPage, FileChange } from '../client/files/changes.ts';
 import { textOf } from '../client/files/file-info.ts';
@@ -19,8 +19,7 @@ const STALE_PATHS_MAX = 100_000;
 const BACKLOG_PAGES_MAX = 64;
 
 /** The journal cannot tell the changes since the cursor. */
-const isRefusal = (thrown: unknown): boolean =>
-  thrown instanceof FsError && ['ESTALE', 'EINVAL', 'EOVERFLOW', 'EOPNOTSUPP'].includes(thrown.code);
+const ifRefused = unless('ESTALE', 'EINVAL', 'EOVERFLOW', 'EOPNOTSUPP');
 
 /**
  * The listings of the cluster's directory, kept from one scan to the next. The journal tells which
@@ -119,13 +118,8 @@ export class RemoteTree {
     return page;
   }
 
-  async #page(since: string, upTo: ChangesUpTo, signal?: AbortSignal): Promise<ChangesPage | undefined> {
-    try {
-      return await this.#files.changes.page(this.#root, { since, upTo, signal });
-    } catch (thrown) {
-      if (isRefusal(thrown)) return undefined;
-      throw thrown;
-    }
+  #page(since: string, upTo: ChangesUpTo, signal?: AbortSignal): Promise<ChangesPage | undefined> {
+    return this.#files.changes.page(this.#root, { since, upTo, signal }).catch(ifRefused);
   }
 
   #changed({ type, path, from }: FileChange): void {

@@ -92,13 +92,7 @@ export class FolderSync {
   async #scan(remote: ScanSources['remote'], synced: SyncedTree): Promise<Scan> {
     const { local, kept } = this.#c;
     if (remote !== undefined) await kept?.refresh(remote.strict);
-    return await scan({
-      local,
-      remote,
-      kept,
-      synced,
-      forgetDisks: this.#options.forgetDisks === true,
-    });
+    return await scan({ local, remote, kept, synced, forgetDisks: this.#options.forgetDisks === true });
   }
 
   /**
