@@ -17,7 +17,7 @@ import type { LoginsComponents } from '../../protocols/redis/logins.ts';
 import { redisMetrics } from '../../protocols/redis/redis-metrics.ts';
 import { RedisService } from '../../protocols/redis/redis-service.ts';
 import type { Owner } from '../../protocols/redis/store/databases.ts';
-import { Sweep } from '../../protocols/redis/sweep.ts';
+import type { Sweep } from '../../protocols/redis/sweep.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { warn } from '../../text/terminal-text.ts';
 import { listenOn } from '../listen-on.ts';
@@ -88,18 +88,8 @@ export class RedisListener {
     const options = { ...this.#options, isPublic: !isLoopback(this.#options.listen) };
     const components = { tree, logger, logins, random: systemRandom, authenticator: this.#authenticator };
     const service = new RedisService({ ...components, scripts: this.#scripts }, options);
-    const { queue, listings, store, eviction, counters } = service;
     this.#service = service;
-    this.#sweep = new Sweep({
-      tree,
-      timers,
-      logger,
-      queue,
-      listings,
-      databases: store.databases,
-      eviction,
-      counters,
-    });
+    this.#sweep = service.newSweep(timers);
     this.#sweep.start();
   }
 

@@ -14,7 +14,6 @@ import type { Matcher } from './glob.ts';
 import { keyOfName } from './key-name.ts';
 import {
   COMMIT_TRIES_MAX,
-  DATABASES,
   INFO_KEYS_MAX,
   KEYS_PER_COMMIT_MAX,
   KEYS_REPLY_MAX,
@@ -23,7 +22,7 @@ import {
 import { ReplyError } from './resp/reply.ts';
 import type { CommandQueue } from './store/command-queue.ts';
 import { DIRECTORY_MODE, FLUSHED_PREFIX } from './store/databases.ts';
-import { deadlineOf } from './store/expiry.ts';
+import { deadlineOf, isPast } from './store/expiry.ts';
 import type { ViewComponents } from './store/view.ts';
 
 export interface ListedKey {
@@ -63,20 +62,25 @@ export class Listings {
     const directory = await databases.find(database);
     if (directory === undefined) return { keys: [], next: undefined };
     const { entries, end } = await meta.readdir(directory.ino, after, count, true);
-    const files = await withAttributes(
-      meta,
-      directory.ino,
-      entries.filter(({ type }) => type === S_IFREG),
-    );
+    const regular = entries.filter(({ type }) => type === S_IFREG);
+    const files = await withAttributes(meta, directory.ino, regular);
     const nowMs = msOfInstant(meta.now());
     const keys: ListedKey[] = [];
     for (const { name, attr: file } of files) {
       const key = keyOfName(name);
       if (key === undefined || !isRegular(file)) continue;
-      const deadlineMs = deadlineOf(file);
-      keys.push({ key, file, expired: deadlineMs !== undefined && deadlineMs <= nowMs });
+      keys.push({ key, file, expired: isPast(deadlineOf(file), nowMs) });
     }
     return { keys, next: end ? undefined : entries.at(-1)?.name };
+  }
+
+  /** All pages of a database, each with up to `count` names. */
+  async *pages(database: number, count = LIST_ENTRIES): AsyncGenerator<Page, void> {
+    for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
+      const page = await this.page(database, after, count);
+      yield page;
+      after = page.next;
+    }
   }
 
   /** The next cursor and the keys. Throws ReplyError for a cursor that is not known any more. */
@@ -103,24 +107,22 @@ export class Listings {
       return last.keyspace(nowMs, size);
     }
     const census = new Census();
-    let after: Uint8Array | undefined = size === 0 ? undefined : EMPTY_BYTES;
-    for (let listed = 0; after !== undefined && listed < INFO_KEYS_MAX; listed += LIST_ENTRIES) {
-      const { keys, next } = await this.page(database, after, LIST_ENTRIES);
+    let listed = 0;
+    for await (const { keys } of size === 0 ? [] : this.pages(database)) {
       census.add(keys);
-      after = next;
+      listed += LIST_ENTRIES;
+      if (listed >= INFO_KEYS_MAX) break;
     }
     return census.keyspace(nowMs, size);
   }
 
   async keys(database: number, matches: Matcher): Promise<readonly Uint8Array[]> {
     const found: Uint8Array[] = [];
-    for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
-      const { keys, next } = await this.page(database, after, LIST_ENTRIES);
+    for await (const { keys } of this.pages(database)) {
       found.push(...living(keys).filter(matches));
       if (found.length > KEYS_REPLY_MAX) {
         throw new ReplyError(`ERR more than ${KEYS_REPLY_MAX} keys; use SCAN`);
       }
-      after = next;
     }
     return found;
   }
@@ -172,8 +174,7 @@ export class Listings {
   }
 
   async #removeKeys(database: number, queue: CommandQueue): Promise<void> {
-    for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
-      const page = await this.page(database, after, KEYS_PER_COMMIT_MAX);
+    for await (const page of this.pages(database, KEYS_PER_COMMIT_MAX)) {
       const keys = living(page.keys).map((key) => ({ database, key }));
       const reply = await queue.submit({
         keys,
@@ -184,12 +185,7 @@ export class Listings {
         },
       });
       if (reply instanceof ReplyError) throw reply;
-      after = page.next;
     }
-  }
-
-  async flushAll(): Promise<void> {
-    for (let database = 0; database < DATABASES; database++) await this.flush(database);
   }
 }
 

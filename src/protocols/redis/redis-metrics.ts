@@ -1,16 +1,10 @@
 import { counter, gauge, type MetricFamily } from '../../ports/metrics.ts';
+import type { QueueStats } from './store/command-queue.ts';
 
-export interface RedisStats {
+export interface RedisStats extends QueueStats {
   readonly connections: number;
   /** Bytes of requests that have not arrived completely. */
   readonly bufferedBytes: number;
-  /** Commands that changed something, and reads that were executed in order with them. */
-  readonly commands: number;
-  readonly commits: number;
-  /** Batches of commands that ran again, because another client had changed one of their keys. */
-  readonly retries: number;
-  /** Reads that were answered from the past, because the leader did not answer. */
-  readonly staleReads: number;
 }
 
 const NONE: RedisStats = {

@@ -3,6 +3,7 @@ import { msOfInstant } from '../../base/instant.ts';
 import type { Random } from '../../base/random.ts';
 import { asPerson } from '../../client/files/person/as-person.ts';
 import type { Tree } from '../../client/files/tree.ts';
+import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import type { ScriptEngine } from '../../ports/script-engine.ts';
 import type { ByteConnection } from '../../ports/tcp.ts';
@@ -11,7 +12,7 @@ import type { Authenticator } from './authenticator.ts';
 import { commandInfo } from './commands/command-info.ts';
 import type { ServerFacts } from './commands/connection.ts';
 import { Eviction } from './eviction.ts';
-import { Counters, info, REDIS_VERSION } from './info.ts';
+import { Counters, info } from './info.ts';
 import {
   BUFFERED_BYTES_MAX,
   COMMANDS_PER_RUN_MAX,
@@ -65,12 +66,11 @@ export class RedisService {
   readonly #session: SessionComponents;
   readonly #logins: Logins<SessionComponents> | undefined;
   readonly #startedMs: number;
-  /** For the search for expired keys. */
-  readonly store: ViewComponents;
   readonly queue: CommandQueue;
   readonly listings: Listings;
-  readonly eviction: Eviction | undefined;
-  readonly counters = new Counters();
+  readonly store: ViewComponents;
+  readonly #eviction: Eviction | undefined;
+  readonly #counters = new Counters();
   #connections = 0;
   #bufferedBytes = 0;
   #warnedOfHttpMs = Number.NEGATIVE_INFINITY;
@@ -84,13 +84,15 @@ export class RedisService {
     this.#logins = logins && new Logins(logins, (rights) => this.#partsOf(rights, logins));
     const databases = new Databases(tree, options.root, options.owner);
     const { memoryBytesMax } = options;
-    if (memoryBytesMax !== undefined) this.eviction = new Eviction(memoryBytesMax);
+    if (memoryBytesMax !== undefined) this.#eviction = new Eviction(memoryBytesMax);
     const own = new OwnChanges();
-    this.store = { tree, databases, own, eviction: this.eviction };
+    this.store = { tree, databases, own, eviction: this.#eviction };
     this.queue = new CommandQueue(this.store);
     this.listings = new Listings(this.store, random);
-    const { queue, listings, counters } = this;
+    const { queue, listings } = this;
     const scripts = new ScriptCache(components.scripts);
+    const server = this.#facts(scripts, listings);
+    const counters = this.#counters;
     this.#session = {
       queue,
       files: tree.files,
@@ -98,9 +100,15 @@ export class RedisService {
       listings,
       counters,
       scripts,
+      server,
       isAdministrator: true,
-      server: this.#facts(scripts, listings),
     };
+  }
+
+  /** The search for expired keys in the databases of the gateway. It is not started yet. */
+  newSweep(timers: Timers): Sweep {
+    const { logger } = this.#c;
+    return new Sweep({ ...this.store, ...this.#session, timers, logger, eviction: this.#eviction });
   }
 
   /**
@@ -113,27 +121,15 @@ export class RedisService {
     const tree = identity === undefined ? below : asPerson(below, identity);
     const databases = new Databases(tree, this.#options.root, this.#options.owner, rights);
     const [own, mayAll] = [new OwnChanges(), isAdministrator(rights)];
-    const store = {
-      tree,
-      databases,
-      own,
-      readOnly,
-      eviction: root === undefined ? this.eviction : undefined,
-    };
+    const eviction = root === undefined ? this.#eviction : undefined;
+    const store = { tree, databases, own, readOnly, eviction };
     const queue = new CommandQueue(store, this.queue);
     const listings = new Listings(store, this.#c.random, mayAll ? undefined : queue);
     const { scripts, counters } = this.#session;
     // The gateway's sweep does not reach the databases below a path. Refusals are normal here.
     const debug = this.#c.logger.debug.bind(this.#c.logger);
-    const sweep = new Sweep({
-      tree,
-      timers,
-      logger: { debug, warn: debug },
-      queue,
-      listings,
-      databases,
-      counters,
-    });
+    const logger = { debug, warn: debug };
+    const sweep = new Sweep({ tree, timers, logger, queue, listings, databases, counters });
     if (root !== undefined && !readOnly) sweep.start();
     const [files, server] = [readOnly ? undefined : tree.files, this.#facts(scripts, listings)];
     return {
@@ -155,7 +151,7 @@ export class RedisService {
   open({ peer, refusal }: Pick<ByteConnection, 'peer' | 'refusal'> = { peer: '' }): Session {
     const needsLogin =
       this.#c.authenticator.required || this.#options.isPublic === true || refusal !== undefined;
-    return new Session(this.#session, { id: ++this.counters.connections, peer, needsLogin });
+    return new Session(this.#session, { id: ++this.#counters.connections, peer, needsLogin });
   }
 
   /** Serves one connection until it ends, or until its token does. */
@@ -219,7 +215,6 @@ export class RedisService {
 
   #facts(scripts: ScriptCache, listings: Listings): ServerFacts {
     const { authenticator, tree } = this.#c;
-    const commands = commandInfo();
     const nowMs = (): number => msOfInstant(tree.meta.now());
     const [startedMs, logins] = [this.#startedMs, this.#logins];
     const settings = {
@@ -228,18 +223,16 @@ export class RedisService {
       appendfsync: 'always',
       save: '',
       maxmemory: String(this.#options.memoryBytesMax ?? 0),
-      'maxmemory-policy': this.eviction === undefined ? 'noeviction' : 'allkeys-lru',
+      'maxmemory-policy': this.#eviction === undefined ? 'noeviction' : 'allkeys-lru',
     };
     const lasting = {
       version: this.#options.version,
-      counters: this.counters,
+      counters: this.#counters,
       settings,
       keyspace: (database: number) => listings.keyspace(database),
     };
     return {
-      version: REDIS_VERSION,
-      authenticationRequired: () => authenticator.required,
-      authenticate: (user, password) => authenticator.check(user, password),
+      authenticator,
       logIn: logins && ((...args) => logins.find(...args)),
       nowMs,
       info: (sections) =>
@@ -247,8 +240,8 @@ export class RedisService {
           { ...lasting, uptimeMs: nowMs() - startedMs, stats: this.stats(), scripts: scripts.size },
           sections,
         ),
-      settings: () => settings,
-      commands: () => commands,
+      settings,
+      commands: commandInfo(),
     };
   }
 }

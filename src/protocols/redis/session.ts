@@ -4,8 +4,8 @@ import { INLINE_BYTES_MAX } from '../../base/limits.ts';
 import type { WholeFiles } from '../../ports/whole-files.ts';
 import { wordOf } from './commands/arguments.ts';
 import { acceptsCount, type KeyCommand } from './commands/command.ts';
-import type { ConnectionState } from './commands/connection.ts';
-import { COMMANDS, type Command } from './commands/table.ts';
+import { type ConnectionState, initialState } from './commands/connection.ts';
+import { COMMANDS, type Command, type TransactionWord } from './commands/table.ts';
 import { KEYS_PER_COMMIT_MAX } from './limits.ts';
 import type { Listings } from './listings.ts';
 import type { Login } from './logins.ts';
@@ -58,17 +58,7 @@ export class Session {
   constructor(components: SessionComponents, client: Pick<ConnectionState, 'id' | 'peer' | 'needsLogin'>) {
     this.#own = components;
     this.#c = components;
-    const [allowed, login] = [!client.needsLogin, undefined];
-    this.#state = {
-      ...client,
-      database: 0,
-      protocol: 2,
-      name: EMPTY_BYTES,
-      allowed,
-      login,
-      readOnly: false,
-      ended: false,
-    };
+    this.#state = { ...client, ...initialState(client), ended: false };
     this.#transaction = new Transaction(components, this.#state);
   }
 
@@ -122,7 +112,7 @@ export class Session {
         this.#storeAhead(command, args).catch(() => undefined);
       }
     }
-    const answers: { reply: Promise<Reply>; protocol: Protocol }[] = [];
+    const answers: { reply: Reply | Promise<Reply>; protocol: Protocol }[] = [];
     for (const request of requests) {
       if (this.#state.ended) break;
       const reply = await this.#begin(request);
@@ -133,44 +123,31 @@ export class Session {
   }
 
   /** Resolves when the next command may begin. The reply may come later. */
-  async #begin([name = EMPTY_BYTES, ...args]: Request): Promise<{ readonly done: Promise<Reply> }> {
+  async #begin([name = EMPTY_BYTES, ...args]: Request): Promise<{ readonly done: Reply | Promise<Reply> }> {
     try {
       const command = this.#commandOf(name, args);
       this.#c.counters.commands++;
       if (this.#transaction.isOpen && command.kind !== 'transaction' && command.name !== 'QUIT') {
-        return { done: Promise.resolve(this.#transaction.queue(command, args)) };
+        return { done: this.#transaction.queue(command, args) };
       }
       if (command.kind === 'keys') return await this.#onKeys(command, args);
-      if (CHANGE_LOGIN.has(command.name)) {
-        return { done: Promise.resolve(await this.#changeLogin(command, args)) };
-      }
-      if (command.kind === 'connection') {
-        // Reads that came before must not be answered from the past.
-        if (command.name === 'READONLY') await this.#settle();
-        return { done: Promise.resolve(await command.command.run(this.#state, this.#c.server, args)) };
-      }
-      await this.#settle();
-      if (command.kind === 'listing') {
-        return {
-          done: Promise.resolve(
-            await command.command.run(this.#c.listings, this.#state.database, args, this.#state.id),
-          ),
-        };
-      }
-      return { done: Promise.resolve(await this.#transaction.run(command.name, args)) };
+      return { done: await this.#withoutKeys(command, args) };
     } catch (thrown) {
-      return { done: Promise.resolve(replyOf(thrown)) };
+      return { done: replyOf(thrown) };
     }
   }
 
-  /** Earlier commands end first, because they have the rights of the earlier login. */
-  async #changeLogin(command: Command, args: Request): Promise<Reply> {
-    await this.#settle();
+  async #withoutKeys({ kind, name, command }: Exclude<Command, KeyRequest>, args: Request): Promise<Reply> {
+    const state = this.#state;
+    const changesLogin = CHANGE_LOGIN.has(name);
+    // Earlier commands must keep their login, and must not be answered from the past.
+    if (kind !== 'connection' || changesLogin || name === 'READONLY') await this.#settle();
     try {
-      if (command.kind === 'connection') return await command.command.run(this.#state, this.#c.server, args);
-      return await this.#transaction.run('RESET', args);
+      if (kind === 'connection') return await command.run(state, this.#c.server, args);
+      if (kind === 'listing') return await command.run(this.#c.listings, state.database, args, state.id);
+      return await this.#transaction.run(name as TransactionWord, args);
     } finally {
-      this.#followLogin();
+      if (changesLogin) this.#followLogin();
     }
   }
 
@@ -182,7 +159,7 @@ export class Session {
     if (!this.#state.allowed && !open) throw new ReplyError('NOAUTH Authentication required.');
     try {
       if (command === undefined) throw unknownCommand(word);
-      if (!acceptsCount(command.arity, args.length + 1)) {
+      if (!acceptsCount(command.command.arity, args.length + 1)) {
         throw new ReplyError(`ERR wrong number of arguments for '${word.toLowerCase()}' command`);
       }
       if (!this.#c.isAdministrator && word === 'SCRIPT' && wordOf(args[0]) === 'FLUSH') {

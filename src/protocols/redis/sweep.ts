@@ -1,7 +1,5 @@
-import { EMPTY_BYTES } from '../../base/bytes.ts';
 import { asFsError } from '../../base/errno.ts';
 import { removeTree } from '../../client/files/remove-tree.ts';
-import type { Tree } from '../../client/files/tree.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { Census } from './census.ts';
@@ -11,7 +9,6 @@ import {
   DATABASES,
   EVICTION_INTERVAL_MS,
   KEYS_PER_COMMIT_MAX,
-  LIST_ENTRIES,
   SWEEP_INTERVAL_MS,
   SWEEP_PAUSE_MS,
   VALUE_BYTES_MAX,
@@ -19,13 +16,11 @@ import {
 import type { Listings } from './listings.ts';
 import { ReplyError } from './resp/reply.ts';
 import type { CommandQueue } from './store/command-queue.ts';
-import type { Databases } from './store/databases.ts';
+import type { ViewComponents } from './store/view.ts';
 
-export interface SweepComponents {
-  readonly tree: Tree;
+export interface SweepComponents extends Pick<ViewComponents, 'tree' | 'databases'> {
   readonly timers: Timers;
   readonly logger: Pick<Logger, 'warn' | 'debug'>;
-  readonly databases: Databases;
   readonly listings: Listings;
   readonly queue: CommandQueue;
   readonly counters: Counters;
@@ -89,19 +84,15 @@ export class Sweep {
     const { listings, timers, eviction, counters } = this.#c;
     const census = new Census();
     const count = eviction?.count();
-    for (let after: Uint8Array | undefined = EMPTY_BYTES; after !== undefined; ) {
-      const { keys: listed, next } = await listings.page(database, after, LIST_ENTRIES);
+    for await (const { keys: listed, next } of listings.pages(database)) {
       // A view refuses a larger file. That would fail the removal of all keys in its commit.
       const keys = listed.filter(({ file }) => file.size <= VALUE_BYTES_MAX);
       const living = keys.filter((key) => !key.expired);
       census.add(living);
       for (const key of living) count?.add(key);
-      counters.expired += await this.#remove(
-        database,
-        keys.filter((key) => key.expired),
-      );
-      after = next;
-      if (after !== undefined) await timers.sleep(SWEEP_PAUSE_MS, this.#stopping.signal);
+      const expired = keys.filter((key) => key.expired);
+      counters.expired += await this.#remove(database, expired);
+      if (next !== undefined) await timers.sleep(SWEEP_PAUSE_MS, this.#stopping.signal);
     }
     listings.counted.set(database, census);
     if (count === undefined) return false;

@@ -1,6 +1,7 @@
-import { EMPTY_BYTES, toBinary } from '../../base/bytes.ts';
+import { toBinary } from '../../base/bytes.ts';
+import type { Args } from './commands/arguments.ts';
 import type { KeyCommand } from './commands/command.ts';
-import type { ConnectionState, ServerFacts } from './commands/connection.ts';
+import { type ConnectionState, initialState, type ServerFacts } from './commands/connection.ts';
 import type { Command, TransactionWord } from './commands/table.ts';
 import { QUEUED_COMMANDS_MAX } from './limits.ts';
 import { NullArray, type Reply, ReplyError } from './resp/reply.ts';
@@ -18,7 +19,7 @@ export interface TransactionComponents extends WorkComponents {
 
 interface Queued {
   readonly command: Exclude<Command, { kind: 'transaction' | 'listing' }>;
-  readonly args: readonly Uint8Array[];
+  readonly args: Args;
 }
 
 /** One command of a transaction: its work on keys, or the reply of one that needs no keys. */
@@ -27,7 +28,6 @@ type Step = { readonly work: Work; readonly command: KeyCommand } | { readonly r
 const NOTHING: Queued['command'] = {
   kind: 'connection',
   name: 'UNWATCH',
-  arity: 1,
   command: { arity: 1, run: () => 'OK' },
 };
 
@@ -68,7 +68,7 @@ export class Transaction {
     this.#spoiled = true;
   }
 
-  queue(command: Exclude<Command, { kind: 'transaction' }>, args: readonly Uint8Array[]): Reply {
+  queue(command: Exclude<Command, { kind: 'transaction' }>, args: Args): Reply {
     const full = (this.#queued?.length ?? 0) >= QUEUED_COMMANDS_MAX;
     // A transaction has the rights of one login.
     const logsIn = command.name === 'AUTH' || (command.name === 'HELLO' && args.length > 1);
@@ -83,7 +83,7 @@ export class Transaction {
   }
 
   /** Throws ReplyError. */
-  async run(word: TransactionWord, args: readonly Uint8Array[]): Promise<Reply> {
+  async run(word: TransactionWord, args: Args): Promise<Reply> {
     switch (word) {
       case 'MULTI':
         if (this.isOpen) throw new ReplyError('ERR MULTI calls can not be nested');
@@ -105,13 +105,10 @@ export class Transaction {
         if (this.#queued !== undefined) return this.queue(NOTHING, []);
         this.#watches.end();
         return 'OK';
-      case 'RESET': {
+      case 'RESET':
         this.end();
-        const allowed = !this.#state.needsLogin;
-        this.#state.login = undefined;
-        Object.assign(this.#state, { database: 0, protocol: 2, name: EMPTY_BYTES, allowed, readOnly: false });
+        Object.assign(this.#state, initialState(this.#state));
         return 'RESET';
-      }
     }
   }
 
@@ -146,15 +143,10 @@ export class Transaction {
     return reply;
   }
 
-  async #step(state: ConnectionState, { command, args }: Queued): Promise<Step> {
-    if (command.kind === 'keys') {
-      return {
-        work: commandWork(this.#c, command.command, state.database, args),
-        command: command.command,
-      };
-    }
+  async #step(state: ConnectionState, { command: { kind, command }, args }: Queued): Promise<Step> {
+    if (kind === 'keys') return { work: commandWork(this.#c, command, state.database, args), command };
     try {
-      return { reply: await command.command.run(state, this.#c.server, args) };
+      return { reply: await command.run(state, this.#c.server, args) };
     } catch (thrown) {
       return { reply: replyOf(thrown) };
     }

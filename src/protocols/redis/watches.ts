@@ -69,13 +69,8 @@ export class Watches {
           // This is the state before the batch, whose other commands are concurrent with WATCH.
           const { id, directory, file, found } = await view.state(database, key);
           const seen = { id, database, directory, file };
-          watched.push({
-            key,
-            seen,
-            existed: found !== undefined,
-            writes: own.writes(id),
-            names: own.names(database),
-          });
+          const existed = found !== undefined;
+          watched.push({ key, seen, existed, writes: own.writes(id), names: own.names(database) });
         }
         return 'OK';
       },

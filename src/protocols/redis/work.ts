@@ -1,3 +1,4 @@
+import type { Args } from './commands/arguments.ts';
 import { type KeyCommand, keysAmong } from './commands/command.ts';
 import { Scope } from './commands/scope.ts';
 import type { Counters } from './info.ts';
@@ -14,7 +15,7 @@ export function commandWork(
   { scripts, counters }: WorkComponents,
   command: KeyCommand,
   database: number,
-  args: readonly Uint8Array[],
+  args: Args,
 ): Work {
   let runs = 0;
   return {

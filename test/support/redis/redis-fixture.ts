@@ -7,7 +7,7 @@ import { RedisService } from '../../../src/protocols/redis/redis-service.ts';
 import { NullArray, type Reply, ReplyError, ReplyMap } from '../../../src/protocols/redis/resp/reply.ts';
 import type { Request } from '../../../src/protocols/redis/resp/request-parser.ts';
 import type { Session } from '../../../src/protocols/redis/session.ts';
-import { Sweep } from '../../../src/protocols/redis/sweep.ts';
+import type { Sweep } from '../../../src/protocols/redis/sweep.ts';
 import { Cluster, type Mount } from '../mount/vfs-fixture.ts';
 import { RecordingLogger } from '../output/recording-logger.ts';
 
@@ -75,19 +75,7 @@ export class RedisFixture {
 
   /** The search for expired keys and for those to evict. It runs only when the test says so. */
   sweep(): Sweep {
-    const { own, logger, service } = this;
-    const { queue, listings, store, eviction, counters } = service;
-    const tree = { meta: own.meta, files: own.vfs };
-    return new Sweep({
-      tree,
-      timers: own.timers,
-      logger,
-      queue,
-      listings,
-      databases: store.databases,
-      eviction,
-      counters,
-    });
+    return this.service.newSweep(this.own.timers);
   }
 
   client(): TestClient {

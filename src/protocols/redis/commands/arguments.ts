@@ -1,7 +1,13 @@
+import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { ReplyError } from '../resp/reply.ts';
 
 const INTEGER = /^(?:0|-?[1-9]\d{0,18})$/;
 const INT64_MAX = 2n ** 63n - 1n;
+
+/** The arguments of a command, without its name. */
+export type Args = readonly Uint8Array[];
+
+export const at = (args: Args, i: number): Uint8Array => args[i] ?? EMPTY_BYTES;
 
 export const textOf = (arg: Uint8Array): string => Buffer.from(arg).toString('latin1');
 

@@ -17,7 +17,7 @@ function infoOf(entry: Command): Reply {
   const category = entry.kind === 'connection' || entry.kind === 'transaction' ? `@${entry.kind}` : onData;
   return [
     bulk(entry.name.toLowerCase()),
-    entry.arity,
+    entry.command.arity,
     keys === 'counted' ? [...flags, 'movablekeys'] : flags,
     ...(step === 0 ? [0, 0, 0] : [first + 1, last < 0 ? last : last + 1, step]),
     [keys === 'counted' || entry.name === 'SCRIPT' ? '@scripting' : category],

@@ -1,6 +1,6 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import type { Reply } from '../resp/reply.ts';
-import { textOf } from './arguments.ts';
+import { type Args, textOf } from './arguments.ts';
 import type { Scope } from './scope.ts';
 
 /** Positions among the arguments, from 0. `last` -1: up to the end. */
@@ -26,8 +26,8 @@ export interface KeyCommand {
   readonly divisible?: boolean;
   /** Arguments become values as they are. So large ones can be stored ahead. */
   readonly storesArguments?: boolean;
-  /** `args` are without the name. Throws ReplyError; its changes are then undone. */
-  run(scope: Scope, args: readonly Uint8Array[]): Promise<Reply>;
+  /** Throws ReplyError; its changes are then undone. */
+  run(scope: Scope, args: Args): Promise<Reply>;
 }
 
 export const NO_KEYS: KeyRange = { first: 0, last: 0, step: 0 };
@@ -36,7 +36,7 @@ export const TWO: KeyPositions = { first: 0, last: 1, step: 1 };
 export const ALL: KeyPositions = { first: 0, last: -1, step: 1 };
 export const PAIRS: KeyPositions = { first: 0, last: -1, step: 2 };
 
-export function keysAmong(args: readonly Uint8Array[], keys: KeyPositions): Uint8Array[] {
+export function keysAmong(args: Args, keys: KeyPositions): Uint8Array[] {
   if (keys === 'counted') return args.slice(2, 2 + Math.max(0, Number(textOf(args[1] ?? EMPTY_BYTES)) || 0));
   const { first, last, step } = keys;
   if (step === 0) return [];
@@ -49,18 +49,12 @@ export const acceptsCount = (arity: number, count: number): boolean =>
 
 type Run = KeyCommand['run'];
 
-export const reads = (arity: number, keys: KeyPositions, run: Run): KeyCommand => ({
-  arity,
-  keys,
-  writes: false,
-  run,
-});
-export const writes = (arity: number, keys: KeyPositions, run: Run): KeyCommand => ({
-  arity,
-  keys,
-  writes: true,
-  run,
-});
+const defining =
+  (writes: boolean) =>
+  (arity: number, keys: KeyPositions, run: Run): KeyCommand => ({ arity, keys, writes, run });
+
+export const reads = defining(false);
+export const writes = defining(true);
 /** A command whose arguments become values as they are. */
 export const stores = (arity: number, keys: KeyPositions, run: Run): KeyCommand => ({
   ...writes(arity, keys, run),

@@ -1,8 +1,10 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
+import type { Authenticator } from '../authenticator.ts';
 import { globMatcher } from '../glob.ts';
+import { REDIS_VERSION } from '../info.ts';
 import type { Login } from '../logins.ts';
 import { bulk, type Protocol, type Reply, ReplyError, ReplyMap } from '../resp/reply.ts';
-import { numberOf, syntaxError, textOf, wordOf } from './arguments.ts';
+import { type Args, numberOf, syntaxError, textOf, wordOf } from './arguments.ts';
 import { databaseOf } from './keys.ts';
 
 /** The state of a connection that its commands read and change. */
@@ -23,11 +25,20 @@ export interface ConnectionState {
   ended: boolean;
 }
 
+/** What a connection has at its start, and after RESET. */
+export const initialState = ({ needsLogin }: Pick<ConnectionState, 'needsLogin'>) =>
+  ({
+    database: 0,
+    protocol: 2,
+    name: EMPTY_BYTES,
+    allowed: !needsLogin,
+    login: undefined,
+    readOnly: false,
+  }) as const;
+
 /** What these commands tell about the server. */
 export interface ServerFacts {
-  readonly version: string;
-  authenticationRequired(): boolean;
-  authenticate(user: string, password: Uint8Array): boolean;
+  readonly authenticator: Authenticator;
   /** Undefined: the gateway has no login for tokens. */
   readonly logIn:
     | ((name: string, token: string, peer: string) => Promise<Login<unknown> | undefined>)
@@ -35,9 +46,9 @@ export interface ServerFacts {
   /** Cluster time in milliseconds. */
   nowMs(): number;
   info(sections: readonly string[]): Promise<string>;
-  settings(): Readonly<Record<string, string>>;
+  readonly settings: Readonly<Record<string, string>>;
   /** Name, arity, flags, and positions of keys. */
-  commands(): readonly Reply[];
+  readonly commands: readonly Reply[];
 }
 
 /** A command that concerns only its connection, or the server. */
@@ -45,11 +56,8 @@ export interface ConnectionCommand {
   readonly arity: number;
   /** Allowed before the client has given a password. */
   readonly open?: boolean;
-  run(state: ConnectionState, server: ServerFacts, args: readonly Uint8Array[]): Reply | Promise<Reply>;
+  run(state: ConnectionState, server: ServerFacts, args: Args): Reply | Promise<Reply>;
 }
-
-const wrongPassword = (): ReplyError =>
-  new ReplyError('WRONGPASS invalid username-password pair or user is disabled.');
 
 async function login(
   state: ConnectionState,
@@ -57,20 +65,18 @@ async function login(
   user: string,
   password: Uint8Array,
 ): Promise<void> {
-  const isGateway = server.authenticationRequired()
-    ? server.authenticate(user, password)
+  const isGateway = server.authenticator.required
+    ? server.authenticator.check(user, password)
     : user === 'default' && !state.needsLogin;
   const found = isGateway ? undefined : await server.logIn?.(user, textOf(password), state.peer);
-  if (!isGateway && found === undefined) throw wrongPassword();
+  if (!isGateway && found === undefined) {
+    throw new ReplyError('WRONGPASS invalid username-password pair or user is disabled.');
+  }
   state.allowed = true;
   state.login = found;
 }
 
-async function auth(
-  state: ConnectionState,
-  server: ServerFacts,
-  args: readonly Uint8Array[],
-): Promise<Reply> {
+async function auth(state: ConnectionState, server: ServerFacts, args: Args): Promise<Reply> {
   if (args.length > 2) throw syntaxError();
   const [first = EMPTY_BYTES, second] = args;
   const user = second === undefined ? 'default' : textOf(first);
@@ -83,11 +89,7 @@ async function auth(
   return 'OK';
 }
 
-async function hello(
-  state: ConnectionState,
-  server: ServerFacts,
-  args: readonly Uint8Array[],
-): Promise<Reply> {
+async function hello(state: ConnectionState, server: ServerFacts, args: Args): Promise<Reply> {
   const protocol = args.length === 0 ? state.protocol : numberOf(args[0]);
   if (protocol !== 2 && protocol !== 3) throw new ReplyError('NOPROTO unsupported protocol version');
   let name: Uint8Array | undefined;
@@ -111,7 +113,7 @@ async function hello(
   state.name = name ?? state.name;
   return new ReplyMap([
     [bulk('server'), bulk('redis')],
-    [bulk('version'), bulk(server.version)],
+    [bulk('version'), bulk(REDIS_VERSION)],
     [bulk('proto'), protocol],
     [bulk('id'), state.id],
     [bulk('mode'), bulk('standalone')],
@@ -120,7 +122,7 @@ async function hello(
   ]);
 }
 
-function client(state: ConnectionState, _server: ServerFacts, args: readonly Uint8Array[]): Reply {
+function client(state: ConnectionState, _server: ServerFacts, args: Args): Reply {
   const word = wordOf(args[0]);
   switch (word) {
     case 'SETNAME':
@@ -142,19 +144,19 @@ function client(state: ConnectionState, _server: ServerFacts, args: readonly Uin
   }
 }
 
-function config(_state: ConnectionState, server: ServerFacts, args: readonly Uint8Array[]): Reply {
+function config(_state: ConnectionState, server: ServerFacts, args: Args): Reply {
   if (wordOf(args[0]) !== 'GET') {
     throw new ReplyError('ERR only CONFIG GET is supported; settings are flags of the ringfs gateway');
   }
   const wanted = args.slice(1).map(globMatcher);
-  const settings = Object.entries(server.settings()).filter(([name]) =>
+  const settings = Object.entries(server.settings).filter(([name]) =>
     wanted.some((matches) => matches(bulk(name))),
   );
   return new ReplyMap(settings.map(([name, value]) => [bulk(name), bulk(value)]));
 }
 
-function command(_state: ConnectionState, server: ServerFacts, args: readonly Uint8Array[]): Reply {
-  const all = server.commands();
+function command(_state: ConnectionState, server: ServerFacts, args: Args): Reply {
+  const all = server.commands;
   const word = wordOf(args[0]);
   if (word === '' || (word === 'INFO' && args.length === 1)) return all;
   if (word === 'COUNT') return all.length;
@@ -170,40 +172,20 @@ export const timeReply = (ms: number): Reply => [
   bulk(String((ms % 1000) * 1000)),
 ];
 
+function change(state: ConnectionState, fields: Partial<ConnectionState>): Reply {
+  Object.assign(state, fields);
+  return 'OK';
+}
+
 export const CONNECTION: Readonly<Record<string, ConnectionCommand>> = {
   PING: { arity: -1, run: (_state, _server, [text]) => text ?? 'PONG' },
   ECHO: { arity: 2, run: (_state, _server, [text]) => text ?? null },
-  SELECT: {
-    arity: 2,
-    run: (state, _server, [number]) => {
-      state.database = databaseOf(number);
-      return 'OK';
-    },
-  },
-  READONLY: {
-    arity: 1,
-    run: (state) => {
-      state.readOnly = true;
-      return 'OK';
-    },
-  },
-  READWRITE: {
-    arity: 1,
-    run: (state) => {
-      state.readOnly = false;
-      return 'OK';
-    },
-  },
+  SELECT: { arity: 2, run: (state, _server, [number]) => change(state, { database: databaseOf(number) }) },
+  READONLY: { arity: 1, run: (state) => change(state, { readOnly: true }) },
+  READWRITE: { arity: 1, run: (state) => change(state, { readOnly: false }) },
   AUTH: { arity: -2, open: true, run: auth },
   HELLO: { arity: -1, open: true, run: hello },
-  QUIT: {
-    arity: -1,
-    open: true,
-    run: (state) => {
-      state.ended = true;
-      return 'OK';
-    },
-  },
+  QUIT: { arity: -1, open: true, run: (state) => change(state, { ended: true }) },
   CLIENT: { arity: -2, run: client },
   CONFIG: { arity: -2, run: config },
   COMMAND: { arity: -1, run: command },

@@ -1,13 +1,10 @@
-import { EMPTY_BYTES, equalBytes } from '../../../base/bytes.ts';
+import { equalBytes } from '../../../base/bytes.ts';
 import { DATABASES } from '../limits.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
-import { numberOf, syntaxError, wordOf } from './arguments.ts';
+import { type Args, at, numberOf, syntaxError, wordOf } from './arguments.ts';
 import { ALL, type KeyCommand, ONE, reads, TWO, writes } from './command.ts';
 import { deadlineFrom, type TimeUnit } from './deadline.ts';
 import type { Scope } from './scope.ts';
-
-type Args = readonly Uint8Array[];
-const at = (args: Args, i: number): Uint8Array => args[i] ?? EMPTY_BYTES;
 
 /** Throws ReplyError unless the argument is the number of a database. */
 export function databaseOf(arg: Uint8Array | undefined): number {

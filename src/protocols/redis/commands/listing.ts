@@ -1,25 +1,20 @@
 import { EMPTY_BYTES } from '../../../base/bytes.ts';
 import { globMatcher } from '../glob.ts';
-import { SCAN_COUNT_MAX } from '../limits.ts';
+import { DATABASES, SCAN_COUNT_MAX } from '../limits.ts';
 import type { Listings } from '../listings.ts';
 import { bulk, type Reply, ReplyError } from '../resp/reply.ts';
-import { numberOf, syntaxError, textOf, wordOf } from './arguments.ts';
+import { type Args, numberOf, syntaxError, textOf, wordOf } from './arguments.ts';
 
 /** A command about all keys of a database. It cannot be part of a transaction. */
 export interface ListingCommand {
   readonly arity: number;
   readonly writes: boolean;
-  run(listings: Listings, database: number, args: readonly Uint8Array[], connection: number): Promise<Reply>;
+  run(listings: Listings, database: number, args: Args, connection: number): Promise<Reply>;
 }
 
 const SCAN_COUNT_DEFAULT = 10;
 
-async function scan(
-  listings: Listings,
-  database: number,
-  args: readonly Uint8Array[],
-  connection: number,
-): Promise<Reply> {
+async function scan(listings: Listings, database: number, args: Args, connection: number): Promise<Reply> {
   let [count, matches, strings] = [SCAN_COUNT_DEFAULT, globMatcher(bulk('*')), true];
   for (let i = 1; i < args.length; i += 2) {
     const value = args[i + 1];
@@ -38,9 +33,13 @@ async function scan(
 }
 
 /** SYNC and ASYNC mean the same: the keys are gone at once, and their files are deleted later. */
-function checkFlushMode(args: readonly Uint8Array[]): void {
+async function flush(listings: Listings, databases: readonly number[], args: Args): Promise<Reply> {
   if (args.length > 1 || !['', 'SYNC', 'ASYNC'].includes(wordOf(args[0]))) throw syntaxError();
+  for (const database of databases) await listings.flush(database);
+  return 'OK';
 }
+
+const ALL_DATABASES = [...Array(DATABASES).keys()];
 
 export const LISTINGS: Readonly<Record<string, ListingCommand>> = {
   SCAN: { arity: -2, writes: false, run: scan },
@@ -51,22 +50,6 @@ export const LISTINGS: Readonly<Record<string, ListingCommand>> = {
   },
   RANDOMKEY: { arity: 1, writes: false, run: async (listings, db) => (await listings.randomKey(db)) ?? null },
   DBSIZE: { arity: 1, writes: false, run: (listings, database) => listings.size(database) },
-  FLUSHDB: {
-    arity: -1,
-    writes: true,
-    run: async (listings, database, args) => {
-      checkFlushMode(args);
-      await listings.flush(database);
-      return 'OK';
-    },
-  },
-  FLUSHALL: {
-    arity: -1,
-    writes: true,
-    run: async (listings, _database, args) => {
-      checkFlushMode(args);
-      await listings.flushAll();
-      return 'OK';
-    },
-  },
+  FLUSHDB: { arity: -1, writes: true, run: (listings, database, args) => flush(listings, [database], args) },
+  FLUSHALL: { arity: -1, writes: true, run: (listings, _db, args) => flush(listings, ALL_DATABASES, args) },
 };

@@ -3,11 +3,10 @@ import { ScriptStopped } from '../../../ports/script-engine.ts';
 import { bulk, type Reply, ReplyError } from '../resp/reply.ts';
 import type { KnownScript } from '../scripts/script-cache.ts';
 import { ScriptRun } from '../scripts/script-run.ts';
-import { numberOf, textOf, wordOf } from './arguments.ts';
+import { type Args, numberOf, textOf, wordOf } from './arguments.ts';
 import { type KeyCommand, NO_KEYS, reads, writes } from './command.ts';
 import type { Scope } from './scope.ts';
 
-type Args = readonly Uint8Array[];
 type Finder = (scope: Scope, arg: Uint8Array) => Promise<KnownScript>;
 
 const bySource: Finder = (scope, source) => scope.scripts.load(source);

@@ -1,32 +1,24 @@
 import { concatBytes, EMPTY_BYTES } from '../../../base/bytes.ts';
 import { VALUE_BYTES_MAX } from '../limits.ts';
 import { bulk, type Reply, ReplyError } from '../resp/reply.ts';
-import type { Value } from '../store/view.ts';
-import { integerOf, isInt64, numberOf, syntaxError, textOf, wordOf } from './arguments.ts';
+import { type Args, at, integerOf, isInt64, numberOf, syntaxError, textOf, wordOf } from './arguments.ts';
 import { ALL, type KeyCommand, ONE, PAIRS, reads, stores, writes } from './command.ts';
 import { positiveDeadline, type TimeUnit } from './deadline.ts';
 import { addDecimals } from './decimal.ts';
 import type { Scope } from './scope.ts';
 
-type Args = readonly Uint8Array[];
-const at = (args: Args, i: number): Uint8Array => args[i] ?? EMPTY_BYTES;
 const UNITS: ReadonlySet<string> = new Set<TimeUnit>(['EX', 'PX', 'EXAT', 'PXAT']);
 const isUnit = (word: string): word is TimeUnit => UNITS.has(word);
 
 interface SetOptions {
-  condition: string | undefined;
-  deadlineMs: number | undefined;
-  keepDeadline: boolean;
-  get: boolean;
+  condition?: string;
+  deadlineMs?: number;
+  keepDeadline?: boolean;
+  get?: boolean;
 }
 
 function setOptions(args: Args, nowMs: number): SetOptions {
-  const options: SetOptions = {
-    condition: undefined,
-    deadlineMs: undefined,
-    keepDeadline: false,
-    get: false,
-  };
+  const options: SetOptions = {};
   for (let i = 2; i < args.length; i++) {
     const word = wordOf(args[i]);
     const timed = options.deadlineMs !== undefined || options.keepDeadline;
@@ -73,9 +65,10 @@ async function getEx(scope: Scope, args: Args): Promise<Reply> {
   return bytes;
 }
 
-async function mset(scope: Scope, args: Args): Promise<void> {
+async function mset(scope: Scope, args: Args): Promise<Reply> {
   if (args.length % 2 !== 0) throw new ReplyError("ERR wrong number of arguments for 'mset' command");
   for (let i = 0; i < args.length; i += 2) await scope.set(at(args, i), at(args, i + 1));
+  return 'OK';
 }
 
 async function msetNx(scope: Scope, args: Args): Promise<Reply> {
@@ -84,21 +77,11 @@ async function msetNx(scope: Scope, args: Args): Promise<Reply> {
   return 1;
 }
 
-/** Replaces the bytes of a value, and keeps its deadline. */
-async function change(
-  scope: Scope,
-  key: Uint8Array,
-  old: Value | undefined,
-  bytes: Uint8Array,
-): Promise<void> {
-  await scope.set(key, bytes, old?.deadlineMs);
-}
-
 async function append(scope: Scope, args: Args): Promise<Reply> {
   const key = at(args, 0);
   const old = await scope.get(key);
   const bytes = concatBytes([old === undefined ? EMPTY_BYTES : await scope.bytesOf(old), at(args, 1)]);
-  await change(scope, key, old, bytes);
+  await scope.set(key, bytes, old?.deadlineMs);
   return bytes.length;
 }
 
@@ -125,7 +108,7 @@ async function setRange(scope: Scope, args: Args): Promise<Reply> {
   const bytes = new Uint8Array(Math.max(old?.content.size ?? 0, offset + patch.length));
   if (old !== undefined) bytes.set(await scope.bytesOf(old));
   bytes.set(patch, offset);
-  await change(scope, key, old, bytes);
+  await scope.set(key, bytes, old?.deadlineMs);
   return bytes.length;
 }
 
@@ -133,17 +116,16 @@ async function add(scope: Scope, key: Uint8Array, amount: bigint): Promise<Reply
   const old = await scope.get(key);
   const sum = (old === undefined ? 0n : integerOf(await scope.bytesOf(old))) + amount;
   if (!isInt64(sum)) throw new ReplyError('ERR increment or decrement would overflow');
-  await change(scope, key, old, bulk(sum.toString()));
+  await scope.set(key, bulk(sum.toString()), old?.deadlineMs);
   return sum;
 }
 
 async function addFloat(scope: Scope, args: Args): Promise<Reply> {
   const key = at(args, 0);
   const old = await scope.get(key);
-  const sum = bulk(
-    addDecimals(old === undefined ? '0' : textOf(await scope.bytesOf(old)), textOf(at(args, 1))),
-  );
-  await change(scope, key, old, sum);
+  const text = old === undefined ? '0' : textOf(await scope.bytesOf(old));
+  const sum = bulk(addDecimals(text, textOf(at(args, 1))));
+  await scope.set(key, sum, old?.deadlineMs);
   return sum;
 }
 
@@ -165,10 +147,7 @@ export const STRINGS: Readonly<Record<string, KeyCommand>> = {
     for (const key of args) replies.push((await scope.read(key)) ?? null);
     return replies;
   }),
-  MSET: stores(-3, PAIRS, async (scope, args) => {
-    await mset(scope, args);
-    return 'OK';
-  }),
+  MSET: stores(-3, PAIRS, mset),
   MSETNX: stores(-3, PAIRS, msetNx),
   APPEND: writes(3, ONE, append),
   STRLEN: reads(2, ONE, async (scope, args) => (await scope.get(at(args, 0)))?.content.size ?? 0),

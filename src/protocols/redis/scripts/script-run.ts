@@ -3,7 +3,7 @@ import { EMPTY_BYTES, toBinary } from '../../../base/bytes.ts';
 import type { ScriptValue } from '../../../ports/script-engine.ts';
 import { wordOf } from '../commands/arguments.ts';
 import { acceptsCount, type KeyCommand, keysAmong } from '../commands/command.ts';
-import { timeReply } from '../commands/connection.ts';
+import { CONNECTION, timeReply } from '../commands/connection.ts';
 import { databaseOf, KEYS } from '../commands/keys.ts';
 import type { Scope } from '../commands/scope.ts';
 import { STRINGS } from '../commands/strings.ts';
@@ -11,6 +11,7 @@ import { KEYS_PER_COMMIT_MAX } from '../limits.ts';
 import { NullArray, type Reply, ReplyError, ReplyMap } from '../resp/reply.ts';
 
 const ON_KEYS: ReadonlyMap<string, KeyCommand> = new Map(Object.entries({ ...STRINGS, ...KEYS }));
+const WITHOUT_KEYS: ReadonlySet<string> = new Set(['TIME', 'PING', 'ECHO', 'SELECT']);
 /** Memory of an item of a reply beside its bytes. */
 const ITEM_BYTES = 64;
 
@@ -63,7 +64,7 @@ export class ScriptRun {
     }
     const word = wordOf(name);
     const command = ON_KEYS.get(word);
-    const arity = command?.arity ?? WITHOUT_KEYS.get(word);
+    const arity = command?.arity ?? (WITHOUT_KEYS.has(word) ? CONNECTION[word]?.arity : undefined);
     if (arity === undefined) throw notInScripts(word);
     if (!acceptsCount(arity, args.length + 1)) {
       return new ReplyError('ERR Wrong number of args calling Redis command from script');
@@ -92,14 +93,6 @@ export class ScriptRun {
     return 'OK';
   }
 }
-
-/** Arities. */
-const WITHOUT_KEYS: ReadonlyMap<string, number> = new Map([
-  ['TIME', 1],
-  ['PING', -1],
-  ['ECHO', 2],
-  ['SELECT', 2],
-]);
 
 /** The script was written for more than RingFS has. Half of its changes would help nobody. */
 const notInScripts = (word: string): ReplyError =>

@@ -34,6 +34,7 @@ interface Waiting {
 const UNKNOWN_OUTCOME: ReadonlySet<ErrnoName> = new Set(['ETIMEDOUT', 'EIO', 'EINTR']);
 
 export interface QueueStats {
+  /** Commands that changed something, and reads that were executed in order with them. */
   readonly commands: number;
   readonly commits: number;
   /** Batches that ran again, because another client had changed one of their keys. */
@@ -145,13 +146,11 @@ export class CommandQueue {
 
   async #batch(batch: readonly Waiting[]): Promise<void> {
     this.#counts.commands += batch.length;
+    const works = batch.map(({ work }) => work);
     for (let tries = 0; tries < COMMIT_TRIES_MAX; tries++) {
       try {
         const view = new View(this.#c);
-        const replies = await runAll(
-          view,
-          batch.map(({ work }) => work),
-        );
+        const replies = await runAll(view, works);
         await writeView(this.#c, view);
         if (view.changed) this.#counts.commits++;
         for (const [i, { resolve }] of batch.entries()) resolve(replies[i] as Reply);
@@ -185,19 +184,14 @@ async function runAll(view: View, works: readonly Work[]): Promise<Reply[]> {
   for (const { keys } of works) for (const { database, key } of keys) view.prefetch(database, key);
   const replies: Reply[] = [];
   for (const work of works) {
-    replies.push(await attempt(view, () => work.run(view)));
+    try {
+      replies.push(await view.attempt(() => work.run(view)));
+    } catch (thrown) {
+      if (thrown instanceof FileChanged) throw thrown;
+      replies.push(replyOf(thrown));
+    }
   }
   return replies;
-}
-
-/** Runs one command. An error becomes its reply, and undoes its changes. Throws FileChanged. */
-async function attempt(view: View, command: () => Promise<Reply>): Promise<Reply> {
-  try {
-    return await view.attempt(command);
-  } catch (thrown) {
-    if (thrown instanceof FileChanged) throw thrown;
-    return replyOf(thrown);
-  }
 }
 
 export function replyOf(thrown: unknown): ReplyError {

@@ -83,7 +83,8 @@ export class Databases {
     const entry = entryOf(top, database);
     const attr = await reads.lookup(entry.parent, entry.name);
     if (attr === undefined) return undefined;
-    if (isDirectory(attr)) return directoryOf(entry, attr);
+    const { ino, dataVersion, version, size } = attr;
+    if (isDirectory(attr)) return { entry, ino: ino as Ino, dataVersion, version, size };
     throw new ReplyError(
       `ERR ${this.#root}/${database} is not a directory, so database ${database} has no place`,
     );
@@ -130,11 +131,3 @@ export class Databases {
 const NAMES = Array.from({ length: DATABASES }, (_, database) => new TextEncoder().encode(String(database)));
 
 const entryOf = (top: Attr, database: number): Entry => ({ parent: top.ino as Ino, name: NAMES[database]! });
-
-const directoryOf = (entry: Entry, { ino, dataVersion, version, size }: Attr): Directory => ({
-  entry,
-  ino: ino as Ino,
-  dataVersion,
-  version,
-  size,
-});

@@ -16,3 +16,6 @@ export const marksOf = (mode: number, deadlineMs: number | undefined): Marks =>
   deadlineMs === undefined
     ? { mode: mode & 0o7777 & ~S_ISVTX }
     : { mode: (mode & 0o7777) | S_ISVTX, atime: instantOfMs(deadlineMs) };
+
+export const isPast = (deadlineMs: number | undefined, nowMs: number): boolean =>
+  deadlineMs !== undefined && deadlineMs <= nowMs;

@@ -1,3 +1,5 @@
+import { getOrInsert } from '../../../base/get-or-insert.ts';
+
 /** Names that were added to the directory of a database, and removed from it. */
 export interface NameCounts {
   readonly added: number;
@@ -19,9 +21,7 @@ export class OwnChanges {
   readonly #followed = new Map<string, Followed>();
 
   follow(id: string): void {
-    const followed = this.#followed.get(id) ?? { watchers: 0, writes: 0 };
-    followed.watchers++;
-    this.#followed.set(id, followed);
+    getOrInsert(this.#followed, id, () => ({ watchers: 0, writes: 0 })).watchers++;
   }
 
   unfollow(id: string): void {

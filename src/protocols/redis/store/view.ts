@@ -11,7 +11,7 @@ import { nameOfKey } from '../key-name.ts';
 import { READ_BYTES_MAX, VALUE_BYTES_MAX } from '../limits.ts';
 import { type Reply, ReplyError } from '../resp/reply.ts';
 import type { Databases, Directory } from './databases.ts';
-import { deadlineOf } from './expiry.ts';
+import { deadlineOf, isPast } from './expiry.ts';
 import type { OwnChanges } from './own-changes.ts';
 import type { TreeReads } from './past-reads.ts';
 
@@ -230,9 +230,6 @@ const idOfName = (database: number, name: Uint8Array): string =>
 
 /** Names a key among those of all databases. Throws ReplyError if the key is too long. */
 export const idOfKey = (database: number, key: Uint8Array): string => idOfName(database, nameOfKey(key));
-
-const isPast = (deadlineMs: number | undefined, nowMs: number): boolean =>
-  deadlineMs !== undefined && deadlineMs <= nowMs;
 
 /** Throws ReplyError if the name leads to something that is no value. */
 export function valueIn(file: Attr): Value {

@@ -14,22 +14,19 @@ import { goneIsChanged, type KeyState, type View, type ViewComponents } from './
  * view has read.
  */
 export async function writeView(components: ViewComponents, view: View): Promise<void> {
-  const changes = view.states.map((state) => changeOf(state, components.databases));
+  const { tree, databases, own } = components;
+  const changes = view.states.map((state) => changeOf(state, databases));
   const some = changes.filter((change) => change !== undefined);
   const made =
     some.length > 0 || !(await view.isSnapshot()) ? await commit(components, view, some) : undefined;
   for (const [i, state] of view.states.entries()) {
     const change = changes[i];
     if (change?.type === 'write') {
-      components.tree.files.load?.written(
-        components.databases.ctx.caller,
-        change.entry.parent,
-        change.content.size,
-      );
+      tree.files.load?.written(databases.ctx.caller, change.entry.parent, change.content.size);
     }
     const added = change !== undefined && made?.has(change) === true;
     const removed = change?.type === 'remove' || (added && state.file !== undefined);
-    components.own.committed(state, { added: Number(added), removed: Number(removed) });
+    own.committed(state, { added: Number(added), removed: Number(removed) });
   }
 }
 

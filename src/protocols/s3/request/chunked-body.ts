@@ -46,8 +46,9 @@ export async function* decodeChunks(
     if ((await reader.line()) !== '') malformed('a chunk of the body is too long');
   }
   if (trailer !== undefined) await readTrailer(reader, signer, previous, trailer);
-  if (!(await reader.hasEnded()))
+  if (!(await reader.hasEnded())) {
     throw new GatewayError('BAD_REQUEST', 'the body goes on after its last chunk');
+  }
 }
 
 async function readTrailer(
