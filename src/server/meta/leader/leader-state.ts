@@ -286,7 +286,7 @@ export class LeaderState {
     this.garbage?.start();
     this.space.start();
     this.past.start();
-    void this.usage.wake();
+    this.usage.start();
     this.coherence.start();
     this.sessions.load().then(
       (ids) => {

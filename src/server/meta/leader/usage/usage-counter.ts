@@ -31,6 +31,11 @@ export class UsageCounter extends Chore {
     this.#c = components;
   }
 
+  /** Must be called when the term begins. The first run has no pause before it. */
+  override start(): void {
+    void this.wake();
+  }
+
   applied(index: number, outcome: ApplyOutcome): void {
     if ((outcome.usageQueued ?? 0) < QUEUED_MAX && outcome.levelRaised === undefined) return;
     // Commands are announced before reads see them.
