@@ -1,9 +1,12 @@
+import { errnoName, FsError } from '../base/errno.ts';
 import { type Grant, grantOf } from '../core/access/grant.ts';
 import type {
   ChangeMembersReply,
   ChangeMembersRequest,
   ClientState,
   ClientsRequest,
+  Links,
+  LinksRequest,
   ServerStatus,
 } from '../gen/ringfs/v1/admin.ts';
 import type { ClientRights } from '../gen/ringfs/v1/namespace.ts';
@@ -76,18 +79,14 @@ export class ClusterClient {
     this.#endMs = calls.nowMs() + timeoutMs;
   }
 
-  leaderStatus(): Promise<ServerStatus> {
-    return this.#leader();
-  }
-
   /** The members as the leader sees them. */
   async members(): Promise<Member[]> {
-    return membersOf(await this.#leader());
+    return membersOf(await this.leaderStatus());
   }
 
   /** The members, and how many more voters may fail before writes stop. */
   async margin(): Promise<{ readonly members: Member[]; readonly mayFail: number }> {
-    const leader = await this.#leader();
+    const leader = await this.leaderStatus();
     const members = membersOf(leader);
     const answers = (id: string): boolean => find(members, id)?.answers === true;
     return { members, mayFail: leader.raft === undefined ? 0 : votersThatMayFail(leader.raft, answers) };
@@ -104,7 +103,7 @@ export class ClusterClient {
     let why = 'nothing was tried';
     let confirmed = false;
     for (;;) {
-      const leader = await this.#leader(why);
+      const leader = await this.leaderStatus(why);
       const members = membersOf(leader);
       if (isDone(members)) {
         if (change.$case === 'remove' && !confirmed) await this.#untilCommitted(leader, change.value.id);
@@ -131,7 +130,7 @@ export class ClusterClient {
   async #untilCommitted(first: ServerStatus, removed: string): Promise<void> {
     const why = `the other members have not stored the removal yet, so keep ${removed} running until they keep up`;
     let goal = first.raft;
-    for (let { raft } = first; ; { raft } = await this.#leader(why)) {
+    for (let { raft } = first; ; { raft } = await this.leaderStatus(why)) {
       if (raft?.term !== goal?.term) goal = raft;
       if ((raft?.commitIndex ?? 0) >= (goal?.lastIndex ?? 0)) return;
       await this.pause(why);
@@ -164,7 +163,7 @@ export class ClusterClient {
   ): Promise<T> {
     let why = 'nothing was tried';
     for (;;) {
-      const { address } = await this.#leader(why);
+      const { address } = await this.leaderStatus(why);
       const answer = await request(address).catch((error: unknown) => ({ retry: reasonToRetry(error) }));
       if ('done' in answer) return answer.done;
       why = answer.retry;
@@ -177,7 +176,8 @@ export class ClusterClient {
     this.#endMs = this.#calls.nowMs() + this.#timeoutMs;
   }
 
-  async #leader(why = 'no leader'): Promise<ServerStatus> {
+  /** `why` is for the error, if the timeout ends while servers answer. */
+  async leaderStatus(why = 'no leader'): Promise<ServerStatus> {
     let reason = why;
     for (;;) {
       const { statuses, failures } = await askServers(this.#addresses, this.#calls);
@@ -286,4 +286,11 @@ export function askLeader<Name extends UnaryName>(
     }
     return { done: result as unknown as Answer<Name> };
   });
+}
+
+/** Asks the leader about links. Throws FsError if it refuses, and CliError if none answers. */
+export async function askForLinks(cluster: ClusterClient, request: LinksRequest): Promise<Links> {
+  const { $case, value } = await askLeader(cluster, 'manageLinks', request);
+  if ($case === 'refused') throw new FsError(errnoName(value.errno), value.reason);
+  return value;
 }

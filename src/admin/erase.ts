@@ -3,7 +3,7 @@ import type { ErasedGarbage, GarbageReply, GarbageRequest } from '../gen/ringfs/
 import { CallDenied, callAdmin } from '../io/grpc/admin-client.ts';
 import { CliError } from '../text/cli-error.ts';
 import { numbered } from '../text/output.ts';
-import { clusterReport } from './health/cluster-report.ts';
+import { clusterReport, type Target } from './health/cluster-report.ts';
 import { deniedError } from './no-servers.ts';
 
 /** A server may rewrite most of its files. */
@@ -11,8 +11,6 @@ const STEP_TIMEOUT_MS = 24 * 3_600_000;
 /** The leader may change, or an election may be under way. */
 const LEADER_ATTEMPTS_MAX = 20;
 const LEADER_PAUSE_MS = 500;
-
-type Servers = Parameters<typeof clusterReport>[0];
 
 export interface Erasure {
   /** The servers whose files have no deleted data any more. */
@@ -27,7 +25,7 @@ export interface Erasure {
  * Takes all deleted data out of the files of the servers. It ends its grace period. Throws CliError
  * if no leader does the first part.
  */
-export async function erase(known: Servers): Promise<Erasure> {
+export async function erase(known: readonly Target[]): Promise<Erasure> {
   const { index, openFiles, packsLeft, nodesLeft, tiersLeft } = await eraseGarbage(known);
   const { servers } = await clusterReport(known);
   const problems = await Promise.all(
@@ -48,11 +46,11 @@ export async function erase(known: Servers): Promise<Erasure> {
   return { erased, openFiles, remains };
 }
 
-async function eraseGarbage(known: Servers): Promise<ErasedGarbage> {
+async function eraseGarbage(known: readonly Target[]): Promise<ErasedGarbage> {
   let problem = 'no leader answers';
   for (let attempt = 0; attempt < LEADER_ATTEMPTS_MAX; attempt++) {
     const { servers } = await clusterReport(known);
-    const leader = servers.find(({ raft }) => (raft as { role?: string } | null)?.role === 'leader');
+    const leader = servers.find(({ raft }) => raft?.role === 'leader');
     const reply = leader && (await ask(leader.address, { eraseGarbage: true }));
     if (typeof reply === 'string') problem = reply;
     else if (reply?.erasedGarbage !== undefined) return reply.erasedGarbage;

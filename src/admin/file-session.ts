@@ -13,7 +13,7 @@ import { CliError } from '../text/cli-error.ts';
 import { numbered } from '../text/output.ts';
 import { printable } from '../text/terminal-text.ts';
 import { type ClusterFlags, findAddresses } from './discovery/find-servers.ts';
-import { contactAdvice, noServersError, refusedKeyError } from './no-servers.ts';
+import { contactError, noServersError, refusedKeyError } from './no-servers.ts';
 import { askServers, leaderAmong, membersKnownTo } from './server-statuses.ts';
 
 /** Flags of all commands that work with files of the cluster. */
@@ -88,9 +88,7 @@ async function connect(
       throw new CliError(printable(error.reason), 'see: ringfs snapshot list, and ringfs retention list');
     }
     if (!(error instanceof NoServersError)) throw error;
-    throw error.refused
-      ? new CliError(error.message, contactAdvice(error))
-      : await withoutMajority(addresses);
+    throw error.refused ? contactError(error) : await withoutMajority(addresses);
   }
 }
 

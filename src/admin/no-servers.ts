@@ -5,6 +5,7 @@ import type { NoServersError } from '../library/tree-client.ts';
 import { CliError } from '../text/cli-error.ts';
 import { KEY_VARIABLE } from '../text/settings.ts';
 import { isSetUp, mayRead, readMachineFiles } from './discovery/machine-clusters.ts';
+import type { ServerReport } from './health/server-report.ts';
 
 const ADVICE: Readonly<Record<Exclude<ProblemKind, 'key'>, string>> = {
   clock: 'compare `date -u` here and on the server, and correct the wrong clock',
@@ -93,9 +94,7 @@ export function noServersError(addresses: readonly string[], reasons: readonly s
 }
 
 /** The same for the servers of a report. */
-export const allDownError = (
-  servers: readonly { readonly address: string; readonly detail: string }[],
-): CliError =>
+export const allDownError = (servers: readonly Pick<ServerReport, 'address' | 'detail'>[]): CliError =>
   noServersError(
     servers.map(({ address }) => address),
     servers.map(({ detail }) => detail),
@@ -107,3 +106,12 @@ export const deniedError = (reason: string): CliError =>
     `refused: ${reason.replace(/ may not send \w+: only .* may$/, ' may not do this')}`,
     withKeyFile('this command needs the key of the cluster: run it as root on a server, or add --key FILE'),
   );
+
+/** Throws `allDownError` if no server of a report answers. */
+export function requireAnswer(servers: readonly ServerReport[]): void {
+  if (servers.every(({ health }) => health === 'down')) throw allDownError(servers);
+}
+
+/** The failure of a client that could not connect, with `contactAdvice`. */
+export const contactError = (error: NoServersError, otherwise?: string): CliError =>
+  new CliError(error.message, contactAdvice(error, otherwise));

@@ -25,23 +25,22 @@ export async function retireServer(
   const client = new NodeClient(cluster);
   const members = await cluster.members();
   const nodes = reportsOf(await client.list()).filter(({ mode }) => mode !== 'removed');
-  const others = members.filter((member) => member.id !== id).map(({ address }) => address);
-  const address = find(members, id)?.address ?? nodes.find((node) => node.id === id)?.address;
-  if (address === undefined) return { line: `${id} is not in the cluster any more`, last: false, others };
+  const others = members.filter((each) => each.id !== id).map(({ address }) => address);
+  const member = find(members, id);
+  const outcome = (line: string, last = false): Retirement => ({ line, last, others });
+  const address = member?.address ?? nodes.find((node) => node.id === id)?.address;
+  if (address === undefined) return outcome(`${id} is not in the cluster any more`);
   const own = nodes.filter(
     (node) => node.id === id || (isDiskOf(node, id, address) && find(members, node.id) === undefined),
   );
   if (others.length === 0 && own.length === nodes.length) {
-    if (flags.force === true) {
-      return { line: `${id} is the last server, so the cluster ends`, last: true, others };
-    }
+    if (flags.force === true) return outcome(`${id} is the last server, so the cluster ends`, true);
     throw new CliError(
       `${id} is the last server, so all files would go with it`,
       'first let another server join; or end the cluster with --force',
     );
   }
-  const isMember = find(members, id) !== undefined;
-  if (isMember) await checkRemoval(cluster, members, { id, force: false });
+  if (member !== undefined) await checkRemoval(cluster, members, { id, force: false });
   if (own.length > 0 && !nodes.some((node) => !own.includes(node) && node.mode === 'active' && node.alive)) {
     throw new CliError(
       `no other server that answers can take the blocks of ${id}`,
@@ -50,24 +49,16 @@ export async function retireServer(
   }
   const tasks = [
     ...(own.length > 0 ? ['blocks'] : []),
-    ...((find(members, id)?.role ?? 'learner') === 'learner' ? [] : ['vote']),
+    ...((member?.role ?? 'learner') === 'learner' ? [] : ['vote']),
   ];
   const handsOver = tasks.length === 0 ? '' : ` its ${tasks.join(' and its ')}, and`;
   if (flags.dryRun === true) {
-    return {
-      line: `${id} would${handsOver && ' hand over'}${handsOver} leave the cluster`,
-      last: false,
-      others,
-    };
+    return outcome(`${id} would${handsOver && ' hand over'}${handsOver} leave the cluster`);
   }
   const quiet = { json: flags.json === true };
   for (const node of own) await removeBlockNode(cluster, client, node.id, quiet);
-  if (isMember) await removeServer(cluster, client, id, quiet);
-  return {
-    line: `${id} has${handsOver && ' handed over'}${handsOver} left the cluster`,
-    last: false,
-    others,
-  };
+  if (member !== undefined) await removeServer(cluster, client, id, quiet);
+  return outcome(`${id} has${handsOver && ' handed over'}${handsOver} left the cluster`);
 }
 
 const hostOf = (address: string): string => address.replace(/:\d+$/, '');

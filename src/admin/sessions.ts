@@ -34,11 +34,6 @@ export function busiestFirst(sessions: readonly SessionReport[]): SessionReport[
   return sessions.toSorted((a, b) => weight(b) - weight(a));
 }
 
-/** Ends the session of a silent client. Throws CliError. */
-export async function evictSession(cluster: ClusterClient, id: number): Promise<void> {
-  await askLeader(cluster, 'evict', { session: id });
-}
-
 /** Throws CliError. */
 export function askForSessions(
   cluster: ClusterClient,

@@ -11,7 +11,7 @@ import { formatBytes } from '../text/output.ts';
 import type { ProgressBar } from '../text/progress-bar.ts';
 import { administratorName, useKeys } from './discovery/keys.ts';
 import { connectAs } from './file-session.ts';
-import { contactAdvice } from './no-servers.ts';
+import { contactError } from './no-servers.ts';
 
 /**
  * Blocks that are fetched at the same time. They have at most 32 MiB, which the cache can queue.
@@ -47,10 +47,7 @@ export async function warmUp(paths: readonly string[], bar: ProgressBar): Promis
   const options = { addresses: cache.addresses, timeoutMs: TIMEOUT_MS, cacheBytesMax: 0, diskCache: cache };
   const client = await connectAs('warmup', { ...options, logLevel: 'warn' }).catch((error: unknown) => {
     if (!(error instanceof NoServersError)) throw error;
-    throw new CliError(
-      error.message,
-      contactAdvice(error, 'check the servers with: ringfs status HOST:PORT'),
-    );
+    throw contactError(error, 'check the servers with: ringfs status HOST:PORT');
   });
   try {
     await warm(client, files, (bytes) => bar.show(bytes, total, formatBytes(total)));

@@ -7,7 +7,7 @@ import { type ClusterChoice, DEFAULT_DATA, withAddresses } from '../admin/discov
 import { findServers } from '../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../admin/discovery/keys.ts';
 import { clusterReport } from '../admin/health/cluster-report.ts';
-import { contactAdvice } from '../admin/no-servers.ts';
+import { contactError } from '../admin/no-servers.ts';
 import { FsError } from '../base/errno.ts';
 import { decodeTextFile } from '../base/text-file.ts';
 import type { Files } from '../client/files/files.ts';
@@ -81,7 +81,7 @@ async function connected(servers: readonly string[]): Promise<RingFs> {
     return await connect({ servers, keyFile: keyFileInUse() });
   } catch (error) {
     if (!(error instanceof NoServersError)) throw error;
-    throw new CliError(error.message, contactAdvice(error));
+    throw contactError(error);
   }
 }
 

@@ -37,7 +37,7 @@ export const named = (clients: readonly ClientState[], name: string): Client | u
 
 /** Throws CliError. */
 export async function existingClient(name: string, flags: ClusterFlags): Promise<Client> {
-  const client = named(await askForClients(clientOf(flags), undefined), name);
+  const client = named(await change(flags, undefined), name);
   if (client !== undefined) return client;
   throw new CliError(
     `there is no client ${name}`,
@@ -77,16 +77,13 @@ export function clusterKeyInUse(): {
 /** Returns the client after the change. Throws CliError. */
 export async function changeCredential(
   name: string,
-  change: NonNullable<ChangeCredentials['change']>,
+  wanted: NonNullable<ChangeCredentials['change']>,
   flags: ClusterFlags,
 ): Promise<Client> {
-  const client = named(
-    await askForClients(clientOf(flags), { $case: 'credentials', value: { name, change } }),
-    name,
-  );
+  const client = named(await change(flags, { $case: 'credentials', value: { name, change: wanted } }), name);
   if (client === undefined) throw new CliError(`${name} was revoked meanwhile`, 'see: ringfs client list');
-  const isAdded = change.$case === 'add';
-  if (holds(client.rights, isAdded ? change.value.keyId : change.value) === isAdded) return client;
+  const isAdded = wanted.$case === 'add';
+  if (holds(client.rights, isAdded ? wanted.value.keyId : wanted.value) === isAdded) return client;
   throw new CliError(
     'nothing has changed: a leader of a release before 0.4.0 knows only one key for each name',
     'upgrade all servers, and then run: ringfs cluster upgrade',
@@ -193,6 +190,6 @@ export async function admitClient(name: string, credential: Credential, flags: C
 }
 
 export const change = (
-  flags: ClientFlags,
+  flags: ClusterFlags,
   wanted: ClientsRequest['change'],
 ): Promise<readonly ClientState[]> => askForClients(clientOf(flags), wanted);

@@ -39,19 +39,13 @@ interface Home {
   readonly owner: Owner;
 }
 
-interface ProvidedHome extends Omit<Home, 'owner'> {
-  readonly owner: string;
-  readonly quota: number | null;
-  readonly token: string;
-}
-
 const ownerText = ({ uid, gid }: Owner): string => `${uid}:${gid}`;
 
 /** A name of release 0.4.0 is confined to its home. */
 const homeOf = (rights: Grant | undefined): string | undefined => rights?.home ?? rights?.subtree?.path;
 
 /** Returns the token of the login too. Throws CliError. */
-export async function provideHome(name: string, flags: HomeFlags): Promise<ProvidedHome> {
+export async function provideHome(name: string, flags: HomeFlags) {
   // Without this key, the last step would fail.
   clusterKeyInUse();
   const clients = await askForClients(clientOf(flags), undefined);

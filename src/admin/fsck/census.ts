@@ -1,5 +1,6 @@
 import { forEachLimited } from '../../base/async.ts';
 import { toHex } from '../../base/bytes.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import type { BlockId } from '../../base/ids.ts';
 import { BLOCK_IDS_PER_CALL_MAX, VERIFY_BLOCKS_PER_CALL_MAX } from '../../base/limits.ts';
 import type { RingCache } from '../../client/blocks/ring-cache.ts';
@@ -62,9 +63,11 @@ export interface CensusComponents {
 /** `presence`: which copies exist. `verify`: read and hash them. `heal`: repair them first. */
 export type Question = 'presence' | 'verify' | 'heal';
 
-interface Share {
-  readonly blocks: ReferencedBlock[];
-  readonly states: CopyFinding[];
+/** A copy that a node is asked about. */
+interface Asked {
+  readonly block: ReferencedBlock;
+  readonly address: string;
+  state: CopyFinding;
 }
 
 /**
@@ -108,15 +111,10 @@ export class Census {
   ): Promise<(FormFinding | undefined)[]> {
     const found: (FormFinding | undefined)[] = blocks.map(() => 'unavailable');
     const groups = new Map<string, number[]>();
-    for (const [at, each] of owners.entries()) {
-      groups.set(each.join(), [...(groups.get(each.join()) ?? []), at]);
-    }
+    for (const [at, each] of owners.entries()) getOrInsert(groups, each.join(), () => []).push(at);
     await forEachLimited([...groups.values()], FSCK_FORM_CALLS_MAX, async (group) => {
-      for (
-        let part = group.splice(0, FORM_QUESTIONS_MAX);
-        part.length > 0;
-        part = group.splice(0, FORM_QUESTIONS_MAX)
-      ) {
+      while (group.length > 0) {
+        const part = group.splice(0, FORM_QUESTIONS_MAX);
         const value = {
           blockIds: part.map((at) => blocks[at]!.id),
           read: question !== 'presence',
@@ -169,39 +167,28 @@ export class Census {
     addresses: readonly (readonly string[])[],
     question: Question,
   ): Promise<{ address: string; state: CopyFinding }[][]> {
-    const shares = new Map<string, Share>();
-    blocks.forEach((block, i) => {
-      for (const address of addresses[i]!) {
-        const share = shares.get(address) ?? { blocks: [], states: [] };
-        shares.set(address, share);
-        share.blocks.push(block);
-      }
-    });
-    await Promise.all([...shares].map(([address, share]) => this.#askNode(address, share, question)));
-    const next = new Map<string, number>();
-    return blocks.map((_, i) =>
-      addresses[i]!.map((address) => {
-        const at = next.get(address) ?? 0;
-        next.set(address, at + 1);
-        return { address, state: shares.get(address)!.states[at]! };
-      }),
+    const asked = blocks.map((block, i) =>
+      addresses[i]!.map((address): Asked => ({ block, address, state: 'unreachable' })),
     );
+    const shares = new Map<string, Asked[]>();
+    for (const copy of asked.flat()) getOrInsert(shares, copy.address, () => []).push(copy);
+    await Promise.all([...shares].map(([address, share]) => this.#askNode(address, share, question)));
+    return asked.map((copies) => copies.map(({ address, state }) => ({ address, state })));
   }
 
   /** Sends one call after the other, because a node verifies for one call at a time. */
-  async #askNode(address: string, { blocks, states }: Share, question: Question): Promise<void> {
+  async #askNode(address: string, share: readonly Asked[], question: Question): Promise<void> {
     const idsMax = question === 'presence' ? BLOCK_IDS_PER_CALL_MAX : VERIFY_BLOCKS_PER_CALL_MAX;
-    for (let from = 0; from < blocks.length; ) {
+    for (let from = 0; from < share.length; ) {
       let end = from + 1;
-      let bytes = blocks[from]!.length;
-      while (end < blocks.length && end - from < idsMax) {
-        bytes += blocks[end]!.length;
+      let bytes = share[from]!.block.length;
+      while (end < share.length && end - from < idsMax) {
+        bytes += share[end]!.block.length;
         if (question !== 'presence' && bytes > FSCK_CALL_BYTES_MAX) break;
         end++;
       }
-      const ids = blocks.slice(from, end).map((block) => block.id);
-      states.push(...(await this.#call(address, ids, question)));
-      from = end;
+      const ids = share.slice(from, end).map(({ block }) => block.id);
+      for (const state of await this.#call(address, ids, question)) share[from++]!.state = state;
     }
   }
 

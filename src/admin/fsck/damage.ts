@@ -45,12 +45,7 @@ const BLOCK = 1;
 const RANGE = 2;
 const ID_BYTES = 32;
 
-interface BlockRecord {
-  readonly length: number;
-  readonly copies: readonly FoundCopy[];
-  readonly form?: FormFinding | undefined;
-  readonly verdict: Verdict;
-}
+type BlockRecord = Omit<DamagedBlock, 'id'>;
 interface RangeRecord {
   readonly length: number;
   readonly id: string;
@@ -152,9 +147,7 @@ function useKey(id: Uint8Array, ino: number): Uint8Array {
   return key;
 }
 
-function blockRowKey(id: Uint8Array): Uint8Array {
-  return scratchKey(BLOCK, [], id);
-}
+const blockRowKey = (id: Uint8Array): Uint8Array => scratchKey(BLOCK, [], id);
 
 function encode(record: BlockRecord | RangeRecord): Uint8Array {
   return new TextEncoder().encode(JSON.stringify(record));

@@ -1,4 +1,5 @@
 import { TaskGroup } from '../../base/async.ts';
+import { getOrInsert } from '../../base/get-or-insert.ts';
 import { FINDINGS_TOLD_MAX, KNOWN_BLOCKS_PER_REQUEST_MAX } from '../../base/limits.ts';
 import { checkNamespace, type NamespaceSums } from '../../core/namespace/check/check-namespace.ts';
 import { holdsByBlock } from '../../core/namespace/check/content.ts';
@@ -7,7 +8,7 @@ import { type Scratch, TAG, tagRange } from '../../core/namespace/check/scratch.
 import { fold, join, taggedRows } from '../../core/namespace/check/streams.ts';
 import { type KeyRange, readU32 } from '../../core/namespace/keys.ts';
 import type { RowSource } from '../../core/namespace/types.ts';
-import type { BlockFinding, Census, Question, ReferencedBlock } from './census.ts';
+import type { BlockFinding, Census, CopyFinding, Question, ReferencedBlock } from './census.ts';
 import { DamageBook, type DamagedBlock, type Verdict } from './damage.ts';
 import { FSCK_LANES_MAX, FSCK_PAGE_BLOCKS, FSCK_PAGE_BYTES } from './limits.ts';
 
@@ -37,12 +38,7 @@ export interface FsckProgress {
   readonly bytes: number;
 }
 
-export interface NodeSums {
-  good: number;
-  missing: number;
-  corrupt: number;
-  unreachable: number;
-}
+export type NodeSums = Record<CopyFinding, number>;
 
 export interface FsckSums {
   /** Referenced blocks that were checked, and their size. */
@@ -116,7 +112,7 @@ export class Fsck {
     await this.#checkBlocks(namespace.blocks);
     let done = 0;
     for await (const page of pages(this.#book.blocks(), true)) {
-      await this.#settlePage(page as DamagedBlock[]);
+      await this.#settlePage(page);
       done += page.length;
       onProgress({ phase: 'repair', done, total: this.#damaged, bytes: 0 });
     }
@@ -243,12 +239,7 @@ export class Fsck {
 
   #count({ copies }: BlockFinding): void {
     for (const { address, state } of copies) {
-      let sums = this.#nodes.get(address);
-      if (sums === undefined) {
-        sums = { good: 0, missing: 0, corrupt: 0, unreachable: 0 };
-        this.#nodes.set(address, sums);
-      }
-      sums[state]++;
+      getOrInsert(this.#nodes, address, () => ({ good: 0, missing: 0, corrupt: 0, unreachable: 0 }))[state]++;
     }
   }
 }

@@ -1,3 +1,4 @@
+import { msOfInstant } from '../../base/instant.ts';
 import type { Timers } from '../../ports/clock.ts';
 import { clusterFindings, drainFinding } from './cluster-findings.ts';
 import type { ClusterReport } from './cluster-report.ts';
@@ -52,7 +53,6 @@ export class ClusterHistory {
   readonly #events: Activity['events'][number][] = [];
   /** The report of the newest point. */
   #last: Sample | undefined;
-  #lastUnixMs = 0;
   #newest: Pick<Activity, 'report' | 'reportAtUnixMs'> | undefined;
   #readMs = Number.NEGATIVE_INFINITY;
   /** What servers have told before they went down. */
@@ -82,12 +82,13 @@ export class ClusterHistory {
   /** An event gets a point at once, because clients ask for the events after their newest point. */
   note(report: ClusterReport): void {
     const now = { report, atMs: this.#timers.nowMs() };
+    const wallMs = msOfInstant(this.#timers.wallTime());
     const events = this.#newest === undefined ? [] : eventsBetween(this.#newest.report, report);
-    this.#newest = { report, reportAtUnixMs: this.#wallMs() };
+    this.#newest = { report, reportAtUnixMs: wallMs };
     this.#remember(report);
     if (events.length === 0 && !this.#isPointDue(now.atMs)) return;
     // The wall clock can be set back. Clients ask for what is newer than their newest point.
-    const atUnixMs = Math.max(this.#lastUnixMs + 1, this.#wallMs());
+    const atUnixMs = Math.max((this.#points.at(-1)?.atUnixMs ?? 0) + 1, wallMs);
     const load = loadBetween(this.#last, now);
     const servers = report.servers.map(({ id, ring }) => [
       id,
@@ -99,7 +100,6 @@ export class ClusterHistory {
     this.#points.splice(0, this.#points.length - pointsMax);
     this.#events.splice(0, this.#events.length - EVENTS_MAX);
     this.#last = now;
-    this.#lastUnixMs = atUnixMs;
   }
 
   #remember({ servers, registry }: ClusterReport): void {
@@ -119,11 +119,6 @@ export class ClusterHistory {
 
   #behind(report: ClusterReport, id: string): number | undefined {
     return entriesBehind(report, id, this.#lastIndexes.get(id));
-  }
-
-  #wallMs(): number {
-    const { sec, nsec } = this.#timers.wallTime();
-    return sec * 1000 + Math.floor(nsec / 1e6);
   }
 
   /** Undefined before the first report. Points and events are those after `afterUnixMs`. */

@@ -96,10 +96,7 @@ export async function clusterReport(targets: readonly Target[]): Promise<Cluster
     ...leaderRisks(
       leaders.filter((each) => each === lead || strangers.includes(each) || each.report.health === 'ok'),
     ),
-    ...(await addressRisks(
-      answers.flatMap(({ detour }) => detour ?? []),
-      STATUS_TIMEOUT_MS,
-    )),
+    ...(await Promise.all(answers.map(addressRisks))).flat(),
     ...risksOf(seen),
     ...registryRisks(lead),
     ...(await contentRisks(answers, lead)),
@@ -239,23 +236,22 @@ export async function askForRegistry(leader: string): Promise<Pick<Answer, 'regi
 }
 
 /** A server that has answered at another address than the one that it advertises. */
-export interface Detour {
+interface Detour {
   readonly status: ServerStatus;
   readonly reachedAt: string;
 }
 
 /** Clients and other servers use the advertised address, so the same process must answer there. */
-async function addressRisks(detours: readonly Detour[], timeoutMs: number): Promise<Finding[]> {
-  const risks = detours.map(async ({ status: { id, host, pid, address }, reachedAt }): Promise<Finding[]> => {
-    const there = await callAdmin(address, 'status', {}, timeoutMs).catch(() => undefined);
-    if (there?.id === id && there.host === host && there.pid === pid) return [];
-    const problem = there === undefined ? 'it does not answer' : 'another server answers';
-    return [
-      failure(
-        `${id} at ${reachedAt} tells others the address ${address}, where ${problem}`,
-        `if it has moved, start it with --advertise ${reachedAt}; if it is a clone, stop it`,
-      ),
-    ];
-  });
-  return (await Promise.all(risks)).flat();
+async function addressRisks({ detour }: Answer): Promise<Finding[]> {
+  if (detour === undefined) return [];
+  const { id, host, pid, address } = detour.status;
+  const there = await callAdmin(address, 'status', {}, STATUS_TIMEOUT_MS).catch(() => undefined);
+  if (there?.id === id && there.host === host && there.pid === pid) return [];
+  const problem = there === undefined ? 'it does not answer' : 'another server answers';
+  return [
+    failure(
+      `${id} at ${detour.reachedAt} tells others the address ${address}, where ${problem}`,
+      `if it has moved, start it with --advertise ${detour.reachedAt}; if it is a clone, stop it`,
+    ),
+  ];
 }

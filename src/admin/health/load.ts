@@ -72,14 +72,9 @@ function rateBetween(
 ): Rate | undefined {
   if (before?.uptimeMs === undefined || now.uptimeMs === undefined) return undefined;
   if (now.uptimeMs < before.uptimeMs || seconds <= 0) return undefined;
-  const sum = ({ requests = [] }: ServerReport): { count: number; ms: number } =>
-    requests
-      .filter(select)
-      .reduce((all, { count, totalMs }) => ({ count: all.count + count, ms: all.ms + totalMs }), {
-        count: 0,
-        ms: 0,
-      });
-  const [old, last] = [sum(before), sum(now)];
-  const count = last.count - old.count;
-  return { perSecond: count / seconds, meanMs: count === 0 ? undefined : (last.ms - old.ms) / count };
+  const sum = ({ requests = [] }: ServerReport, field: 'count' | 'totalMs'): number =>
+    requests.filter(select).reduce((all, request) => all + request[field], 0);
+  const count = sum(now, 'count') - sum(before, 'count');
+  const ms = sum(now, 'totalMs') - sum(before, 'totalMs');
+  return { perSecond: count / seconds, meanMs: count === 0 ? undefined : ms / count };
 }

@@ -5,21 +5,14 @@ import { doubtsItself, spoilsLead } from '../../core/health/lead.ts';
 import { LEVEL } from '../../core/namespace/level.ts';
 import type {
   BlockNodes,
-  ContentTotals,
-  GraceStatus,
   KeyStatus,
-  MemoryStatus,
-  MetadataRepair,
   RaftStatus,
   RequestCount,
-  ServerChoices,
   ServerStatus,
   SilentClient,
 } from '../../gen/ringfs/v1/admin.ts';
 import type { NodeInfo, ScrubStatus } from '../../gen/ringfs/v1/block.ts';
-import type { HealthFindings, ServerHealth } from '../../gen/ringfs/v1/health.ts';
 import type { LastBackup } from '../../gen/ringfs/v1/last_backups.ts';
-import type { ClientCounts, HistoryStatus } from '../../gen/ringfs/v1/meta.ts';
 import type { ClusterStamp } from '../../gen/ringfs/v1/namespace.ts';
 import type { TierWork } from '../../gen/ringfs/v1/tiers.ts';
 import { type MirrorReport, mirrorReport } from './mirror-report.ts';
@@ -28,55 +21,37 @@ import { type TierReport, tierReports } from './tier-report.ts';
 
 /** What a report of the cluster says of one server, and of the leader's registry of block nodes. */
 
-export interface ServerReport {
+/** Fields that a report takes from the status as they are. Absent if the server is down. */
+type OfProcess = 'version' | 'uptimeMs' | 'rssBytes' | 'memory' | 'eventLoopP99Ms' | 'choices' | 'ownHealth';
+/** Absent without metadata. */
+type OfReplica = 'content' | 'votersGoal' | 'metadataRepair';
+
+/** Only of the leader, and `history` not for the key of a client. */
+type OfLeader = 'clients' | 'history' | 'grace' | 'suspendedClients' | 'findings';
+
+export interface ServerReport extends Partial<Pick<ServerStatus, OfProcess | OfReplica | OfLeader>> {
   readonly id: string;
   readonly pid: number | null;
   readonly address: string;
   readonly roles: readonly string[];
   readonly health: string;
   readonly detail: string;
-  readonly version?: string;
   /** The highest cluster level that the server knows. Absent if it is down. */
   readonly levelMax?: number;
   /** As this server has applied it. Absent without metadata. */
   readonly cluster?: Omit<ClusterStamp, 'index'> | undefined;
-  readonly uptimeMs?: number;
-  readonly rssBytes?: number;
-  /** Absent for servers of earlier releases. */
-  readonly memory?: MemoryStatus | undefined;
-  readonly eventLoopP99Ms?: number;
   /** Since the start of the process. */
   readonly requests?: readonly RequestCount[];
   readonly raft: RaftStatus | null;
   readonly ring: RingReport | null;
-  /** Totals of the tree, as this server has applied it. Absent without metadata. */
-  readonly content?: ContentTotals | undefined;
-  /** Only of the leader. */
-  readonly clients?: ClientCounts | undefined;
   /** Only of the leader, and not for the key of a client. */
   readonly silentClients?: readonly SilentClient[] | undefined;
-  /** Only of the leader, and not for the key of a client. */
-  readonly history?: HistoryStatus | undefined;
   /** The same. Absent without tiers. */
   readonly tiers?: readonly TierReport[] | undefined;
   /** The same. Absent if the cluster has no part in a mirror. */
   readonly mirror?: MirrorReport | undefined;
   /** The same. The newest complete backup of each directory. Absent below level 6. */
   readonly lastBackups?: readonly LastBackup[] | undefined;
-  /** Only of the leader. */
-  readonly grace?: GraceStatus | undefined;
-  /** Only of the leader. */
-  readonly suspendedClients?: number | undefined;
-  /** The number of voters that the cluster keeps by itself. Absent if an operator chooses them. */
-  readonly votersGoal?: number | undefined;
-  /** During and after a repair of its metadata. */
-  readonly metadataRepair?: MetadataRepair | undefined;
-  /** What it says of its disks and peers. Absent if it is down, or older than version 0.4. */
-  readonly ownHealth?: ServerHealth | undefined;
-  /** Only of the leader. */
-  readonly findings?: HealthFindings | undefined;
-  /** Absent if the server is down. */
-  readonly choices?: ServerChoices | undefined;
   /** null: everybody who reaches the port may do everything. Absent if the server is down. */
   readonly keys?: KeyReport | null;
 }
@@ -147,7 +122,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     },
     uptimeMs: status.uptimeMs,
     rssBytes: status.rssBytes,
-    ...(status.memory && { memory: status.memory }),
+    memory: status.memory,
     eventLoopP99Ms: status.eventLoopP99Ms,
     requests: status.requests,
     raft: raft ?? null,
@@ -163,7 +138,7 @@ export function reportOf(status: ServerStatus): ServerReport {
     grace: status.grace,
     suspendedClients: status.suspendedClients,
     choices: status.choices,
-    ...(status.votersGoal !== undefined && { votersGoal: status.votersGoal }),
+    votersGoal: status.votersGoal,
     metadataRepair: status.metadataRepair,
     ownHealth: status.ownHealth,
     findings: status.findings,
@@ -191,7 +166,12 @@ function ringReport(block: NodeInfo) {
     scrub: block.scrub === undefined ? null : scrubOf(block.scrub),
     readOnly: block.readOnly,
     ...(block.tiers && { tierWork: block.tiers }),
-    ...placementReport(block),
+    mode: modeName(block.mode, block.drain?.done === true),
+    drain: block.drain ?? null,
+    domain: block.domain ?? null,
+    domains: block.domains ?? null,
+    replicas: block.replicas ?? 0,
+    repair: block.repair ?? null,
   };
 }
 
@@ -213,18 +193,6 @@ function scrubOf(scrub: ScrubStatus): object {
     ...rest,
     pass: { blocks: passBlocks, bytes: passBytes },
     lastPass: lastPassEndedSec === 0 ? null : last,
-  };
-}
-
-function placementReport(block: NodeInfo) {
-  const { drain, repair } = block;
-  return {
-    mode: modeName(block.mode, drain?.done === true),
-    drain: drain ?? null,
-    domain: block.domain ?? null,
-    domains: block.domains ?? null,
-    replicas: block.replicas ?? 0,
-    repair: repair ?? null,
   };
 }
 

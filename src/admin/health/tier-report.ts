@@ -63,7 +63,7 @@ export function takesText({ state, writeThrough, afterSeconds }: TierReport): st
     : `takes blocks after ${formatDuration(afterSeconds * 1000)}`;
 }
 
-function sumOf(works: readonly Work[], name: keyof Work): number {
+export function sumOf(works: readonly Work[], name: keyof Work): number {
   return works.reduce((sum, work) => sum + (work[name] ?? 0), 0);
 }
 
@@ -76,12 +76,10 @@ export function tierLines(tiers: readonly TierReport[], works: readonly Work[]):
     return `tier ${name} (${place}), ${takesText(tier)}: ${amount}${mayFail}`;
   });
   if (lines.length === 0) return [];
-  const [converted, rebuilt, drained] = (['converted', 'rebuilt', 'drained'] as const).map((name) =>
-    sumOf(works, name),
-  );
+  const [converted, rebuilt] = [sumOf(works, 'converted'), sumOf(works, 'rebuilt')];
   return [
     ...lines,
-    `since their starts, the nodes have converted ${numbered(converted!, 'block')}, drained ${drained}, and rebuilt ${numbered(rebuilt!, 'fragment')}`,
+    `since their starts, the nodes have converted ${numbered(converted, 'block')}, drained ${sumOf(works, 'drained')}, and rebuilt ${numbered(rebuilt, 'fragment')}`,
   ];
 }
 

@@ -3,7 +3,7 @@ import { findServers } from '../../admin/discovery/find-servers.ts';
 import { type Erasure, erase } from '../../admin/erase.ts';
 import { clusterReport } from '../../admin/health/cluster-report.ts';
 import { historyLine } from '../../admin/health/history-line.ts';
-import { allDownError, deniedError } from '../../admin/no-servers.ts';
+import { deniedError, requireAnswer } from '../../admin/no-servers.ts';
 import type { GarbageOfCluster, GarbageOfNode } from '../../gen/ringfs/v1/admin.ts';
 import { CallDenied, callAdmin } from '../../io/grpc/admin-client.ts';
 import { CliError } from '../../text/cli-error.ts';
@@ -27,7 +27,7 @@ export async function runGc(addresses: readonly string[] | undefined, flags: GcF
   if (flags.erase === true && !dryRun) return reportErasure(await erase(known), flags);
   const { servers, leader } = await clusterReport(known);
   const answering = servers.filter((server) => server.health !== 'down');
-  if (answering.length === 0) throw allDownError(servers);
+  requireAnswer(servers);
   const olderThanMs = flags.now === true ? 0 : flags.olderThan && flags.olderThan * 1000;
   const historyMs = flags.history && flags.history * 1000;
   // The leader goes first. The nodes can then free the space of the blocks that it has deleted.

@@ -1,5 +1,5 @@
+import { askForLinks } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
-import { askForLinks } from '../../admin/links.ts';
 import { FsError } from '../../base/errno.ts';
 import { textOf } from '../../client/files/file-info.ts';
 import type { LinksRequest } from '../../gen/ringfs/v1/admin.ts';

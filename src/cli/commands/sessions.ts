@@ -1,8 +1,8 @@
+import { askLeader } from '../../admin/cluster-client.ts';
 import { type ClusterFlags, clientOf } from '../../admin/discovery/find-servers.ts';
 import {
   askForSessions,
   busiestFirst,
-  evictSession,
   type ItemReport,
   type SessionReport,
   SILENT_MS_MIN,
@@ -30,7 +30,7 @@ export async function runSessions(id: number | undefined, flags: SessionsFlags):
 
 /** Ends the session of a silent client. Throws CliError. */
 export async function runEvict(id: number, flags: ClusterFlags): Promise<void> {
-  await evictSession(clientOf(flags), id);
+  await askLeader(clientOf(flags), 'evict', { session: id });
   report(flags, { evicted: id }, `evicted session ${id}; its locks and directories are free`);
 }
 

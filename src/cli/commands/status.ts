@@ -10,7 +10,7 @@ import { noticesOf } from '../../admin/health/notices.ts';
 import { tierWorkOf } from '../../admin/health/server-report.ts';
 import { survivalOf } from '../../admin/health/survival.ts';
 import { tierLines } from '../../admin/health/tier-report.ts';
-import { allDownError, isRejection } from '../../admin/no-servers.ts';
+import { isRejection, requireAnswer } from '../../admin/no-servers.ts';
 import { instantOfMs, utcText } from '../../base/instant.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, plainTable, printJson, wrap } from '../../text/output.ts';
@@ -40,9 +40,7 @@ export async function runStatus(addresses: readonly string[] | undefined, flags:
   } else if (!refusesAll(servers)) {
     process.stdout.write(statusText(report));
   }
-  if (servers.every((server) => server.health === 'down')) {
-    throw allDownError(servers);
-  }
+  requireAnswer(servers);
   if (flags.check === true && health !== 'ok') throw new CliError(`the cluster is ${health}`);
 }
 

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { parseMountInfo } from '../../../mount/mount-point.ts';
 import { findAddresses } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
-import { contactAdvice, noServersError } from '../../admin/no-servers.ts';
+import { contactError, noServersError } from '../../admin/no-servers.ts';
 import { askServers } from '../../admin/server-statuses.ts';
 import { isConflictName } from '../../base/conflict-name.ts';
 import { modeWithoutListAt } from '../../client/files/access-list.ts';
@@ -153,9 +153,7 @@ function withAdvice(thrown: unknown, local: string): unknown {
   if (thrown instanceof DamagedMap) {
     return new CliError(thrown.message, 'delete this file; the next sync compares all contents');
   }
-  if (thrown instanceof NoServersError) {
-    return new CliError(thrown.message, contactAdvice(thrown, 'see: ringfs status'));
-  }
+  if (thrown instanceof NoServersError) return contactError(thrown, 'see: ringfs status');
   const { code, message } = thrown as NodeJS.ErrnoException;
   if (thrown instanceof FsError || code !== undefined) {
     return new CliError(`the sync has stopped: ${printable(message)}`, 'run it again to go on');

@@ -1,6 +1,6 @@
 import { findAddresses } from '../../admin/discovery/find-servers.ts';
 import { keyFileInUse } from '../../admin/discovery/keys.ts';
-import { contactAdvice } from '../../admin/no-servers.ts';
+import { contactError } from '../../admin/no-servers.ts';
 import { NoServersError } from '../../library/index.ts';
 import { CliError } from '../../text/cli-error.ts';
 import { didOrWould, formatBytes, report, table } from '../../text/output.ts';
@@ -22,7 +22,7 @@ async function withVolumes<T>(flags: VolumeFlags, work: (volumes: Volumes) => Pr
     flags.timeout * 1000,
   );
   return await client.use(work).catch((error: unknown) => {
-    if (error instanceof NoServersError) throw new CliError(error.message, contactAdvice(error));
+    if (error instanceof NoServersError) throw contactError(error);
     throw new CliError(asVolumeError(error).message);
   });
 }

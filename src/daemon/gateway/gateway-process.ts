@@ -1,10 +1,9 @@
 import { hostname } from 'node:os';
-import { askForClients, ClusterClient, changeRights } from '../../admin/cluster-client.ts';
+import { askForClients, askForLinks, ClusterClient, changeRights } from '../../admin/cluster-client.ts';
 import { withFreeSpace } from '../../admin/free-space.ts';
 import { ClusterHistory } from '../../admin/health/cluster-history.ts';
 import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
-import { askForLinks } from '../../admin/links.ts';
-import { contactAdvice } from '../../admin/no-servers.ts';
+import { contactError } from '../../admin/no-servers.ts';
 import { asPerson } from '../../client/files/person/as-person.ts';
 import { Vfs } from '../../client/vfs/vfs.ts';
 import { identityOfClient } from '../../core/access/person.ts';
@@ -301,10 +300,7 @@ export class GatewayProcess implements MetricsSource {
         if (!(error instanceof NoServersError || error instanceof KeyError)) throw error;
         if (error instanceof KeyError && alone) throw new CliError(error.message, 'correct --key');
         if (error instanceof NoServersError && alone) {
-          throw new CliError(
-            error.message,
-            contactAdvice(error, 'correct --servers, or start the cluster first'),
-          );
+          throw contactError(error, 'correct --servers, or start the cluster first');
         }
         this.#logger.warn({ err: error }, 'the gateway cannot use its cluster yet');
         // A key that does not fit fails at once. The loop ends if the signal has ended the pause.

@@ -11,7 +11,7 @@ import { processesOfUp } from '../../../admin/discovery/processes.ts';
 import { readCluster, readRun } from '../../../admin/discovery/run-state.ts';
 import { clusterFindings } from '../../../admin/health/cluster-findings.ts';
 import { clusterReport } from '../../../admin/health/cluster-report.ts';
-import { allDownError } from '../../../admin/no-servers.ts';
+import { requireAnswer } from '../../../admin/no-servers.ts';
 import { askForSessions, sessionReports } from '../../../admin/sessions.ts';
 import { writeDumpFile } from '../../../daemon/maintenance/dump-file.ts';
 import { readManifest } from '../../../daemon/package-manifest.ts';
@@ -82,7 +82,7 @@ async function addCluster(bundle: Bundle, chosen: ChosenCluster): Promise<void> 
     const report = await clusterReport(findServers(chosen));
     bundle.addJson('status.json', report);
     findings.push(...clusterFindings(report, version));
-    if (report.servers.every(({ health }) => health === 'down')) throw allDownError(report.servers);
+    requireAnswer(report.servers);
     return report.leader;
   });
   if (leader === undefined) return;

@@ -5,6 +5,7 @@ import { type Fault, faultFinding } from '../../../admin/health/faults.ts';
 import { lineOf } from '../../../admin/health/finding.ts';
 import { entriesBehind, type Load, loadBetween, type Rate, type Sample } from '../../../admin/health/load.ts';
 import { tierWorkOf } from '../../../admin/health/server-report.ts';
+import { sumOf } from '../../../admin/health/tier-report.ts';
 import type { SessionReport } from '../../../admin/sessions.ts';
 import { formatBytes, numbered, plainTable, TABLE_COLUMNS, wrap } from '../../../text/output.ts';
 import { loadTable } from '../load-table.ts';
@@ -173,8 +174,7 @@ function clientTable({ clients = [] }: TopSample, columns: number): readonly str
 /** Nothing without tiers. The counts are those of all nodes since their starts. */
 function tierTable({ servers, leader }: ClusterReport): readonly string[] {
   const tiers = servers.find(({ id }) => id === leader)?.tiers ?? [];
-  const sum = (name: 'converted' | 'rebuilt' | 'drained'): number =>
-    tierWorkOf(servers).reduce((total, work) => total + work[name], 0);
+  const sum = (name: 'converted' | 'rebuilt' | 'drained'): number => sumOf(tierWorkOf(servers), name);
   const rows = tiers.map(({ name, blocks, storedBytes, margin, state }) => [
     name,
     blocks,

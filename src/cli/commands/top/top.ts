@@ -5,7 +5,7 @@ import { type ClusterReport, clusterReport, type Target } from '../../../admin/h
 import { eventsBetween } from '../../../admin/health/events.ts';
 import { lineOf } from '../../../admin/health/finding.ts';
 import { loadBetween, type Sample } from '../../../admin/health/load.ts';
-import { allDownError } from '../../../admin/no-servers.ts';
+import { allDownError, requireAnswer } from '../../../admin/no-servers.ts';
 import { clientsByLoad, type SessionReport } from '../../../admin/sessions.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError } from '../../../text/cli-error.ts';
@@ -53,9 +53,7 @@ async function clientsOf({ servers, leader }: ClusterReport): Promise<SessionRep
 /** Two samples, because rates need an interval. */
 async function showOnce(targets: readonly Target[], { interval, json }: TopFlags): Promise<void> {
   const before = await sample(targets);
-  if (before.report.servers.every(({ health }) => health === 'down')) {
-    throw allDownError(before.report.servers);
-  }
+  requireAnswer(before.report.servers);
   await timers.sleep(interval * 1000);
   const now = await sample(targets);
   if (json === true) {
