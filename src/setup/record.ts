@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from 'node:fs';
 import * as z from 'zod';
 import { CliError } from '../text/cli-error.ts';
-import { refuseVersion } from '../text/versions.ts';
+import { refuseVersion } from '../text/json-file.ts';
 import { recordFile } from './layout.ts';
 import type { FileStep } from './steps.ts';
 

@@ -8,7 +8,7 @@ import { processState } from '../../io/os/process-state.ts';
 import { borrowFromReserve } from '../../io/os/reserve-file.ts';
 import { writeStateFileSync } from '../../io/os/state-file.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { refuseVersion } from '../../text/versions.ts';
+import { problemsOf, refuseVersion } from '../../text/json-file.ts';
 import { clusterRefusal, migrationRefusal } from '../old-release.ts';
 import { isRingfsProcess, otherDataOf } from './processes.ts';
 
@@ -60,16 +60,15 @@ const ADVICE = 'restore it from a backup, or use another --data directory';
 
 function readJson<T>(file: string, schema: z.ZodType<T>, advice = ADVICE): T | undefined {
   if (!existsSync(file)) return undefined;
-  let raw: unknown;
   try {
-    raw = JSON.parse(readFileSync(file, 'utf8'));
+    const raw: unknown = JSON.parse(readFileSync(file, 'utf8'));
+    refuseVersion(file, raw, VERSIONS);
+    return schema.parse(raw);
   } catch (error) {
-    throw new CliError(`${file} is damaged: ${(error as Error).message}`, advice);
+    throw error instanceof CliError
+      ? error
+      : new CliError(`${file} is damaged: ${problemsOf(error)}`, advice);
   }
-  refuseVersion(file, raw, VERSIONS);
-  const parsed = schema.safeParse(raw);
-  if (!parsed.success) throw new CliError(`${file} is damaged: ${z.prettifyError(parsed.error)}`, advice);
-  return parsed.data;
 }
 
 function writeJson(file: string, value: unknown): void {

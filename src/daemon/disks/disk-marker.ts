@@ -6,7 +6,7 @@ import { GIB, VIRTUAL_NODES_MAX } from '../../base/limits.ts';
 import { draftOf, writeStateFile } from '../../io/os/state-file.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { refuseVersion } from '../../text/versions.ts';
+import { refuseVersion } from '../../text/json-file.ts';
 
 /**
  * A file says that a directory is a disk of RingFS. The empty mount point of a missing disk has

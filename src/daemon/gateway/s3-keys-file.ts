@@ -1,9 +1,9 @@
 import { readFile, stat } from 'node:fs/promises';
 import * as z from 'zod';
-import { toDotPath } from 'zod/v4/core';
 import type { Logger } from '../../ports/logger.ts';
 import type { S3Access, S3Keys } from '../../protocols/s3/access.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { problemsOf } from '../../text/json-file.ts';
 import { adviceFor, spelledAs } from '../../text/spelling.ts';
 import { parseYamlFile } from '../../text/yaml-file.ts';
 
@@ -39,9 +39,6 @@ const schema = fields({
 });
 
 type Entry = z.infer<typeof schema>['keys'][number];
-
-const problemsOf = ({ issues }: z.ZodError): string =>
-  issues.map(({ path, message }) => `${toDotPath(path) || 'the file'}: ${message}`).join('; ');
 
 function accessOf({ accessKey, secretKey, buckets, readOnly = false }: Entry): S3Access {
   const mayRead = (bucket: string): boolean => buckets === undefined || buckets.includes(bucket);

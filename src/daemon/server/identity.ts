@@ -10,7 +10,7 @@ import { writeStateFileSync } from '../../io/os/state-file.ts';
 import { systemRandom } from '../../io/os/system-random.ts';
 import { RENEWAL_FILE } from '../../io/rocksdb/store-renewal.ts';
 import { CliError } from '../../text/cli-error.ts';
-import { refuseVersion } from '../../text/versions.ts';
+import { problemsOf, refuseVersion } from '../../text/json-file.ts';
 
 /**
  * ringfs.json in the data directory of a server. It keeps other servers and clusters from using the
@@ -199,7 +199,7 @@ function read(file: string): StoredIdentity {
   } catch (error) {
     if (error instanceof CliError) throw error;
     throw new UnknownOwnerError(
-      `${file} is damaged: ${(error as Error).message}`,
+      `${file} is damaged: ${problemsOf(error)}`,
       'start this server with its usual settings, and it writes the file again',
     );
   }

@@ -48,6 +48,20 @@ describe('the data directory of a server', () => {
   });
 });
 
+describe('a damaged state file', () => {
+  for (const [name, read] of [
+    ['cluster.json', readCluster],
+    ['ringfs.json', storedIdentity],
+  ] as const) {
+    it(`is explained in one line: ${name}`, () => {
+      writeFileSync(path.join(dir, name), '{"format":1,"checksum":""}');
+      assert.throws(() => read(dir), { message: /^.* is damaged: clusterId: Invalid input.*$/ });
+      writeFileSync(path.join(dir, name), '{\n"a":\nx}');
+      assert.throws(() => read(dir), { message: /^.* is damaged: .*JSON.*$/ });
+    });
+  }
+});
+
 describe('options of ringfs up', () => {
   const options = (...args: string[]) => upOptions(upFlags('--data', dir, ...args), () => 'new-id');
 
