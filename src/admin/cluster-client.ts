@@ -244,6 +244,10 @@ export async function askForClients(
     .clients;
 }
 
+/** The rights of all clients with keys of their own. Throws CliError. */
+export const listRights = async (cluster: ClusterClient): Promise<ClientRights[]> =>
+  (await askForClients(cluster, undefined)).flatMap(({ rights }) => rights ?? []);
+
 /** Replaces the rights of the client `seen`, unless they have changed since. Throws CliError. */
 export function changeRights(
   cluster: ClusterClient,

@@ -1,6 +1,6 @@
 import { ownerNames } from '../io/os/owner-names.ts';
 import { CliError } from '../text/cli-error.ts';
-import { askForClients, type ClusterClient } from './cluster-client.ts';
+import { type ClusterClient, listRights } from './cluster-client.ts';
 
 /**
  * The names of users on this machine. A server often has no accounts of users. A client with that
@@ -13,14 +13,12 @@ export async function userNames(
   const names = await ownerNames('user', uids);
   const unknown = new Set(uids.filter((uid) => !names.has(uid)));
   if (unknown.size === 0 || cluster === undefined) return names;
-  const clients = await askForClients(cluster, undefined).catch((error: unknown) => {
+  const clients = await listRights(cluster).catch((error: unknown) => {
     if (error instanceof CliError) return [];
     throw error;
   });
   // Of `alice` and `alice-laptop`, the first is the person.
-  const shortFirst = clients
-    .flatMap(({ rights }) => rights ?? [])
-    .sort((a, b) => a.name.length - b.name.length);
+  const shortFirst = clients.sort((a, b) => a.name.length - b.name.length);
   for (const { name, squash } of shortFirst) {
     if (squash !== undefined && unknown.delete(squash.uid)) names.set(squash.uid, name);
   }

@@ -27,3 +27,10 @@ export function stopSignal(): Promise<string> {
     for (const name of SIGNALS) process.on(name, () => resolve(name));
   });
 }
+
+/** A signal that is aborted once `stopped` resolves. */
+export function abortedAfter(stopped: Promise<unknown>): AbortSignal {
+  const stop = new AbortController();
+  void stopped.then(() => stop.abort());
+  return stop.signal;
+}

@@ -1,9 +1,9 @@
-import { once } from 'node:events';
 import type { DamagedFile, DamagedRange } from '../../admin/fsck/damage.ts';
 import type { FsckProgress, FsckResult } from '../../admin/fsck/fsck.ts';
 import { isWrong, type ReplicaResult } from '../../admin/fsck/replicas.ts';
+import { writeOut } from '../../daemon/maintenance/dump-file.ts';
 import { formatBytes, numbered } from '../../text/output.ts';
-import { ProgressBar } from '../../text/progress-bar.ts';
+import type { ProgressBar } from '../../text/progress-bar.ts';
 import { jsonText, shown } from '../../text/terminal-text.ts';
 
 export interface FsckReport {
@@ -24,46 +24,15 @@ export interface FsckReport {
 /** Exit statuses of fsck(8). Status 2 is wrong usage, as for every command of ringfs. */
 export const FSCK_STATUS = { repaired: 1, damaged: 4, notChecked: 8 } as const;
 
-/**
- * The report of `ringfs fsck`. Files are written one by one, since there may be any number of them.
- * The totals follow.
- */
-export class FsckOutput {
-  readonly #json: boolean;
-  readonly #bar: ProgressBar;
-
-  constructor({ json }: { readonly json: boolean }) {
-    this.#json = json;
-    this.#bar = new ProgressBar();
-  }
-
-  progress({ phase, done, total, bytes: read }: FsckProgress): void {
-    const size = read > 0 ? `, ${formatBytes(read)}` : '';
-    this.#bar.show(
-      done,
-      total,
-      total > 0 ? `${phase}: ${done} of ${numbered(total, 'block')}${size}` : phase,
-    );
-  }
-
-  endProgress(): void {
-    this.#bar.end();
-  }
-
-  async report(report: FsckReport, files: AsyncIterable<DamagedFile>): Promise<void> {
-    this.endProgress();
-    if (this.#json) await reportJson(report, files);
-    else await reportText(report, files);
-  }
+export function showProgress(bar: ProgressBar, { phase, done, total, bytes }: FsckProgress): void {
+  const size = bytes > 0 ? `, ${formatBytes(bytes)}` : '';
+  bar.show(done, total, total > 0 ? `${phase}: ${done} of ${numbered(total, 'block')}${size}` : phase);
 }
 
-async function out(text: string): Promise<void> {
-  if (!process.stdout.write(text)) await once(process.stdout, 'drain');
-}
-
-async function reportJson(report: FsckReport, files: AsyncIterable<DamagedFile>): Promise<void> {
+/** Files are written one by one, since there may be any number of them. The totals follow. */
+export async function reportJson(report: FsckReport, files: AsyncIterable<DamagedFile>): Promise<void> {
   const { clusterId, index, replicas, verify, repair, names, result } = report;
-  await out('{\n"damagedFiles": [');
+  await writeOut('{\n"damagedFiles": [');
   let first = true;
   for await (const { ino, path, ranges } of files) {
     const named = ranges.map(({ copies, ...range }) => ({
@@ -74,7 +43,7 @@ async function reportJson(report: FsckReport, files: AsyncIterable<DamagedFile>)
         owner,
       })),
     }));
-    await out(`${first ? '' : ','}\n${jsonText({ ino, path: path ?? null, ranges: named })}`);
+    await writeOut(`${first ? '' : ','}\n${jsonText({ ino, path: path ?? null, ranges: named })}`);
     first = false;
   }
   const nodes = [...result.nodes].map(([address, sums]) => ({
@@ -98,31 +67,32 @@ async function reportJson(report: FsckReport, files: AsyncIterable<DamagedFile>)
     findingCount: result.findingCount,
     findings: result.findings,
   };
-  await out(`\n],\n${JSON.stringify(rest, null, 2).slice(2)}\n`);
+  await writeOut(`\n],\n${JSON.stringify(rest, null, 2).slice(2)}\n`);
 }
 
-async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>): Promise<void> {
+/** Like `reportJson`, for people. */
+export async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>): Promise<void> {
   const { result, names, index, verify, metadataReplicas = [] } = report;
   for (const { id, state, detail } of metadataReplicas) {
-    if (state !== 'sound') await out(`replica ${shown(id)}: ${state}: ${shown(detail)}\n`);
+    if (state !== 'sound') await writeOut(`replica ${shown(id)}: ${state}: ${shown(detail)}\n`);
   }
   const sound = metadataReplicas.filter(({ state }) => state === 'sound').map(({ id }) => shown(id));
-  if (sound.length > 1) await out(`replicas ${sound.join(', ')} have the same metadata\n`);
+  if (sound.length > 1) await writeOut(`replicas ${sound.join(', ')} have the same metadata\n`);
   for (const { check, detail, ino } of result.findings) {
-    await out(`metadata: ${check}:${ino === undefined ? '' : ` inode ${ino}:`} ${detail}\n`);
+    await writeOut(`metadata: ${check}:${ino === undefined ? '' : ` inode ${ino}:`} ${detail}\n`);
   }
   const untold = result.findingCount - result.findings.length;
-  if (untold > 0) await out(`metadata: ... and ${untold} more\n`);
+  if (untold > 0) await writeOut(`metadata: ... and ${untold} more\n`);
   for await (const { ino, path, ranges } of files) {
     for (const range of ranges) {
-      await out(`${shown(path ?? `<unlinked inode ${ino}>`)}: ${rangeText(range, names)}\n`);
+      await writeOut(`${shown(path ?? `<unlinked inode ${ino}>`)}: ${rangeText(range, names)}\n`);
     }
   }
   if (result.damagedInSnapshots > 0) {
-    await out(`only snapshots have ${result.damagedInSnapshots} of the damaged blocks\n`);
+    await writeOut(`only snapshots have ${result.damagedInSnapshots} of the damaged blocks\n`);
   }
   if (tooSmall(report)) {
-    await out(
+    await writeOut(
       `the ring has ${numbered(result.ownersMax, 'node')}, too few for ${report.replicas} copies of each block\n`,
     );
   }
@@ -130,12 +100,12 @@ async function reportText(report: FsckReport, files: AsyncIterable<DamagedFile>)
     if (sums.missing + sums.corrupt + sums.unreachable === 0) continue;
     const { good, missing, corrupt, unreachable } = sums;
     const silent = unreachable > 0 ? `, no answer for ${unreachable}` : '';
-    await out(
+    await writeOut(
       `node ${names.get(address) ?? address}: ${good} good copies, ${missing} missing, ${corrupt} corrupt${silent}\n`,
     );
   }
   const { blocks, bytes: size, good, repaired, degraded, unavailable, lost } = result.sums;
-  await out(
+  await writeOut(
     `as of index ${index}: ${numbered(result.namespace.inodes, 'inode')}, ${numbered(blocks, 'block')} (${formatBytes(size)}) ${verify ? 'read and hashed' : 'asked for'}: ` +
       `${good} good, ${repaired} repaired, ${degraded} with too few good copies, ${unavailable} unavailable, ${lost} lost\n`,
   );

@@ -1,10 +1,11 @@
 import { tmpdir } from 'node:os';
 import type { Member } from '../../admin/cluster-client.ts';
 import { clientOf } from '../../admin/discovery/find-servers.ts';
-import { Fsck, type FsckResult } from '../../admin/fsck/fsck.ts';
+import { Fsck } from '../../admin/fsck/fsck.ts';
 import { compareReplicas, isWrong, type ReplicaCalls } from '../../admin/fsck/replicas.ts';
 import { type OpenCensus, openCensus } from '../../admin/open-census.ts';
 import { MetaObserver } from '../../client/meta/meta-observer.ts';
+import { copyDump } from '../../daemon/maintenance/dump-file.ts';
 import { withKv, withScratch } from '../../daemon/maintenance/scratch.ts';
 import { withAdvice } from '../../daemon/maintenance/stopped-server.ts';
 import { callAdmin, fetchDump } from '../../io/grpc/admin-client.ts';
@@ -13,21 +14,21 @@ import { createLogger } from '../../io/log/pino-logger.ts';
 import { jitterRandom } from '../../io/os/system-random.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { KvStore } from '../../ports/kv-store.ts';
-import { copyRows, readDumpHeader } from '../../server/meta/maintenance/load-dump.ts';
 import { CliError } from '../../text/cli-error.ts';
+import { ProgressBar } from '../../text/progress-bar.ts';
 import type { FsckFlags } from '../definitions/administration.ts';
-import { FSCK_STATUS, FsckOutput, outcomeOf } from './fsck-output.ts';
+import { FSCK_STATUS, outcomeOf, reportJson, reportText, showProgress } from './fsck-output.ts';
 
 /** Checks files and blocks of a running cluster. Throws CliError, also if it finds damage. */
 export async function runFsck(flags: FsckFlags): Promise<void> {
-  const output = new FsckOutput({ json: flags.json === true });
+  const bar = new ProgressBar();
   let outcome: ReturnType<typeof outcomeOf>;
   try {
     outcome = await withAdvice(() =>
       withScratch(flags.scratch ?? tmpdir(), (folder) =>
         withKv(folder, 'rows', (rows) =>
           withKv(folder, 'sort', (sorted) =>
-            withKv(folder, 'damage', (damage) => check(flags, { rows, sorted, damage }, output)),
+            withKv(folder, 'damage', (damage) => check(flags, { rows, sorted, damage }, bar)),
           ),
         ),
       ),
@@ -37,7 +38,7 @@ export async function runFsck(flags: FsckFlags): Promise<void> {
     const hint = error instanceof CliError ? error.hint : 'see: ringfs status';
     throw new CliError(`not checked: ${(error as Error).message}`, hint, FSCK_STATUS.notChecked);
   } finally {
-    output.endProgress();
+    bar.end();
   }
   if (outcome !== undefined) throw new CliError(outcome.message, outcome.hint, outcome.status);
 }
@@ -51,16 +52,16 @@ interface Stores {
 async function check(
   flags: FsckFlags,
   stores: Stores,
-  output: FsckOutput,
+  bar: ProgressBar,
 ): Promise<ReturnType<typeof outcomeOf>> {
   const timers = new SystemTimers();
   const calls = { check: askReplica, nowMs: () => timers.nowMs(), sleep: (ms: number) => timers.sleep(ms) };
   const first = await membersOf(flags);
-  output.progress({ phase: 'replicas', done: 0, total: 0, bytes: 0 });
+  showProgress(bar, { phase: 'replicas', done: 0, total: 0, bytes: 0 });
   const metadataReplicas = await compareReplicas(calls, first.leader, first.members);
   // A leader that has found its rows damaged leads no more.
   const { leader, members } = metadataReplicas.some(isWrong) ? await membersOf(flags) : first;
-  const { clusterId, index } = await readRowsOf(leader.address, stores.rows);
+  const { clusterId, index } = await copyDump(fetchDump(leader.address), stores.rows);
   const logger = createLogger({ level: 'error', format: 'auto' });
   const parts = { timers, random: jitterRandom(), logger };
   const addresses = [leader, ...members.filter((member) => member !== leader)].map(({ address }) => address);
@@ -78,14 +79,15 @@ async function check(
         ...stores,
         census,
         stillKnown: (ids) => observer.knownBlocks(ids),
-        onProgress: (progress) => output.progress(progress),
+        onProgress: (progress) => showProgress(bar, progress),
       },
       options,
     );
-    const result: FsckResult = await fsck.run();
+    const result = await fsck.run();
     const isSingle = members.length === 1 && [...names.values()].join() === leader.id;
     const report = { clusterId, index, ...options, names, result, isSingle, metadataReplicas };
-    await output.report(report, result.book.files(stores.sorted));
+    bar.end();
+    await (flags.json === true ? reportJson : reportText)(report, result.book.files(stores.sorted));
     return outcomeOf(report);
   } finally {
     observer.close();
@@ -101,15 +103,4 @@ async function membersOf(flags: FsckFlags): Promise<{ leader: Member; members: M
   const leader = members.find((member) => member.role === 'leader');
   if (leader === undefined) throw new CliError('there is no leader', 'see: ringfs status');
   return { leader, members };
-}
-
-async function readRowsOf(address: string, rows: KvStore): Promise<{ clusterId: string; index: number }> {
-  const parts = fetchDump(address);
-  try {
-    const header = await readDumpHeader(parts);
-    await copyRows(parts, rows);
-    return { clusterId: header.clusterId, index: header.meta?.index ?? 0 };
-  } finally {
-    await parts.return?.();
-  }
 }

@@ -9,23 +9,14 @@ import { didOrWould, numbered, report, table } from '../../text/output.ts';
 
 /** The links that people have made, for an administrator. No output opens a link. */
 
-interface LinkRow {
-  readonly id: string;
-  readonly maker: string;
-  readonly type: 'directory' | 'file';
-  /** From the root of the tree, when the link was made. */
-  readonly path: string;
-  readonly createdAt: string;
-  readonly expiresAt: string;
-}
-
-async function rowsOf(flags: ClusterFlags, ask?: LinksRequest['ask']): Promise<LinkRow[]> {
+async function rowsOf(flags: ClusterFlags, ask?: LinksRequest['ask']) {
   const { links } = await askForLinks(clientOf(flags), { ask }).catch((error: unknown) => {
     throw error instanceof FsError ? new CliError(error.reason, 'see: ringfs link list') : error;
   });
-  return links.flatMap(({ link, subtree }): LinkRow[] => {
+  return links.flatMap(({ link, subtree }) => {
     if (link === undefined) return [];
     const { id, maker, isDirectory, createdSec, expiresSec } = link;
+    // From the root of the tree, when the link was made.
     const path = `${subtree?.path.replace(/\/$/, '') ?? ''}${textOf(link.path)}` || '/';
     const type = isDirectory ? 'directory' : 'file';
     return [{ id, maker, type, path, createdAt: isoTime(createdSec), expiresAt: isoTime(expiresSec) }];

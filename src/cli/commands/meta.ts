@@ -4,7 +4,7 @@ import { FINDINGS_TOLD_MAX } from '../../base/limits.ts';
 import type { Finding, OnFinding } from '../../core/namespace/check/finding.ts';
 import { newEpoch } from '../../core/namespace/identity.ts';
 import { checkDump, checkServer, type Report } from '../../daemon/maintenance/check.ts';
-import { readDumpFile } from '../../daemon/maintenance/dump-file.ts';
+import { copyDump, readDumpFile } from '../../daemon/maintenance/dump-file.ts';
 import { loadServer, refuseUsed } from '../../daemon/maintenance/load.ts';
 import { withScratch } from '../../daemon/maintenance/scratch.ts';
 import { openStoppedServer, withAdvice } from '../../daemon/maintenance/stopped-server.ts';
@@ -16,7 +16,7 @@ import {
   type Survivor,
   surveySurvivor,
 } from '../../server/meta/maintenance/force-single.ts';
-import { copyRows, type LoadedDump, readDumpHeader } from '../../server/meta/maintenance/load-dump.ts';
+import type { LoadedDump } from '../../server/meta/maintenance/load-dump.ts';
 import { CliError, usageError } from '../../text/cli-error.ts';
 import { numbered, printJson, report } from '../../text/output.ts';
 import { formatPeers } from '../../text/values.ts';
@@ -37,18 +37,13 @@ export async function runMetaLoad(file: string, flags: LoadFlags): Promise<void>
 }
 
 async function reportPlan(file: string, data: string, flags: LoadFlags): Promise<void> {
-  const parts = readDumpFile(file);
-  try {
-    const { clusterId, meta } = await readDumpHeader(parts);
-    const [rows, dumpIndex] = [await copyRows(parts, { write: async () => undefined }), meta?.index ?? 0];
-    report(
-      flags,
-      { dryRun: true, data, clusterId, dumpIndex, rows },
-      `would load cluster ${clusterId} as of index ${dumpIndex} into ${data}; the dump has ${numbered(rows, 'row')}`,
-    );
-  } finally {
-    await parts.return?.();
-  }
+  const nowhere = { write: async () => undefined };
+  const { clusterId, index: dumpIndex, rows } = await copyDump(readDumpFile(file), nowhere);
+  report(
+    flags,
+    { dryRun: true, data, clusterId, dumpIndex, rows },
+    `would load cluster ${clusterId} as of index ${dumpIndex} into ${data}; the dump has ${numbered(rows, 'row')}`,
+  );
 }
 
 function printLoad(

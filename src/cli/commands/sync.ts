@@ -28,7 +28,7 @@ import { CliError, usageError } from '../../text/cli-error.ts';
 import { formatBytes, numbered, printJson } from '../../text/output.ts';
 import { ProgressBar } from '../../text/progress-bar.ts';
 import { printable, shown, warn } from '../../text/terminal-text.ts';
-import { stopSignal } from '../../text/until-signal.ts';
+import { abortedAfter, stopSignal } from '../../text/until-signal.ts';
 import type { SyncFlags } from '../definitions/sync.ts';
 
 const RECOVERED =
@@ -109,8 +109,6 @@ async function syncFolder(folder: SyncedFolder, running: Running): Promise<void>
 
 /** Prints each result that has changes or other problems than the one before. */
 async function follow(folder: SyncedFolder, { flags, bar }: Running): Promise<void> {
-  const stop = new AbortController();
-  void stopSignal().then(() => stop.abort());
   const say = (message: string): void => {
     bar.end();
     warn(message);
@@ -132,7 +130,7 @@ async function follow(folder: SyncedFolder, { flags, bar }: Running): Promise<vo
         : '';
     say(`${printable(error.message)}\n  nothing is synced until this is mended${remedy}`);
   };
-  await watchFolder(folder, stop.signal, { onResult, onFailure, onWarning: say });
+  await watchFolder(folder, abortedAfter(stopSignal()), { onResult, onFailure, onWarning: say });
 }
 
 function withAdvice(thrown: unknown, local: string): unknown {

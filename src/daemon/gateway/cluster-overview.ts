@@ -1,4 +1,4 @@
-import { askForClients, ClusterClient } from '../../admin/cluster-client.ts';
+import { ClusterClient, listRights } from '../../admin/cluster-client.ts';
 import { clientsByLoad } from '../../admin/sessions.ts';
 import { userNames } from '../../admin/user-names.ts';
 import { FsError } from '../../base/errno.ts';
@@ -67,7 +67,7 @@ export class ClusterOverview implements Overview {
     const [sessions, rights] = await Promise.all([
       this.#ofLeader((cluster) => clientsByLoad(cluster, LEADER_TIMEOUT_MS)),
       // A gateway with the key of a client is refused this list.
-      this.#rights().catch(() => null),
+      this.#ofLeader(listRights).catch(() => null),
     ]);
     return { sessions, clients: rights?.map(clientJson) ?? null };
   }
@@ -96,11 +96,6 @@ export class ClusterOverview implements Overview {
     const meta = this.#c.meta();
     if (meta === undefined) throw new FsError('EAGAIN', 'the gateway is still looking for its cluster');
     return meta;
-  }
-
-  async #rights(): Promise<ClientRights[]> {
-    const clients = await this.#ofLeader((cluster) => askForClients(cluster, undefined));
-    return clients.flatMap(({ rights }) => rights ?? []);
   }
 
   async #ofLeader<T>(ask: (cluster: ClusterClient) => Promise<T>): Promise<T> {

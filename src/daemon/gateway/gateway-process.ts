@@ -1,5 +1,11 @@
 import { hostname } from 'node:os';
-import { askForClients, askForLinks, ClusterClient, changeRights } from '../../admin/cluster-client.ts';
+import {
+  askForClients,
+  askForLinks,
+  ClusterClient,
+  changeRights,
+  listRights,
+} from '../../admin/cluster-client.ts';
 import { withFreeSpace } from '../../admin/free-space.ts';
 import { ClusterHistory } from '../../admin/health/cluster-history.ts';
 import { type ClusterReport, clusterReport } from '../../admin/health/cluster-report.ts';
@@ -133,7 +139,7 @@ export class GatewayProcess implements MetricsSource {
       new GroupKeeper(
         {
           ...{ timers: this.#timers, logger, accountsOf },
-          clients: async () => (await list()).flatMap(({ rights }) => rights ?? []),
+          clients: () => listRights(cluster()),
           store: (seen, wanted) => changeRights(cluster(), 'follow', seen, wanted),
         },
         options.id,

@@ -117,29 +117,28 @@ function noteOldFormat(data: string): void {
   }
 }
 
-interface MountProcess {
+interface LinkedMount {
   readonly pid: number;
   readonly mountPoint: string;
+  readonly link: MountLink;
 }
 
 /** The data of the mounts that `ringfs down` is about to stop. */
 class StoppingMounts {
-  readonly #mounts: readonly (MountProcess & { readonly link: MountLink })[];
+  readonly #mounts: readonly LinkedMount[];
   readonly #force: boolean;
   #loss: CliError | undefined;
 
-  private constructor(mounts: readonly (MountProcess & { readonly link: MountLink })[], force: boolean) {
+  private constructor(mounts: readonly LinkedMount[], force: boolean) {
     this.#mounts = mounts;
     this.#force = force;
   }
 
-  static async of(
-    processes: readonly { readonly pid: number; readonly mountPoint: string | undefined }[],
-    force: boolean,
-  ): Promise<StoppingMounts> {
-    const mounts = processes.filter((each): each is MountProcess => each.mountPoint !== undefined);
-    const linked = mounts.map(async (mount) => ({ ...mount, link: await linkToMount(mount.mountPoint) }));
-    return new StoppingMounts(await Promise.all(linked), force);
+  static async of(running: readonly Running[], force: boolean): Promise<StoppingMounts> {
+    const linked = running.map(async ({ pid, mountPoint }) =>
+      mountPoint === undefined ? [] : { pid, mountPoint, link: await linkToMount(mountPoint) },
+    );
+    return new StoppingMounts((await Promise.all(linked)).flat(), force);
   }
 
   /**

@@ -49,18 +49,15 @@ export interface UpFlags {
   readonly options?: string;
 }
 
-export interface UpOptions {
-  readonly data: string;
+export interface UpOptions extends Pick<UpFlags, 'data' | 'driver' | 'logLevel'> {
   readonly mount: string;
   /** The default mount point is created if missing. One that the user names must exist. */
   readonly mountIsDefault: boolean;
-  readonly driver: DriverChoice;
   readonly cluster: ClusterFile;
   /** Without keys. */
   readonly insecure: boolean;
   readonly encrypt: boolean;
   readonly json: boolean;
-  readonly logLevel: LogLevel;
   readonly mountOptions: string | undefined;
   /** Addresses of the gateway. There is none if all are undefined. */
   readonly http: string | undefined;
@@ -216,8 +213,7 @@ function addressesFrom(basePort: number, count: number, flag: string): readonly 
 
 function sameCluster(flags: UpFlags, existing: ClusterFile, data: string): ClusterFile {
   if (flags.mode !== undefined) {
-    const { address } = existing.servers[0]!;
-    const firstPort = Number(address.slice(address.lastIndexOf(':') + 1));
+    const firstPort = splitAddress(existing.servers[0]!.address).port;
     const larger = grown(existing, flags.mode, data, (i) => `${HOST}:${firstPort + i}`);
     return sameCluster({ ...flags, mode: undefined }, larger, data);
   }
@@ -249,10 +245,7 @@ function sameCluster(flags: UpFlags, existing: ClusterFile, data: string): Clust
 }
 
 /** Stores a new cluster, or new addresses of an existing one. */
-export function saveCluster(options: UpOptions): void {
-  const { clusterId, replicas, servers } = options.cluster;
-  writeCluster(options.data, { clusterId, replicas, servers });
-}
+export const saveCluster = ({ data, cluster }: UpOptions): void => writeCluster(data, cluster);
 
 /** Replaces `--http-port auto` by a free port that nothing else of the cluster will use. */
 export async function withHttpPort(flags: UpFlags): Promise<UpFlags> {

@@ -116,15 +116,11 @@ class LocalCluster {
 
   /** Servers that a larger mode has given metadata become voters. */
   async #addMembers(): Promise<void> {
-    const servers = metaServers(this.#options.cluster.servers);
-    const joining = servers.filter(({ joins }) => joins === true);
+    const joining = metaServers(this.#options.cluster.servers).filter(({ joins }) => joins === true);
     if (joining.length === 0) return;
-    const client = new ClusterClient(
-      servers.map(({ address }) => address),
-      JOIN_TIMEOUT_MS,
-    );
-    for (const { id, address } of joining) {
-      await addVoter(client, { id, address });
+    const client = new ClusterClient(addressesOf(this.#options), JOIN_TIMEOUT_MS);
+    for (const server of joining) {
+      await addVoter(client, server);
       client.progressed();
     }
   }
@@ -134,7 +130,7 @@ class LocalCluster {
    * fail.
    */
   async #raiseLevel(): Promise<void> {
-    const client = new ClusterClient(addressesOf(this.#options).split(','), UPGRADE_TIMEOUT_MS);
+    const client = new ClusterClient(addressesOf(this.#options), UPGRADE_TIMEOUT_MS);
     try {
       const { before, level } = await upgradeCluster(client, { dryRun: false, force: false });
       if (level > before) this.#logger.info({ before, now: level }, 'raised the cluster level');
@@ -224,10 +220,8 @@ class LocalCluster {
 const flagsOf = (values: Readonly<Record<string, string | undefined>>): string[] =>
   Object.entries(values).flatMap(([name, value]) => (value === undefined ? [] : [`--${name}`, value]));
 
-const addressesOf = ({ cluster }: UpOptions): string =>
-  metaServers(cluster.servers)
-    .map((server) => server.address)
-    .join(',');
+const addressesOf = ({ cluster }: UpOptions): string[] =>
+  metaServers(cluster.servers).map((server) => server.address);
 
 function serverSpec(options: UpOptions, server: LocalServer, metrics: string | undefined): ChildSpec {
   const { cluster, data, logLevel } = options;
@@ -267,7 +261,7 @@ function mountSpec(options: UpOptions): ChildSpec {
   });
   return {
     name: `mount ${mount}`,
-    args: ['mount', addressesOf(options), mount, '--foreground', ...flags],
+    args: ['mount', addressesOf(options).join(','), mount, '--foreground', ...flags],
     logFile: path.join(data, 'logs', 'mount.log'),
     readyTimeoutMs: MOUNT_READY_TIMEOUT_MS,
     // A shared mount outlives its child. A directory that was unmounted by hand stays as it is.
@@ -288,7 +282,7 @@ function gatewaySpec(options: UpOptions): ChildSpec {
   const flags = flagsOf({
     id: 'gateway',
     roles: 'gateway',
-    servers: addressesOf(options),
+    servers: addressesOf(options).join(','),
     key: keyFileInUse(),
     'http-listen': http ?? 'none',
     's3-listen': s3,

@@ -1,11 +1,9 @@
 import { checkNamespace, type NamespaceSums } from '../../core/namespace/check/check-namespace.ts';
 import type { OnFinding } from '../../core/namespace/check/finding.ts';
-import type { Scratch } from '../../core/namespace/check/scratch.ts';
 import { hashText } from '../../core/namespace/row-hash.ts';
 import { checkLog, type LogSummary } from '../../server/meta/maintenance/check-log.ts';
-import { copyRows, readDumpHeader } from '../../server/meta/maintenance/load-dump.ts';
 import { StateStore } from '../../server/meta/raft/state-store.ts';
-import { readDumpFile } from './dump-file.ts';
+import { copyDump, readDumpFile } from './dump-file.ts';
 import { withKv } from './scratch.ts';
 import { openStoppedServer } from './stopped-server.ts';
 
@@ -62,18 +60,10 @@ async function checkHash(state: StateStore, onFinding: OnFinding): Promise<void>
   onFinding({ check: 'state-hash', detail });
 }
 
-export async function checkDump(file: string, scratch: string, onFinding: OnFinding): Promise<Report> {
-  const parts = readDumpFile(file);
-  try {
-    const header = await readDumpHeader(parts);
-    return await withKv(scratch, 'rows', async (rows) => {
-      await copyRows(parts, rows);
-      const namespace = await withKv(scratch, 'sort', (sort: Scratch) =>
-        checkNamespace(rows, sort, onFinding),
-      );
-      return { what: file, index: header.meta?.index ?? 0, namespace, log: undefined };
-    });
-  } finally {
-    await parts.return?.();
-  }
+export function checkDump(file: string, scratch: string, onFinding: OnFinding): Promise<Report> {
+  return withKv(scratch, 'rows', async (rows) => {
+    const { index } = await copyDump(readDumpFile(file), rows);
+    const namespace = await withKv(scratch, 'sort', (sort) => checkNamespace(rows, sort, onFinding));
+    return { what: file, index, namespace, log: undefined };
+  });
 }

@@ -55,7 +55,7 @@ export async function connect(
   mount: MountOptions,
   clientName: string,
   components: Parameters<typeof TreeClient.connect>[0],
-  signal: AbortSignal | undefined,
+  signal?: AbortSignal,
 ): Promise<TreeClient> {
   logSwitches(components.logger);
   const given = { cacheBytes: mount.cacheBytes, threads: mount.blockThreads };
@@ -80,17 +80,7 @@ export async function connect(
   return await TreeClient.connect(components, options, signal);
 }
 
-export function cacheOf({
-  addresses,
-  key,
-  cacheDirectory,
-  cacheDirectoryBytes,
-}: MountOptions): ServedCache | undefined {
-  if (cacheDirectory === undefined) return undefined;
-  return {
-    addresses,
-    key,
-    directory: cacheDirectory,
-    bytesMax: cacheDirectoryBytes,
-  };
+export function cacheOf(options: MountOptions): ServedCache | undefined {
+  const { addresses, key, cacheDirectory: directory, cacheDirectoryBytes: bytesMax } = options;
+  return directory === undefined ? undefined : { addresses, key, directory, bytesMax };
 }

@@ -3,10 +3,11 @@ import type { WriteMode } from '../../../mount/front-end.ts';
 import type { MountDescription } from '../../../mount/inspection.ts';
 import { VERSION } from '../../base/version.ts';
 import { pathOfSteps } from '../../client/files/subdirectory.ts';
-import { type Squash, squashText } from '../../client/vfs/squash/identity.ts';
+import { squashText } from '../../client/vfs/squash/identity.ts';
 import { memoryStatus } from '../../io/os/memory-budget.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import { squashesOf } from './key-binding.ts';
+import type { MountOptions } from './mount-client.ts';
 import type { Survival } from './survival.ts';
 
 /** What a mount tells of itself, to commands of its owner. */
@@ -23,19 +24,7 @@ export function problemOf({ meta }: TreeClient): string | undefined {
 export function describer(
   client: TreeClient,
   driver: string,
-  {
-    key,
-    log,
-    squash,
-    hard,
-    mode,
-  }: {
-    readonly mode?: WriteMode | undefined;
-    readonly hard?: boolean | undefined;
-    readonly squash?: Squash | undefined;
-    readonly key?: string | undefined;
-    readonly log?: string | undefined;
-  },
+  { key, log, squash, hard, mode }: MountOptions & { readonly mode: WriteMode },
   survival: Pick<Survival, 'counts' | 'limit'>,
 ): () => Promise<MountDescription> {
   const { meta, blocks, files: vfs } = client;

@@ -66,7 +66,6 @@ async function mountDirectory(
   const timers = new SystemTimers();
   const driver = await chooseDriver(options.driver);
   const { mountPoint, intentLog } = options;
-  const isRoot = ownUid() === 0;
   checkDriver(driver, options);
   const survival = Survival.ofNewMount(link, settings, { driver, intentLog });
   const kept = survival.folder;
@@ -86,7 +85,7 @@ async function mountDirectory(
     const part = below.length === 0 ? undefined : { path: pathOfSteps(below), ino: below.at(-1)?.ino };
     const served = { shared: servedFileSystem(client, options), cache: cacheOf(options), kept };
     const own = (): Promise<RunningMount> =>
-      serveMount(client, { driver, isRoot }, { ...options, served, part }, { logger, timers, survival });
+      serveMount(client, driver, { ...options, served, part }, { logger, timers, survival });
     await settleEarlierMounts(client, options, { timers, logger }, signal);
     const wanted = servedFileSystem(client, options, [...client.steps, ...below]);
     if (wanted === undefined) return await own();

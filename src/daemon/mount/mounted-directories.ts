@@ -5,6 +5,7 @@ import { MOUNTED_DIRECTORIES_MAX } from '../../core/rules/versions.ts';
 import type { TreeClient } from '../../library/tree-client.ts';
 import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
+import { abortedAfter } from '../../text/until-signal.ts';
 
 /** The kernel does not tell a file system of its bind mounts. */
 const CHECK_INTERVAL_MS = 1_000;
@@ -41,15 +42,14 @@ export class MountedDirectories {
     unmounted: Promise<unknown>,
     { timers, logger }: { readonly timers: Timers; readonly logger: Logger },
   ): Promise<void> {
-    const ended = new AbortController();
-    void unmounted.then(() => ended.abort());
-    while (!ended.signal.aborted) {
+    const ended = abortedAfter(unmounted);
+    while (!ended.aborted) {
       try {
-        await timers.sleep(CHECK_INTERVAL_MS, ended.signal);
+        await timers.sleep(CHECK_INTERVAL_MS, ended);
         await this.#findBound(device);
         await this.tell();
       } catch (error) {
-        if (!ended.signal.aborted) logger.debug({ err: error }, 'reporting the bind mounts failed');
+        if (!ended.aborted) logger.debug({ err: error }, 'reporting the bind mounts failed');
       }
     }
   }

@@ -37,7 +37,7 @@ import { clientNameOf, type MountOptions } from './mount-client.ts';
 import { describer, problemOf } from './mount-description.ts';
 import type { Driver } from './mount-driver.ts';
 import { fileSystemOf, squashing } from './mount-file-system.ts';
-import { limitsOfMount, type MountOutcome } from './mount-limits.ts';
+import { limitsOfMount } from './mount-limits.ts';
 import type { MountLink } from './mount-link.ts';
 import { mountMetrics } from './mount-metrics.ts';
 import { MountedDirectories } from './mounted-directories.ts';
@@ -67,21 +67,17 @@ export interface RunningMount extends MetricsSource {
   stop(servesOthers?: () => void, holds?: boolean): Promise<StoreReport>;
 }
 
+type Components = { readonly logger: Logger; readonly timers: SystemTimers };
 type ServedOptions = MountOptions & { readonly served: ServedRecord; readonly part?: Part | undefined };
 
 /** A mount that this process serves. */
 export async function serveMount(
   client: TreeClient,
-  outcome: Omit<MountOutcome, 'allowOther' | 'takeoverLimit'>,
+  driver: Driver,
   options: ServedOptions,
-  {
-    logger,
-    timers,
-    survival,
-  }: { readonly logger: Logger; readonly timers: SystemTimers; readonly survival: Survival },
+  { logger, timers, survival }: Components & { readonly survival: Survival },
 ): Promise<RunningMount> {
   const { meta, blocks, files: vfs } = client;
-  const { driver } = outcome;
   const readOnly = options.readOnly === true || client.rights?.readOnly === true;
   const profiler = new Profiler(timers);
   const hard = isHard({ ...options, driver });
@@ -128,13 +124,11 @@ export async function serveMount(
   raisePriority(logger);
   const { mountPoint } = options;
   const converse = (): Conversation => inspection(profiler, describe, (path) => hasUnstored(client, path));
-  const { unmounted, stop, ask } = await stopping(client, { frontEnd, mounted }, converse, {
-    logger,
-    timers,
-  });
+  const { unmounted, stop, ask } = await stopping(client, { frontEnd, mounted }, converse, components);
   await survival.begin(client, ask, frontEnd, { options, logger });
   const takeoverLimit = options.intentLog ? await survival.limit() : undefined;
-  const limits = limitsOfMount(options, { ...outcome, takeoverLimit, allowOther: frontEnd.allowOther });
+  const outcome = { driver, isRoot: ownUid() === 0, takeoverLimit, allowOther: frontEnd.allowOther };
+  const limits = limitsOfMount(options, outcome);
   if (limits.length > 0) logger.warn({ limits }, 'the mount has limits');
   const { problem } = memoryBudget();
   if (problem !== undefined) limits.push(problem);
@@ -175,7 +169,7 @@ async function stopping(
   client: TreeClient,
   { frontEnd, mounted }: { readonly frontEnd: FrontEnd; readonly mounted: Place | undefined },
   converse: () => Conversation,
-  { logger, timers }: { readonly logger: Logger; readonly timers: SystemTimers },
+  { logger, timers }: Components,
 ): Promise<Pick<RunningMount, 'unmounted' | 'stop'> & Pick<MountLink, 'ask'>> {
   const keeper = new DataKeeper(
     client.files,

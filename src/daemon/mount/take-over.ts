@@ -5,7 +5,6 @@ import { placeOf } from '../../../mount/keeper/keeper-socket.ts';
 import { hasWorker, type KeptMount, readKept } from '../../../mount/keeper/kept-mount.ts';
 import { ownProgram } from '../../../mount/keeper/kept-program.ts';
 import type { Succession } from '../../../mount/keeper/messages.ts';
-import { ownUid } from '../../../mount/user-folder.ts';
 import { VERSION } from '../../base/version.ts';
 import { SystemTimers } from '../../io/os/system-timers.ts';
 import type { Logger } from '../../ports/logger.ts';
@@ -76,15 +75,7 @@ export async function takeOver(
       onSession: recordingSessions(logger, folder),
       intents: survival.components.memory?.intents,
     },
-    undefined,
   );
-  return await serveMount(
-    client,
-    { driver: 'devfuse', isRoot: ownUid() === 0 },
-    {
-      ...options,
-      served: { shared: servedFileSystem(client, options), cache: cacheOf(options), kept: folder },
-    },
-    { logger, timers, survival },
-  );
+  const served = { shared: servedFileSystem(client, options), cache: cacheOf(options), kept: folder };
+  return await serveMount(client, 'devfuse', { ...options, served }, { logger, timers, survival });
 }

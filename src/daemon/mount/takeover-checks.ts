@@ -79,14 +79,9 @@ export async function checkCluster(folder: string, options: MountOptions, logger
   const note = readNote(folder);
   if (note === undefined) throw new Error(`files in ${folder} were deleted`);
   // The intent log has the root and the snapshot, whose names may have changed.
-  const whole = { ...options, source: splitSource(options.source).servers, at: undefined };
-  const components = { timers: new SystemTimers(), logger };
-  const client = await connect(
-    { ...whole, cacheDirectory: undefined },
-    clientNameOf('replace'),
-    components,
-    undefined,
-  );
+  const source = splitSource(options.source).servers;
+  const whole = { ...options, source, at: undefined, cacheDirectory: undefined };
+  const client = await connect(whole, clientNameOf('replace'), { timers: new SystemTimers(), logger });
   const found = noteOf(client);
   const { ticket } = client.meta;
   await client.close();

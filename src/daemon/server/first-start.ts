@@ -7,7 +7,6 @@ import type { Timers } from '../../ports/clock.ts';
 import type { Logger } from '../../ports/logger.ts';
 import { Bootstrap, BootstrapRefusedError, bootstrapReply } from '../../server/meta/voters/bootstrap.ts';
 import { CliError } from '../../text/cli-error.ts';
-import type { Peer } from '../../text/values.ts';
 import {
   claimDataDirectory,
   createInstance,
@@ -17,9 +16,7 @@ import {
   type StoredIdentity,
   storedIdentity,
 } from './identity.ts';
-
-/** The flag that names other servers: --peers or --join. */
-export type Origin = 'peers' | 'join';
+import type { ServerOptions } from './server-options.ts';
 
 /** An instance as its data directory shows it. docs/internals/bootstrap.md explains the terms. */
 interface InstanceState {
@@ -35,18 +32,16 @@ interface InstanceState {
 
 /** Reads the state of an instance. Throws CliError if it is a member without its metadata. */
 function instanceStateOf(
-  dir: string,
   claimed: StoredIdentity,
-  origin: Origin,
-  rejoin: boolean,
+  { data: dir, peers, rejoin }: FirstStartOptions,
 ): InstanceState {
   const { initialMembers, clusterId, serverId } = claimed;
   if (initialMembers !== undefined) {
     if (holdsMetadata(dir)) return { claimed, initialMembers };
     // With --join, clusterToJoin() has checked that this server is no member any more, or may
     // rejoin.
-    if (origin === 'join') return { claimed: createInstance(dir, claimed), initialMembers: undefined };
-    if (rejoin) return { claimed, initialMembers: undefined, hasLostMetadata: true };
+    if (peers.length === 0) return { claimed: createInstance(dir, claimed), initialMembers: undefined };
+    if (rejoin === true) return { claimed, initialMembers: undefined, hasLostMetadata: true };
     throw new CliError(
       `${dir} has lost its metadata: server ${serverId} is a member of the cluster '${clusterId}', and has forgotten its votes`,
       `mount the disk of ${dir}/meta; if that is lost, ${REJOIN_HINT}`,
@@ -77,18 +72,10 @@ export class StartStoppedError extends Error {
   override readonly name = 'StartStoppedError';
 }
 
-export interface FirstStartOptions {
-  readonly id: string;
-  readonly clusterId: string;
-  readonly data: string;
-  /** Empty with --join. */
-  readonly peers: readonly Peer[];
+export interface FirstStartOptions
+  extends Pick<ServerOptions, 'id' | 'clusterId' | 'data' | 'peers' | 'rejoin' | 'isNameTaken'> {
   /** This server has the role `meta`. */
   readonly meta: boolean;
-  /** An empty directory is a new disk, if the cluster has a member of this name. */
-  readonly rejoin?: boolean | undefined;
-  /** With --join: the cluster has such a member. */
-  readonly isNameTaken?: boolean | undefined;
 }
 
 /** Decides at the start of a server whether it may take part in Raft. */
@@ -103,11 +90,9 @@ export class FirstStart {
   constructor(components: { readonly timers: Timers; readonly logger: Logger }, options: FirstStartOptions) {
     this.#components = components;
     this.#options = options;
-    const { data, id, clusterId, peers, meta } = options;
+    const { data, id, clusterId, meta } = options;
     const claimed = claimDataDirectory(data, { clusterId, serverId: id });
-    this.#instance = meta
-      ? instanceStateOf(data, claimed, peers.length === 0 ? 'join' : 'peers', options.rejoin === true)
-      : { claimed, initialMembers: undefined };
+    this.#instance = meta ? instanceStateOf(claimed, options) : { claimed, initialMembers: undefined };
   }
 
   /** This server is a member and has its metadata. */

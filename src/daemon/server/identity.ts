@@ -151,20 +151,11 @@ export function recordInitialMembers(
 export const newInstanceId = (): string => toHex(systemRandom.bytes(INSTANCE_BYTES));
 
 /** Durable when it returns, so that data never lies in an unclaimed directory. */
-export function storeIdentity(
-  dir: string,
-  { clusterId, serverId, instanceId, initialMembers }: StoredIdentity,
-): void {
-  const file = path.join(dir, IDENTITY_FILE);
-  const content = {
-    format: FORMAT,
-    clusterId,
-    serverId,
-    instanceId,
-    ...(initialMembers && { initialMembers }),
-  };
+export function storeIdentity(dir: string, identity: StoredIdentity): void {
+  const { clusterId, serverId, instanceId, initialMembers } = identity;
+  const content = { format: FORMAT, clusterId, serverId, instanceId, initialMembers };
   const sealed = { ...content, checksum: checksumOf(content) };
-  writeStateFileSync(file, `${JSON.stringify(sealed, null, 2)}\n`);
+  writeStateFileSync(path.join(dir, IDENTITY_FILE), `${JSON.stringify(sealed, null, 2)}\n`);
 }
 
 /** Without a checksum, a damaged instance id would look like another instance. */

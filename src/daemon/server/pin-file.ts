@@ -23,14 +23,8 @@ const schema = z.object({
 
 export async function openPinFile(folder: string, logger: Logger): Promise<PinStore> {
   const file = path.join(folder, FILE);
-  const save = async ({
-    identity,
-    epoch,
-    level,
-    index,
-    formerEpochs,
-    logSum,
-  }: KnownCluster): Promise<void> => {
+  const save = async (known: KnownCluster): Promise<void> => {
+    const { identity, epoch, level, index, formerEpochs, logSum } = known;
     const content = { identity, epoch, level, index, formerEpochs, logSum };
     await writeStateFile(file, `${JSON.stringify({ ...content, checksum: checksumOf(content) })}\n`);
   };

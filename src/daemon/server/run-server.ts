@@ -30,8 +30,6 @@ import type { ServerOptions } from './server-options.ts';
 import { ServerProcess } from './server-process.ts';
 import type { ServerValues } from './server-settings.ts';
 
-const NOT_ASKED = { clusterId: undefined, isNameTaken: false, knowsMembers: true } as const;
-
 function required<T>(value: T | undefined, name: string): T {
   if (value !== undefined) return value;
   throw usageError(`--${name} is missing`, 'see: ringfs server --help');
@@ -71,11 +69,8 @@ export async function optionsOf(
   // server without metadata asks, even if its directory names the cluster.
   const asks =
     join !== undefined && (stored === undefined || (values.roles.includes('meta') && !isMember(data, found)));
-  const {
-    clusterId: joined,
-    isNameTaken,
-    knowsMembers,
-  } = asks ? await clusterToJoin(id, join, calls) : NOT_ASKED;
+  const told = asks ? await clusterToJoin(id, join, calls) : undefined;
+  const { clusterId: joined, isNameTaken = false, knowsMembers = true } = told ?? {};
   if (isNameTaken && values.rejoin !== true) throw nameTakenError(id);
   // It may have voted with a former disk, so it must not pass for a new server.
   if (!knowsMembers && values.rejoin === true && values.roles.includes('meta')) {
@@ -146,9 +141,7 @@ export async function runServer(
   const task = diskTask();
   // The nodes of the disks are processes in the same cgroup.
   const processes = 1 + (given.disk?.length ?? 0);
-  if (task === undefined) {
-    return await runRoles(given, processes, version, stopSignal);
-  }
+  if (task === undefined) return await runRoles(given, processes, version, stopSignal);
   const orphaned = new Promise<string>((resolve) =>
     process.once('disconnect', () => resolve('its server has ended')),
   );
@@ -335,19 +328,14 @@ function tellReady(
   // Under a supervisor, standard output is the log, and the message to the parent replaces this
   // line.
   if (process.send === undefined) {
+    const { listen, certificate, s3, redis, tls } = gateway ?? {};
     const does = [
-      ...(server === undefined ? [] : [`listens on ${server.listen}`]),
-      ...(disk === undefined ? [] : [`has ${numbered(disk.length, 'disk')}`]),
-      ...(gateway?.listen === undefined
-        ? []
-        : [`serves ${gateway.certificate ? 'https' : 'http'}://${gateway.listen}`]),
-      ...(gateway?.s3 === undefined
-        ? []
-        : [`serves S3 at ${gateway.tls.s3 ? 'https' : 'http'}://${gateway.s3.listen}`]),
-      ...(gateway?.redis === undefined
-        ? []
-        : [`serves ${gateway.tls.redis ? 'rediss' : 'redis'}://${gateway.redis.listen}`]),
-    ];
+      server && `listens on ${server.listen}`,
+      disk && `has ${numbered(disk.length, 'disk')}`,
+      listen && `serves ${certificate ? 'https' : 'http'}://${listen}`,
+      s3 && `serves S3 at ${tls?.s3 ? 'https' : 'http'}://${s3.listen}`,
+      redis && `serves ${tls?.redis ? 'rediss' : 'redis'}://${redis.listen}`,
+    ].filter(isDefined);
     process.stdout.write(`ready: server ${id} (${roles.join(', ')}) ${does.join(' and ')}\n`);
   }
   const served = gateway?.listen ?? gateway?.s3?.listen ?? gateway?.redis?.listen;

@@ -1,6 +1,7 @@
 import { hostname } from 'node:os';
 import { type IntervalHistogram, monitorEventLoopDelay } from 'node:perf_hooks';
 import { ClusterClient, changeRights } from '../../admin/cluster-client.ts';
+import { deferred } from '../../base/async.ts';
 import type { RequestSnapshot } from '../../base/request-stats.ts';
 import type { InitialMembers } from '../../core/bootstrap/decide.ts';
 import { stampOf } from '../../core/namespace/identity.ts';
@@ -9,7 +10,6 @@ import { LEVEL_MAX } from '../../core/namespace/level.ts';
 import { readClients, readCluster, readCounters } from '../../core/namespace/read.ts';
 import { blockRefusal } from '../../core/rules/client-rights.ts';
 import type {
-  ContentTotals,
   GarbageReply,
   GarbageRequest,
   KeyStatus,
@@ -84,9 +84,9 @@ export class ServerProcess implements MetricsSource {
   #supervised: SupervisedMeta | undefined;
   #block: BlockRole | undefined;
   #state: 'starting' | 'running' | 'stopping' = 'starting';
+  readonly #failure = deferred<string>();
   /** Resolves with a reason if the process can do nothing useful any more and should end. */
-  readonly failed: Promise<string>;
-  #fail: (reason: string) => void = () => undefined;
+  readonly failed: Promise<string> = this.#failure.promise;
 
   /** `auditLogger` gets the lines of the audit log. */
   constructor(options: ServerOptions, logger: Logger, auditLogger: Logger) {
@@ -97,9 +97,6 @@ export class ServerProcess implements MetricsSource {
       timers: this.#timers,
       logger,
       isStalled: () => this.#meta?.replica.waitsForSpace === true,
-    });
-    this.failed = new Promise((resolve) => {
-      this.#fail = resolve;
     });
     const { keys, acceptsPlain = false } = options;
     if (keys !== undefined) noteKeys(keys, this.#audit);
@@ -126,10 +123,10 @@ export class ServerProcess implements MetricsSource {
    * damaged directory.
    */
   async start(): Promise<void> {
-    const { id, clusterId, data, peers, roles, rejoin, isNameTaken } = this.#options;
+    const meta = this.#options.roles.includes('meta');
     const firstStart = new FirstStart(
       { timers: this.#timers, logger: this.#logger },
-      { id, clusterId, data, peers, meta: roles.includes('meta'), rejoin, isNameTaken },
+      { ...this.#options, meta },
     );
     this.#firstStart = firstStart;
     this.#eventLoop.enable();
@@ -190,7 +187,7 @@ export class ServerProcess implements MetricsSource {
         id: disks.blockDiskId,
         keptBytes: () => (disks.blocksShareMetadataDisk ? (this.#meta?.replica.disk?.keptBytes ?? 0) : 0),
       },
-      fail: (reason) => this.#fail(reason),
+      fail: this.#failure.resolve,
     };
     if (roles.includes('meta')) {
       this.#supervised = new SupervisedMeta(components, this.#options, firstStart, initialMembers);
@@ -235,13 +232,12 @@ export class ServerProcess implements MetricsSource {
   }
 
   #adminHandlers(firstStart: FirstStart): AdminHandlers {
+    const refused = () => ({ result: { $case: 'refused', value: this.#withoutMetadata() } }) as const;
     return {
       ...enrolmentHandlers({ meta: () => this.#meta, keys: this.#options.keys, timers: this.#timers }),
       status: () => this.status(),
-      changeMembers: async (request) => {
-        if (this.#meta !== undefined) return await changeMembers(this.#meta.voters, request);
-        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
-      },
+      changeMembers: async (request) =>
+        this.#meta === undefined ? refused() : await changeMembers(this.#meta.voters, request),
       readmit: (request) => {
         const isDamaged = this.#supervised?.supervisor.report.state === 'waiting';
         return answerReadmit(
@@ -254,10 +250,7 @@ export class ServerProcess implements MetricsSource {
         if (this.#supervised === undefined) throw new Error(this.#withoutMetadata());
         return await this.#supervised.check(index);
       },
-      upgrade: async (request) => {
-        if (this.#meta !== undefined) return await this.#meta.server.upgrade(request);
-        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
-      },
+      upgrade: async (request) => (await this.#meta?.server.upgrade(request)) ?? refused(),
       dump: async () => {
         if (this.#meta === undefined) throw new Error(this.#withoutMetadata());
         return await this.#meta.dumps.open();
@@ -273,14 +266,9 @@ export class ServerProcess implements MetricsSource {
         const reason = this.#withoutMetadata();
         return { result: { $case: 'refused', value: { reason, hint: 'ask a server with the role meta' } } };
       },
-      clients: async (request) => {
-        if (this.#meta !== undefined) return forSender(request, await this.#meta.server.clients(request));
-        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
-      },
-      sessions: async (request, { who }) => {
-        if (this.#meta !== undefined) return await this.#meta.server.sessions(request, who);
-        return { result: { $case: 'refused', value: this.#withoutMetadata() } };
-      },
+      clients: async (request) =>
+        this.#meta === undefined ? refused() : forSender(request, await this.#meta.server.clients(request)),
+      sessions: async (request, { who }) => (await this.#meta?.server.sessions(request, who)) ?? refused(),
       bootstrap: async (request) => firstStart.answer(request),
     };
   }
@@ -319,21 +307,19 @@ export class ServerProcess implements MetricsSource {
         ...requestCounts('meta', this.#meta?.server.requestsByKind()),
         ...requestCounts('block', this.#block?.server.requests()),
       ],
-      content: await this.#content(),
       metadataRoomBytes: this.#meta?.replica.disk?.ownBytes,
       clients: this.#meta?.server.clientCounts(),
       silentClients: this.#meta?.server.silentClients(),
       history: await this.#meta?.server.history(),
       tiers: (await this.#meta?.server.tiers()) ?? [],
       mirror: await this.#meta?.server.mirror(),
-      lastBackups: await this.#lastBackups(),
       choices: this.#choices(),
-      suspendedClients: await this.#suspendedClients(),
       levelMax: LEVEL_MAX,
       metadataRepair: this.#supervised?.supervisor.report.status(),
       ownHealth: this.#ownHealth.report(),
       findings: this.#monitor.findings(),
-      ...(await this.#ofClusterRow()),
+      ...(await this.#ofReplica()),
+      ...(await this.#ofLeader()),
       // A leader that has just stepped down has no grace period to tell.
       grace: await this.#meta?.server.grace().catch(() => undefined),
     };
@@ -347,35 +333,33 @@ export class ServerProcess implements MetricsSource {
     return (this.#block?.metaServers ?? []).map((address) => ({ id: address, address }));
   }
 
-  async #ofClusterRow(): Promise<Pick<ServerStatus, 'cluster' | 'votersGoal'>> {
+  async #ofReplica(): Promise<Pick<ServerStatus, 'cluster' | 'votersGoal' | 'content'>> {
     const replica = this.#meta?.replica;
     if (replica?.started !== true) return {};
-    const row = await readCluster(replica.state);
-    return { cluster: row && stampOf(row, replica.appliedIndex()), votersGoal: row?.votersGoal || undefined };
+    const [{ inodes, allocatedBytes, blockBytes }, row] = await Promise.all([
+      readCounters(replica.state),
+      readCluster(replica.state),
+    ]);
+    return {
+      cluster: row && stampOf(row, replica.appliedIndex()),
+      votersGoal: row?.votersGoal || undefined,
+      content: { inodes, fileBytes: allocatedBytes, blockBytes },
+    };
   }
 
-  async #lastBackups(): Promise<ServerStatus['lastBackups']> {
+  async #ofLeader(): Promise<Pick<ServerStatus, 'lastBackups' | 'suspendedClients'>> {
     const replica = this.#meta?.replica;
-    if (replica?.isLeader() !== true) return undefined;
-    return await readLastBackups(replica.state);
-  }
-
-  async #suspendedClients(): Promise<number | undefined> {
-    const replica = this.#meta?.replica;
-    if (replica?.isLeader() !== true) return undefined;
-    return (await readClients(replica.state)).clients.filter(({ suspended }) => suspended === true).length;
+    if (replica?.isLeader() !== true) return {};
+    const [lastBackups, { clients }] = await Promise.all([
+      readLastBackups(replica.state),
+      readClients(replica.state),
+    ]);
+    return { lastBackups, suspendedClients: clients.filter(({ suspended }) => suspended === true).length };
   }
 
   #choices(): ServerChoices {
     const { gcGraceMs, replicas, replicasChosen, peers } = this.#options;
     return { gcGraceMs, replicas: replicasChosen ? replicas : undefined, peers: peers.length };
-  }
-
-  async #content(): Promise<ContentTotals | undefined> {
-    const replica = this.#meta?.replica;
-    if (replica?.started !== true) return undefined;
-    const { inodes, allocatedBytes, blockBytes } = await readCounters(replica.state);
-    return { inodes, fileBytes: allocatedBytes, blockBytes };
   }
 
   #keyStatus(): KeyStatus | undefined {
@@ -433,17 +417,9 @@ export class ServerProcess implements MetricsSource {
     const block = this.#block;
     if (block === undefined) return { cluster, node: undefined };
     if (!dryRun) await block.server.reclaim();
-    const { nodeId, blocks, storedBytes, fileBytes, deadBytes, deletedBlocks, deletedBytes } =
-      await block.server.info();
-    const node = {
-      id: nodeId,
-      blocks,
-      storedBytes,
-      fileBytes: fileBytes ?? 0,
-      deadBytes: deadBytes ?? 0,
-      deletedBlocks: deletedBlocks ?? 0,
-      deletedBytes: deletedBytes ?? 0,
-    };
+    const { nodeId: id, blocks, storedBytes, ...info } = await block.server.info();
+    const { fileBytes = 0, deadBytes = 0, deletedBlocks = 0, deletedBytes = 0 } = info;
+    const node = { id, blocks, storedBytes, fileBytes, deadBytes, deletedBlocks, deletedBytes };
     return { cluster, node };
   }
 
@@ -454,10 +430,8 @@ export class ServerProcess implements MetricsSource {
     }
     if (this.#state !== 'running') return { status: this.#state, detail: this.#disks.waiting ?? '' };
     // A failed disk is the cause of the other problems.
-    const { problem: ofDisk } = this.#disks;
-    if (ofDisk !== undefined) return { status: 'degraded', detail: ofDisk };
-    const ofRepair = this.#supervised?.supervisor.problem();
-    if (ofRepair !== undefined) return { status: 'degraded', detail: ofRepair };
+    const cause = this.#disks.problem ?? this.#supervised?.supervisor.problem();
+    if (cause !== undefined) return { status: 'degraded', detail: cause };
     const meta = this.#meta?.replica.health();
     if (meta !== undefined && meta.status !== 'ok') return meta;
     const problem = block === undefined ? undefined : this.#block?.problem(block);

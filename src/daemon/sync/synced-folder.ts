@@ -87,15 +87,7 @@ export class SyncedFolder {
     return this.#options.mountPoints().filter(near).join('\0');
   }
 
-  #open(
-    onScan?: (scan: Scan) => void,
-    kept?: RemoteTree,
-  ): {
-    sync: FolderSync;
-    local: DiskFolder;
-    index: FileMap<SyncedEntry>;
-    trash: Trash;
-  } {
+  #open(onScan?: (scan: Scan) => void, kept?: RemoteTree) {
     const { files } = this;
     const clock = this.#clock;
     const trash = new Trash(clock, this.#options.trashDays ?? TRASH_DAYS);

@@ -1,19 +1,11 @@
 import { type Backup, shortName, timeOf } from '../../../backup/manifests.ts';
 import type { PathList } from '../../../backup/path-list.ts';
 import type { Pruned } from '../../../backup/prune.ts';
-import type { BackupSums } from '../../../gen/ringfs/v1/backup.ts';
 import { whenText } from '../../../text/local-time.ts';
 import { formatBytes, numbered, withRest } from '../../../text/output.ts';
 import { printable } from '../../../text/terminal-text.ts';
 
-export interface BackupJson extends BackupSums {
-  readonly name: string;
-  readonly time: Date;
-  readonly path: string;
-  readonly omittedFiles: number;
-}
-
-export const jsonOf = (backup: Backup): BackupJson => ({
+export const jsonOf = (backup: Backup) => ({
   name: shortName(backup.id),
   time: new Date(timeOf(backup)),
   path: backup.path,

@@ -29,11 +29,7 @@ export async function runBench(directory: string | undefined, flags: BenchFlags)
   const stop = new AbortController();
   void stopSignal().then((signal) => stop.abort(new CliError(`stopped by ${signal}; its files are removed`)));
   if (directory !== undefined) {
-    const isDirectory = await stat(directory).then(
-      (found) => found.isDirectory(),
-      () => false,
-    );
-    if (!isDirectory) {
+    if ((await stat(directory).catch(() => undefined))?.isDirectory() !== true) {
       throw new CliError(`${directory} is not a directory of this machine`, 'name a mount point');
     }
     return await measure(new DirectoryTarget(directory, name), flags, stop.signal);

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { clusterKeyInUse } from '../../../admin/clients/credentials.ts';
-import { askForClients, type ClusterClient } from '../../../admin/cluster-client.ts';
+import { type ClusterClient, listRights } from '../../../admin/cluster-client.ts';
 import { DEFAULT_DATA } from '../../../admin/discovery/cluster-choice.ts';
 import { clientOf, findServers } from '../../../admin/discovery/find-servers.ts';
 import { readCluster } from '../../../admin/discovery/run-state.ts';
@@ -78,10 +78,8 @@ async function clockCheck(flags: FileFlags): Promise<Finding> {
 async function nameFindings(cluster: ClusterClient): Promise<readonly Finding[]> {
   try {
     clusterKeyInUse();
-    const wide = (await askForClients(cluster, undefined))
-      .flatMap(({ rights }) =>
-        rights === undefined || identityOfClient(rights) !== undefined ? [] : [rights],
-      )
+    const wide = (await listRights(cluster))
+      .filter((rights) => identityOfClient(rights) === undefined)
       .map(({ name, subtree }) => (subtree === undefined ? name : `${name} (in ${printable(subtree.path)})`));
     if (wide.length === 0) return [];
     const what = `these names may use the files of all users, as root: ${wide.join(', ')}`;

@@ -24,16 +24,6 @@ function mountFinding(mountPoint: string, told: MountDescription, installed: str
   return restarts === 0 ? ok(what) : warning(what, `${logFile} says why`);
 }
 
-function modeFinding(mountPoint: string, { mode }: MountDescription): Finding[] {
-  return mode === undefined ? [] : [ok(`the mount on ${mountPoint} is ${mode.name}: ${mode.reason}`)];
-}
-
-function keyFinding(mountPoint: string, { keySquash }: MountDescription): Finding[] {
-  return keySquash === undefined
-    ? []
-    : [ok(`the mount on ${mountPoint} is bound: ${bindingText(keySquash)}`)];
-}
-
 /** For a mount that does not answer. Undefined if its processes are not visible here. */
 function silentFinding(mountPoint: string, kept: KeptMount): Finding | undefined {
   const { keeper, worker, trouble = 'a takeover is under way' } = kept.state;
@@ -54,11 +44,13 @@ export async function mountFindings(installed: string): Promise<Finding[]> {
     // Root must not follow the paths in the record of another user.
     const kept = isOwnMount(mount) ? await keptMount(mount) : undefined;
     if (told === undefined) return (kept && silentFinding(mount.mountPoint, kept)) ?? [];
+    const { mode, keySquash, memory } = told;
+    const it = `the mount on ${mount.mountPoint}`;
     return [
       mountFinding(mount.mountPoint, told, installed),
-      ...modeFinding(mount.mountPoint, told),
-      ...keyFinding(mount.mountPoint, told),
-      ...memoryFinding(`the mount on ${mount.mountPoint}`, told.memory),
+      ...(mode === undefined ? [] : [ok(`${it} is ${mode.name}: ${mode.reason}`)]),
+      ...(keySquash === undefined ? [] : [ok(`${it} is bound: ${bindingText(keySquash)}`)]),
+      ...memoryFinding(it, memory),
     ];
   });
   return (await Promise.all(findings)).flat();

@@ -11,7 +11,7 @@ import type { WalkOptions } from '../../../client/files/walk-tree.ts';
 import type { Extent } from '../../../gen/ringfs/v1/namespace.ts';
 import type { TreeClient } from '../../../library/tree-client.ts';
 import type { Instant } from '../../../ports/clock.ts';
-import { joinPath, linkInTheWay } from './paths.ts';
+import { atPath, type Errand, errandsOf, joinPath, linkInTheWay } from './paths.ts';
 
 /** The cluster as an end of a copy. */
 
@@ -57,9 +57,15 @@ export async function infoOrNothing(
   return await files.stat(target, { followLinks }).catch(unless('ENOENT'));
 }
 
-/** False if nothing has this path. */
-export async function isDirectory(files: Files, target: FilePath): Promise<boolean> {
-  return (await infoOrNothing(files, target, true))?.type === 'directory';
+/** `errandsOf` for the arguments of a command whose last one is a target in the tree. */
+export async function errandsInTree(
+  files: Files,
+  paths: readonly string[],
+  nameOf?: (source: string) => string,
+): Promise<readonly Errand[]> {
+  const target = paths.at(-1)!;
+  const found = await atPath(target, infoOrNothing(files, target, true));
+  return errandsOf(paths.slice(0, -1), target, found?.type === 'directory', nameOf);
 }
 
 /**

@@ -9,8 +9,8 @@ import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import type { CpFlags } from '../../definitions/files.ts';
 import {
+  errandsInTree,
   infoOrNothing,
-  isDirectory,
   makeTargetDirectory,
   prepareTargetFile,
   replaceLink,
@@ -18,19 +18,14 @@ import {
   type TreeFile,
   treeFiles,
 } from './cluster-files.ts';
-import { atPath, type Errand, errandsOf, joinPath } from './paths.ts';
+import { atPath, type Errand, joinPath } from './paths.ts';
 import { Transfer } from './transfer.ts';
 
 /** Copies within the cluster. The copies share the stored blocks, so no content is sent. */
 export async function runCp(first: string, paths: readonly string[], flags: CpFlags): Promise<void> {
-  const target = paths.at(-1)!;
   await withFiles(flags, async (session) => {
     const { files } = session;
-    const errands = errandsOf(
-      [first, ...paths.slice(0, -1)],
-      target,
-      await atPath(target, isDirectory(files, target)),
-    );
+    const errands = await errandsInTree(files, [first, ...paths]);
     using transfer = new Transfer(flags);
     for (const { from, to } of errands) {
       await checkSource(session, { from, to }, flags.recursive === true);

@@ -12,7 +12,7 @@ import { type TreeFile, treeFiles } from './cluster-files.ts';
 import { type ListingSession, withGaps } from './gaps.ts';
 import { errandsOf, joinPath, linkInTheWay } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
-import { counted, followsChmod, sameTime, Transfer } from './transfer.ts';
+import { counted, followsChmod, rightsOf, sameTime, Transfer } from './transfer.ts';
 
 /** Only its owner reads a file or a directory that is not complete. */
 const PRIVATE_FILE_MODE = 0o600;
@@ -24,10 +24,7 @@ export async function runGet(first: string, paths: readonly string[], flags: Tra
   const sources = [first, ...paths.slice(0, -1)];
   await withGaps(flags, async (session) => {
     using transfer = new Transfer(flags);
-    const isDirectory = await stat(target).then(
-      (found) => found.isDirectory(),
-      () => false,
-    );
+    const isDirectory = (await stat(target).catch(() => undefined))?.isDirectory() === true;
     for (const { from, to } of errandsOf(sources, target, isDirectory)) {
       await transfer.copy({ from, to }, new Download(session, from, to));
     }
@@ -100,17 +97,12 @@ class Download implements CopyEnds<TreeFile> {
       sameTime(old.mtimeMs, file.modified.getTime()) &&
       (await hasSameContent(this.#session, joinPath(this.#from, file.path), file, target))
     ) {
-      const source = {
-        mode: file.mode,
-        hasList: file.hasAccessList === true,
-        changedMs: file.changed.getTime(),
-      };
       const own = {
         mode: old.mode & 0o7777,
         hasList: localList(target) !== undefined,
         changedMs: old.ctimeMs,
       };
-      if (followsChmod(source, own)) await chmod(target, file.mode);
+      if (followsChmod(rightsOf(file), own)) await chmod(target, file.mode);
       return false;
     }
     if (old?.isDirectory() === true) throw new CliError('the target is a directory');

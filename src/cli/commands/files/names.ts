@@ -7,8 +7,8 @@ import { didOrWould, dryRunJson, JsonList, numbered, write } from '../../../text
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import type { MkdirFlags, MvFlags, RmFlags } from '../../definitions/files.ts';
-import { isDirectory } from './cluster-files.ts';
-import { atPath, errandsOf, forEachPath, nameTaken, treePathText } from './paths.ts';
+import { errandsInTree } from './cluster-files.ts';
+import { forEachPath, nameTaken, treePathText } from './paths.ts';
 
 export async function runRm(paths: readonly string[], flags: RmFlags): Promise<void> {
   const recursive = flags.recursive === true;
@@ -52,13 +52,8 @@ async function* entriesToRemove(files: Files, path: string, recursive: boolean):
 
 /** Renames. Each rename is atomic, whatever the size of the tree. */
 export async function runMv(first: string, paths: readonly string[], flags: MvFlags): Promise<void> {
-  const target = paths.at(-1)!;
   await withFiles(flags, async ({ files }) => {
-    const errands = errandsOf(
-      [first, ...paths.slice(0, -1)],
-      target,
-      await atPath(target, isDirectory(files, target)),
-    );
+    const errands = await errandsInTree(files, [first, ...paths]);
     const targets = new Map(errands.map(({ from, to }) => [from, to]));
     const movedTo = new Map<string, string>();
     await forEachPath([...targets.keys()], async (from) => {

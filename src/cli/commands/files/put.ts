@@ -15,16 +15,16 @@ import { CliError } from '../../../text/cli-error.ts';
 import { printable } from '../../../text/terminal-text.ts';
 import type { TransferFlags } from '../../definitions/files.ts';
 import {
+  errandsInTree,
   instantOf,
-  isDirectory,
   makeTargetDirectory,
   prepareTargetFile,
   replaceLink,
   setRights,
 } from './cluster-files.ts';
-import { atPath, errandsOf, joinPath } from './paths.ts';
+import { atPath, joinPath } from './paths.ts';
 import { hasSameContent } from './same-content.ts';
-import { counted, followsChmod, sameTime, Transfer } from './transfer.ts';
+import { counted, followsChmod, rightsOf, sameTime, Transfer } from './transfer.ts';
 
 /** Size of one piece of a file that is read. It is large enough that a block takes few steps. */
 const READ_BYTES = 1024 * 1024;
@@ -38,11 +38,9 @@ interface LocalEntry extends SourceEntry {
 
 /** Copies local files and directories into the tree of the cluster. */
 export async function runPut(first: string, paths: readonly string[], flags: TransferFlags): Promise<void> {
-  const target = paths.at(-1)!;
-  const sources = [first, ...paths.slice(0, -1)];
   await withFiles(flags, async (session) => {
     const { files } = session;
-    const errands = errandsOf(sources, target, await atPath(target, isDirectory(files, target)), (source) =>
+    const errands = await errandsInTree(files, [first, ...paths], (source) =>
       path.basename(path.resolve(source)),
     );
     using transfer = new Transfer(flags);
@@ -112,12 +110,7 @@ class Upload implements CopyEnds<LocalEntry> {
       sameTime(old.modified.getTime(), msOfInstant(mtime)) &&
       (await hasSameContent(this.#session, target, old, this.#local(entry.path)))
     ) {
-      const rights = {
-        mode: old.mode,
-        hasList: old.hasAccessList === true,
-        changedMs: old.changed.getTime(),
-      };
-      if (followsChmod({ ...entry, hasList: list !== undefined }, rights)) {
+      if (followsChmod({ ...entry, hasList: list !== undefined }, rightsOf(old))) {
         await this.#files.setAttributes(target, { mode });
       }
       return false;

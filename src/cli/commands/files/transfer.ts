@@ -1,6 +1,6 @@
 import { reasonOf } from '../../../admin/file-session.ts';
 import { type CopyEnds, type CopySums, copyTree, type SourceEntry } from '../../../client/files/copy-tree.ts';
-import { textOf } from '../../../client/files/file-info.ts';
+import { type FileInfo, textOf } from '../../../client/files/file-info.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { formatBytes, numbered, report } from '../../../text/output.ts';
 import { PROGRESS_DELAY_MS, ProgressBar } from '../../../text/progress-bar.ts';
@@ -118,6 +118,10 @@ interface Rights {
   readonly mode: number;
   readonly hasList: boolean;
   readonly changedMs: number;
+}
+
+export function rightsOf({ mode, hasAccessList, changed }: FileInfo): Rights {
+  return { mode, hasList: hasAccessList === true, changedMs: changed.getTime() };
 }
 
 /**

@@ -6,7 +6,7 @@ import { CliError } from '../../../text/cli-error.ts';
 import { whenText } from '../../../text/local-time.ts';
 import { write } from '../../../text/output.ts';
 import { jsonText, printable, warn } from '../../../text/terminal-text.ts';
-import { stopSignal } from '../../../text/until-signal.ts';
+import { abortedAfter, stopSignal } from '../../../text/until-signal.ts';
 import type { WatchFlags } from '../../definitions/history.ts';
 import { authorText } from './file-format.ts';
 import { treePathOf } from './path-argument.ts';
@@ -19,16 +19,15 @@ const CURSOR_INTERVAL_MS = 60_000;
 export async function runWatch(typed: string, flags: WatchFlags): Promise<void> {
   await withFiles(flags, async (session) => {
     const path = await treePathOf(session, typed);
-    const stop = new AbortController();
-    void stopSignal().then(() => stop.abort());
+    const signal = abortedAfter(stopSignal());
     const output = new ChangeOutput(flags.json === true);
     try {
-      await follow(session.files, path, flags, output, stop.signal);
+      await follow(session.files, path, flags, output, signal);
     } catch (thrown) {
-      if (thrown !== stop.signal.reason) throw withAdvice(path, thrown);
+      if (thrown !== signal.reason) throw withAdvice(path, thrown);
     }
     await output.end();
-    if (stop.signal.aborted && flags.once === true) throw new CliError('stopped before the last change');
+    if (signal.aborted && flags.once === true) throw new CliError('stopped before the last change');
   });
 }
 

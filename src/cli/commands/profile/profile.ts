@@ -8,7 +8,7 @@ import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError, usageError } from '../../../text/cli-error.ts';
 import { printJson, write } from '../../../text/output.ts';
 import { jsonText, warn } from '../../../text/terminal-text.ts';
-import { stopSignal } from '../../../text/until-signal.ts';
+import { abortedAfter, stopSignal } from '../../../text/until-signal.ts';
 import type { ProfileFlags } from '../../definitions/diagnosis.ts';
 import { hasTerminal, showLive } from '../../live-screen.ts';
 import { type ProfileReport, profileLines, profileReport } from './report.ts';
@@ -32,12 +32,12 @@ export async function runProfile(directory: string | undefined, flags: ProfileFl
     await take();
     const next = async (): Promise<ProfileReport> => reportOf(await take());
     if (flags.duration !== undefined) {
-      const report = reportOf(await collect(take, flags.duration * 1000, stopSignal()));
+      const report = reportOf(await collect(take, flags.duration * 1000));
       if (flags.json === true) printJson(report);
       else await write(`${profileLines(report).join('\n')}\n`);
     } else if (flags.json !== true && hasTerminal()) {
       await showLive(flags.interval * 1000, async () => fitted(profileLines(await next())));
-    } else await printEach(next, flags, stopSignal());
+    } else await printEach(next, flags);
   } catch (error) {
     if (!(error instanceof InspectionEnded)) throw error;
     throw new CliError(`${mount.mountPoint}: ${error.message}`, 'see its log, or run: ringfs debug');
@@ -85,30 +85,22 @@ async function checkDriver(inspector: MountInspector, { pid, user }: ProfileFlag
   }
 }
 
-/** True after `ms`; false as soon as `stopped` resolves. */
-const sleeperUntil = (stopped: Promise<string>): ((ms: number) => Promise<boolean>) => {
-  const stop = new AbortController();
-  void stopped.then(() => stop.abort());
-  return (ms) =>
-    timers.sleep(ms, stop.signal).then(
-      () => true,
-      () => false,
-    );
-};
+/** True after `ms`; false as soon as `signal` is aborted. */
+const slept = (ms: number, signal: AbortSignal): Promise<boolean> =>
+  timers.sleep(ms, signal).then(
+    () => true,
+    () => false,
+  );
 
 /** One window of `durationMs`. It is shorter if the user interrupts, or if the mount ends. */
-async function collect(
-  take: () => Promise<ProfileWindow>,
-  durationMs: number,
-  stopped: Promise<string>,
-): Promise<ProfileWindow> {
-  const sleep = sleeperUntil(stopped);
+async function collect(take: () => Promise<ProfileWindow>, durationMs: number): Promise<ProfileWindow> {
+  const signal = abortedAfter(stopSignal());
   const tally = new Tally();
   let ms = 0;
   let waiting: ProfileWindow['waiting'] = [];
   try {
     for (let goesOn = true; goesOn && ms < durationMs; ) {
-      goesOn = await sleep(Math.ceil(Math.min(FETCH_INTERVAL_MS, durationMs - ms)));
+      goesOn = await slept(Math.ceil(Math.min(FETCH_INTERVAL_MS, durationMs - ms)), signal);
       const part = await take();
       tally.merge(part);
       ms += part.ms;
@@ -124,10 +116,9 @@ async function collect(
 async function printEach(
   next: () => Promise<ProfileReport>,
   { interval, json }: ProfileFlags,
-  stopped: Promise<string>,
 ): Promise<void> {
-  const sleep = sleeperUntil(stopped);
-  while (await sleep(interval * 1000)) {
+  const signal = abortedAfter(stopSignal());
+  while (await slept(interval * 1000, signal)) {
     const report = await next();
     await write(json === true ? `${jsonText(report)}\n` : `${profileLines(report).join('\n')}\n\n`);
   }

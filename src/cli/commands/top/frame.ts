@@ -83,20 +83,10 @@ function metadataTable(report: ClusterReport, loads: Loads): readonly string[] {
     .filter(({ raft, health, roles }) => raft !== null || health === 'down' || roles.includes('meta'))
     .map((server) => {
       const { id, raft, health, detail, rssBytes = 0 } = server;
+      const behind = entriesBehind(report, id) ?? '-';
+      // A server that repairs its replica runs without one.
       if (raft === null) {
-        // A server that repairs its replica runs without one.
-        return [
-          id,
-          health === 'down' ? 'down' : '-',
-          '-',
-          entriesBehind(report, id) ?? '-',
-          '-',
-          '-',
-          '-',
-          '-',
-          '-',
-          detail,
-        ];
+        return [id, health === 'down' ? 'down' : '-', '-', behind, '-', '-', '-', '-', '-', detail];
       }
       const { commits, reads } = loads.get(id) ?? {};
       const load = [perSecond(commits), meanMs(commits), perSecond(reads), meanMs(reads)];
@@ -104,7 +94,7 @@ function metadataTable(report: ClusterReport, loads: Loads): readonly string[] {
         id,
         raft.role,
         raft.term,
-        entriesBehind(report, id) ?? '-',
+        behind,
         ...load,
         formatBytes(rssBytes),
         detail === '' ? health : detail,

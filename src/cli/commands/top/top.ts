@@ -7,6 +7,7 @@ import { lineOf } from '../../../admin/health/finding.ts';
 import { loadBetween, type Sample } from '../../../admin/health/load.ts';
 import { allDownError, requireAnswer } from '../../../admin/no-servers.ts';
 import { clientsByLoad, type SessionReport } from '../../../admin/sessions.ts';
+import { dateOf } from '../../../base/instant.ts';
 import { SystemTimers } from '../../../io/os/system-timers.ts';
 import { CliError } from '../../../text/cli-error.ts';
 import { timeText } from '../../../text/local-time.ts';
@@ -72,7 +73,7 @@ async function watch(targets: readonly Target[], { interval }: TopFlags): Promis
     const now = await sample(targets);
     if (before === undefined && refusesAll(now.report.servers)) throw allDownError(now.report.servers);
     if (before !== undefined) {
-      const time = timeText(wallTime()).slice(-8);
+      const time = timeText(dateOf(timers.wallTime())).slice(-8);
       events.push(
         ...eventsBetween(before.report, now.report).map((event) => `${time} ${printable(lineOf(event))}`),
       );
@@ -83,9 +84,4 @@ async function watch(targets: readonly Target[], { interval }: TopFlags): Promis
     before = now;
     return lines;
   });
-}
-
-function wallTime(): Date {
-  const { sec, nsec } = timers.wallTime();
-  return new Date(sec * 1000 + nsec / 1e6);
 }

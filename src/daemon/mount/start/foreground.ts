@@ -15,7 +15,7 @@ import { NoServersError } from '../../../library/tree-client.ts';
 import type { Logger } from '../../../ports/logger.ts';
 import { TakeoverError } from '../../../ports/shared-memory.ts';
 import { CliError } from '../../../text/cli-error.ts';
-import { stopSignal } from '../../../text/until-signal.ts';
+import { abortedAfter, stopSignal } from '../../../text/until-signal.ts';
 import { reportToParent } from '../../local-cluster/ringfs-child.ts';
 import { listenForMetrics, listenOnceFree } from '../../metrics-listener.ts';
 import { leaveAbandoned, leaveDeadMounts } from '../dead-mounts.ts';
@@ -214,9 +214,7 @@ async function mountOrExplain(
   start: (signal: AbortSignal) => Promise<RunningMount>,
   stopped: Promise<string>,
 ): Promise<RunningMount> {
-  const stopping = new AbortController();
-  const { signal } = stopping;
-  void stopped.then(() => stopping.abort());
+  const signal = abortedAfter(stopped);
   try {
     return await start(signal);
   } catch (error) {

@@ -3,7 +3,7 @@ import { mkdirSync, mkdtempSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 import { afterEach, beforeEach, describe, it } from 'node:test';
-import { FirstStart, type Origin, refusal } from '../../../../src/daemon/server/first-start.ts';
+import { FirstStart, refusal } from '../../../../src/daemon/server/first-start.ts';
 import {
   claimDataDirectory,
   recordInitialMembers,
@@ -25,7 +25,7 @@ afterEach(() => rmSync(dir, { recursive: true }));
 
 const makeMetadata = (): void => void mkdirSync(path.join(dir, 'meta', 'log'), { recursive: true });
 
-function start(origin: Origin = 'peers', meta = true): FirstStart {
+function start(origin: 'peers' | 'join' = 'peers', meta = true): FirstStart {
   const peers = origin === 'join' ? [] : ['s2', 's1'].map((id) => ({ id, address: `${id}:1` }));
   return new FirstStart(
     { timers: new VirtualTimers(), logger: new RecordingLogger() },
