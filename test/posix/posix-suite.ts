@@ -33,7 +33,7 @@ export async function requirePrograms(programs: readonly string[]): Promise<void
   for (const program of programs) {
     if (installed.has(program)) continue;
     const { code } = await execute('sh', ['-c', `command -v ${program}`]);
-    assert.equal(code, 0, `${program} is not installed; scripts/stages.sh names its package`);
+    assert.equal(code, 0, `${program} is not installed; scripts/test.sh names its package`);
     installed.add(program);
   }
 }
