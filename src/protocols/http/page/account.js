@@ -1,6 +1,7 @@
 // @ts-check
 /** Who is logged in, and what the page offers her. */
-import { byId, logIn, onLogin, say, visible } from './dom.js';
+import { byId, say, visible } from './dom.js';
+import { logIn, onLogin, peek } from './requests.js';
 
 /**
  * The answer of `GET /v1/login`.
@@ -34,9 +35,7 @@ export async function startAccount() {
   // After a login has ended, another person may log in. She must not see the old views, and the
   // waiting requests must not act on her files.
   onLogin(async () => {
-    const next = await fetch('/v1/login')
-      .then((response) => response.json())
-      .catch(() => undefined);
+    const next = await peek('/v1/login');
     if (next?.name === login.name) return;
     leave();
     await new Promise(() => {});
@@ -92,15 +91,8 @@ async function firstLogin() {
 function showLogin({ name, readOnly, path, owner, administrator, mayLink, home = '' }) {
   // A name that may read everything is one for monitoring.
   const seesCluster = path === '/' && owner === null;
-  Object.assign(me, {
-    name,
-    hasOwnFolder: path !== '/',
-    home,
-    administrator,
-    seesCluster,
-    readOnly,
-    hasLinks: mayLink,
-  });
+  const hasOwnFolder = path !== '/';
+  Object.assign(me, { name, hasOwnFolder, home, administrator, seesCluster, readOnly, hasLinks: mayLink });
   document.body.classList.toggle('read-only', readOnly);
   byId('go-home').addEventListener('click', () => location.assign(`#${home}/`));
   byId('go-home').hidden = home === '';

@@ -1,7 +1,7 @@
 // @ts-check
 import { me, startAccount } from './account.js';
-import { watchClients } from './clients.js';
-import { startCluster, watchCluster, watchHealth } from './cluster.js';
+import { refreshClients } from './clients.js';
+import { refreshCluster, startCluster, watchHealth } from './cluster.js';
 import { byId, say } from './dom.js';
 import { showFolder, startFiles } from './files.js';
 import { showSigns } from './icons.js';
@@ -37,8 +37,8 @@ function show() {
     else tab.removeAttribute('aria-current');
   }
   document.title = current === 'files' ? 'RingFS' : `${byId(`tab-${current}`).textContent} – RingFS`;
-  watchCluster(current === 'cluster');
-  watchClients(current === 'clients');
+  refreshCluster();
+  refreshClients();
   const [path = '/', query] = (place.startsWith('/') ? place : '/').split('?');
   const folder = path.endsWith('/') ? path : `${path}/`;
   if (current === 'links') showLinks();

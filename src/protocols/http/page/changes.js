@@ -1,7 +1,8 @@
 // @ts-check
-import { ask, DENIED, decodeText, encodeText, make, messageOf, question, say, visible } from './dom.js';
+import { decodeText, encodeText, folderOf, make, question, say, visible } from './dom.js';
 import { archiveUrl, fileUrl } from './listing.js';
 import { restore } from './past.js';
+import { ask, DENIED, messageOf } from './requests.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 
@@ -62,8 +63,7 @@ export async function rename(entry, reload) {
   const text = visible(entry.name) === entry.name ? '' : `The name has hidden characters: ${entry.name}`;
   const name = await question({ title: 'Rename', text, confirm: 'Rename', name: entry.name });
   if (typeof name !== 'string' || name === entry.name) return;
-  const parent = entry.path.slice(0, entry.path.lastIndexOf('/') + 1);
-  await forEach([entry], ({ path }) => move(path, `${parent}${encodeText(name)}`), reload);
+  await forEach([entry], ({ path }) => move(path, `${folderOf(path)}${encodeText(name)}`), reload);
 }
 
 /**
@@ -73,15 +73,11 @@ export async function rename(entry, reload) {
  */
 export async function moveTo(entries, folder, reload) {
   const title = entries.length === 1 ? `Move ${named(entries)}` : `Move ${entries.length} entries`;
-  const wanted = await question({
-    title,
-    confirm: 'Move',
-    name: decodeText(folder),
-    label: 'To the folder',
-    options: await foldersNear(folder),
-  });
+  const options = await foldersNear(folder);
+  const name = decodeText(folder);
+  const wanted = await question({ title, confirm: 'Move', name, label: 'To the folder', options });
   if (typeof wanted !== 'string') return;
-  const names = wanted.split('/').filter((name) => name !== '');
+  const names = wanted.split('/').filter((each) => each !== '');
   const to = ['', ...names.map(encodeText), ''].join('/');
   await forEach(entries, ({ path, encoded }) => move(path, `${to}${encoded}`), reload);
 }

@@ -1,6 +1,6 @@
 // @ts-check
 /** Load and space over time. The library uPlot is a global of the page. */
-import { byId, bytes, make, timeOf, update } from './dom.js';
+import { byId, bytes, cell, make, tableRow, timeOf, update } from './dom.js';
 import { colorVariable } from './ring.js';
 
 /**
@@ -203,33 +203,20 @@ function rebuild() {
 function showTable() {
   if (!byId('values', HTMLDetailsElement).open) return;
   const columns = plots.flatMap(({ chart, lines }) => lines.map((line) => ({ chart, line })));
-  const cell = (/** @type {string} */ text) => make('td', { class: 'number' }, text);
   const groups = plots.map(({ chart, lines }) =>
     make('th', { scope: 'colgroup', colspan: String(lines.length) }, chart.title),
   );
   const heads = columns.map(({ line }) => make('th', { scope: 'col', class: 'number' }, line.label));
-  const rows = points.slice(-TABLE_ROWS).reverse();
-  update(
-    byId('values-table'),
-    make(
-      'thead',
-      {},
-      make('tr', {}, make('th', { scope: 'col', rowspan: '2' }, 'Time'), ...groups),
-      make('tr', {}, ...heads),
-    ),
-    make(
-      'tbody',
-      {},
-      ...rows.map((point) => {
-        const time = timeOf(point.atUnixMs);
-        const values = columns.map(({ chart, line }) => chart.measure(point, line));
-        const cells = values.map((value, i) =>
-          cell(value === null ? '–' : (columns[i]?.chart.format(value) ?? '')),
-        );
-        return make('tr', {}, make('th', { scope: 'row' }, time), ...cells);
-      }),
-    ),
-  );
+  const rows = points.slice(-TABLE_ROWS).map((point) => {
+    const cells = columns.map(({ chart, line }) => {
+      const value = chart.measure(point, line);
+      return cell('number', value === null ? '–' : chart.format(value));
+    });
+    return tableRow(make('th', { scope: 'row' }, timeOf(point.atUnixMs)), ...cells);
+  });
+  const time = make('th', { scope: 'col', rowspan: '2' }, 'Time');
+  const head = make('thead', {}, tableRow(time, ...groups), tableRow(...heads));
+  update(byId('values-table'), head, make('tbody', {}, ...rows.reverse()));
 }
 
 /**

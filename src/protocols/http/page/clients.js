@@ -1,7 +1,8 @@
 // @ts-check
 /** The view of the clients: their load now, and the names that have access. */
-import { emptyRow, number, showRows } from './cluster-tables.js';
-import { ask, bytes, counted, make, messageOf, note, say, showTiles } from './dom.js';
+import { number, showRows } from './cluster-tables.js';
+import { bytes, cell, counted, make, note, showTiles, tableRow, warning } from './dom.js';
+import { ask, polling } from './requests.js';
 import { gauge } from './room.js';
 
 /**
@@ -27,29 +28,11 @@ const INTERVAL_MS = 3_000;
 /** A client pings four times a second. */
 const SILENT_MS_MIN = 3_000;
 
-let shown = false;
-let asking = false;
-
-/** @param {boolean} visible */
-export function watchClients(visible) {
-  shown = visible;
-  return refresh();
-}
-
-async function refresh() {
-  if (!shown || asking || document.hidden) return;
-  asking = true;
-  try {
-    const answer = await ask('/v1/clients');
-    if (!shown) return;
-    say('');
-    show(answer);
-  } catch (error) {
-    if (shown) say(messageOf(error));
-  } finally {
-    asking = false;
-  }
-}
+export const refreshClients = polling(
+  { id: 'clients', intervalMs: INTERVAL_MS },
+  () => ask('/v1/clients'),
+  show,
+);
 
 const perSecond = (/** @type {number} */ count) => `${bytes(Math.round(count))}/s`;
 const operations = (/** @type {number} */ count) => `${Math.ceil(count).toLocaleString('en')}/s`;
@@ -67,17 +50,13 @@ function show({ sessions, clients }) {
     ['Reads', told(perSecond(sum('readBytesPerSecond')))],
     ['Writes', told(perSecond(sum('writtenBytesPerSecond')))],
   ]);
-  showRows(
-    'sessions',
-    sessions.length === 0
-      ? [emptyRow(6, 'No client is connected.')]
-      : sessions.map((session) => sessionRow(session, all)),
-  );
+  const rows = sessions.map((session) => sessionRow(session, all));
+  showRows('sessions', rows, 'No client is connected.');
   const none =
     clients === null
       ? 'The cluster has not told this gateway. See: ringfs client list'
       : 'No name has a key of its own. Give a person a home with: ringfs client home NAME';
-  showRows('names', clients?.length ? clients.map(clientRow) : [emptyRow(5, none)]);
+  showRows('names', clients?.map(clientRow) ?? [], none);
 }
 
 /**
@@ -91,16 +70,12 @@ function sessionRow({ machine, kind, mountPoint, key, silentMs, openFiles, load 
   const what = [key && machine, mountPoint ?? kind.replace(/^gateway gateway$/, 'gateway')]
     .filter((part) => part)
     .join(', ');
-  return make(
-    'tr',
-    {},
+  return tableRow(
     make('th', { scope: 'row', class: 'long' }, key ?? machine ?? 'unknown', ...note(what)),
-    make('td', { class: 'long measured' }, ...loadOf(load, silentMs ?? 0, all)),
+    cell('long measured', ...loadOf(load, silentMs ?? 0, all)),
     rate(load?.readBytesPerSecond),
     rate(load?.writtenBytesPerSecond),
-    user || load?.directory
-      ? make('td', { class: 'long' }, user ?? '', ...note(load?.directory))
-      : make('td', { class: 'none' }, '–'),
+    user || load?.directory ? cell('long', user ?? '', ...note(load?.directory)) : cell('none', '–'),
     number(openFiles ?? undefined),
   );
 }
@@ -112,7 +87,7 @@ function sessionRow({ machine, kind, mountPoint, key, silentMs, openFiles, load 
  */
 function loadOf(load, silentMs, all) {
   if (silentMs >= SILENT_MS_MIN) {
-    return [make('span', { class: 'mark warn' }, `silent for ${Math.floor(silentMs / 1000)} s`)];
+    return [warning(`silent for ${Math.floor(silentMs / 1000)} s`)];
   }
   const count = load?.operationsPerSecond ?? null;
   if (count === null) return note(load === null ? 'unknown before RingFS 0.4.0' : 'unknown');
@@ -125,16 +100,11 @@ function loadOf(load, silentMs, all) {
 /** @param {Client} client */
 function clientRow({ name, readOnly, path, owner, rootSquash, suspended, labels }) {
   const may = readOnly ? 'read' : 'read, write';
-  return make(
-    'tr',
-    {},
+  return tableRow(
     make('th', { scope: 'row', class: 'long' }, name),
-    make('td', {}, suspended ? make('span', { class: 'mark warn' }, 'suspended') : may),
+    make('td', {}, suspended ? warning('suspended') : may),
     make('td', {}, path),
     make('td', {}, owner === null ? `anybody${rootSquash ? ' but root' : ''}` : `${owner.uid}:${owner.gid}`),
-    make('td', { class: 'long' }, labels.join(', ') || 'none'),
+    cell('long', labels.join(', ') || 'none'),
   );
 }
-
-document.addEventListener('visibilitychange', refresh);
-setInterval(refresh, INTERVAL_MS);

@@ -2,7 +2,8 @@
 /** The last backups, for administrators. */
 import { me } from './account.js';
 import { number, showRows } from './cluster-tables.js';
-import { byId, bytes, dateOf, make, note, spanOf } from './dom.js';
+import { byId, bytes, cell, dateOf, make, note, spanOf, tableRow, warning } from './dom.js';
+import { peek } from './requests.js';
 
 /**
  * `lastBackups` is null below cluster level 6. `nowMs` is the time of the cluster.
@@ -23,9 +24,7 @@ let askAtMs = 0;
 export async function watchBackups() {
   if (!me.administrator || performance.now() < askAtMs) return;
   askAtMs = performance.now() + INTERVAL_MS;
-  known = await fetch('/v1/backups')
-    .then((response) => (response.ok ? response.json() : undefined))
-    .catch(() => undefined);
+  known = await peek('/v1/backups');
   const backups = known?.lastBackups ?? [];
   byId('backups-part').hidden = backups.length === 0;
   showRows('backups', backups.map(rowOf));
@@ -35,16 +34,14 @@ export async function watchBackups() {
 function ageOf({ timeMs }) {
   const ageMs = (known?.nowMs ?? 0) - timeMs;
   const text = ageMs < 60_000 ? 'just now' : `${spanOf(ageMs)} ago`;
-  return ageMs > OLD_MS ? make('span', { class: 'mark warn' }, text) : text;
+  return ageMs > OLD_MS ? warning(text) : text;
 }
 
 /** @param {Backup} backup */
 const rowOf = (backup) =>
-  make(
-    'tr',
-    {},
+  tableRow(
     make('th', { scope: 'row', class: 'long' }, backup.path),
-    make('td', { class: 'long' }, ageOf(backup), ...note(dateOf(backup.timeMs))),
+    cell('long', ageOf(backup), ...note(dateOf(backup.timeMs))),
     number(backup.files.toLocaleString('en')),
     number(bytes(backup.bytes)),
   );
@@ -60,7 +57,7 @@ export function backupTile(level = BACKUPS_LEVEL) {
   if (!known?.lastBackups) return [[title, 'unknown']];
   const [top] = known.lastBackups;
   if (top === undefined) {
-    return [[title, make('span', { class: 'mark warn' }, 'none'), ...note('ringfs backup create')]];
+    return [[title, warning('none'), ...note('ringfs backup create')]];
   }
   return [[title, ageOf(top), ...note(top.path === '/' ? 'of all files' : `only of ${top.path}`)]];
 }

@@ -1,5 +1,5 @@
 // @ts-check
-import { bytes, dateOf, make, note, showTiles } from './dom.js';
+import { bytes, dateOf, note, remark, showTiles, warning } from './dom.js';
 
 /**
  * What the leader tells of history and snapshots.
@@ -30,9 +30,7 @@ function partsOf({ retentions, oldest, heldBytes, rowBytes, hasGivenWay }) {
   const from = oldest === undefined ? 'no moment' : dateOf((oldest.sec + 1) * 1000);
   return [
     ['History is kept for', longest === 0 ? 'no time' : spanOf(longest), ...note(advice)],
-    hasGivenWay
-      ? ['It goes back to', make('span', { class: 'mark warn' }, from), ...note('space was short')]
-      : ['It goes back to', from],
+    hasGivenWay ? ['It goes back to', warning(from), ...note('space was short')] : ['It goes back to', from],
     ['Blocks of the past', bytes(heldBytes), ...note('with snapshots, before copies')],
     ['Metadata of history', bytes(rowBytes), ...note('an estimate')],
   ];
@@ -40,8 +38,8 @@ function partsOf({ retentions, oldest, heldBytes, rowBytes, hasGivenWay }) {
 
 /** @param {History | undefined} history */
 export function showHistory(history) {
-  /** @type {ReturnType<typeof partsOf>} */
-  const parts =
-    history === undefined ? [['History', 'unknown', ...note('no leader has told it')]] : partsOf(history);
-  showTiles('history', parts);
+  showTiles(
+    'history',
+    history ? partsOf(history) : [['History', 'unknown', remark('no leader has told it')]],
+  );
 }

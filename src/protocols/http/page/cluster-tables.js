@@ -1,6 +1,6 @@
 // @ts-check
 /** Rows of the tables of the cluster view. */
-import { byId, bytes, make, note, timeOf, update } from './dom.js';
+import { byId, bytes, cell, make, note, remark, tableRow, timeOf, update, warning } from './dom.js';
 import { paint } from './ring.js';
 
 /**
@@ -34,41 +34,38 @@ const RING_ACTIONS = new Map([
  * screen shows above the value.
  * @param {string} id
  * @param {HTMLTableRowElement[]} rows
+ * @param {string} [nothing] what the table says if it has no rows
  */
-export function showRows(id, rows) {
+export function showRows(id, rows, nothing) {
   const body = byId(id);
   const heads = body.closest('table')?.tHead?.rows[0]?.cells;
-  for (const cell of rows.flatMap((row) => [...row.cells].slice(1))) {
-    if (cell.colSpan === 1) cell.dataset.label = heads?.[cell.cellIndex]?.textContent ?? '';
+  if (rows.length === 0 && nothing !== undefined) {
+    return update(
+      body,
+      tableRow(make('td', { colspan: String(heads?.length), class: 'long empty' }, nothing)),
+    );
+  }
+  for (const value of rows.flatMap((row) => [...row.cells].slice(1))) {
+    if (value.colSpan === 1) value.dataset.label = heads?.[value.cellIndex]?.textContent ?? '';
   }
   update(body, ...rows);
 }
 
-/**
- * The only row of a table that has nothing to show.
- * @param {number} columns
- * @param {string} text
- */
-export const emptyRow = (columns, text) =>
-  make('tr', {}, make('td', { colspan: String(columns), class: 'long empty' }, text));
-
 /** @param {string} health */
-export const mark = (health) => make('span', { class: `mark ${MARKS[health] ?? 'bad'}` }, health);
+export const mark = (health, text = health) =>
+  make('span', { class: `mark ${MARKS[health] ?? 'bad'}` }, text);
 
 /** @param {string | number | undefined} value */
-export const number = (value) => make('td', { class: 'number' }, value === undefined ? '–' : String(value));
+export const number = (value) => cell('number', value === undefined ? '–' : String(value));
 
 /** @param {import('./cluster.js').Finding} finding */
-export const findingItem = ({ state, what, advice }) =>
-  make('li', {}, make('span', { class: `mark ${MARKS[state] ?? 'bad'}` }, what), ...note(advice));
+export const findingItem = ({ state, what, advice }) => make('li', {}, mark(state, what), ...note(advice));
 
 /** @param {import('./cluster.js').Event} event */
 export const eventRow = ({ atUnixMs, state, what, advice }) =>
-  make(
-    'tr',
-    {},
-    make('td', { class: 'time' }, timeOf(atUnixMs)),
-    make('td', { class: 'long' }, make('span', { class: `mark ${MARKS[state] ?? 'bad'}` }, what)),
+  tableRow(
+    cell('time', timeOf(atUnixMs)),
+    cell('long', mark(state, what)),
     make('td', { class: advice === undefined ? 'none' : 'long' }, advice ?? '–'),
   );
 
@@ -80,21 +77,15 @@ export const eventRow = ({ atUnixMs, state, what, advice }) =>
 const faultMarks = (faults, texts) =>
   faults.flatMap(({ part, kind, actions }) => {
     const done = actions.flatMap((action) => texts.get(action) ?? []).join(', ');
-    return done === ''
-      ? []
-      : [make('div', {}, make('span', { class: 'mark warn' }, `${part}: ${kind}`), ...note(done))];
+    return done === '' ? [] : [make('div', {}, warning(`${part}: ${kind}`), ...note(done))];
   });
 
 /** @param {Rate | undefined} rate */
 function rateCell(rate) {
   if (rate === undefined) return number(undefined);
   const { perSecond, meanMs } = rate;
-  return make(
-    'td',
-    { class: 'number' },
-    `${perSecond.toFixed(perSecond < 10 ? 1 : 0)}/s`,
-    ...note(meanMs === undefined ? 'idle' : `${meanMs.toFixed(1)} ms`),
-  );
+  const latency = meanMs === undefined ? 'idle' : `${meanMs.toFixed(1)} ms`;
+  return cell('number', `${perSecond.toFixed(perSecond < 10 ? 1 : 0)}/s`, remark(latency));
 }
 
 /**
@@ -118,7 +109,7 @@ export function raftRow({ id, raft, health, metadataRepair }, { commits, reads }
     ),
     number(raft?.term),
     raft === null && behind !== undefined
-      ? make('td', { class: 'number' }, String(behind), ...note('receives none'))
+      ? cell('number', String(behind), ...note('receives none'))
       : number(behind),
     rateCell(commits),
     rateCell(reads),
@@ -144,18 +135,14 @@ export function nodeRow({ id, ring, color }, { gets, puts }, { allLack, faults, 
     ...faultMarks(faults, RING_ACTIONS),
     ...progressOf(ring, allLack ? ring.blocks : ring.underReplicated),
   ];
-  return make(
-    'tr',
-    {},
+  return tableRow(
     name,
     number(`${(ring.share * 100).toFixed(1)} %`),
-    progress.length === 0 ? make('td', { class: 'none' }, '–') : make('td', { class: 'long' }, ...progress),
-    make('td', { class: 'long' }, ...capacityOf(ring)),
+    progress.length === 0 ? cell('none', '–') : cell('long', ...progress),
+    cell('long', ...capacityOf(ring)),
     rateCell(gets),
     rateCell(puts),
-    delayMs === undefined
-      ? number(undefined)
-      : make('td', { class: 'number' }, `${delayMs} ms`, ...note('for 256 KiB')),
+    delayMs === undefined ? number(undefined) : cell('number', `${delayMs} ms`, ...note('for 256 KiB')),
   );
 }
 
@@ -169,11 +156,8 @@ function progressOf({ mode, drain, repair, readOnly }, lacking) {
   if (readOnly) parts.push('full: accepts no blocks');
   if (mode === 'drained') parts.push('all blocks handed over');
   if (mode === 'draining') {
-    parts.push(
-      drain
-        ? `drain: ${drain.blocksLeft} blocks (${bytes(drain.bytesLeft)}) left`
-        : 'drain: counting the blocks',
-    );
+    const left = drain && `${drain.blocksLeft} blocks (${bytes(drain.bytesLeft)}) left`;
+    parts.push(`drain: ${left ?? 'counting the blocks'}`);
   }
   if (lacking > 0) parts.push(`${lacking} ${lacking === 1 ? 'block lacks' : 'blocks lack'} a copy`);
   const lines = parts.map((part) => make('div', {}, part));

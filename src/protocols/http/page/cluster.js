@@ -5,18 +5,10 @@ import { showCharts, startCharts } from './charts.js';
 import { backupTile, watchBackups } from './cluster-backups.js';
 import { showHistory } from './cluster-history.js';
 import { showMirror } from './cluster-mirror.js';
-import {
-  emptyRow,
-  eventRow,
-  findingItem,
-  mark,
-  nodeRow,
-  raftRow,
-  serverRow,
-  showRows,
-} from './cluster-tables.js';
+import { eventRow, findingItem, mark, nodeRow, raftRow, serverRow, showRows } from './cluster-tables.js';
 import { showTiers } from './cluster-tiers.js';
-import { ask, byId, bytes, make, messageOf, note, say, showTiles, timeOf, update } from './dom.js';
+import { byId, bytes, make, note, remark, showTiles, timeOf, update } from './dom.js';
+import { ask, polling } from './requests.js';
 import { drawRing } from './ring.js';
 
 /**
@@ -66,45 +58,30 @@ const LIVE_INTERVAL_MS = 1_000;
 /** One hour, as in the gateway. */
 const POINTS_MAX = 720;
 const EVENTS_MAX = 50;
+/** @type {Finding} */
+const ALL_IS_WELL = { state: 'ok', what: 'Nothing. All is well.' };
 
 /** @type {Point[]} */
 const points = [];
 /** @type {Event[]} */
 const events = [];
-let shown = false;
 let paused = false;
-let asking = false;
 
-/** @param {boolean} visible */
-export function watchCluster(visible) {
-  shown = visible;
-  return refresh();
-}
+const view = { id: 'cluster', intervalMs: LIVE_INTERVAL_MS, isPaused: () => paused };
+export const refreshCluster = polling(view, askActivity, showActivity);
 
-async function refresh() {
-  if (!shown || paused || asking || document.hidden) return;
-  asking = true;
-  try {
-    watchBackups();
-    const last = points.at(-1)?.atUnixMs;
-    /** @type {Activity} */
-    const activity = await ask(last === undefined ? '/v1/activity' : `/v1/activity?after=${last}`);
-    if (!shown) return;
-    say('');
-    points.push(...activity.points);
-    points.splice(0, points.length - POINTS_MAX);
-    events.unshift(...activity.events.reverse());
-    events.splice(EVENTS_MAX);
-    showActivity(activity);
-  } catch (error) {
-    if (shown) say(messageOf(error));
-  } finally {
-    asking = false;
-  }
+function askActivity() {
+  watchBackups();
+  const last = points.at(-1)?.atUnixMs;
+  return ask(last === undefined ? '/v1/activity' : `/v1/activity?after=${last}`);
 }
 
 /** @param {Activity} activity */
 function showActivity(activity) {
+  points.push(...activity.points);
+  points.splice(0, points.length - POINTS_MAX);
+  events.unshift(...activity.events.reverse());
+  events.splice(EVENTS_MAX);
   const { report, reportAtUnixMs, behind, findings } = activity;
   const { servers } = report;
   const now = points.at(-1);
@@ -119,12 +96,7 @@ function showActivity(activity) {
     servers.flatMap(({ ring }) => ring?.tierWork ?? []),
   );
   showHealth(report.health);
-  update(
-    byId('findings'),
-    ...(findings.length === 0
-      ? [make('li', {}, make('span', { class: 'mark good' }, 'Nothing. All is well.'))]
-      : findings.map(findingItem)),
-  );
+  update(byId('findings'), ...(findings.length === 0 ? [ALL_IS_WELL] : findings).map(findingItem));
   const loadOf = (/** @type {{ id: string }} */ { id }) => now.servers[id] ?? {};
   const faultsOf = (/** @type {{ id: string }} */ { id }) =>
     report.faults.filter(({ server }) => server === id);
@@ -150,8 +122,7 @@ function showActivity(activity) {
   );
   update(byId('ring'), drawRing(nodes));
   showRows('servers', servers.map(serverRow));
-  const nothing = emptyRow(3, 'Nothing has changed since the gateway started.');
-  showRows('events', events.length === 0 ? [nothing] : events.map(eventRow));
+  showRows('events', events.map(eventRow), 'Nothing has changed since the gateway started.');
   showCharts(
     points,
     servers.map(({ id }) => id),
@@ -200,7 +171,7 @@ function lackingOf({ blocks, all, complete }) {
   const count = blocks === 0 ? 'unknown' : `${blocks}${complete ? '' : '+'}`;
   const why = all ? 'every block' : complete ? 'repair makes them' : 'not all counted yet';
   const value = make('span', { class: `mark ${all ? 'bad' : 'warn'}` }, count);
-  return make('span', {}, value, make('span', { class: 'note' }, why));
+  return make('span', {}, value, remark(why));
 }
 
 /** @param {string} health */
@@ -231,11 +202,9 @@ export function startCluster() {
   pause.addEventListener('click', () => {
     paused = !paused;
     pause.setAttribute('aria-pressed', String(paused));
-    refresh();
+    refreshCluster();
   });
-  document.addEventListener('visibilitychange', refresh);
   document.addEventListener('visibilitychange', watchHealth);
-  setInterval(refresh, LIVE_INTERVAL_MS);
   startCharts();
 }
 

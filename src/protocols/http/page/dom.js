@@ -72,13 +72,30 @@ export function update(element, ...children) {
   if (!next.isEqualNode(element)) element.replaceChildren(...next.childNodes);
 }
 
-/** @param {string | null | undefined} text */
-export const note = (text) => (text ? [make('span', { class: 'note' }, text)] : []);
+/** @typedef {(Node | string)[]} Children */
+/** @typedef {[string, ...Children]} Tile */
+
+export const remark = (/** @type {string} */ text) => make('span', { class: 'note' }, text);
+export const note = (/** @type {string | null | undefined} */ text) => (text ? [remark(text)] : []);
+export const warning = (/** @type {string} */ text) => make('span', { class: 'mark warn' }, text);
+
+export const tableRow = (/** @type {Children} */ ...cells) => make('tr', {}, ...cells);
+export const cell = (/** @type {string} */ classes, /** @type {Children} */ ...children) =>
+  make('td', { class: classes }, ...children);
+
+/**
+ * A button that looks like a link.
+ * @param {string} text
+ * @param {string} what follows the text for a screen reader
+ * @param {() => void} click
+ */
+export const plainButton = (text, what, click) =>
+  make('button', { type: 'button', class: 'plain', 'aria-label': `${text} ${what}`, click }, text);
 
 /**
  * Fills a `dl` with a tile for each name and its value.
  * @param {string} id
- * @param {[string, ...(Node | string)[]][]} parts
+ * @param {Tile[]} parts
  */
 export function showTiles(id, parts) {
   update(
@@ -112,6 +129,11 @@ export const decodeText = (/** @type {string} */ encoded) => {
     return encoded;
   }
 };
+
+/** The last name of a percent-encoded path, for people. */
+export const nameIn = (/** @type {string} */ path) => decodeText(path.split('/').at(-1) ?? '');
+/** The folder of a path, with a slash at its end. */
+export const folderOf = (/** @type {string} */ path) => path.slice(0, path.lastIndexOf('/') + 1);
 
 /** @param {string} text */
 export function say(text) {
@@ -153,74 +175,6 @@ export const timeOf = (unixMs) =>
 /** @param {string | number} time as `new Date` takes it */
 export const dateOf = (time) =>
   new Date(time).toLocaleString([], { dateStyle: 'medium', timeStyle: 'medium', hourCycle: 'h23' });
-
-export const DENIED = 'You do not have permission to do this. Ask the owner of the file or folder.';
-
-/** A request that the gateway has refused, with the gateway's message. */
-export class Refusal extends Error {
-  /**
-   * @param {number} status
-   * @param {{ error?: { code: string, message: string } } | undefined} answer
-   */
-  constructor(status, answer) {
-    const { code = String(status), message = 'unexpected answer from the gateway' } = answer?.error ?? {};
-    super(code === 'EACCES' || code === 'EPERM' ? DENIED : `${message} (${code})`);
-    this.status = status;
-    this.code = code;
-  }
-}
-
-/** @param {unknown} error */
-export const messageOf = (error) => (error instanceof Error ? error.message : String(error));
-
-/**
- * Requests JSON. Throws Refusal.
- * @param {string} path
- * @param {RequestInit} [options]
- * @returns {Promise<any>}
- */
-export async function ask(path, options = {}) {
-  const response = await fetch(path, options);
-  if (response.status === 401 && (await logIn())) return ask(path, options);
-  const type = response.headers.get('content-type') ?? '';
-  const answer = type.startsWith('application/json') ? await response.json() : undefined;
-  if (response.ok) return answer;
-  throw new Refusal(response.status, answer);
-}
-
-/** @type {Promise<boolean> | undefined} */
-let login;
-
-let afterLogin = async () => {};
-
-/** @param {() => Promise<void>} check runs after a login, before the refused requests are repeated */
-export function onLogin(check) {
-  afterLogin = check;
-}
-
-/** Asks for a token. Requests that need one at the same time share the question. */
-export function logIn() {
-  login ??= askForToken().finally(() => {
-    login = undefined;
-  });
-  return login;
-}
-
-/** Resolves with whether the user is logged in. */
-async function askForToken() {
-  let text = 'Paste your token. An administrator can make one with: ringfs client token NAME';
-  for (;;) {
-    const token = await question({ title: 'Log in', text, confirm: 'Log in', name: '', secret: true });
-    if (typeof token !== 'string') return false;
-    const headers = { authorization: `Bearer ${token.trim()}` };
-    const { ok } = await fetch('/v1/login', { method: 'POST', headers });
-    if (ok) {
-      await afterLogin();
-      return true;
-    }
-    text = 'This token is not valid, or was revoked.';
-  }
-}
 
 /**
  * @typedef {{

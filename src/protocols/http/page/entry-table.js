@@ -1,6 +1,6 @@
 // @ts-check
-import { byId, bytes, counted, decodeText, make } from './dom.js';
-import { iconOf } from './icons.js';
+import { byId, bytes, cell, counted, decodeText, make, remark, tableRow } from './dom.js';
+import { withIcon } from './icons.js';
 import { fileUrl, folderHash, userName } from './listing.js';
 import { preview } from './preview.js';
 import { focusRow, Selection } from './selection.js';
@@ -112,13 +112,13 @@ export class EntryTable {
     const known = this.#rows.get(entry.path);
     if (known !== undefined && JSON.stringify(known.entry) === JSON.stringify(entry)) return known;
     const box = make('input', { type: 'checkbox', 'aria-label': `Select ${entry.name}` });
-    const element = known?.element ?? make('tr', {}, make('td', { class: 'box' }, box));
+    const element = known?.element ?? tableRow(cell('box', box));
     const isKept = entry.kept !== false;
     const owner = isKept ? userName(entry.uid) : '';
     const narrowOwner = make('span', { class: 'note narrow' }, owner);
     const name = make('span', {}, this.#linkOf(entry), ...notesOf(entry, folder), narrowOwner);
     const cells = [
-      make('th', { scope: 'row' }, make('span', { class: 'named' }, iconOf(entry), name)),
+      make('th', { scope: 'row' }, withIcon(entry, name)),
       make(
         'td',
         { class: 'number', title: entry.usage && counted(entry.usage.files, 'file') },
@@ -126,12 +126,12 @@ export class EntryTable {
       ),
       make('td', { class: 'when', title: entry.mtime }, ...(isKept ? timesOf(entry) : [])),
       make('td', { class: 'owner', title: isKept && `uid ${entry.uid}` }, owner),
-      make('td', { class: 'mode' }, isKept ? entry.mode : ''),
+      cell('mode', isKept ? entry.mode : ''),
     ];
-    cells.forEach((cell, i) => {
+    cells.forEach((made, i) => {
       const shown = element.cells[i + 1];
-      if (shown === undefined) element.append(cell);
-      else if (!shown.isEqualNode(cell)) shown.replaceWith(cell);
+      if (shown === undefined) element.append(made);
+      else if (!shown.isEqualNode(made)) shown.replaceWith(made);
     });
     return { entry, element };
   }
@@ -164,7 +164,7 @@ export class EntryTable {
 function notesOf({ path, encoded, target }, folder) {
   const place = decodeText(path.slice(folder.length, -encoded.length));
   const notes = [...(place === '' ? [] : [`in ${place}`]), ...(target === undefined ? [] : [`→ ${target}`])];
-  return notes.map((text) => make('span', { class: 'note' }, text));
+  return notes.map(remark);
 }
 
 /**

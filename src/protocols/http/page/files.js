@@ -1,13 +1,14 @@
 // @ts-check
 import { me } from './account.js';
 import { download, makeDirectory, moveTo, remove, rename, restoreAll } from './changes.js';
-import { byId, bytes, counted, messageOf, Refusal, say, showCrumbs, update, visible } from './dom.js';
+import { byId, bytes, counted, say, showCrumbs, update, visible } from './dom.js';
 import { EntryTable } from './entry-table.js';
 import { FolderWatch } from './folder-watch.js';
 import { share } from './links.js';
 import { comparison, fileUrl, firstEntries, folderHash } from './listing.js';
 import { chooseTime, showDeleted, showTime, showVersions, startPast } from './past.js';
 import { startPreview } from './preview.js';
+import { messageOf, Refusal } from './requests.js';
 import { showRoom } from './room.js';
 import { search } from './search.js';
 import { startUploads } from './uploads.js';

@@ -1,4 +1,5 @@
 // @ts-check
+import { peek } from './requests.js';
 
 /** After a failure. The folder is listed at intervals meanwhile. */
 const RETRY_MS = 30_000;
@@ -45,9 +46,7 @@ export class FolderWatch {
     const query = new URLSearchParams({ depth: DEPTH });
     while (!signal.aborted) {
       // The listing reports failures, and asks for a login.
-      const page = await fetch(`/v1/changes${folder}?${query}`, { signal })
-        .then((response) => (response.ok ? response.json() : undefined))
-        .catch(() => undefined);
+      const page = await peek(`/v1/changes${folder}?${query}`, { signal });
       if (signal.aborted) return;
       // The last listing may be older than the first cursor.
       this.#hasChanged ||= !this.#isLive || page?.changes.length !== 0;

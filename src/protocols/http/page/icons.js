@@ -1,6 +1,6 @@
 // @ts-check
 /** An icon for each kind of entry. The kind of a file follows from the end of its name. */
-import { shape } from './dom.js';
+import { make, shape } from './dom.js';
 
 const SHEET = 'M5 2.5h6.5l4 4v11h-10.5zM11.5 2.5v4h4';
 
@@ -54,11 +54,16 @@ function kindOf({ type, name }) {
   return KIND_OF_ENDING.get(/\.([^.]+)$/.exec(name)?.[1]?.toLowerCase() ?? '') ?? 'file';
 }
 
-/** @param {Named} entry */
-export function iconOf(entry) {
+const outline = (/** @type {string} */ classes, /** @type {string} */ d) =>
+  shape('svg', { class: classes, viewBox: '0 0 20 20', 'aria-hidden': 'true' }, shape('path', { d }));
+
+/**
+ * @param {Named} entry
+ * @param {Node} name
+ */
+export function withIcon(entry, name) {
   const kind = kindOf(entry);
-  const attributes = { class: `kind ${kind}`, viewBox: '0 0 20 20', 'aria-hidden': 'true' };
-  return shape('svg', attributes, shape('path', { d: KINDS[kind].d }));
+  return make('span', { class: 'named' }, outline(`kind ${kind}`, KINDS[kind].d), name);
 }
 
 const FOLDER = KINDS.directory.d;
@@ -85,9 +90,6 @@ const SIGNS = {
 
 export function showSigns() {
   for (const element of document.querySelectorAll('[data-icon]')) {
-    const d = SIGNS[element.getAttribute('data-icon') ?? ''] ?? '';
-    element.prepend(
-      shape('svg', { class: 'sign', viewBox: '0 0 20 20', 'aria-hidden': 'true' }, shape('path', { d })),
-    );
+    element.prepend(outline('sign', SIGNS[element.getAttribute('data-icon') ?? ''] ?? ''));
   }
 }

@@ -1,27 +1,31 @@
 // @ts-check
 /** Links that let people without a login read one file or folder. */
-import { emptyRow, showRows } from './cluster-tables.js';
+import { showRows } from './cluster-tables.js';
 import {
-  ask,
   byId,
+  cell,
   dateOf,
   decodeText,
   make,
-  messageOf,
+  nameIn,
   note,
+  plainButton,
   question,
+  remark,
   say,
   spanOf,
+  tableRow,
   visible,
 } from './dom.js';
-import { iconOf } from './icons.js';
+import { withIcon } from './icons.js';
+import { ask, messageOf } from './requests.js';
 
 /**
  * `url` is null if another token of this person has made the link.
  * @typedef {{ id: string, url: string | null, path: string, type: string, expiresAt: string }} Link
  */
 
-const nameOf = (/** @type {Link} */ { path }) => decodeText(path.split('/').at(-1) ?? '') || 'All files';
+const nameOf = (/** @type {Link} */ { path }) => nameIn(path) || 'All files';
 
 /**
  * Pages over plain HTTP have no `navigator.clipboard`. The older command copies the selection.
@@ -44,7 +48,7 @@ async function copy(field) {
  * @param {HTMLElement} said gets the outcome
  */
 function addressOf(link, said) {
-  if (link.url === null) return make('span', { class: 'note' }, 'Made with another of your tokens');
+  if (link.url === null) return remark('Made with another of your tokens');
   const name = nameOf(link);
   const value = `${location.origin}${link.url}`;
   const field = make('input', { type: 'text', readonly: true, value, 'aria-label': `Link to ${name}` });
@@ -115,23 +119,14 @@ function rowOf(link) {
   const name = nameOf(link);
   const folder = decodeText(path.slice(0, path.lastIndexOf('/')));
   const named = make('span', {}, name, ...note(folder && `in ${folder}`));
-  const button = { type: 'button', class: 'plain', 'aria-label': `Revoke the link to ${name}` };
-  return make(
-    'tr',
-    {},
-    make(
-      'th',
-      { scope: 'row', class: 'long' },
-      make('span', { class: 'named' }, iconOf({ name, type }), named),
+  return tableRow(
+    make('th', { scope: 'row', class: 'long' }, withIcon({ name, type }, named)),
+    cell('time', `in ${spanOf(Date.parse(expiresAt) - Date.now())}`, ...note(dateOf(expiresAt))),
+    cell('long', addressOf(link, byId('links-said'))),
+    cell(
+      'acts',
+      plainButton('Revoke', `the link to ${name}`, () => revoke(link)),
     ),
-    make(
-      'td',
-      { class: 'time' },
-      `in ${spanOf(Date.parse(expiresAt) - Date.now())}`,
-      ...note(dateOf(expiresAt)),
-    ),
-    make('td', { class: 'long' }, addressOf(link, byId('links-said'))),
-    make('td', { class: 'acts' }, make('button', { ...button, click: () => revoke(link) }, 'Revoke')),
   );
 }
 
@@ -140,10 +135,13 @@ export async function showLinks() {
   try {
     /** @type {{ links: Link[] }} */
     const { links } = await ask('/v1/links');
-    const none = emptyRow(4, 'You have no links. Select a file or a folder, and choose Share.');
     // Rows that look equal may be of other links, and their buttons must not stay.
     byId('own-links').replaceChildren();
-    showRows('own-links', links.length === 0 ? [none] : links.map(rowOf));
+    showRows(
+      'own-links',
+      links.map(rowOf),
+      'You have no links. Select a file or a folder, and choose Share.',
+    );
   } catch (error) {
     say(messageOf(error));
   }

@@ -1,6 +1,6 @@
 // @ts-check
 /** The entries of a folder in the order that the user has chosen. */
-import { ask } from './dom.js';
+import { ask } from './requests.js';
 
 /**
  * An entry of `/v1/list` or `/v1/search`. `path` is percent-encoded. `at` names the past that it is

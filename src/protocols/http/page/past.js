@@ -1,9 +1,22 @@
 // @ts-check
 /** Dialogs about the past: the versions of a file, the deleted entries of a folder, and times. */
-import { ask, byId, bytes, dateOf, decodeText, make, messageOf, question, Refusal, visible } from './dom.js';
-import { iconOf } from './icons.js';
+import {
+  byId,
+  bytes,
+  cell,
+  dateOf,
+  decodeText,
+  make,
+  plainButton,
+  question,
+  remark,
+  tableRow,
+  visible,
+} from './dom.js';
+import { withIcon } from './icons.js';
 import { fileUrl, folderHash, userName } from './listing.js';
 import { preview } from './preview.js';
+import { ask, messageOf, Refusal } from './requests.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 /**
@@ -43,11 +56,8 @@ async function show(title, [first = '', second = ''], load) {
     tell('');
     dialog.showModal();
   }
-  const content = await load(signal).catch((error) => ({
-    rows: [],
-    note: messageOf(error),
-    more: undefined,
-  }));
+  /** @type {Content} */
+  const content = await load(signal).catch((error) => ({ rows: [], note: messageOf(error) }));
   if (signal.aborted) return;
   // The button that has the focus is about to go.
   if (rows.contains(document.activeElement)) byId('past-close').focus();
@@ -121,8 +131,8 @@ function changeButton(text, what, work, reload) {
     await work().then(tell, (error) => tell(messageOf(error), true));
     await Promise.all([byId('past', HTMLDialogElement).open && reload(), changed()]);
   };
-  const attributes = { type: 'button', class: 'plain changing', 'aria-label': `${text} ${what}`, click };
-  const button = make('button', attributes, text);
+  const button = plainButton(text, what, click);
+  button.classList.add('changing');
   return button;
 }
 
@@ -149,7 +159,7 @@ function lookButtons(entry, all, what) {
   }
   if (entry.type !== 'file') return [];
   return [
-    make('button', { ...plain('Preview'), type: 'button', click: () => preview(all, entry) }, 'Preview'),
+    plainButton('Preview', what, () => preview(all, entry)),
     make('a', { ...plain('Download'), href: fileUrl(entry, 'download') }, 'Download'),
   ];
 }
@@ -164,19 +174,17 @@ function rowOf({ entry, by: { client, key, uid } }, head, second, actions) {
   const who = [...new Set([key, uid === null ? null : userName(uid)])]
     .filter((part) => part !== null)
     .join(' as ');
-  return make(
-    'tr',
-    {},
+  return tableRow(
     make('th', { scope: 'row' }, ...head),
     make('td', {}, ...second),
-    make('td', { class: 'number' }, entry?.type === 'file' ? bytes(entry.size) : '–'),
-    make('td', { class: 'who' }, who, make('span', { class: 'note' }, client ?? '')),
-    make('td', { class: 'acts' }, ...actions),
+    cell('number', entry?.type === 'file' ? bytes(entry.size) : '–'),
+    cell('who', who, remark(client ?? '')),
+    cell('acts', ...actions),
   );
 }
 
 const timeOf = (/** @type {Version} */ { time }) => (time === null ? 'unknown time' : dateOf(time));
-const notKept = () => make('span', { class: 'note' }, 'not kept');
+const notKept = () => remark('not kept');
 
 /** @param {Pick<Entry, 'path' | 'name'>} file */
 export function showVersions(file) {
@@ -192,13 +200,10 @@ export function showVersions(file) {
         ...lookButtons(entry, entries.flat(), what),
         ...(current ? [] : [changeButton('Restore', what, () => restore(entry), reload)]),
       ]);
-      const kind = { version: current ? 'Present' : 'Version', deleted: 'Deleted', moved: 'Moved away' }[
-        event
-      ];
-      const pinned =
-        snapshots.length === 0 ? [] : [make('span', { class: 'note' }, `in ${snapshots.join(', ')}`)];
+      const kinds = { version: current ? 'Present' : 'Version', deleted: 'Deleted', moved: 'Moved away' };
+      const pinned = snapshots.length === 0 ? [] : [remark(`in ${snapshots.join(', ')}`)];
       const isGap = event === 'version' && actions.length === 0;
-      return rowOf(version, [timeOf(version)], [kind, ...pinned], isGap ? [notKept()] : actions);
+      return rowOf(version, [timeOf(version)], [kinds[event], ...pinned], isGap ? [notKept()] : actions);
     });
     const none = rows.length === 0 ? 'Neither history nor a snapshot knows this file.' : '';
     return { rows, note: complete ? none : `These are the newest ${rows.length}.` };
@@ -228,16 +233,14 @@ export function showDeleted(folder, after, isAgain = false) {
         const more = ' More was deleted from it shortly before, and is not back.';
         return `“${name}” is back.${done.earlier === undefined ? '' : more}${lostSettings(done)}`;
       };
-      const versions = { type: 'button', class: 'plain', 'aria-label': `Versions of ${name}` };
+      const versions = plainButton('Versions', `of ${name}`, () => showVersions({ path, name }));
       const actions = [
         ...(entries[i]?.flatMap((entry) => lookButtons(entry, all, name)) ?? []),
-        ...(type === 'directory'
-          ? []
-          : [make('button', { ...versions, click: () => showVersions({ path, name }) }, 'Versions')]),
+        ...(type === 'directory' ? [] : [versions]),
         entries[i]?.length === 1 ? changeButton('Undelete', name, undelete, reload) : notKept(),
       ];
-      const moved = event === 'moved' ? [make('span', { class: 'note' }, 'moved away')] : [];
-      const head = make('span', { class: 'named' }, iconOf({ name, type }), make('span', {}, name));
+      const moved = event === 'moved' ? [remark('moved away')] : [];
+      const head = withIcon({ name, type }, make('span', {}, name));
       return rowOf(one, [head], [timeOf(one), ...moved], actions);
     });
     const none = isAgain
@@ -262,12 +265,7 @@ export async function chooseTime(folder) {
   /** @type {{ snapshots: { name: string, time: string }[] }} */
   const { snapshots } = await ask(`/v1/snapshots${folder}`).catch(() => ({ snapshots: [] }));
   const items = snapshots.map(({ name, time }) =>
-    make(
-      'li',
-      {},
-      make('a', { href: folderHash(folder, name) }, name),
-      make('span', { class: 'note' }, dateOf(time)),
-    ),
+    make('li', {}, make('a', { href: folderHash(folder, name) }, name), remark(dateOf(time))),
   );
   if (items.length === 0) return;
   byId('when-snapshots').replaceChildren(make('p', {}, 'Or a snapshot:'), make('ul', {}, ...items));

@@ -1,6 +1,7 @@
 // @ts-check
-import { byId, bytes, DENIED, dateOf, make, messageOf, visible } from './dom.js';
+import { byId, bytes, dateOf, make, visible } from './dom.js';
 import { fileUrl } from './listing.js';
+import { DENIED, messageOf } from './requests.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 
@@ -104,11 +105,10 @@ async function textOf(url, size, signal) {
   if (!response.ok) throw new Error(`the file cannot be read (${response.status})`);
   const text = new TextDecoder().decode(await response.arrayBuffer());
   if (text.includes('\0')) return make('p', {}, 'There is no preview for this type of file.');
-  const cut =
-    range === undefined ? [] : [make('p', { class: 'note' }, `The first ${bytes(TEXT_BYTES_MAX)}:`)];
   // It can be scrolled, so the keyboard must reach it.
   const pre = make('pre', { tabindex: '0', 'aria-label': 'Content' }, new Text(text));
-  return cut.length === 0 ? pre : make('div', {}, ...cut, pre);
+  if (range === undefined) return pre;
+  return make('div', {}, make('p', { class: 'note' }, `The first ${bytes(TEXT_BYTES_MAX)}:`), pre);
 }
 
 export function startPreview() {

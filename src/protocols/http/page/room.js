@@ -1,7 +1,8 @@
 // @ts-check
 /** The quotas of the visitor in the shown folder, or else the free space. */
 import { me } from './account.js';
-import { byId, bytes, counted, decodeText, make, note, update } from './dom.js';
+import { byId, bytes, counted, make, nameIn, note, update } from './dom.js';
+import { peek } from './requests.js';
 
 /**
  * @typedef {{ bytes: number | null, files: number | null, usedBytes: number, usedFiles: number }} Limits
@@ -42,24 +43,17 @@ export function gauge(share, warning = '') {
   return make('span', { class: `gauge ${state}`, 'aria-hidden': 'true' }, fill);
 }
 
-/**
- * @param {string} title
- * @param {{ share: number, text: string, warning?: string }} figures
- */
-const part = (title, { share, text, warning = '' }) =>
-  make(
-    'div',
-    {},
-    make('strong', {}, warning === '' ? title : `${title}: ${warning}`),
-    gauge(share, warning),
-    ...note(text),
-  );
+/** @param {{ title: string, share: number, text: string, warning?: string }} figures */
+function part({ title, share, text, warning = '' }) {
+  const name = make('strong', {}, warning === '' ? title : `${title}: ${warning}`);
+  return make('div', {}, name, gauge(share, warning), ...note(text));
+}
 
 /** @param {Quota} quota */
 function titleOf({ type, path }) {
   if (type === 'user') return 'Your quota';
   if (path === '/') return me.hasOwnFolder ? 'Quota of your folder' : 'Quota of all files';
-  return `Quota of ${decodeText(path?.split('/').at(-1) ?? '')}`;
+  return `Quota of ${nameIn(path ?? '')}`;
 }
 
 /** @param {string} folder percent-encoded */
@@ -68,9 +62,7 @@ export async function showRoom(folder) {
   loading = new AbortController();
   const { signal } = loading;
   /** The listing reports failures. @type {{ quotas: Quota[], usedBytes: number | null, freeBytes: number }=} */
-  const room = await fetch(`/v1/quota${folder}`, { signal })
-    .then((response) => (response.ok ? response.json() : undefined))
-    .catch(() => undefined);
+  const room = await peek(`/v1/quota${folder}`, { signal });
   if (signal.aborted) return;
   if (room === undefined) return update(byId('room'));
   const { quotas, usedBytes, freeBytes } = room;
@@ -85,5 +77,5 @@ export async function showRoom(folder) {
     const space = { title, text: `${bytes(freeBytes)} free`, share, warning: freeBytes === 0 ? 'full' : '' };
     parts.splice(share > (parts[0]?.share ?? 0) ? 0 : parts.length, 0, space);
   }
-  update(byId('room'), ...parts.map((each) => part(each.title, each)));
+  update(byId('room'), ...parts.map(part));
 }

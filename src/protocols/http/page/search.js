@@ -1,5 +1,5 @@
 // @ts-check
-import { Refusal } from './dom.js';
+import { Refusal } from './requests.js';
 
 /** @typedef {import('./listing.js').Entry} Entry */
 /** @typedef {{ looked: number, complete?: boolean, denied?: number }} Progress */

@@ -7,9 +7,7 @@
  * the way. Control+A selects all rows, and Escape none.
  */
 export class Selection {
-  /** @type {HTMLTableSectionElement} */
   #body;
-  /** @type {HTMLInputElement} */
   #all;
   #changed;
   /** Where a selection with Shift begins. @type {HTMLTableRowElement | undefined} */

@@ -1,6 +1,6 @@
 // @ts-check
 import { me } from './account.js';
-import { ask, Refusal } from './dom.js';
+import { ask, Refusal } from './requests.js';
 
 const MIB = 2 ** 20;
 /** Larger files are sent in parts of this size. A broken connection loses one part at most. */

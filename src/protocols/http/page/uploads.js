@@ -1,7 +1,8 @@
 // @ts-check
 import { me } from './account.js';
-import { ask, byId, bytes, decodeText, encodeText, make, messageOf, question, Refusal } from './dom.js';
+import { byId, bytes, decodeText, encodeText, folderOf, make, nameIn, plainButton, question } from './dom.js';
 import { chosen, dropped } from './picked.js';
+import { ask, messageOf, Refusal } from './requests.js';
 import { unfinished, uploadFile } from './upload-file.js';
 
 /** Files that are sent at the same time. A browser opens six connections, and the page needs some. */
@@ -68,10 +69,10 @@ function fill() {
 async function run(upload) {
   const { path, file, replace, stop } = upload;
   const { signal } = stop;
-  const name = decodeText(path.split('/').at(-1) ?? '');
+  const name = nameIn(path);
   const bar = make('progress', { max: '1', value: '0', 'aria-label': `Upload of ${name}` });
   const figure = make('span', {}, bytes(file.size));
-  const cancel = button('Cancel', name, () => stop.abort());
+  const cancel = plainButton('Cancel', name, () => stop.abort());
   const row = make('li', {}, make('span', { class: 'cut', title: name }, name), bar, figure, cancel);
   byId('transfers-list').append(row);
   const onBytes = (/** @type {number} */ sent) => {
@@ -107,7 +108,7 @@ async function run(upload) {
  */
 async function explained(error, { path, file }) {
   if (!(error instanceof Refusal) || error.code !== 'EDQUOT') return error;
-  const room = await ask(`/v1/quota${path.slice(0, path.lastIndexOf('/') + 1)}`).catch(() => undefined);
+  const room = await ask(`/v1/quota${folderOf(path)}`).catch(() => undefined);
   if (room === undefined || room.freeBytes >= file.size) return error;
   return `does not fit into the quota: it needs ${bytes(file.size)}, and ${bytes(room.freeBytes)} are free.`;
 }
@@ -126,7 +127,7 @@ async function finish() {
   const these = taken;
   taken = [];
   if (these.length === 0) return;
-  const names = these.slice(0, 5).map(({ path }) => `“${decodeText(path.split('/').at(-1) ?? '')}”`);
+  const names = these.slice(0, 5).map(({ path }) => `“${nameIn(path)}”`);
   const more = these.length > names.length ? ` and ${these.length - names.length} more` : '';
   const text = `These names exist with other content: ${names.join(', ')}${more}.`;
   if (!(await question({ title: 'Replace?', text, confirm: 'Replace', danger: true }))) return;
@@ -164,25 +165,13 @@ function showList() {
 }
 
 /**
- * @param {string} text
- * @param {string} name
- * @param {() => void} click
- */
-const button = (text, name, click) =>
-  make('button', { type: 'button', class: 'plain', 'aria-label': `${text} ${name}`, click }, text);
-
-/**
  * A line that stays until the user has read it.
  * @param {string} path
  * @param {string} text
  * @param {HTMLElement[]} buttons
  */
 function note(path, text, buttons) {
-  const name = make(
-    'span',
-    { class: 'cut', title: decodeText(path) },
-    decodeText(path.split('/').at(-1) ?? ''),
-  );
+  const name = make('span', { class: 'cut', title: decodeText(path) }, nameIn(path));
   const row = make('li', { class: 'noted' }, name, make('span', {}, text), make('span', {}, ...buttons));
   for (const one of buttons) one.addEventListener('click', () => row.remove());
   for (const one of buttons) one.addEventListener('click', showList);
@@ -196,17 +185,17 @@ function note(path, text, buttons) {
  * @param {() => void} [retry]
  */
 function showFailure(path, error, retry) {
-  const buttons = retry === undefined ? [] : [button('Try again', path, retry)];
-  note(path, messageOf(error), [...buttons, button('Dismiss', path, () => {})]);
+  const buttons = retry === undefined ? [] : [plainButton('Try again', path, retry)];
+  note(path, messageOf(error), [...buttons, plainButton('Dismiss', path, () => {})]);
 }
 
 /** Names the uploads that a reload has interrupted. The browser cannot read their files by itself. */
 function showUnfinished() {
   for (const { id, path } of unfinished.list()) {
     const discard = () => unfinished.discard(id).catch((error) => showFailure(path, error));
-    const folder = decodeText(path.slice(0, path.lastIndexOf('/') + 1));
+    const folder = decodeText(folderOf(path));
     const text = `was interrupted. Upload it to ${folder} again, and it goes on.`;
-    note(path, text, [button('Discard', path, discard), button('Later', path, () => {})]);
+    note(path, text, [plainButton('Discard', path, discard), plainButton('Later', path, () => {})]);
   }
 }
 

@@ -1,20 +1,22 @@
 // @ts-check
 /** The view of usage: who and what fills the cluster, and the quotas. */
-import { emptyRow, number, showRows } from './cluster-tables.js';
+import { number, showRows } from './cluster-tables.js';
 import {
-  ask,
   byId,
   bytes,
+  cell,
   counted,
   encodeText,
   make,
-  messageOf,
   note,
   say,
   showCrumbs,
   showTiles,
+  tableRow,
   timeOf,
+  warning,
 } from './dom.js';
+import { ask, messageOf } from './requests.js';
 import { fullness, gauge } from './room.js';
 
 /**
@@ -72,7 +74,7 @@ function show({ users, groups, directories, quotas, defaultQuota }) {
   showTiles('usage-summary', [
     [folder === '/' ? 'Used by files' : 'Used in this folder', bytes(directories.total?.usedBytes ?? 0)],
     ['Users with files', String(users.count)],
-    ['Quotas nearly full', tight === 0 ? '0' : make('span', { class: 'mark warn' }, String(tight))],
+    ['Quotas nearly full', tight === 0 ? '0' : warning(String(tight))],
     ['Default quota of a user', limits.join(', ') || 'none'],
   ]);
   showList('by-user', users, ownerOf, 'Nobody has files.');
@@ -108,16 +110,14 @@ function folderOf({ id, path }, isShort) {
  */
 function showList(id, { entries, count }, headOf, nothing) {
   const rows = entries.map((row) =>
-    make(
-      'tr',
-      {},
+    tableRow(
       make('th', { scope: 'row', class: 'long' }, ...headOf(row)),
       number(bytes(row.usedBytes)),
       quotaCell(row),
       number(row.usedFiles.toLocaleString('en')),
     ),
   );
-  showRows(id, rows.length === 0 ? [emptyRow(4, nothing)] : rows);
+  showRows(id, rows, nothing);
   byId(`${id}-note`).textContent =
     count > rows.length ? `These are the first ${rows.length} of ${count}.` : '';
 }
@@ -125,15 +125,9 @@ function showList(id, { entries, count }, headOf, nothing) {
 /** @param {Row} row */
 function quotaCell(row) {
   const full = fullness(row);
-  if (full === undefined) return make('td', { class: 'none measured' }, ...note('none'));
-  const { share, text, warning } = full;
-  const remarks = [text, row.fromDefault?.length ? 'the default' : '', warning];
-  return make(
-    'td',
-    { class: 'long measured' },
-    gauge(share, warning),
-    ...note(remarks.filter((part) => part).join(', ')),
-  );
+  if (full === undefined) return cell('none measured', ...note('none'));
+  const remarks = [full.text, row.fromDefault?.length ? 'the default' : '', full.warning].filter(Boolean);
+  return cell('long measured', gauge(full.share, full.warning), ...note(remarks.join(', ')));
 }
 
 export function startUsage() {
