@@ -65,13 +65,18 @@ async function getEx(scope: Scope, args: Args): Promise<Reply> {
   return bytes;
 }
 
+function checkPairs(command: string, args: Args): void {
+  if (args.length % 2 !== 0) throw new ReplyError(`ERR wrong number of arguments for '${command}' command`);
+}
+
 async function mset(scope: Scope, args: Args): Promise<Reply> {
-  if (args.length % 2 !== 0) throw new ReplyError("ERR wrong number of arguments for 'mset' command");
+  checkPairs('mset', args);
   for (let i = 0; i < args.length; i += 2) await scope.set(at(args, i), at(args, i + 1));
   return 'OK';
 }
 
 async function msetNx(scope: Scope, args: Args): Promise<Reply> {
+  checkPairs('msetnx', args);
   for (let i = 0; i < args.length; i += 2) if ((await scope.get(at(args, i))) !== undefined) return 0;
   await mset(scope, args);
   return 1;

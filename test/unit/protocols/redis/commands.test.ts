@@ -78,6 +78,11 @@ describe('commands', () => {
     assert.ok(session.ended);
   });
 
+  it('refuse MSETNX with a key that lacks its value, also if another key exists', async () => {
+    const replies = await new RedisFixture().client().pipeline('SET a 1', 'MSETNX a 2 b');
+    assert.deepEqual(replies, ['OK', "-ERR wrong number of arguments for 'msetnx' command"]);
+  });
+
   it('match patterns as Redis does', async () => {
     const client = new RedisFixture().client();
     await client.ask('MSET hello 1 hallo 2 hxllo 3 h*llo 4 hllo 5');
